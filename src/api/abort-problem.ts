@@ -127,7 +127,7 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
 };
 
 /** Abort reasons that carry an argument after a space, such as `lowPort 80`. */
-const problemsWithArgument: Readonly<Record<string, (detail: string) => ProblemText>> = {
+const problemBuildersByReason: Readonly<Record<string, (detail: string) => ProblemText>> = {
   userNotFound: detail => ['userNotFound', detail, 'List the users with GET /v1/auth/users.'],
   roleNotFound: detail => ['roleNotFound', detail, 'List the roles with GET /v1/auth/roles.'],
   tokenNotFound: detail => ['tokenNotFound', detail, 'List the tokens with GET /v1/auth/tokens.'],
@@ -153,8 +153,8 @@ const problemsWithArgument: Readonly<Record<string, (detail: string) => ProblemT
     'Choose another node from GET /v1/nodes, or omit the target node.',
   ],
   noDriver: (argument): ProblemText => {
-    const [driver, ...note] = argument.split(' ');
-    const suffix = note.length === 0 ? '' : `: ${note.join(' ')}`;
+    const [driver, ...noteWords] = argument.split(' ');
+    const suffix = noteWords.length === 0 ? '' : `: ${noteWords.join(' ')}`;
     return [
       'cannotRun',
       `no server has the driver ${driver}${suffix}`,
@@ -199,12 +199,12 @@ export const formatJobIndex = (index: string): string => `job ${index} (counted 
 
 /** Converts the reason a transaction aborted to an API error. `index` is the failed operation. */
 export function abortProblem(reason: string, index?: number): RequestProblem {
-  const [name = '', ...rest] = reason.split(' ');
-  const text =
-    problemsWithArgument[name]?.(rest.join(' ')) ??
+  const [name = '', ...argumentWords] = reason.split(' ');
+  const problemText =
+    problemBuildersByReason[name]?.(argumentWords.join(' ')) ??
     problemsByReason[reason] ??
     describeUnknownReason(reason);
-  const [code, detail, hint, more] = text;
+  const [code, detail, hint, more] = problemText;
   const prefix = index === undefined ? '' : `operation ${index} (counted from 0): `;
   return new RequestProblem(code, `${prefix}${detail}`, hint, more);
 }

@@ -1,6 +1,6 @@
 import { decodeUtf8Bytes, toBuffer } from '../common/codec/byte-string.ts';
 import { getJobId } from '../machines/jobs/job.ts';
-import { lockName } from '../machines/kv/reserved.ts';
+import { parseLockName } from '../machines/kv/reserved.ts';
 import type { WatchChange } from '../machines/runtime/registry.ts';
 import { toItemBody, toKeyField } from './kv/item-body.ts';
 
@@ -32,16 +32,16 @@ export type EventSerializer<Change = KeyChange, Body extends object | string = o
 export const createKeySerializer =
   ({ withPrevious }: { readonly withPrevious: boolean }): EventSerializer =>
   ({ key, revision, item, previous }) => {
-    const before = previous === undefined ? null : toItemBody(previous);
-    const prev = withPrevious ? { prev: before } : {};
+    const previousBody = previous === undefined ? null : toItemBody(previous);
+    const previousField = withPrevious ? { prev: previousBody } : {};
     return item === undefined
-      ? ['delete', { ...toKeyField(key), ...prev, revision }, revision]
-      : ['put', { ...toItemBody(item), ...prev, revision }, revision];
+      ? ['delete', { ...toKeyField(key), ...previousField, revision }, revision]
+      : ['put', { ...toItemBody(item), ...previousField, revision }, revision];
   };
 
 /** Serializes lock changes as `held` and `free` events. */
 export const serializeLockEvent: EventSerializer = ({ key, revision, item }) => {
-  const lock = lockName(key);
+  const lock = parseLockName(key);
   if (item?.value === undefined) return ['free', { lock, revision }, revision];
   const { value, token, lease } = item;
   const holder = toBuffer(value).toString();
@@ -51,8 +51,12 @@ export const serializeLockEvent: EventSerializer = ({ key, revision, item }) => 
 /** Serializes a job change as an event named after the new state, or `removed`. */
 export const serializeJobEvent: EventSerializer<WatchChange<'jobs'>> = job => {
   const { place: revision, queue, type, state = 'removed', attempt, worker = null, atMs } = job;
-  const at = new Date(atMs).toISOString();
-  return [state, { id: getJobId(job), queue, type, attempt, worker, at, revision }, revision];
+  const timestamp = new Date(atMs).toISOString();
+  return [
+    state,
+    { id: getJobId(job), queue, type, attempt, worker, at: timestamp, revision },
+    revision,
+  ];
 };
 
 /** Serializes a journal entry as an `entry` event, without parsing it, so numbers stay exact. */
@@ -73,21 +77,27 @@ export function encodeChanges<Change>(
     const bytes = Buffer.from(formatProgress(through));
     return { before, through, bytes, starts: [{ revision: through, at: 0 }], isProgress: true };
   }
-  const parts: Buffer[] = [];
-  const starts: { revision: number; at: number }[] = [];
-  let at = 0;
+  const eventBuffers: Buffer[] = [];
+  const revisionOffsets: { revision: number; at: number }[] = [];
+  let byteOffset = 0;
   let seenRevision = before;
   const events = changes.map(serialize);
   for (const [index, [event, body, revision]] of events.entries()) {
-    if (events[index - 1]?.[2] !== revision) starts.push({ revision, at });
+    if (events[index - 1]?.[2] !== revision) revisionOffsets.push({ revision, at: byteOffset });
     // Only the last event of a revision carries that revision as its ID. A client that disconnects
     // partway through a revision therefore receives all of it again.
     if (events[index + 1]?.[2] !== revision) seenRevision = revision;
-    const part = Buffer.from(formatEvent(event, seenRevision, body));
-    parts.push(part);
-    at += part.length;
+    const eventBuffer = Buffer.from(formatEvent(event, seenRevision, body));
+    eventBuffers.push(eventBuffer);
+    byteOffset += eventBuffer.length;
   }
-  return { before, through, bytes: Buffer.concat(parts), starts, isProgress: false };
+  return {
+    before,
+    through,
+    bytes: Buffer.concat(eventBuffers),
+    starts: revisionOffsets,
+    isProgress: false,
+  };
 }
 
 /** Formats the event that confirms delivery of all changes up to revision `through`. */
@@ -96,12 +106,12 @@ export const formatProgress = (through: number): string =>
 
 /** Returns the encoded events after revision `seen`. */
 export function sliceEventsAfter(
-  { before, through, bytes, starts }: WatchMessage,
+  { before, through, bytes, starts: revisionOffsets }: WatchMessage,
   seenRevision: number,
 ): Buffer {
   if (seenRevision <= before) return bytes;
-  const first = starts.find(({ revision }) => revision > seenRevision);
-  return first === undefined || seenRevision >= through
+  const firstUnseen = revisionOffsets.find(({ revision }) => revision > seenRevision);
+  return firstUnseen === undefined || seenRevision >= through
     ? Buffer.alloc(0)
-    : bytes.subarray(first.at);
+    : bytes.subarray(firstUnseen.at);
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env node
 import { createProgram } from './program.ts';
 import { takeEnvironmentToken } from './support/environment-token.ts';
-import { fail } from './support/fail.ts';
+import { exitWithError } from './support/fail.ts';
 
 // Keep running, and keep writing the log file, if the terminal or pipe is closed.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
@@ -9,4 +9,4 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 // Remove the token from the environment for every command, so that no child process inherits it.
 takeEnvironmentToken();
 
-await createProgram().parseAsync().catch(fail);
+await createProgram().parseAsync().catch(exitWithError);

@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { version } from '../common/platform/package.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
-import { supportedLevel } from '../machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../machines/runtime/transaction.ts';
 import { addAuthCommands } from './auth/commands.ts';
 import { addBackupCommands } from './backup/commands.ts';
 import { addClusterCommands } from './cluster/commands.ts';
@@ -22,7 +22,7 @@ export function createProgram(): Command {
   const program = new Command('gossip-raft')
     .description('Run and manage a Raft cluster with a key-value store, job queues and services.')
     .version(
-      `${version} (feature level ${supportedLevel})`,
+      `${version} (feature level ${supportedFeatureLevel})`,
       '-V, --version',
       'print the version and the highest supported feature level',
     )
@@ -53,8 +53,10 @@ const clientCommands = [
 /** Reformats a commander error as one line, like all other CLI errors. */
 function formatUsageError(text: string): string {
   const lines = redactTokens(text).trim().split('\n');
-  const [first = '', ...more] = lines.map(line => line.replace(/^error: /, '').replace(/\.$/, ''));
-  return `gossip-raft: ${[first, ...more.map(line => line.replace(/^\(?/, '('))].join(' ')}\n`;
+  const [firstLine = '', ...otherLines] = lines.map(line =>
+    line.replace(/^error: /, '').replace(/\.$/, ''),
+  );
+  return `gossip-raft: ${[firstLine, ...otherLines.map(line => line.replace(/^\(?/, '('))].join(' ')}\n`;
 }
 
 /** Commands that need a POSIX system, because they fsync directories or signal process groups. */

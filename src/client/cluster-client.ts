@@ -11,7 +11,7 @@ import type { CredentialStore } from '../security/credential-store.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import type { ForwardedToken, PermissionName } from '../transport/wire/access.ts';
 import { getMalformedReason } from '../transport/wire/validate.ts';
-import { clientChecks } from './arguments/client-arguments.ts';
+import { clientArgumentChecks } from './arguments/client-arguments.ts';
 import { type ClusterClientOptions, type ClusterLink, ClusterLinks } from './cluster-links.ts';
 import { unreachableError } from './connection/server-calls.ts';
 import type { ServerAddress, ServerConnection } from './connection/server-connection.ts';
@@ -37,7 +37,7 @@ export type TransactOptions = {
   readonly idempotency?: Idempotency | undefined;
 };
 
-type ClientView = {
+type DerivedClientOptions = {
   readonly shared: ClusterClient;
   readonly token: ForwardedToken;
   readonly isChecked: boolean;
@@ -59,29 +59,29 @@ const capTimeout = (timeoutMs: number): number => Math.min(timeoutMs, timerMaxMs
 export class ClusterClient {
   readonly #options: ClusterClientOptions;
   readonly #links: ClusterLinks;
-  readonly #link: ClusterLink;
-  readonly #token: ForwardedToken;
-  readonly #checks: typeof clientChecks | undefined;
+  readonly #selectedLink: ClusterLink;
+  readonly #forwardedToken: ForwardedToken;
+  readonly #argumentChecks: typeof clientArgumentChecks | undefined;
 
   /**
    * The `view` parameter is internal. `withToken` and `uncheckedClient` use it to create a client
    * that shares another client's connections.
    */
-  constructor(options: ClusterClientOptions, view?: ClientView) {
+  constructor(options: ClusterClientOptions, view?: DerivedClientOptions) {
     const { shared, token, isChecked = true } = view ?? {};
-    if (shared === undefined) clientChecks.create(options);
-    this.#checks = isChecked ? clientChecks : undefined;
+    if (shared === undefined) clientArgumentChecks.create(options);
+    this.#argumentChecks = isChecked ? clientArgumentChecks : undefined;
     this.#options = options;
     this.#links = shared === undefined ? new ClusterLinks(options) : shared.#links;
-    this.#link = this.#links.select(token);
-    this.#token = token;
+    this.#selectedLink = this.#links.select(token);
+    this.#forwardedToken = token;
   }
 
   /** Options that create an equivalent client in another thread. They include the token. */
   get options(): ClusterClientOptions {
     const { security } = this.#options;
-    if (this.#token === undefined || security === undefined) return this.#options;
-    const token = this.#token || undefined;
+    if (this.#forwardedToken === undefined || security === undefined) return this.#options;
+    const token = this.#forwardedToken || undefined;
     return { ...this.#options, security: { ...security, token, identity: undefined } };
   }
 
@@ -92,7 +92,7 @@ export class ClusterClient {
    * for a malformed token or without TLS.
    */
   withToken(token: string | undefined): ClusterClient {
-    const isChecked = this.#checks !== undefined;
+    const isChecked = this.#argumentChecks !== undefined;
     if (isChecked) assertSecrets('ClusterClient.withToken', 'arguments', { token });
     return new ClusterClient(this.#options, { shared: this, token: token ?? '', isChecked });
   }
@@ -102,32 +102,32 @@ export class ClusterClient {
    * client was not created by `withToken`.
    */
   get token(): ForwardedToken {
-    return this.#token;
+    return this.#forwardedToken;
   }
 
   /** The current security mode and certificates. Undefined without `options.security`. */
   get credentials(): CredentialStore | undefined {
-    return this.#link.directory.credentials?.store;
+    return this.#selectedLink.directory.credentials?.store;
   }
 
   /** Whether requests are made as a user, whose grants may cover only some keys or queues. */
   get hasUser(): boolean {
     const { token, identity } = this.#options.security ?? {};
-    return Boolean(this.#token ?? token ?? identity?.kind === 'user');
+    return Boolean(this.#forwardedToken ?? token ?? identity?.kind === 'user');
   }
 
   /** Resolves if the caller has the permission, and rejects with a ClusterError otherwise. */
   async authorize(permission: PermissionName, timeoutMs: number): Promise<void> {
-    this.#checks?.authorize(permission, timeoutMs);
-    await this.#link.calls.callAny(capTimeout(timeoutMs), (connection, attemptMs) =>
-      connection.authorize(permission, attemptMs, this.#token),
+    this.#argumentChecks?.authorize(permission, timeoutMs);
+    await this.#selectedLink.calls.callAny(capTimeout(timeoutMs), (connection, attemptMs) =>
+      connection.authorize(permission, attemptMs, this.#forwardedToken),
     );
   }
 
   /** Connects to the leader and advertises the address of the gateway that uses this client. */
   registerGateway(gateway: Door): void {
-    this.#checks?.registerGateway(gateway);
-    this.#link.pipeline.start(gateway);
+    this.#argumentChecks?.registerGateway(gateway);
+    this.#selectedLink.pipeline.start(gateway);
   }
 
   /** @deprecated Use `registerGateway`. */
@@ -137,12 +137,12 @@ export class ClusterClient {
 
   /** The known cluster members, or the seed servers until a server has responded. */
   get servers(): readonly ServerAddress[] {
-    return this.#link.directory.addresses;
+    return this.#selectedLink.directory.addresses;
   }
 
   /** Replaces the seed servers, for example after the configuration file has changed. */
   setSeedServers(servers: readonly ServerAddress[]): void {
-    this.#checks?.setSeedServers(servers);
+    this.#argumentChecks?.setSeedServers(servers);
     this.#links.setSeeds(servers);
   }
 
@@ -170,12 +170,12 @@ export class ClusterClient {
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
   async transact(transaction: Transaction, options: TransactOptions): Promise<TransactResponse> {
-    this.#checks?.transact(transaction, options);
+    this.#argumentChecks?.transact(transaction, options);
     const { timeoutMs, idempotency } = options;
-    const response = await this.#link.pipeline.submit(
+    const response = await this.#selectedLink.pipeline.submit(
       { transaction, idempotency },
       capTimeout(timeoutMs),
-      this.#token,
+      this.#forwardedToken,
     );
     return toTransactResponse(response);
   }
@@ -187,19 +187,26 @@ export class ClusterClient {
     options: ReadOptions,
     timeoutMs: number,
   ): Promise<Read<Name>> {
-    this.#checks?.query(name, query, options, timeoutMs);
-    const readOptions = this.#token === undefined ? options : { token: this.#token, ...options };
-    return await sendQuery(this.#link.calls, name, query, readOptions, capTimeout(timeoutMs));
+    this.#argumentChecks?.query(name, query, options, timeoutMs);
+    const readOptions =
+      this.#forwardedToken === undefined ? options : { token: this.#forwardedToken, ...options };
+    return await sendQuery(
+      this.#selectedLink.calls,
+      name,
+      query,
+      readOptions,
+      capTimeout(timeoutMs),
+    );
   }
 
   /** Reads a linearizable page of journal entries, without gaps. */
   async readEntries(range: JournalRange, timeoutMs: number): Promise<JournalPage> {
-    this.#checks?.readEntries(range, timeoutMs);
+    this.#argumentChecks?.readEntries(range, timeoutMs);
     const servers = this.servers.map(({ id }) => id);
     return await readJournal(
-      this.#link.calls,
+      this.#selectedLink.calls,
       servers,
-      { ...range, token: this.#token },
+      { ...range, token: this.#forwardedToken },
       capTimeout(timeoutMs),
     );
   }
@@ -210,11 +217,11 @@ export class ClusterClient {
     range: JournalRange,
     timeoutMs: number,
   ): Promise<JournalPage> {
-    this.#checks?.readEntriesAt(server, range, timeoutMs);
+    this.#argumentChecks?.readEntriesAt(server, range, timeoutMs);
     return await readJournalAt(
-      this.#link.calls,
+      this.#selectedLink.calls,
       server,
-      { ...range, token: this.#token },
+      { ...range, token: this.#forwardedToken },
       capTimeout(timeoutMs),
     );
   }
@@ -223,34 +230,40 @@ export class ClusterClient {
   watch<Name extends WatchName>(
     watch: Omit<WatchOptions<Name>, 'directory' | 'token'>,
   ): ClusterWatch<Name> {
-    this.#checks?.watch(watch);
+    this.#argumentChecks?.watch(watch);
     const { onEnd = error => process.emitWarning(error) } = watch;
     return new ClusterWatch({
       ...watch,
       onEnd,
-      token: this.#token,
-      directory: this.#link.directory,
+      token: this.#forwardedToken,
+      directory: this.#selectedLink.directory,
     });
   }
 
   /** Opens a stream for claiming jobs, which reconnects when the leader changes. */
   openWork(listener: WorkListener): WorkStream {
-    this.#checks?.openWork(listener);
-    const dependencies = { ...this.#link, leader: this.leader, token: this.#token };
+    this.#argumentChecks?.openWork(listener);
+    const dependencies = {
+      ...this.#selectedLink,
+      leader: this.leader,
+      token: this.#forwardedToken,
+    };
     return new WorkStream(dependencies, listener);
   }
 
   /** Transfers leadership to `to`, or to a voter that the leader picks. Returns the new leader. */
   async transferLeadership(to: string | undefined, timeoutMs: number): Promise<string> {
-    this.#checks?.transferLeadership(to, timeoutMs);
+    this.#argumentChecks?.transferLeadership(to, timeoutMs);
     const deadline = Date.now() + timeoutMs;
     if (to !== undefined) await this.member(to, timeoutMs);
     let previousLeader = '';
-    const transfer = (connection: ServerConnection, attemptMs: number) => {
+    const requestTransfer = (connection: ServerConnection, attemptMs: number) => {
       previousLeader = connection.id;
-      return connection.transferLeadership(to, attemptMs, this.#token);
+      return connection.transferLeadership(to, attemptMs, this.#forwardedToken);
     };
-    await this.#link.calls.callLeader(capTimeout(timeoutMs), transfer, { isChange: true });
+    await this.#selectedLink.calls.callLeader(capTimeout(timeoutMs), requestTransfer, {
+      isChange: true,
+    });
     while (Date.now() < deadline) {
       const leader = this.leader ?? previousLeader;
       if (leader !== previousLeader) return leader;
@@ -276,29 +289,34 @@ export class ClusterClient {
 
   /** Adds, moves, removes or replaces members. Resolves once a majority has the change. */
   async changeMembers(changes: readonly MemberChange[], timeoutMs: number): Promise<void> {
-    this.#checks?.changeMembers(changes, timeoutMs);
-    return await changeMembers(this.#link.calls, changes, capTimeout(timeoutMs), this.#token);
+    this.#argumentChecks?.changeMembers(changes, timeoutMs);
+    return await changeMembers(
+      this.#selectedLink.calls,
+      changes,
+      capTimeout(timeoutMs),
+      this.#forwardedToken,
+    );
   }
 
   /** Returns the newest membership configuration that any server knows. */
   async currentConfig(timeoutMs: number): Promise<Config> {
-    this.#checks?.currentConfig(timeoutMs);
+    this.#argumentChecks?.currentConfig(timeoutMs);
     const responses = await Promise.allSettled(
       this.servers.map(({ id }) => this.describe(id, timeoutMs)),
     );
     for (const response of responses) {
       if (response.status === 'rejected' && isAccessError(response.reason)) throw response.reason;
       const config = response.status === 'fulfilled' ? response.value.config : undefined;
-      if (config !== undefined) this.#link.directory.updateConfig(config);
+      if (config !== undefined) this.#selectedLink.directory.updateConfig(config);
     }
-    const { config } = this.#link.directory;
+    const { config } = this.#selectedLink.directory;
     if (config !== undefined) return config;
     throw new ClusterError('noLeader', 'no cluster member is reachable');
   }
 
   /** Whether the member is reachable and still has the data directory registered for it. */
   async hasDataDirectory(member: Member): Promise<boolean> {
-    this.#checks?.hasDataDirectory(member);
+    this.#argumentChecks?.hasDataDirectory(member);
     const { id, directoryId } = member;
     const response = await this.describe(id, describeTimeoutMs).catch(() => undefined);
     return directoryId !== undefined && response?.facts[0]?.fact.directoryId === directoryId;
@@ -311,7 +329,7 @@ export class ClusterClient {
 
   /** Looks up a member by name. Rejects with `unknownServer` if there is none. */
   async member(name: string, timeoutMs: number): Promise<Member> {
-    this.#checks?.member(name, timeoutMs);
+    this.#argumentChecks?.member(name, timeoutMs);
     const config = await this.currentConfig(timeoutMs);
     const member = findMember(config, name as NodeId);
     if (member !== undefined) return member;
@@ -326,17 +344,17 @@ export class ClusterClient {
     timeoutMs: number,
     options: { readonly wantsQueues?: boolean } = {},
   ): Promise<ServerDescription> {
-    this.#checks?.describe(server, timeoutMs, options);
-    const { description } = await this.#link.calls.callServer(server, connection =>
-      connection.describe(capTimeout(timeoutMs), options, this.#token),
+    this.#argumentChecks?.describe(server, timeoutMs, options);
+    const { description } = await this.#selectedLink.calls.callServer(server, connection =>
+      connection.describe(capTimeout(timeoutMs), options, this.#forwardedToken),
     );
     if (description === undefined || description === null) throw unreachableError(server);
     try {
-      const parsed = parseDescription(description);
-      if (parsed.config !== undefined && !this.#link.directory.isClosed) {
-        this.#link.directory.updateConfig(parsed.config);
+      const parsedDescription = parseDescription(description);
+      if (parsedDescription.config !== undefined && !this.#selectedLink.directory.isClosed) {
+        this.#selectedLink.directory.updateConfig(parsedDescription.config);
       }
-      return parsed;
+      return parsedDescription;
     } catch (error) {
       const message = `cannot decode the response from ${server} (${getMalformedReason(error)})`;
       throw new ClusterError('notUnderstood', message);

@@ -51,7 +51,7 @@ export class ClusterLinks {
 
   constructor(options: ClusterClientOptions) {
     this.#options = options;
-    this.main = this.#open(false);
+    this.main = this.#openLink(false);
     if (options.connectsAtOnce) this.main.pipeline.start();
   }
 
@@ -65,7 +65,7 @@ export class ClusterLinks {
     const { credentials, isClosed } = this.main.directory;
     assertForwardable(token, credentials);
     if (credentials?.hasToken || isClosed) return this.main;
-    this.#forwardingLink ??= this.#open(true);
+    this.#forwardingLink ??= this.#openLink(true);
     return this.#forwardingLink;
   }
 
@@ -80,12 +80,12 @@ export class ClusterLinks {
     }
   }
 
-  #open(forwardsTokens: boolean): ClusterLink {
+  #openLink(forwardsTokens: boolean): ClusterLink {
     const { clusterName, security, pendingMaxBytes, stallMs } = this.#options;
     // The seed servers may have left the cluster since the main link was opened.
     const seeds = forwardsTokens ? this.main.directory.addresses : this.#options.servers;
-    const store = forwardsTokens ? this.main.directory.credentials?.store : undefined;
-    const directory = new ServerDirectory(clusterName, seeds, security, store);
+    const credentialStore = forwardsTokens ? this.main.directory.credentials?.store : undefined;
+    const directory = new ServerDirectory(clusterName, seeds, security, credentialStore);
     const finder = new LeaderFinder(directory);
     const pipeline = new CommandPipeline({ directory, finder, pendingMaxBytes, stallMs });
     const calls = new ServerCalls(directory, finder, () => this.leader);

@@ -13,7 +13,7 @@ export const listSeedServers = ({ nodes, localServer }: LoadedConfiguration): Se
   );
 
 /** Combines a client's own credentials with the security settings of the configuration. */
-export const clientSecurity = (
+export const buildClientSecurity = (
   { path, security }: LoadedConfiguration,
   { token, ca, identity, isGateway }: ClientAccess = {},
 ): ClientSecurity => ({ path, security, token, ca, identity, isGateway });
@@ -29,7 +29,7 @@ export const createCheckedClient = (
     servers: listSeedServers(configuration),
     pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
     stallMs: configuration.timing.electionMs,
-    security: clientSecurity(configuration, access),
+    security: buildClientSecurity(configuration, access),
   });
 
 /** Creates a client without argument checks, for code in this package. */

@@ -1,4 +1,4 @@
-import { escapeControls, hasControls } from './events/control-characters.ts';
+import { escapeControls, hasControlCharacters } from './events/control-characters.ts';
 
 /** A line has unbalanced or misplaced quotes. */
 export class TokenizeError extends Error {
@@ -6,7 +6,7 @@ export class TokenizeError extends Error {
 }
 
 const tokenPattern = /\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+))(?=\s|$)/gsy;
-const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
+const escapedCharacters: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
 /**
  * Splits a line into whitespace-separated tokens, which may be quoted. Except in single quotes, a
@@ -15,13 +15,13 @@ const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 export function tokenize(line: string): string[] {
   const text = line.trim();
   const tokens: string[] = [];
-  let end = 0;
+  let parsedLength = 0;
   for (const match of text.matchAll(tokenPattern)) {
-    const [matched, double, single, plain] = match;
-    tokens.push(single ?? unescapeToken(double ?? plain ?? ''));
-    end = match.index + matched.length;
+    const [matchedText, doubleQuotedText, singleQuotedText, unquotedText] = match;
+    tokens.push(singleQuotedText ?? unescapeToken(doubleQuotedText ?? unquotedText ?? ''));
+    parsedLength = match.index + matchedText.length;
   }
-  if (end < text.length) {
+  if (parsedLength < text.length) {
     throw new TokenizeError('a quote is not closed, or is in the middle of an argument');
   }
   return tokens;
@@ -30,19 +30,19 @@ export function tokenize(line: string): string[] {
 const unescapeToken = (text: string): string =>
   text.replaceAll(/\\(u[\da-fA-F]{4}|.)/gs, (_, name: string) =>
     name.length === 1
-      ? (escapes[name] ?? name)
+      ? (escapedCharacters[name] ?? name)
       : String.fromCharCode(Number.parseInt(name.slice(1), 16)),
   );
 
 /** Escaping takes dozens of bytes of heap per match, so long tokens are escaped in chunks. */
-const chunkLength = 64 * 1024;
+const escapeChunkLength = 64 * 1024;
 
 /** Quotes and escapes a token if necessary, so that `tokenize` reads it back from a single line. */
 export function quoteToken(token: string): string {
-  if (/^[^\s"'\\]+$/.test(token) && !hasControls(token)) return token;
+  if (/^[^\s"'\\]+$/.test(token) && !hasControlCharacters(token)) return token;
   let text = '"';
-  for (let start = 0; start < token.length; start += chunkLength) {
-    text += escapeChunk(token.slice(start, start + chunkLength));
+  for (let start = 0; start < token.length; start += escapeChunkLength) {
+    text += escapeChunk(token.slice(start, start + escapeChunkLength));
   }
   return `${text}"`;
 }
@@ -50,7 +50,7 @@ export function quoteToken(token: string): string {
 function escapeChunk(chunk: string): string {
   // One `replaceAll` per character is four times as fast as a regular expression with a callback.
   let text = chunk.replaceAll('\\', '\\\\').replaceAll('"', '\\"');
-  for (const [name, character] of Object.entries(escapes)) {
+  for (const [name, character] of Object.entries(escapedCharacters)) {
     text = text.replaceAll(character, `\\${name}`);
   }
   return escapeControls(text);

@@ -47,10 +47,10 @@ export type MemberChange =
  * It is half of the safe integer range, so an accepted value can still be incremented, persisted
  * and read back.
  */
-export const countMax = 2 ** 52;
+export const counterMax = 2 ** 52;
 
 /** The feature level at which every cluster starts. */
-export const firstCommandLevel = 1;
+export const initialFeatureLevel = 1;
 
 export const mebibyte = 1024 * 1024;
 

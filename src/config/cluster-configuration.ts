@@ -1,14 +1,14 @@
 import { z } from 'zod';
 import { canonicalHost, formatAddress, isLoopback } from '../common/addresses.ts';
-import { serverName, serverNameRule } from '../common/server-name.ts';
+import { invalidServerNameMessage, serverNamePattern } from '../common/server-name.ts';
 import { leaseMaxMs, mebibyte } from '../common/types.ts';
 import { expandAddress, hostSchema } from './address-schemas.ts';
-import { objectError } from './object-error.ts';
+import { formatObjectError } from './object-error.ts';
 import { securitySchema } from './security-settings.ts';
 
 /* Schema of cluster-configuration.json. Only `nodes` is required. */
 
-const port = z
+const portSchema = z
   .number({ error: 'expected a port number' })
   .int({ error: 'expected an integer' })
   .min(1, { error: 'expected a port from 1 to 65535' })
@@ -23,11 +23,11 @@ const positiveInteger = (unit: string) =>
 const nodeSchema = z.strictObject(
   {
     host: hostSchema,
-    port,
+    port: portSchema,
     /** Optional location label, such as a rack or region. Informational only. */
     zone: z.string({ error: 'expected a string' }).optional(),
   },
-  { error: objectError },
+  { error: formatObjectError },
 );
 
 /** Raft timing parameters. */
@@ -182,7 +182,7 @@ const limitsSchema = z.strictObject(
     /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
     httpStreamsMax: positiveInteger('streams').optional(),
   },
-  { error: objectError },
+  { error: formatObjectError },
 );
 
 const retentionSchema = z.strictObject(
@@ -195,7 +195,7 @@ const retentionSchema = z.strictObject(
     /** Age in hours after which journal entries are dropped. Unlimited by default. */
     entriesMaxHours: positiveInteger('hours').optional(),
   },
-  { error: objectError },
+  { error: formatObjectError },
 );
 
 const nonEmptyString = z
@@ -206,25 +206,25 @@ const labelSchema = nonEmptyString.refine(text => Buffer.byteLength(text) <= 100
   error: 'expected at most 100 bytes',
 });
 
-const drivers = ['process', 'docker', 'kubernetes', 'mock'] as const;
-const driverError = `expected ${drivers.map(name => `"${name}"`).join(', ')}`;
+const driverNames = ['process', 'docker', 'kubernetes', 'mock'] as const;
+const driverError = `expected ${driverNames.map(name => `"${name}"`).join(', ')}`;
 
-const stringList = (label: string) =>
+const stringListSchema = (label: string) =>
   z.array(nonEmptyString, { error: `expected a list of ${label}` }).default([]);
-const allowSchema = z.strictObject(
+const allowListSchema = z.strictObject(
   {
     /** Programs that services may run, by path or by name on the PATH. Defaults to none. */
-    commands: stringList('programs'),
+    commands: stringListSchema('programs'),
     /** Allowed container images. A name without a tag allows all its tags. Defaults to none. */
-    images: stringList('images'),
+    images: stringListSchema('images'),
     /** Exact paths that containers may mount; paths below them are rejected. Defaults to none. */
-    mounts: stringList('paths'),
+    mounts: stringListSchema('paths'),
     /** Addresses besides 127.0.0.1 on which ports may be published. Defaults to none. */
     addresses: z.array(hostSchema, { error: 'expected a list of addresses' }).default([]),
     /** Whether the container engine may pull missing images. Defaults to false. */
     pull: z.boolean({ error: 'expected true or false' }).default(false),
   },
-  { error: objectError },
+  { error: formatObjectError },
 );
 
 /** Service settings. Deployments run code on the servers, so anything not listed is denied. */
@@ -235,10 +235,10 @@ export const workloadsSchema = z.strictObject(
      * images are allowed.
      */
     drivers: z
-      .array(z.enum(drivers, { error: driverError }), { error: `${driverError}, in a list` })
+      .array(z.enum(driverNames, { error: driverError }), { error: `${driverError}, in a list` })
       .min(1, { error: driverError })
       .optional(),
-    allow: allowSchema.default(() => allowSchema.parse({})),
+    allow: allowListSchema.default(() => allowListSchema.parse({})),
     /** Node labels for placement constraints, such as `{"disk": "fast"}`. Defaults to none. */
     labels: z
       .record(labelSchema, labelSchema, { error: 'expected an object with string values' })
@@ -252,7 +252,7 @@ export const workloadsSchema = z.strictObject(
      * TCP port that accepts compose files. Further servers on the same machine use the next free
      * ports. Defaults to 9093.
      */
-    gatewayPort: port.default(9093),
+    gatewayPort: portSchema.default(9093),
     /** Listen address for `gatewayPort`. Defaults to 127.0.0.1. */
     gatewayHost: hostSchema.default('127.0.0.1'),
     /**
@@ -269,10 +269,10 @@ export const workloadsSchema = z.strictObject(
       .enum(['gossip', 'ballot'], { error: 'expected "gossip" or "ballot"' })
       .default('gossip'),
   },
-  { error: objectError },
+  { error: formatObjectError },
 );
 /** Default service settings, which allow no commands or images. */
-export const noWorkloads = workloadsSchema.parse({});
+export const defaultWorkloads = workloadsSchema.parse({});
 
 const configurationSchema = z
   .strictObject(
@@ -282,7 +282,7 @@ const configurationSchema = z
       /** The gRPC address of each server, by server name. */
       nodes: z
         .record(
-          z.string().regex(serverName, { error: serverNameRule }),
+          z.string().regex(serverNamePattern, { error: invalidServerNameMessage }),
           z.preprocess(expandAddress, nodeSchema),
           {
             error: 'expected an object of servers, {"n0": {"host": "localhost", "port": 50051}}',
@@ -321,7 +321,7 @@ const configurationSchema = z
         )
         .default([]),
     },
-    { error: objectError },
+    { error: formatObjectError },
   )
   .superRefine(({ workloads, security }, context) => {
     if (workloads === undefined || isLoopback(workloads.gatewayHost)) return;
@@ -331,9 +331,9 @@ const configurationSchema = z
   })
   .superRefine(({ nodes }, context) => {
     const serverByAddress = new Map<string, string>();
-    for (const [id, { host, port: number }] of Object.entries(nodes)) {
+    for (const [id, { host, port: portNumber }] of Object.entries(nodes)) {
       // Normalize the host, since localhost and 127.0.0.1 are the same address.
-      const address = formatAddress({ host: canonicalHost(host), port: number });
+      const address = formatAddress({ host: canonicalHost(host), port: portNumber });
       const existingId = serverByAddress.get(address);
       if (existingId !== undefined) {
         const message = `${address} is already used by ${existingId}`;

@@ -10,7 +10,7 @@ import { positionAt } from './json-document.ts';
 
 const fileMaxBytes = mebibyte;
 
-const spacePattern = String.raw`[^\S\n]*`;
+const inlineSpacePattern = String.raw`[^\S\n]*`;
 /**
  * Matches a double-quoted value. The second alternative ignores escapes, for a Windows path that
  * ends in a backslash.
@@ -18,16 +18,16 @@ const spacePattern = String.raw`[^\S\n]*`;
 const doubleQuotedPattern = String.raw`"(?:\\[^]|[^"\\])*"|"[^"]*"`;
 const quotedPattern = `${doubleQuotedPattern}|'[^']*'|\`[^\`]*\``;
 const unquotedPattern = '[^\\s#"\'`](?:[^\\n#]*[^\\s#])?';
-const valuePattern = `(?:(?<quoted>${quotedPattern})|(?<plain>${unquotedPattern}))${spacePattern}`;
+const valuePattern = `(?:(?<quoted>${quotedPattern})|(?<plain>${unquotedPattern}))${inlineSpacePattern}`;
 const variablePattern = String.raw`(?:export[ \t]+)?(?<name>[\w.-]+)`;
-const assignmentPattern = `${variablePattern}${spacePattern}(?<rest>=${spacePattern}(?:${valuePattern})?)?`;
+const assignmentPattern = `${variablePattern}${inlineSpacePattern}(?<rest>=${inlineSpacePattern}(?:${valuePattern})?)?`;
 /**
  * Matches a line with an optional assignment and an optional comment. A leading byte order mark
  * counts as whitespace.
  */
-const validLinePattern = String.raw`${spacePattern}(?:${assignmentPattern})?(?:#[^\n]*)?\n`;
+const validLinePattern = String.raw`${inlineSpacePattern}(?:${assignmentPattern})?(?:#[^\n]*)?\n`;
 const statementRegex = new RegExp(String.raw`${validLinePattern}|(?<invalid>[^\n]*)\n`, 'gy');
-const leadingNameRegex = new RegExp(`^${spacePattern}${variablePattern}`);
+const leadingNameRegex = new RegExp(`^${inlineSpacePattern}${variablePattern}`);
 
 /**
  * The variables in `file`; none if it does not exist. The last assignment of a name wins. A name
@@ -36,14 +36,20 @@ const leadingNameRegex = new RegExp(`^${spacePattern}${variablePattern}`);
  */
 export function readEnvFile(file: string, onlyName?: string): ReadonlyMap<string, string> {
   const variables = new Map<string, string>();
-  if (onlyName !== undefined && !mayContain(file, onlyName)) return variables;
+  if (onlyName !== undefined && !mayContainName(file, onlyName)) return variables;
   const text = `${readText(file).replaceAll(/\r\n?/g, '\n')}\n`;
   for (const match of text.matchAll(statementRegex)) {
-    const { name, rest, quoted, plain = '', invalid } = match.groups ?? {};
-    if (name !== undefined && rest !== undefined)
-      variables.set(name, quoted?.slice(1, -1) ?? plain);
-    if (invalid === undefined) continue;
-    if (onlyName !== undefined && leadingNameRegex.exec(invalid)?.[1] !== onlyName) continue;
+    const {
+      name,
+      rest: assignmentPart,
+      quoted: quotedValue,
+      plain: unquotedValue = '',
+      invalid: invalidLine,
+    } = match.groups ?? {};
+    if (name !== undefined && assignmentPart !== undefined)
+      variables.set(name, quotedValue?.slice(1, -1) ?? unquotedValue);
+    if (invalidLine === undefined) continue;
+    if (onlyName !== undefined && leadingNameRegex.exec(invalidLine)?.[1] !== onlyName) continue;
     // The line is not quoted in the message because it may contain a secret.
     throw new StartupError(
       `${file}: line ${positionAt(text, match.index).line}: expected NAME=value with balanced ` +
@@ -54,7 +60,7 @@ export function readEnvFile(file: string, onlyName?: string): ReadonlyMap<string
 }
 
 /** Whether `name` occurs in the file, in UTF-8 or UTF-16. Leaves read errors to `readText`. */
-function mayContain(file: string, name: string): boolean {
+function mayContainName(file: string, name: string): boolean {
   try {
     const bytes = readFileSync(file);
     return bytes.includes(name) || bytes.includes(Buffer.from(name, 'utf16le'));

@@ -4,7 +4,7 @@ import { canonicalHost, parseHost } from '../common/addresses.ts';
 import { nearestName } from '../common/errors/did-you-mean.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { type BindAddress, parseBindAddress } from './bind-address.ts';
-import { type ClusterConfiguration, noWorkloads } from './cluster-configuration.ts';
+import { type ClusterConfiguration, defaultWorkloads } from './cluster-configuration.ts';
 import { readEnvFile } from './env-file.ts';
 
 /*
@@ -43,11 +43,11 @@ export const settingNames = [
 type Environment = NodeJS.Dict<string>;
 
 /** Reads the settings for the configuration file at `path`. Throws a StartupError if invalid. */
-export function serverSettings(path: string, environment: Environment): ServerSettings {
-  const readSetting = createReader(path, environment);
-  const bind = readSetting('GOSSIP_RAFT_BIND', parseBindAddress, 'HOST or HOST:PORT');
+export function readServerSettings(path: string, environment: Environment): ServerSettings {
+  const readSetting = createSettingReader(path, environment);
+  const bindAddress = readSetting('GOSSIP_RAFT_BIND', parseBindAddress, 'HOST or HOST:PORT');
   return {
-    ...(bind === undefined ? {} : { bind }),
+    ...(bindAddress === undefined ? {} : { bind: bindAddress }),
     logPath: readSetting('LOG_PATH', text => resolvePath(dirname(path), text), 'a path'),
     isDebug: readSetting('DEBUG', text => parseBoolean(text) ?? false, '1 or 0') ?? false,
     ownHost: readSetting('NET_IFACE', resolveHost, 'an address, or an interface that has one'),
@@ -61,11 +61,11 @@ export function withEnvironment<Configuration extends ClusterConfiguration>(
   path: string,
   environment: Environment,
 ): Configuration {
-  const readSetting = createReader(path, environment);
+  const readSetting = createSettingReader(path, environment);
   const rpcPort = readSetting('RPC_PORT', parsePort, 'a port from 1 to 65535');
   const gatewayPort = readSetting('GATEWAY_PORT', parsePort, 'a port from 1 to 65535');
-  const isDemo = readSetting('GOSSIP_RAFT_WORKLOADS', parseBoolean, '1 or 0') === true;
-  const { nodes, workloads = isDemo ? demoWorkloads : undefined } = configuration;
+  const usesDemoWorkloads = readSetting('GOSSIP_RAFT_WORKLOADS', parseBoolean, '1 or 0') === true;
+  const { nodes, workloads = usesDemoWorkloads ? demoWorkloads : undefined } = configuration;
   return {
     ...configuration,
     ...(rpcPort === undefined ? {} : { nodes: assignPorts(nodes, rpcPort) }),
@@ -73,14 +73,14 @@ export function withEnvironment<Configuration extends ClusterConfiguration>(
     // Setting the port enables services, but does not add anything to `workloads.allow`.
     ...(gatewayPort === undefined
       ? {}
-      : { workloads: { ...(workloads ?? noWorkloads), gatewayPort } }),
+      : { workloads: { ...(workloads ?? defaultWorkloads), gatewayPort } }),
   };
 }
 
 /** Permissive settings for a local demo cluster. The commands are looked up on the PATH. */
-const demoWorkloads: typeof noWorkloads = {
-  ...noWorkloads,
-  allow: { ...noWorkloads.allow, commands: ['node', 'sleep', 'python3'] },
+const demoWorkloads: typeof defaultWorkloads = {
+  ...defaultWorkloads,
+  allow: { ...defaultWorkloads.allow, commands: ['node', 'sleep', 'python3'] },
 };
 
 /**
@@ -88,7 +88,7 @@ const demoWorkloads: typeof noWorkloads = {
  * and the process environment belong to the application, and are ignored.
  */
 export function applyClientEnvFile(nodes: Nodes, path: string): Nodes {
-  const readSetting = createReader(path, {}, 'RPC_PORT');
+  const readSetting = createSettingReader(path, {}, 'RPC_PORT');
   const rpcPort = readSetting('RPC_PORT', parsePort, 'a port from 1 to 65535');
   return rpcPort === undefined ? nodes : assignPorts(nodes, rpcPort);
 }
@@ -96,13 +96,17 @@ export function applyClientEnvFile(nodes: Nodes, path: string): Nodes {
 type SettingReader = <Value>(
   name: (typeof settingNames)[number],
   parse: (text: string) => Value | undefined,
-  expected: string,
+  expectedFormat: string,
 ) => Value | undefined;
 
-function createReader(path: string, environment: Environment, onlyName?: string): SettingReader {
+function createSettingReader(
+  path: string,
+  environment: Environment,
+  onlyName?: string,
+): SettingReader {
   const file = join(dirname(path), '.env');
   const fileVariables = Object.fromEntries(readEnvFile(file, onlyName));
-  return (name, parse, expected) => {
+  return (name, parse, expectedFormat) => {
     // An empty value counts as unset.
     const isInEnvironment = (environment[name] ?? '') !== '';
     const text = (isInEnvironment ? environment : fileVariables)[name] ?? '';
@@ -112,7 +116,9 @@ function createReader(path: string, environment: Environment, onlyName?: string)
     const value = text === '' ? undefined : parse(text);
     if (text === '' || value !== undefined) return value;
     const source = isInEnvironment ? 'the environment' : file;
-    throw new StartupError(`${source}: ${name} is "${text}", expected ${expected}; correct it`);
+    throw new StartupError(
+      `${source}: ${name} is "${text}", expected ${expectedFormat}; correct it`,
+    );
   };
 }
 
@@ -155,11 +161,11 @@ export function withOwnHost(nodes: Nodes, { id, host }: HostOverride): Nodes {
   return Object.assign(Object.create(null) as Nodes, nodes, { [id]: { ...node, host } });
 }
 
-/** Assigns consecutive ports, starting at `first`, to the servers of each host. */
-function assignPorts(nodes: Nodes, first: number): Nodes {
+/** Assigns consecutive ports, starting at `firstPort`, to the servers of each host. */
+function assignPorts(nodes: Nodes, firstPort: number): Nodes {
   const nextPortByHost = new Map<string, number>();
   const updatedNodes = Object.entries(nodes).map(([id, node]) => {
-    const port = nextPortByHost.get(canonicalHost(node.host)) ?? first;
+    const port = nextPortByHost.get(canonicalHost(node.host)) ?? firstPort;
     nextPortByHost.set(canonicalHost(node.host), port + 1);
     return [id, { ...node, port }] as const;
   });

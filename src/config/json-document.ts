@@ -40,7 +40,7 @@ export function readJsonDocument(text: string): JsonParseResult {
       field,
       position: positionAt(text, node.offset),
     })),
-    locate: path => positionAt(text, nearestNode(tree, path).offset),
+    locate: path => positionAt(text, findNearestNode(tree, path).offset),
   };
 }
 
@@ -91,7 +91,7 @@ export function positionAt(text: string, offset: number): TextPosition {
   return { line: linesBefore.length, column: (linesBefore.at(-1)?.length ?? 0) + 1 };
 }
 
-function nearestNode(tree: Node, path: readonly PropertyKey[]): Node {
+function findNearestNode(tree: Node, path: readonly PropertyKey[]): Node {
   const segments = path.filter(step => typeof step !== 'symbol');
   for (let length = segments.length; length > 0; length -= 1) {
     const node = findNodeAtLocation(tree, segments.slice(0, length));
@@ -105,12 +105,12 @@ function findDuplicates(
   node: Node,
   path: string,
 ): { readonly field: string; readonly node: Node }[] {
-  const names = new Set<string>();
+  const seenFields = new Set<string>();
   return (node.children ?? []).flatMap(child => {
     const [key, value] = child.type === 'property' ? (child.children ?? []) : [undefined, child];
     const name = key === undefined ? path : `${path}${path === '' ? '' : '.'}${key.value}`;
-    const isRepeated = key !== undefined && names.has(name);
-    names.add(name);
+    const isRepeated = key !== undefined && seenFields.has(name);
+    seenFields.add(name);
     const nestedDuplicates = value === undefined ? [] : findDuplicates(value, name);
     return isRepeated ? [{ field: name, node: child }, ...nestedDuplicates] : nestedDuplicates;
   });

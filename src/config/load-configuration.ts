@@ -35,7 +35,7 @@ export type LoadedConfiguration = ClusterConfiguration & {
   readonly localServer?: { readonly id: string; readonly bind: BindAddress } | undefined;
 };
 
-const sizeMaxBytes = mebibyte;
+const fileMaxBytes = mebibyte;
 const byteOrderMark = '\ufeff';
 
 /**
@@ -48,14 +48,14 @@ export const loadConfiguration = (
 ): LoadedConfiguration => {
   assertArgument('loadConfiguration', 'path', stringSchema, path);
   assertArgument('loadConfiguration', 'environment', z.object({}), environment);
-  const loaded = withEnvironment(loadFile(path), path, environment);
-  return { ...loaded, warnings: [...loaded.warnings, ...findEnvWarnings(path)] };
+  const configuration = withEnvironment(loadFile(path), path, environment);
+  return { ...configuration, warnings: [...configuration.warnings, ...findEnvWarnings(path)] };
 };
 
 /** Loads the configuration for `connect()`, ignoring `.env` lines that a client does not use. */
 export function loadClientConfiguration(path: string): LoadedConfiguration {
-  const loaded = loadFile(path);
-  return { ...loaded, nodes: applyClientEnvFile(loaded.nodes, path) };
+  const configuration = loadFile(path);
+  return { ...configuration, nodes: applyClientEnvFile(configuration.nodes, path) };
 }
 
 /** Loads the `security` section, which the environment cannot override. */
@@ -66,13 +66,13 @@ function loadFile(path: string): LoadedConfiguration {
   const text = readText(path);
   if (isXml(stripBom(text))) return loadXml(path, stripBom(text));
   const document = readJson(path, text);
-  const parsed = parseConfiguration(document.value);
-  if (parsed.type === 'invalid') {
-    const position = formatPosition(document.locate(parsed.path));
-    const location = parsed.field === '' ? 'the document' : `the field ${parsed.field}`;
-    throw new StartupError(`${path}: ${position}: ${location}: ${parsed.problem}; correct it`);
+  const parseResult = parseConfiguration(document.value);
+  if (parseResult.type === 'invalid') {
+    const position = formatPosition(document.locate(parseResult.path));
+    const location = parseResult.field === '' ? 'the document' : `the field ${parseResult.field}`;
+    throw new StartupError(`${path}: ${position}: ${location}: ${parseResult.problem}; correct it`);
   }
-  const { configuration } = parsed;
+  const { configuration } = parseResult;
   return {
     ...configuration,
     ...(configuration.security && { security: resolveSecurityPaths(configuration.security, path) }),
@@ -124,7 +124,7 @@ function readText(path: string): string {
     // Reading a pipe or a device could block forever.
     const stat = statSync(path);
     if (!stat.isFile()) throw loadError('not a regular file');
-    if (stat.size > sizeMaxBytes) throw loadError(`larger than ${sizeMaxBytes} bytes`);
+    if (stat.size > fileMaxBytes) throw loadError(`larger than ${fileMaxBytes} bytes`);
     const bytes = readFileSync(path);
     if (isUtf16(bytes)) throw new StartupError(`${path} is UTF-16; save it as UTF-8`);
     return bytes.toString('utf8');
@@ -150,7 +150,7 @@ function collectWarnings(
     const position = formatPosition(document.locate(field === undefined ? [] : [field]));
     warnings.push(`${path}: ${position}: ${problem}`);
   };
-  const count = Object.keys(nodes).length;
+  const serverCount = Object.keys(nodes).length;
   if (text.startsWith(byteOrderMark)) {
     warn(undefined, 'the byte order mark is ignored; save the file without it');
   }
@@ -158,11 +158,11 @@ function collectWarnings(
     const position = formatPosition(positionAt(text, text.indexOf('\uFFFD')));
     warnings.push(`${path}: ${position}: invalid UTF-8 is read as U+FFFD; save the file as UTF-8`);
   }
-  if (num_nodes !== undefined && num_nodes !== count) {
-    const servers = count === 1 ? '1 server' : `${count} servers`;
-    warn('num_nodes', `num_nodes is ${num_nodes}, but nodes lists ${servers}; using nodes`);
+  if (num_nodes !== undefined && num_nodes !== serverCount) {
+    const serverCountText = serverCount === 1 ? '1 server' : `${serverCount} servers`;
+    warn('num_nodes', `num_nodes is ${num_nodes}, but nodes lists ${serverCountText}; using nodes`);
   }
-  if (count === 2) {
+  if (serverCount === 2) {
     warn('nodes', 'a cluster of 2 servers needs both for a quorum and tolerates no failure; use 3');
   }
   return warnings;

@@ -1,5 +1,5 @@
 /** The error message of a strict object schema. */
-export function objectError(issue: {
+export function formatObjectError(issue: {
   code?: string;
   keys?: readonly string[] | undefined;
 }): string {

@@ -1,6 +1,6 @@
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
-import { objectError } from './object-error.ts';
+import { formatObjectError } from './object-error.ts';
 
 /**
  * The security modes, in the order in which a running cluster is secured. Processes in adjacent
@@ -15,8 +15,8 @@ const hashError = 'expected the ID:HASH value that "gossip-raft init" writes, no
 export const securitySchema = z.strictObject(
   {
     /**
-     * `require` (the default) demands TLS and tokens. `accept` and `connect` also allow plaintext and
-     * anonymous callers, for a rolling change from `off`.
+     * `require` (the default) demands TLS and tokens. `accept` and `connect` also allow plaintext
+     * and anonymous callers, for a rolling change from `off`.
      */
     mode: z
       .enum(securityModes, { error: 'expected "off", "accept", "connect" or "require"' })
@@ -41,7 +41,7 @@ export const securitySchema = z.strictObject(
       )
       .optional(),
   },
-  { error: objectError },
+  { error: formatObjectError },
 );
 
 export type SecuritySettings = z.infer<typeof securitySchema>;

@@ -3,7 +3,7 @@ import { StartupError } from '../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from './load-configuration.ts';
 
 /** Polling interval. `fs.watch` misses files that editors replace, and fails on some volumes. */
-const intervalMs = 500;
+const pollIntervalMs = 500;
 
 export type ConfigurationListener = {
   changed(configuration: LoadedConfiguration): void;
@@ -24,6 +24,6 @@ export function watchConfiguration(path: string, listener: ConfigurationListener
     }
     listener.changed(configuration);
   };
-  watchFile(path, { interval: intervalMs, persistent: false }, reload);
+  watchFile(path, { interval: pollIntervalMs, persistent: false }, reload);
   return () => unwatchFile(path, reload);
 }

@@ -9,7 +9,7 @@ import {
 } from '../common/addresses.ts';
 import { didYouMean, nearestName } from '../common/errors/did-you-mean.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
-import { serverName, serverNameRule } from '../common/server-name.ts';
+import { invalidServerNameMessage, serverNamePattern } from '../common/server-name.ts';
 import {
   type ClusterConfiguration,
   parseConfiguration,
@@ -32,7 +32,7 @@ export type XmlConfiguration = {
   readonly warnings: readonly string[];
 };
 
-const rootElements = [
+const knownRootElements = [
   'MyID',
   'ListenerAddress',
   'Peers',
@@ -43,7 +43,7 @@ const rootElements = [
 ];
 
 const nanosecondsPerMs = 1_000_000;
-const heartbeatsPerElection = 3;
+const heartbeatsPerElectionMin = 3;
 
 export const isXml = (text: string): boolean => text.trimStart().startsWith('<');
 
@@ -74,18 +74,18 @@ export function readXmlConfiguration(file: string, text: string): XmlConfigurati
     throw new StartupError(`${file}: the element ClusterConfig is missing; is it the right file?`);
   }
   const reader = new ElementReader(file, root as Element);
-  const warnings = reader.checkNames(rootElements);
-  const own = { id: reader.id('MyID'), ...reader.address('ListenerAddress') };
-  const peers = reader.peers().filter(peer => !isSameServer(peer, own));
-  for (const [index, { id }] of [own, ...peers].entries()) {
-    if ([own, ...peers].findIndex(server => server.id === id) === index) continue;
+  const warnings = reader.checkNames(knownRootElements);
+  const ownServer = { id: reader.id('MyID'), ...reader.address('ListenerAddress') };
+  const peers = reader.peers().filter(peer => !isSameServer(peer, ownServer));
+  for (const [index, { id }] of [ownServer, ...peers].entries()) {
+    if ([ownServer, ...peers].findIndex(server => server.id === id) === index) continue;
     throw reader.problem('Peers', `the ID ${id} appears more than once`);
   }
-  return { file, own, peers, timing: reader.timing(), warnings };
+  return { file, own: ownServer, peers, timing: reader.timing(), warnings };
 }
 
-const isSameServer = (server: Server, other: Server): boolean =>
-  server.id === other.id && isReachableAt(other, server);
+const isSameServer = (server: Server, otherServer: Server): boolean =>
+  server.id === otherServer.id && isReachableAt(otherServer, server);
 
 /**
  * Whether `address` refers to the listener. For a wildcard listener such as 0.0.0.0, only the port
@@ -111,8 +111,8 @@ class ElementReader {
   id(name: string): string {
     const text = this.#readText(name);
     const id = /^\d+$/.test(text) ? `n${Number(text)}` : text;
-    if (serverName.test(id)) return id;
-    throw this.problem(name, `${JSON.stringify(text)}, ${serverNameRule}`);
+    if (serverNamePattern.test(id)) return id;
+    throw this.problem(name, `${JSON.stringify(text)}, ${invalidServerNameMessage}`);
   }
 
   /** Reads an address. One without a host, such as `:8081`, means localhost. */
@@ -125,9 +125,9 @@ class ElementReader {
 
   /** Reads the peers from `<Peers><Peer>…</Peer></Peers>`, or from one `<Peers>` per peer. */
   peers(): readonly Server[] {
-    const lists = (this.#element['Peers'] ?? []).filter(list => list !== '');
+    const peerLists = (this.#element['Peers'] ?? []).filter(list => list !== '');
     const elements = [
-      ...lists.flatMap(list => this.#listPeers(list)),
+      ...peerLists.flatMap(list => this.#listPeers(list)),
       ...(this.#element['Peer'] ?? []),
     ];
     return elements.map(peer => {
@@ -155,10 +155,11 @@ class ElementReader {
 
   #listPeers(list: string | Element): readonly (string | Element)[] {
     if (typeof list === 'string') throw this.problem('Peers', 'expected Peer elements, not text');
-    const { Peer: peers, ...others } = list;
+    const { Peer: peers, ...otherChildren } = list;
     if (peers === undefined) return [list];
-    const other = Object.keys(others).find(name => name !== '#text');
-    if (other !== undefined) throw this.problem(other, 'unknown element in Peers, expected Peer');
+    const unknownChild = Object.keys(otherChildren).find(name => name !== '#text');
+    if (unknownChild !== undefined)
+      throw this.problem(unknownChild, 'unknown element in Peers, expected Peer');
     return peers;
   }
 
@@ -179,9 +180,12 @@ class ElementReader {
       const text = `${heartbeatMs} ms, expected less than the ElectionTimeout of ${electionMs} ms`;
       throw this.problem('HeartbeatTimeout', text);
     }
-    const requestedMs = Math.min(heartbeatMs, this.#readDurationMs('CommitTimeout'));
+    const configuredHeartbeatMs = Math.min(heartbeatMs, this.#readDurationMs('CommitTimeout'));
     // Shorten the interval if necessary, so that one lost heartbeat cannot trigger an election.
-    const intervalMs = Math.min(requestedMs, Math.floor(electionMs / heartbeatsPerElection));
+    const intervalMs = Math.min(
+      configuredHeartbeatMs,
+      Math.floor(electionMs / heartbeatsPerElectionMin),
+    );
     if (intervalMs < 1)
       throw this.problem('ElectionTimeout', `${electionMs} ms, expected at least 3`);
     return { heartbeatMs: intervalMs, electionMs, leaseMs: electionMs };
@@ -209,16 +213,16 @@ export function joinXmlConfigurations(configs: readonly XmlConfiguration[]): {
   readonly nodes: Readonly<Record<string, Endpoint>>;
   readonly timing: TimingValues;
 } {
-  const [first, ...others] = configs;
-  if (first === undefined) throw new StartupError('pass one XML file per server');
-  for (const other of others) assertSameTiming(first, other);
+  const [firstConfig, ...otherConfigs] = configs;
+  if (firstConfig === undefined) throw new StartupError('pass one XML file per server');
+  for (const otherConfig of otherConfigs) assertSameTiming(firstConfig, otherConfig);
   assertUniqueIds(configs);
   const nodes = new Map(configs.map(({ own: { id, host, port } }) => [id, { host, port }]));
   for (const config of configs) {
     for (const { id, host, port } of config.peers) {
       const knownAddress = nodes.get(id);
       // A single file describes the entire cluster. With several files, every peer needs one.
-      if (knownAddress === undefined && others.length > 0) {
+      if (knownAddress === undefined && otherConfigs.length > 0) {
         throw new StartupError(
           `${config.file}: the element Peers lists ${id}, but no file has that MyID; ` +
             'pass one XML file per server',
@@ -232,25 +236,27 @@ export function joinXmlConfigurations(configs: readonly XmlConfiguration[]): {
       nodes.set(id, { host, port });
     }
   }
-  return { nodes: Object.fromEntries(nodes), timing: first.timing };
+  return { nodes: Object.fromEntries(nodes), timing: firstConfig.timing };
 }
 
 /** Validates merged XML settings and fills in the defaults. Throws a StartupError if invalid. */
 export function completeConfiguration(
-  joined: ReturnType<typeof joinXmlConfigurations>,
+  mergedSettings: ReturnType<typeof joinXmlConfigurations>,
   files: readonly string[],
 ): ClusterConfiguration {
-  const parsed = parseConfiguration(joined);
-  if (parsed.type === 'valid') return parsed.configuration;
-  throw new StartupError(`${files.join(', ')}: ${parsed.field}: ${parsed.problem}; correct it`);
+  const parseResult = parseConfiguration(mergedSettings);
+  if (parseResult.type === 'valid') return parseResult.configuration;
+  throw new StartupError(
+    `${files.join(', ')}: ${parseResult.field}: ${parseResult.problem}; correct it`,
+  );
 }
 
 function assertUniqueIds(configs: readonly XmlConfiguration[]): void {
   const configsById = new Map<string, XmlConfiguration>();
   for (const config of configs) {
-    const duplicate = configsById.get(config.own.id);
-    if (duplicate !== undefined)
-      throw conflictError(config, 'MyID', `${duplicate.file} has the same ID`);
+    const duplicateConfig = configsById.get(config.own.id);
+    if (duplicateConfig !== undefined)
+      throw conflictError(config, 'MyID', `${duplicateConfig.file} has the same ID`);
     configsById.set(config.own.id, config);
   }
 }
@@ -258,13 +264,20 @@ function assertUniqueIds(configs: readonly XmlConfiguration[]): void {
 const conflictError = ({ file }: XmlConfiguration, element: string, detail: string): StartupError =>
   new StartupError(`${file}: the element ${element}: ${detail}; correct one of them`);
 
-function assertSameTiming(first: XmlConfiguration, other: XmlConfiguration): void {
-  const elements = { electionMs: 'ElectionTimeout', heartbeatMs: 'HeartbeatTimeout' } as const;
-  for (const [field, element] of Object.entries(elements)) {
-    const [firstMs, otherMs] = [first, other].map(
+function assertSameTiming(firstConfig: XmlConfiguration, otherConfig: XmlConfiguration): void {
+  const elementByField = {
+    electionMs: 'ElectionTimeout',
+    heartbeatMs: 'HeartbeatTimeout',
+  } as const;
+  for (const [field, element] of Object.entries(elementByField)) {
+    const [firstMs, otherMs] = [firstConfig, otherConfig].map(
       ({ timing }) => timing[field as keyof TimingValues],
     );
     if (firstMs === otherMs) continue;
-    throw conflictError(other, element, `${otherMs} ms here but ${firstMs} ms in ${first.file}`);
+    throw conflictError(
+      otherConfig,
+      element,
+      `${otherMs} ms here but ${firstMs} ms in ${firstConfig.file}`,
+    );
   }
 }

@@ -1,9 +1,9 @@
 import { createLog, hasPosition, type Log } from './state/log.ts';
 import { comparePositions, noPosition } from './state/position.ts';
 import { isMember } from './state/quorum.ts';
-import { nextBetween } from './state/random.ts';
-import { never, type Replica, syncPeers } from './state/replica.ts';
-import type { LeaseState, PullState, Recovery } from './state/replica-state.ts';
+import { nextRandomBetween } from './state/random.ts';
+import { distantPast, type Replica, syncPeers } from './state/replica.ts';
+import type { LeaseState, PullState, RecoveryState } from './state/replica-state.ts';
 import { addMs } from './state/time.ts';
 import type {
   ConfigId,
@@ -39,7 +39,7 @@ export const emptyMetadata: ReplicaMetadata = {
 };
 
 /** A configuration ID that sorts before every real one. */
-const noConfig: ConfigId = { term: 0 as Term, version: 0 };
+const noConfigId: ConfigId = { term: 0 as Term, version: 0 };
 
 /** Creates a replica at startup from the state on disk. */
 export function createReplica(options: ReplicaOptions): Replica {
@@ -77,7 +77,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     lastEmittedAt: new Map(),
     ownFact: { sequence: 0, mustRepublish: false, note: undefined },
     election: {
-      deadline: addMs(now, nextBetween(random, electionTimeoutMs, 2 * electionTimeoutMs)),
+      deadline: addMs(now, nextRandomBetween(random, electionTimeoutMs, 2 * electionTimeoutMs)),
       lostCount: 0,
       tally: new Set(),
       preVote: undefined,
@@ -85,9 +85,9 @@ export function createReplica(options: ReplicaOptions): Replica {
       preVoteFailedAt: new Map(),
     },
     // Start at heartbeat round 0, so that any leader heartbeat after a restart counts as new.
-    evidence: { seen: { term: persistent.term, round: 0 }, seenAt: now, suspectedAt: never },
+    evidence: { seen: { term: persistent.term, round: 0 }, seenAt: now, suspectedAt: distantPast },
     leases: restoreLeases(persistent, timings, now),
-    freshness: { horizon: undefined, clockTrustedSince: never },
+    freshness: { horizon: undefined, clockTrustedSince: distantPast },
     pulling: initPullState(now),
     disk: { unpersisted: [], isStalled: false },
     recovery: restoreRecovery(persistent, log, now),
@@ -117,15 +117,15 @@ function restoreMembership(
 ): Pick<Replica, 'config' | 'role' | 'departure' | 'newcomer'> {
   const wasRemoved = remembered.isDeparted && !isMember(config, identity);
   const activeConfig = wasRemoved ? undefined : config;
-  const leftConfig = wasRemoved ? config : undefined;
+  const removalConfig = wasRemoved ? config : undefined;
   return {
     config: activeConfig,
     role: activeConfig === undefined ? 'fresh' : 'follower',
-    departure: { state: wasRemoved ? 'done' : 'none', leftConfig },
+    departure: { state: wasRemoved ? 'done' : 'none', leftConfig: removalConfig },
     newcomer: {
       sponsor: undefined,
-      pendingConfigId: leftConfig?.id ?? noConfig,
-      pendingClusterId: leftConfig?.clusterId,
+      pendingConfigId: removalConfig?.id ?? noConfigId,
+      pendingClusterId: removalConfig?.clusterId,
       isMismatchReported: false,
       isWaitingReported: false,
       reportedMissing: '',
@@ -142,14 +142,14 @@ function isLogIntactAtBoot({ applied, remembered }: PersistentState, log: Log): 
 function restoreCommit(persistent: PersistentState, log: Log): Position {
   const { applied, remembered } = persistent;
   const { committed = noPosition } = remembered;
-  const isAhead =
+  const isSavedCommitAhead =
     committed.index > Math.max(applied.index, log.base.index) &&
     hasPosition(log, committed) &&
     comparePositions(committed, applied) > 0;
-  return isAhead ? committed : applied;
+  return isSavedCommitAhead ? committed : applied;
 }
 
-function restoreRecovery(persistent: PersistentState, log: Log, now: MonotonicMs): Recovery {
+function restoreRecovery(persistent: PersistentState, log: Log, now: MonotonicMs): RecoveryState {
   const { committed, removedFrom, isRecovering } = persistent.remembered;
   return {
     isRecovering: isRecovering || !isLogIntactAtBoot(persistent, log),
@@ -175,10 +175,10 @@ function restoreLeases(
   const leaseOwedMs = remembered.leaseOwedMs ?? (term > 0 ? leaseMs : 0);
   const mayHaveLease = leaseOwedMs > 0;
   return {
-    seenAt: mayHaveLease ? now : never,
+    seenAt: mayHaveLease ? now : distantPast,
     seenMs: leaseOwedMs,
     persistedMs: leaseOwedMs,
-    olderEndsAt: mayHaveLease ? addMs(now, leaseOwedMs) : never,
+    olderEndsAt: mayHaveLease ? addMs(now, leaseOwedMs) : distantPast,
     isOlderReleased: false,
     deferCommitUntil: undefined,
   };

@@ -1,4 +1,4 @@
-import { lastPosition, sizeOfAll, termAt } from './state/log.ts';
+import { lastPosition, termAt, totalEntryBytes } from './state/log.ts';
 import { comparePositions } from './state/position.ts';
 import type { Replica } from './state/replica.ts';
 import type { NodeId, Position, Role, Term } from './state/types.ts';
@@ -13,11 +13,14 @@ export function findViolations(replica: Replica): string[] {
     if (!holds) violations.push(invariant);
   };
   const { commit, log, role } = replica;
-  const last = lastPosition(log);
-  expect(last.term <= replica.term, 'I3: no entry has a term above the current term');
-  expect(commit.index <= last.index, 'I7: the commit position lies within the log');
+  const lastLogPosition = lastPosition(log);
+  expect(lastLogPosition.term <= replica.term, 'I3: no entry has a term above the current term');
+  expect(commit.index <= lastLogPosition.index, 'I7: the commit position lies within the log');
   expect(termAt(log, commit.index) === commit.term, 'I7: the committed entry is in the log');
-  expect(replica.durableIndex <= last.index, 'I8: the durable index lies within the log');
+  expect(
+    replica.durableIndex <= lastLogPosition.index,
+    'I8: the durable index lies within the log',
+  );
   expect(replica.applyIndex <= commit.index, 'I6: only committed entries are applied');
   expect(replica.applyIndex <= replica.durableIndex, 'only durable entries are applied');
   expect(
@@ -32,16 +35,18 @@ export function findViolations(replica: Replica): string[] {
     role !== 'leader' || replica.vote === replica.identity.id,
     'a leader has voted for itself',
   );
-  expect(log.tailBytes === sizeOfAll(log.tail), 'tailBytes equals the size of the log tail');
+  expect(log.tailBytes === totalEntryBytes(log.tail), 'tailBytes equals the size of the log tail');
   const configTerm = replica.config?.id.term ?? 0;
   expect(configTerm <= replica.term, 'I12: the configuration term is at most the current term');
   expect(
     role !== 'leader' || configTerm === replica.term,
     'I12: a leader’s configuration has the leader’s term',
   );
-  const runs = log.runs;
+  const termRuns = log.runs;
   expect(
-    runs.every((run, index) => index === 0 || run.term > (runs[index - 1]?.term ?? run.term)),
+    termRuns.every(
+      (run, index) => index === 0 || run.term > (termRuns[index - 1]?.term ?? run.term),
+    ),
     'I3: terms never decrease along the log',
   );
   return violations;
@@ -84,9 +89,9 @@ export function findRegressions(before: ReplicaSample, after: ReplicaSample): st
     !isSameTerm || before.vote === undefined || after.vote === before.vote,
     'I10: the vote does not change within a term',
   );
-  const ledThroughout = isSameTerm && before.role === 'leader' && after.role === 'leader';
+  const stayedLeader = isSameTerm && before.role === 'leader' && after.role === 'leader';
   expect(
-    !ledThroughout || comparePositions(after.last, before.last) >= 0,
+    !stayedLeader || comparePositions(after.last, before.last) >= 0,
     'I4: a leader only appends',
   );
   return violations;

@@ -2,11 +2,11 @@ import { unreachable } from '../common/assert.ts';
 import { onConnectionRefused } from './election/connection-refused.ts';
 import { advanceTransfer, onTransferLeadership } from './election/leadership-transfer.ts';
 import { confirmRounds } from './election/rounds.ts';
-import { buildEnvelope, onEnvelope, reconsiderVotes } from './gossip/envelope.ts';
+import { buildEnvelope, onEnvelope, recheckVoteGossip } from './gossip/envelope.ts';
 import { publishOwnFact } from './gossip/gossip.ts';
 import { onConnected, onHeartbeat, onHeartbeatReply } from './gossip/heartbeat.ts';
 import { advanceMembership, onChangeMembers } from './membership/reconfigure.ts';
-import { invalidateHorizon, learnHorizon } from './reads/bounded-staleness.ts';
+import { invalidateFreshnessBound, updateFreshnessBound } from './reads/bounded-staleness.ts';
 import { endCommitDeferral, invalidateLease } from './reads/leader-lease.ts';
 import { onRead, releaseReads, startReadRound } from './reads/read-index.ts';
 import { advanceRecovery, learnRecoveryTarget } from './recovery/log-loss.ts';
@@ -15,7 +15,7 @@ import { onPersisted } from './replication/append.ts';
 import { adoptCommit, advanceApply, advanceCommit } from './replication/commit.ts';
 import { onCompacted, onSnapshotFetched } from './replication/install-snapshot.ts';
 import { onPropose } from './replication/proposals.ts';
-import { onPullBatch, onPullRefused, openPull } from './replication/pull-entries.ts';
+import { onPullBatch, onPullRefused, openPullStream } from './replication/pull-entries.ts';
 import {
   onEntriesRead,
   onPullEntries,
@@ -71,7 +71,7 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
       break;
     case 'clockJumped':
       invalidateLease(replica);
-      invalidateHorizon(replica, context.now);
+      invalidateFreshnessBound(replica, context.now);
       break;
     case 'persisted':
       onPersisted(replica, event);
@@ -107,12 +107,12 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
 }
 
 function onMessage(replica: Replica, context: StepContext, message: Message): void {
-  const trust = onEnvelope(replica, context, message);
-  if (trust === 'stranger') return;
+  const senderTrust = onEnvelope(replica, context, message);
+  if (senderTrust === 'stranger') return;
   const { envelope, body } = message;
   const { from } = envelope;
   const peer = replica.peers.get(from);
-  if (trust === 'member' && peer !== undefined) onMemberMessage(replica, context, peer, body);
+  if (senderTrust === 'member' && peer !== undefined) onMemberMessage(replica, context, peer, body);
   else if (body.type === 'heartbeat') onHeartbeat(replica, context, from, body);
   else if (body.type === 'pullEntries') refusePull(replica, context, from, body, 'notServing');
   else if (body.type === 'heartbeatReply' && peer !== undefined)
@@ -131,15 +131,15 @@ function onMemberMessage(
       break;
     case 'heartbeatReply':
       onHeartbeatReply(context, peer, body);
-      learnHorizon(replica, body);
+      updateFreshnessBound(replica, body);
       learnRecoveryTarget(replica, peer.id, body);
       break;
     case 'requestVote':
-      reconsiderVotes(replica, context, peer);
+      recheckVoteGossip(replica, context, peer);
       context.outbox.push({ to: peer.id, body: { type: 'requestVoteReply' } });
       break;
     case 'requestVoteReply':
-      reconsiderVotes(replica, context, peer);
+      recheckVoteGossip(replica, context, peer);
       break;
     case 'pullEntries':
       onPullEntries(replica, context, peer.id, body);
@@ -180,20 +180,21 @@ function advanceReplica(replica: Replica, context: StepContext): void {
   }
   advanceRecovery(replica, context);
   advanceApply(replica, context);
-  findSource(replica, context);
+  ensureSyncSource(replica, context);
   servePullers(replica, context);
   reportPositions(replica, context);
 }
 
-function findSource(replica: Replica, context: StepContext): void {
+function ensureSyncSource(replica: Replica, context: StepContext): void {
   dropIdleSource(replica, context);
   if (replica.pulling.stream !== undefined || !mayPull(replica)) return;
-  const choice = chooseSource(replica, context.now);
-  if (choice === undefined) return;
+  const sourceChoice = chooseSource(replica, context.now);
+  if (sourceChoice === undefined) return;
   replica.pulling.sourceChangedAt = context.now;
-  replica.pulling.isDetour = choice.reason === 'leaderUnreachable' || choice.reason === 'noLeader';
-  emit(context, { type: 'sourceChosen', ...choice });
-  openPull(replica, context, choice.source, lastPosition(replica.log));
+  replica.pulling.isDetour =
+    sourceChoice.reason === 'leaderUnreachable' || sourceChoice.reason === 'noLeader';
+  emit(context, { type: 'sourceChosen', ...sourceChoice });
+  openPullStream(replica, context, sourceChoice.source, lastPosition(replica.log));
 }
 
 /**

@@ -11,7 +11,7 @@ import { shrinkPersistedLease } from './reads/leader-lease.ts';
 import { detectMajorityLoss, saveCommitIfDue } from './recovery/log-loss.ts';
 import { keepPullAlive } from './replication/pull-entries.ts';
 import { nextCommitUpdateDeadline } from './replication/serve-entries.ts';
-import { reviewSource } from './replication/sync-source.ts';
+import { reevaluateSource } from './replication/sync-source.ts';
 import { lastPosition } from './state/log.ts';
 import { isLinkUp, mayVote, type Replica } from './state/replica.ts';
 import { emit, type StepContext } from './state/step-context.ts';
@@ -46,9 +46,9 @@ export function onTick(replica: Replica, step: StepContext): void {
  */
 function deferElectionAfterPause(replica: Replica, step: StepContext): void {
   const { electionTimeoutMs, heartbeatIntervalMs } = replica.timings;
-  const lateMs = step.now - replica.heartbeatDeadline;
-  if (lateMs < electionTimeoutMs / 4) return;
-  const graceMs = Math.min(lateMs, 2 * heartbeatIntervalMs);
+  const tickDelayMs = step.now - replica.heartbeatDeadline;
+  if (tickDelayMs < electionTimeoutMs / 4) return;
+  const graceMs = Math.min(tickDelayMs, 2 * heartbeatIntervalMs);
   const earliestDeadline = addMs(step.now, graceMs);
   if (replica.election.deadline < earliestDeadline) replica.election.deadline = earliestDeadline;
 }
@@ -86,7 +86,7 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
     replica.pulling.lastAtHeartbeats[1],
     lastPosition(replica.log),
   ];
-  reviewSource(replica, step);
+  reevaluateSource(replica, step);
   keepPullAlive(replica, step);
 }
 

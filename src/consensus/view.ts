@@ -1,9 +1,9 @@
-import { describe, type ReplicaDescription } from './gossip/describe.ts';
+import { describeReplica, type ReplicaDescription } from './gossip/describe.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownServer } from './gossip/gossip.ts';
-import { isInstalled } from './membership/reconfigure.ts';
+import { isConfigInstalled } from './membership/reconfigure.ts';
 import { type ConfigRejection, checkConfig, type Sender } from './membership/validate-config.ts';
-import { getHorizon, getStalenessMs } from './reads/bounded-staleness.ts';
+import { getFreshnessBound, getStalenessMs } from './reads/bounded-staleness.ts';
 import {
   beginLeaseRead,
   type LeaseRead,
@@ -15,7 +15,7 @@ import { peekTimestamp } from './replication/timestamps.ts';
 import type { ClusterReference } from './state/cluster-identity.ts';
 import { positionAt } from './state/log.ts';
 import { getCluster, type Replica } from './state/replica.ts';
-import type { Horizon } from './state/replica-state.ts';
+import type { FreshnessBound } from './state/replica-state.ts';
 import type {
   Config,
   Envelope,
@@ -58,12 +58,12 @@ export type View = {
   readonly readRounds: number;
   /** The time of the last clock jump. Durations that started earlier may be underestimated. */
   readonly clockTrustedSince: MonotonicMs;
-  readonly horizon: Horizon | undefined;
+  readonly horizon: FreshnessBound | undefined;
   /**
    * Returns the maximum staleness of a read at the commit position `horizon.upTo`, allowing for
    * clock drift.
    */
-  staleMs(horizon: Horizon, now: MonotonicMs): number;
+  staleMs(horizon: FreshnessBound, now: MonotonicMs): number;
   leaseRemainingMs(now: MonotonicMs): number;
   /**
    * Starts a lease read. Returns undefined without a valid lease; the caller then needs a quorum
@@ -185,15 +185,17 @@ class ReplicaView implements View {
     return this.#replica.freshness.clockTrustedSince;
   }
 
-  get horizon(): Horizon | undefined {
-    return getHorizon(this.#replica);
+  get horizon(): FreshnessBound | undefined {
+    return getFreshnessBound(this.#replica);
   }
 
   get isConfigInstalled(): boolean {
-    return this.#replica.config !== undefined && isInstalled(this.#replica, this.#replica.config);
+    return (
+      this.#replica.config !== undefined && isConfigInstalled(this.#replica, this.#replica.config)
+    );
   }
 
-  staleMs(horizon: Horizon, now: MonotonicMs): number {
+  staleMs(horizon: FreshnessBound, now: MonotonicMs): number {
     return getStalenessMs(this.#replica, horizon, now);
   }
 
@@ -215,7 +217,7 @@ class ReplicaView implements View {
 
   membersBelow(commandLevel: number, { isBeginning = false } = {}): readonly NodeId[] {
     const { config, facts, identity } = this.#replica;
-    const below = config?.members.filter(({ id, isVoter }) => {
+    const outdatedMembers = config?.members.filter(({ id, isVoter }) => {
       // In a new cluster, assume that voters we have not heard from support the feature level.
       // Learners were added later and may run another version.
       const assumedLevel = isBeginning && isVoter ? commandLevel : 0;
@@ -223,7 +225,7 @@ class ReplicaView implements View {
         id === identity.id ? identity : (facts.get(id)?.fact ?? {});
       return supportedLevel < commandLevel;
     });
-    return below?.map(({ id }) => id) ?? [];
+    return outdatedMembers?.map(({ id }) => id) ?? [];
   }
 
   get ownSequence(): number {
@@ -255,7 +257,7 @@ class ReplicaView implements View {
   }
 
   describe(now: MonotonicMs): ReplicaDescription {
-    return describe(this.#replica, now);
+    return describeReplica(this.#replica, now);
   }
 }
 

@@ -39,23 +39,26 @@ export class CorruptBackupError extends Error {
   override readonly name = 'CorruptBackupError';
 }
 
-const encodeItem = (part: BackupItem): Buffer =>
-  part.type === 'record'
-    ? asBuffer(part.bytes)
-    : Buffer.concat([encodeBatchHeader(part.batch), part.batch.data]);
+const encodeItem = (backupItem: BackupItem): Buffer =>
+  backupItem.type === 'record'
+    ? asBuffer(backupItem.bytes)
+    : Buffer.concat([encodeBatchHeader(backupItem.batch), backupItem.batch.data]);
 
 export const decodeItem = (kind: BackupItem['type'], bytes: Buffer): BackupItem =>
   kind === 'record'
     ? { type: 'record', bytes, keys: countKeysInRecord(bytes) }
     : { type: 'batch', batch: decodeBatch(bytes) };
 
-export function* splitIntoChunks(part: BackupItem, item: number): Generator<BackupItemChunk> {
-  const bytes = encodeItem(part);
+export function* splitIntoChunks(
+  backupItem: BackupItem,
+  itemIndex: number,
+): Generator<BackupItemChunk> {
+  const bytes = encodeItem(backupItem);
   const sizeBytes = bytes.length;
   let offset = 0;
   do {
     const data = bytes.subarray(offset, offset + itemChunkMaxBytes);
-    yield { kind: part.type, item, offset, sizeBytes, data };
+    yield { kind: backupItem.type, item: itemIndex, offset, sizeBytes, data };
     offset += data.length;
   } while (offset < sizeBytes);
 }
@@ -71,7 +74,7 @@ export class ChunkAssembler {
   /** Returns the item if this chunk completes it. */
   add({ kind, item, offset, sizeBytes, data }: BackupItemChunk): BackupItem | undefined {
     if (offset === 0) this.#sizeBytes = sizeBytes;
-    const isNext =
+    const isExpectedChunk =
       item === this.#itemCount &&
       offset === this.#receivedBytes &&
       sizeBytes === this.#sizeBytes &&
@@ -79,10 +82,10 @@ export class ChunkAssembler {
       (offset === 0 || kind === this.#kind) &&
       offset + data.length <= sizeBytes &&
       (data.length > 0 || sizeBytes === 0);
-    if (!isNext) {
-      const expected = `byte ${this.#receivedBytes} of item ${this.#itemCount}`;
+    if (!isExpectedChunk) {
+      const expectedPosition = `byte ${this.#receivedBytes} of item ${this.#itemCount}`;
       throw new CorruptBackupError(
-        `expected ${expected}, but found byte ${offset} of item ${item}`,
+        `expected ${expectedPosition}, but found byte ${offset} of item ${item}`,
       );
     }
     this.#kind = kind;
@@ -132,22 +135,22 @@ export class BackupCounter {
     return this.#totals;
   }
 
-  add(part: BackupItem): void {
-    const bytes = encodeItem(part);
+  add(backupItem: BackupItem): void {
+    const bytes = encodeItem(backupItem);
     const { records, keys, bytes: previousBytes, checksum } = this.#totals;
     this.#totals = {
       ...this.#totals,
       bytes: previousBytes + bytes.length,
       checksum: crc32(bytes, checksum),
     };
-    if (part.type === 'batch') this.#addBatch(part.batch);
+    if (backupItem.type === 'batch') this.#addBatch(backupItem.batch);
     else {
-      this.#totals = { ...this.#totals, records: records + 1, keys: keys + part.keys };
+      this.#totals = { ...this.#totals, records: records + 1, keys: keys + backupItem.keys };
     }
   }
 
   #addBatch({ firstSeq, count }: ArchivedBatch): void {
-    const { batches, objects, firstSeq: first, lastSeq } = this.#totals;
+    const { batches, objects, firstSeq: backupFirstSeq, lastSeq } = this.#totals;
     if (batches > 0 && firstSeq !== lastSeq + 1) {
       throw new CorruptBackupError(`expected journal entry ${lastSeq + 1}, but found ${firstSeq}`);
     }
@@ -155,7 +158,7 @@ export class BackupCounter {
       ...this.#totals,
       batches: batches + 1,
       objects: objects + count,
-      firstSeq: batches === 0 ? firstSeq : first,
+      firstSeq: batches === 0 ? firstSeq : backupFirstSeq,
       lastSeq: firstSeq + count - 1,
     };
   }
@@ -181,7 +184,9 @@ export function assertBackupComplete(
   }
   if (header.lastSeq < header.firstSeq && batches === 0) return;
   if (batches > 0 && firstSeq === header.firstSeq && lastSeq === header.lastSeq) return;
-  const actual = batches === 0 ? 'none' : `${firstSeq} to ${lastSeq}`;
-  const expected = `${header.firstSeq} to ${header.lastSeq}`;
-  throw new CorruptBackupError(`expected journal entries ${expected}, but found ${actual}`);
+  const actualRange = batches === 0 ? 'none' : `${firstSeq} to ${lastSeq}`;
+  const expectedRange = `${header.firstSeq} to ${header.lastSeq}`;
+  throw new CorruptBackupError(
+    `expected journal entries ${expectedRange}, but found ${actualRange}`,
+  );
 }

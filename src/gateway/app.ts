@@ -9,20 +9,20 @@ import { addRoutes, type Route } from './http/route.ts';
 import { serveRequest } from './http/serve-request.ts';
 import * as listed from './routes.ts';
 
-const wildcardRank = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
+const getWildcardRank = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
 
 /** All routes of the gateway. Wildcard paths come last so that they do not shadow other routes. */
 export const routes: readonly Route[] = Object.values(listed)
   .flat()
-  .sort((a, b) => wildcardRank(a) - wildcardRank(b));
+  .sort((a, b) => getWildcardRank(a) - getWildcardRank(b));
 
 /** Creates the request listener, which tries the fast path and falls back to Koa. */
 export function createApp(context: GatewayContext): RequestListener {
   const tryFastPath = createFastPath(routes, context);
-  const handle = createKoaApp(context);
+  const koaListener = createKoaApp(context);
   return (request, response) => {
     request.url = stripOrigin(request.url);
-    if (!tryFastPath(request, response)) handle(request, response);
+    if (!tryFastPath(request, response)) koaListener(request, response);
   };
 }
 
@@ -39,10 +39,10 @@ export function createKoaApp(context: GatewayContext): RequestListener {
   // In strict mode, `/v1/kv/` (an empty key) does not match `/v1/kv` (all keys).
   const router = new Router({ strict: true });
   addRoutes(router, routes, context);
-  const findRoute = router.routes();
+  const routerMiddleware = router.routes();
   app.use((ctx, next) =>
     serveRequest(ctx as never, context, {
-      run: () => findRoute(ctx as never, next),
+      run: () => routerMiddleware(ctx as never, next),
       routeName: () => (ctx as { _matchedRoute?: string })._matchedRoute ?? 'none',
     }),
   );
@@ -52,8 +52,8 @@ export function createKoaApp(context: GatewayContext): RequestListener {
   });
   // Koa would otherwise log socket errors caused by clients.
   app.silent = true;
-  const handle = app.callback();
+  const koaListener = app.callback();
   return (request, response) => {
-    handle(request, response).catch((error: Error) => context.onError('', error));
+    koaListener(request, response).catch((error: Error) => context.onError('', error));
   };
 }

@@ -53,7 +53,9 @@ export type GatewayOptions = {
    * the network. Omit for a standalone gateway.
    */
   readonly ownServer?: string;
-  /** Receives warnings about addresses, certificates and handshakes. By default they are dropped. */
+  /**
+   * Receives warnings about addresses, certificates and handshakes. By default they are dropped.
+   */
   readonly onWarning?: (message: string) => void;
   /** Receives internal errors with their request ID. By default they become process warnings. */
   readonly onError?: (request: string, error: Error) => void;
@@ -96,7 +98,7 @@ export type RunningGateway = {
 };
 
 /** How long requests in flight have to finish when the gateway stops. */
-const drainMs = 2000;
+const drainTimeoutMs = 2000;
 const defaultStreamsMax = 10_000;
 
 /** Starts the HTTP gateway. Throws a StartupError if it cannot listen. */
@@ -109,16 +111,20 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   const client = uncheckedClient(publicClient);
   const context = createContext({ ...options, host }, client);
   const { streams, claims } = context;
-  const followMode = (): void => {
+  const syncSecurityMode = (): void => {
     const { mode } = credentials.current;
     context.securityMode = mode === 'off' ? undefined : mode;
   };
   const getScheme = (): Scheme => (context.securityMode === undefined ? 'http' : 'https');
-  followMode();
-  credentials.onChange(followMode);
-  const handle = createApp(context);
+  syncSecurityMode();
+  credentials.onChange(syncSecurityMode);
+  const requestListener = createApp(context);
   const connectionsMax = limits.httpConnectionsMax;
-  const server = createHttpServer(handle, { ...defaultHttpLimits, connectionsMax }, streams);
+  const server = createHttpServer(
+    requestListener,
+    { ...defaultHttpLimits, connectionsMax },
+    streams,
+  );
   const acceptor = acceptHttps(server, credentials, options.onWarning);
   const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
     acceptor.close();
@@ -126,19 +132,19 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     client.close();
     throw error;
   });
-  const announce = (): void => {
+  const advertiseGateway = (): void => {
     client.registerGateway(getAdvertisedEndpoint({ ...options, host }, address.port, getScheme()));
     const warning = context.securityMode === 'require' ? undefined : getExposureWarning(host);
     if (warning !== undefined) options.onWarning?.(warning);
   };
-  announce();
+  advertiseGateway();
   warnAboutHosts(options);
   credentials.onChange((current, previous) => {
-    if (current.mode !== previous.mode) announce();
+    if (current.mode !== previous.mode) advertiseGateway();
   });
-  const unwatch = watchConfiguration(configuration.path, {
-    changed: changed =>
-      client.setSeedServers(listSeedServers({ ...configuration, nodes: changed.nodes })),
+  const stopWatchingConfig = watchConfiguration(configuration.path, {
+    changed: newConfiguration =>
+      client.setSeedServers(listSeedServers({ ...configuration, nodes: newConfiguration.nodes })),
     // The servers report an invalid configuration. The gateway keeps the last valid server list.
     invalid: () => undefined,
   });
@@ -149,13 +155,13 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     },
     client: publicClient,
     stop: async () => {
-      unwatch();
+      stopWatchingConfig();
       acceptor.close();
       closeCredentials();
       // End pending claims so that workers can switch to another gateway immediately.
       claims.rejectAll();
       await close(server);
-      await claims.drain(drainMs);
+      await claims.drain(drainTimeoutMs);
       client.close();
     },
   };
@@ -270,9 +276,9 @@ function listen(
 }
 
 async function close(server: Server): Promise<void> {
-  const closed = new Promise<void>(resolve => server.close(() => resolve()));
+  const closePromise = new Promise<void>(resolve => server.close(() => resolve()));
   server.closeIdleConnections();
-  const timer = setTimeout(() => server.closeAllConnections(), drainMs);
-  await closed;
+  const timer = setTimeout(() => server.closeAllConnections(), drainTimeoutMs);
+  await closePromise;
   clearTimeout(timer);
 }

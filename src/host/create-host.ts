@@ -79,10 +79,10 @@ export type CreatedHost = HostContext & {
 
 /** Persists the commit position for the next start. Best effort: an older position is safe. */
 function persistCommit(host: Host, metadata: MetadataStore): void {
-  const committed = host.view().unsavedCommit;
-  if (committed === undefined) return;
+  const unsavedCommit = host.view().unsavedCommit;
+  if (unsavedCommit === undefined) return;
   try {
-    metadata.update({ committed });
+    metadata.update({ committed: unsavedCommit });
   } catch {
     // The disk failure is reported elsewhere, and losing this write is harmless.
   }
@@ -90,16 +90,16 @@ function persistCommit(host: Host, metadata: MetadataStore): void {
 
 async function stopAll(
   { host, applyLoop, snapshots, snapshotter }: HostContext,
-  tasks: readonly { stop(): void }[],
+  backgroundTasks: readonly { stop(): void }[],
 ): Promise<void> {
-  for (const task of tasks) task.stop();
+  for (const task of backgroundTasks) task.stop();
   host.stop();
   await applyLoop.stop();
   await snapshots.stop();
   await snapshotter.stop();
 }
 
-function runAll(effects: readonly Effect[], runEffect: (effect: Effect) => void): void {
+function runAllEffects(effects: readonly Effect[], runEffect: (effect: Effect) => void): void {
   for (const effect of effects) runEffect(effect);
 }
 
@@ -125,8 +125,8 @@ const createSnapshotter = (
     clock,
     intervalBytes: limits.snapshotIntervalBytes,
     lastSizeBytes: snapshot.sizeBytes,
-    onSaved: (position, saved, durationMs) => {
-      observer.snapshotSaved(position, saved, durationMs);
+    onSaved: (position, savedSnapshot, durationMs) => {
+      observer.snapshotSaved(position, savedSnapshot, durationMs);
       return compactor.snapshotSaved(position);
     },
     onFailure: error => observer.snapshotFailed(error),
@@ -136,23 +136,23 @@ const createInstaller = (
   { snapshotStore, observer }: HostOptions,
   host: Host,
   applyLoop: ApplyLoop,
-  failed: (error: Error) => void,
+  onFailure: (error: Error) => void,
 ): SnapshotInstaller =>
   new SnapshotInstaller({
     store: snapshotStore,
     fetched: position => host.dispatch({ type: 'snapshotFetched', position }),
-    install: fetched => {
-      applyLoop.replace(fetched);
-      observer.skippedTo(fetched.appliedIndex as LogIndex, host.view().commit.term);
+    install: fetchedState => {
+      applyLoop.replace(fetchedState);
+      observer.skippedTo(fetchedState.appliedIndex as LogIndex, host.view().commit.term);
     },
-    failed,
+    failed: onFailure,
   });
 
 /** Creates the background tasks, and the query executor that reads from them. */
 function createTasks(context: HostContext, options: HostOptions) {
   const { archive, observer, listener } = options;
-  const leases = new LeaseManager(context);
-  const expiry = new ExpiryTicker(context, options.limits);
+  const leaseManager = new LeaseManager(context);
+  const expiryTicker = new ExpiryTicker(context, options.limits);
   const dispatcher = new JobDispatcher(context);
   const scheduler = new Scheduler(context, options.calendar);
   const nodeLease = new NodeLease(context);
@@ -161,11 +161,18 @@ function createTasks(context: HostContext, options: HostOptions) {
     emit: event => observer.onEvent(event),
     halt: reason => listener.onHalt(reason),
   });
-  const clusterSettings = [expiry, new FeatureLevelManager(context), new QuotaManager(context)];
-  const tasks = [leases, ...clusterSettings, dispatcher, scheduler, nodeMonitor, customMachines];
-  const sources = { archive, leases, nodeLease, nodeMonitor, customMachines };
+  const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
+  const backgroundTasks = [
+    leaseManager,
+    ...settingsTasks,
+    dispatcher,
+    scheduler,
+    nodeMonitor,
+    customMachines,
+  ];
+  const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
   const queries = new QueryExecutor({ ...context, ...sources });
-  return { tasks, queries, dispatcher, nodeLease, customMachines };
+  return { tasks: backgroundTasks, queries, dispatcher, nodeLease, customMachines };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */
@@ -176,7 +183,7 @@ export function createHost(options: HostOptions): CreatedHost {
   const requests = new PendingRequests(host, timers);
   const compactor = createCompactor(options, host);
   const snapshotter = createSnapshotter(options, compactor);
-  const meter = new JobMeter(state, clock);
+  const jobMeter = new JobMeter(state, clock);
   const halt = (error: Error): void => listener.onHalt(error.message);
   const applyLoop = new ApplyLoop(state, log, timers, {
     applying: () => observer.applying?.(),
@@ -186,17 +193,17 @@ export function createHost(options: HostOptions): CreatedHost {
       snapshotter.onApplied(state, entry);
       observer.applied(entry, items);
       requests.applied(entry, items);
-      meter.applied(entry, items);
+      jobMeter.applied(entry, items);
     },
     advanced: index => {
       host.dispatch({ type: 'applied', index, commandLevel: state.level });
       customMachines.onStateChanged();
       requests.advanced(index);
-      meter.collect();
+      jobMeter.collect();
     },
     failed: halt,
   });
-  const snapshots = createInstaller(options, host, applyLoop, halt);
+  const snapshotInstaller = createInstaller(options, host, applyLoop, halt);
   const context: HostContext = {
     clock,
     timers,
@@ -206,23 +213,29 @@ export function createHost(options: HostOptions): CreatedHost {
     requests,
     counters: createCounters(),
     snapshotter,
-    snapshots,
+    snapshots: snapshotInstaller,
   };
   const { metadata, outbox } = options;
   const runEffect = createEffectRunner({ context, metadata, outbox, observer, listener });
-  const { tasks, queries, dispatcher, nodeLease, customMachines } = createTasks(context, options);
+  const {
+    tasks: backgroundTasks,
+    queries,
+    dispatcher,
+    nodeLease,
+    customMachines,
+  } = createTasks(context, options);
   return {
     ...context,
     queries,
     customMachines,
     dispatcher,
-    meter,
+    meter: jobMeter,
     dropLogBefore: index => compactor.dropBefore(index),
-    start(runStep = runAll) {
+    start(runStep = runAllEffects) {
       host.start(effects => runStep(effects, runEffect));
-      for (const task of tasks) task.start();
+      for (const task of backgroundTasks) task.start();
     },
     persistCommit: () => persistCommit(host, metadata),
-    stop: () => stopAll(context, [...tasks, nodeLease]),
+    stop: () => stopAll(context, [...backgroundTasks, nodeLease]),
   };
 }

@@ -19,11 +19,11 @@ export type LeaderSettings = {
 };
 
 /** Delay before retrying a proposal rejected during a leadership transfer or overload. */
-const retryMs = 100;
+const retryDelayMs = 100;
 /** Node.js timers overflow after about 24 days, so longer waits are split into days. */
-const sleepMaxMs = 24 * 60 * 60 * 1000;
+const timerDelayMaxMs = 24 * 60 * 60 * 1000;
 /** A due time that is always in the past, so the tick is proposed at once. */
-const alreadyDueMs = Number.NEGATIVE_INFINITY;
+const distantPastMs = Number.NEGATIVE_INFINITY;
 
 /**
  * Advances the replicated clock (log time) when no client is writing. The leader sets one timer for
@@ -36,7 +36,7 @@ export class ExpiryTicker {
   #timer:
     | { readonly dueMs: number; readonly term: number; readonly cancel: () => void }
     | undefined;
-  #isProposed = false;
+  #isProposalInFlight = false;
   #unsubscribe = (): void => undefined;
 
   constructor(context: HostContext, settings: LeaderSettings) {
@@ -59,7 +59,7 @@ export class ExpiryTicker {
   start(): void {
     // Reschedule whenever entries are applied. That covers winning an election too, because a new
     // leader first applies an entry of its own term.
-    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#schedule());
+    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#scheduleTick());
   }
 
   stop(): void {
@@ -68,30 +68,30 @@ export class ExpiryTicker {
   }
 
   /** Proposes a tick if one is due, and otherwise sets the timer for the next one. */
-  #schedule(): void {
-    if (this.#isProposed) return;
+  #scheduleTick(): void {
+    if (this.#isProposalInFlight) return;
     const { term, role } = this.#context.host.view();
     // State in the 0.1 format must not change until it is upgraded.
     const isUpgraded = this.#context.applyLoop.state.legacy === undefined;
-    const dueMs = role === 'leader' && isUpgraded ? this.#nextTickMs() : undefined;
-    if (this.#timer?.dueMs === dueMs && this.#timer?.term === term) return;
+    const dueAtMs = role === 'leader' && isUpgraded ? this.#nextTickAtMs() : undefined;
+    if (this.#timer?.dueMs === dueAtMs && this.#timer?.term === term) return;
     this.#cancelTimer();
-    if (dueMs === undefined) return;
-    const delayMs = dueMs - logTimeNow(this.#context);
+    if (dueAtMs === undefined) return;
+    const delayMs = dueAtMs - logTimeNow(this.#context);
     if (delayMs <= 0) this.#proposeTick();
-    else this.#setTimer(Math.min(delayMs, sleepMaxMs), { dueMs, term });
+    else this.#setTimer(Math.min(delayMs, timerDelayMaxMs), { dueMs: dueAtMs, term });
   }
 
   /** Returns the log time at which the next tick is due, or undefined if none is needed. */
-  #nextTickMs(): number | undefined {
+  #nextTickAtMs(): number | undefined {
     const { idempotency, clock } = this.#context.applyLoop.state;
-    if (idempotency.maxBytes !== this.#settings.idempotencyMaxBytes) return alreadyDueMs;
-    if (this.#pendingLimitUpdates().length > 0) return alreadyDueMs;
-    const dueMs = nextDueMs(this.#context.applyLoop.state);
-    const hasExpiringData = dueMs !== undefined || idempotency.uses.size > 0;
+    if (idempotency.maxBytes !== this.#settings.idempotencyMaxBytes) return distantPastMs;
+    if (this.#pendingLimitUpdates().length > 0) return distantPastMs;
+    const dueAtMs = nextDueMs(this.#context.applyLoop.state);
+    const hasExpiringData = dueAtMs !== undefined || idempotency.uses.size > 0;
     // Log time does not advance until the first command of a term.
     const isClockPaused = clock.term !== this.#context.host.view().term;
-    return isClockPaused && hasExpiringData ? alreadyDueMs : dueMs;
+    return isClockPaused && hasExpiringData ? distantPastMs : dueAtMs;
   }
 
   /** Returns the operations that bring the replicated limits in line with the configured ones. */
@@ -119,23 +119,30 @@ export class ExpiryTicker {
       idempotencyMaxBytes,
       operations: this.#pendingLimitUpdates(),
     } as const;
-    this.#isProposed = true;
+    this.#isProposalInFlight = true;
     requests.propose([encodeCommand(tick)], result => {
       if (result.type === 'appended') {
         requests.appliedAt(result.position, () => {
-          this.#isProposed = false;
+          this.#isProposalInFlight = false;
         });
-      } else this.#setTimer(retryMs, { dueMs: alreadyDueMs, term: this.#context.host.view().term });
+      } else
+        this.#setTimer(retryDelayMs, {
+          dueMs: distantPastMs,
+          term: this.#context.host.view().term,
+        });
     });
   }
 
-  #setTimer(delayMs: number, due: { readonly dueMs: number; readonly term: number }): void {
+  #setTimer(
+    delayMs: number,
+    tickDeadline: { readonly dueMs: number; readonly term: number },
+  ): void {
     const cancel = this.#context.timers.after(delayMs, () => {
       this.#timer = undefined;
-      this.#isProposed = false;
-      this.#schedule();
+      this.#isProposalInFlight = false;
+      this.#scheduleTick();
     });
-    this.#timer = { ...due, cancel };
+    this.#timer = { ...tickDeadline, cancel };
   }
 
   #cancelTimer(): void {

@@ -13,7 +13,7 @@ import {
 } from './core/journal-reader.ts';
 import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
-import { behindMinIndex, fromQueryError, type ReadRejection } from './core/rejection.ts';
+import { fromQueryError, minIndexRejection, type ReadRejection } from './core/rejection.ts';
 import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
 import type { CustomMachineManager } from './custom/custom-machines.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
@@ -54,7 +54,7 @@ type QueryServices = HostContext & {
   readonly customMachines: CustomMachineManager;
 };
 
-const staleAfterDiskRead: ReadRejection = {
+const staleDiskReadRejection: ReadRejection = {
   reason: 'tooStale',
   detail: 'the data exceeded the maximum staleness while it was being read from disk',
 };
@@ -77,26 +77,26 @@ export class QueryExecutor {
     const receivedAtMs = this.#context.host.now();
     if (!(await this.#hasApplied(options.minIndex, options.waitMaxMs))) {
       const { appliedIndex } = this.#context.applyLoop.state;
-      return { answer: undefined, refused: behindMinIndex(options.minIndex, appliedIndex) };
+      return { answer: undefined, refused: minIndexRejection(options.minIndex, appliedIndex) };
     }
-    const read = await this.#read(effectiveConsistency(name, options), () => ({
+    const readResult = await this.#read(effectiveConsistency(name, options), () => ({
       index: this.#context.applyLoop.state.appliedIndex,
       answer:
         options.isAllowed?.() === false ? undefined : this.#execute(name, query, receivedAtMs),
     }));
-    if ('refused' in read) return { answer: undefined, refused: read.refused };
+    if ('refused' in readResult) return { answer: undefined, refused: readResult.refused };
     const readAtMs = this.#context.host.now();
-    const { guarantee } = read;
-    const { index, answer } = read.value;
-    if (answer === undefined)
-      return { answer, refused: { reason: 'denied', detail: 'access denied' } };
+    const { guarantee } = readResult;
+    const { index, answer: getResult } = readResult.value;
+    if (getResult === undefined)
+      return { answer: getResult, refused: { reason: 'denied', detail: 'access denied' } };
     try {
-      const result = (await answer()) as QueryResult<Name>;
+      const result = (await getResult()) as QueryResult<Name>;
       if (guarantee.staleMs === undefined) return { answer: result, guarantee, index };
       // Disk reads happen after the read barrier has checked staleness, so check it again.
       const staleMs = guarantee.staleMs + this.#context.host.now() - readAtMs;
       if (staleMs > options.maxStalenessMs)
-        return { answer: undefined, refused: staleAfterDiskRead };
+        return { answer: undefined, refused: staleDiskReadRejection };
       return { answer: result, guarantee: { ...guarantee, staleMs }, index };
     } catch (error) {
       return { answer: undefined, refused: toRejection(error) };
@@ -177,16 +177,16 @@ export class QueryExecutor {
    */
   #keepAlive({ leases }: QueryFields<'leases.keepAlive'>, receivedAtMs: number) {
     const results = this.#context.leases.keepAlive(leases, receivedAtMs);
-    const replicated = this.#context.leases.replicate(results);
-    const expired = results
+    const replicationResult = this.#context.leases.replicate(results);
+    const expiredLeases = results
       .filter(({ ttlMs }) => ttlMs === 0)
       .map(({ lease }) => ({ lease, endsAt: this.#context.leases.expiryIndex(lease) }));
     return async (): Promise<QueryResult<'leases.keepAlive'>> => {
-      if (replicated !== undefined && !(await replicated)) {
+      if (replicationResult !== undefined && !(await replicationResult)) {
         throw new UndecidedError('the leader could not replicate the keep-alive; try again');
       }
-      for (const { lease, endsAt } of expired) {
-        const isApplied = endsAt === undefined || (await this.#hasApplied(endsAt));
+      for (const { lease, endsAt: expiryIndex } of expiredLeases) {
+        const isApplied = expiryIndex === undefined || (await this.#hasApplied(expiryIndex));
         // A lease that is still in the replicated state has not expired for certain: a new leader
         // could keep it alive.
         if (!isApplied || !this.#context.leases.hasEnded(lease)) {

@@ -21,14 +21,14 @@ export type EventLogOptions = {
 };
 
 const fileMaxBytes = 10 * mebibyte;
-const filesMax = 5;
+const logFilesMax = 5;
 /** Interval for aggregating frequent events and for rate limiting. */
 const summaryIntervalMs = 5000;
 /** Maximum lines per event type and interval. Further lines are only counted. */
 const linesPerKindMax = 10;
 
-type Pulled = Extract<ClusterEvent, { type: 'pulled' }>;
-type Committed = Extract<ClusterEvent, { type: 'committed' }>;
+type PulledEvent = Extract<ClusterEvent, { type: 'pulled' }>;
+type CommittedEvent = Extract<ClusterEvent, { type: 'committed' }>;
 
 /**
  * Writes cluster events to the terminal and to a rotating log file. To keep a busy cluster from
@@ -37,8 +37,8 @@ type Committed = Extract<ClusterEvent, { type: 'committed' }>;
 export class EventLog {
   readonly #options: EventLogOptions;
   readonly #logger: Logger;
-  #pullSummary: Pulled | undefined;
-  #commitSummary: Committed | undefined;
+  #pullSummary: PulledEvent | undefined;
+  #commitSummary: CommittedEvent | undefined;
   #lineCountsByKind = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
 
@@ -58,10 +58,10 @@ export class EventLog {
     if (event.type === 'pulled') {
       const count = event.count + (this.#pullSummary?.count ?? 0);
       this.#pullSummary = { ...event, count };
-      this.#summarizeSoon();
+      this.#scheduleSummary();
     } else if (event.type === 'committed') {
       this.#commitSummary = event;
-      this.#summarizeSoon();
+      this.#scheduleSummary();
     } else {
       const { level, text } = toEventMessage(event);
       this.#logRateLimited(event.type, level, text);
@@ -110,7 +110,7 @@ export class EventLog {
   }
 
   /** Logs the first event after an idle period at once. Later ones wait for the next summary. */
-  #summarizeSoon(): void {
+  #scheduleSummary(): void {
     if (this.#timer !== undefined) return;
     this.#timer = this.#startTimer();
     this.#logProgress();
@@ -121,7 +121,7 @@ export class EventLog {
   }
 
   #summarize(): void {
-    const isQuiet =
+    const wasIntervalIdle =
       this.#pullSummary === undefined &&
       this.#commitSummary === undefined &&
       this.#lineCountsByKind.size === 0;
@@ -132,7 +132,7 @@ export class EventLog {
         this.log('info', `suppressed ${suppressedCount} more "${kind}" lines`);
     }
     this.#lineCountsByKind = new Map();
-    if (!isQuiet) return;
+    if (!wasIntervalIdle) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
@@ -148,26 +148,30 @@ export class EventLog {
   }
 }
 
-const colors: Readonly<Record<string, (text: string) => string>> = {
+const colorByLevel: Readonly<Record<string, (text: string) => string>> = {
   warn: pc.yellow,
   error: pc.red,
 };
 
 function createEventLogger({ name, format: lineFormat, file }: EventLogOptions): Logger {
-  const line = (useColor: boolean) =>
+  const createTextFormat = (useColor: boolean) =>
     format.printf(({ timestamp, level, message }) => {
       // Errors carry stack traces, which keep their line breaks.
       const sanitize = level === 'error' ? escapeMultiline : escapeControls;
       const text = `${timestamp} ${level.padEnd(5)} ${name}  ${sanitize(String(message))}`;
-      return useColor ? (colors[level]?.(text) ?? text) : text;
+      return useColor ? (colorByLevel[level]?.(text) ?? text) : text;
     });
-  const json = format.printf(({ timestamp, level, message }) =>
+  const jsonFormat = format.printf(({ timestamp, level, message }) =>
     JSON.stringify({ time: timestamp, level, server: name, message }),
   );
   const logger = createLogger({
     level: 'info',
     format: format.timestamp(),
-    transports: [new transports.Console({ format: lineFormat === 'json' ? json : line(true) })],
+    transports: [
+      new transports.Console({
+        format: lineFormat === 'json' ? jsonFormat : createTextFormat(true),
+      }),
+    ],
   });
   // A line that cannot be written must not stop a server that can still serve.
   logger.on('error', () => undefined);
@@ -177,9 +181,9 @@ function createEventLogger({ name, format: lineFormat, file }: EventLogOptions):
     new transports.File({
       filename: file,
       options: { flags: 'a', mode: 0o600 },
-      format: lineFormat === 'json' ? json : line(false),
+      format: lineFormat === 'json' ? jsonFormat : createTextFormat(false),
       maxsize: fileMaxBytes,
-      maxFiles: filesMax,
+      maxFiles: logFilesMax,
       tailable: true,
     }),
   );

@@ -1,12 +1,12 @@
 /* Summarizes server logs for `gossip-raft loganalyze`. */
 
-type Count = readonly [kind: string, count: number];
-const sortByCount = (counts: Iterable<Count>): readonly Count[] =>
+type MessageCount = readonly [kind: string, count: number];
+const sortByCount = (counts: Iterable<MessageCount>): readonly MessageCount[] =>
   [...counts].sort(([, a], [, b]) => b - a);
 
 /** Formats the shutdown line that `loganalyze` parses: `has sent heartbeat 120, pullEntries 7`. */
-export const formatSentMessages = (byKind: Readonly<Record<string, number>>): string => {
-  const kinds = sortByCount(Object.entries(byKind));
+export const formatSentMessages = (countsByKind: Readonly<Record<string, number>>): string => {
+  const kinds = sortByCount(Object.entries(countsByKind));
   return `has sent ${kinds.map(([kind, count]) => `${kind} ${count}`).join(', ') || 'nothing'}`;
 };
 
@@ -16,16 +16,16 @@ type ServerReport = {
   readonly messages: Map<string, number>;
 };
 
-const textLine = /^(?<timestamp>\S+) +\w+ +(?<name>\S+) {2}(?<message>.*)$/;
+const textLinePattern = /^(?<timestamp>\S+) +\w+ +(?<name>\S+) {2}(?<message>.*)$/;
 const listeningPattern = /^listens on (?:http:\/\/)?\S*:(\d+)(?:,|$)/;
 const electionWonPattern = /^election won: leader of term (\d+)$/;
-const sent = /^has sent (.+)$/;
+const sentMessagesPattern = /^has sent (.+)$/;
 
-type Line = { readonly name: string; readonly message: string };
+type LogLine = { readonly name: string; readonly message: string };
 
 /** Parses a text or JSON log line. Returns undefined if the line is not recognized. */
-function parseLine(line: string): Line | undefined {
-  if (!line.startsWith('{')) return textLine.exec(line)?.groups as Line | undefined;
+function parseLine(line: string): LogLine | undefined {
+  if (!line.startsWith('{')) return textLinePattern.exec(line)?.groups as LogLine | undefined;
   try {
     const { server: name, message } = JSON.parse(line);
     return typeof name === 'string' && typeof message === 'string' ? { name, message } : undefined;
@@ -55,12 +55,12 @@ export function buildLogReport(logs: string): string | undefined {
     `servers   ${names.length}: ${names.join(', ')}`,
     `ports     ${ports.join(', ')}`,
     ...sortedServers.map(([name, { termsLed }]) => `led       ${name} ${formatTermsLed(termsLed)}`),
-    ...messageLines(sortedServers.map(([, { messages }]) => messages)),
+    ...formatMessageCounts(sortedServers.map(([, { messages }]) => messages)),
     '',
   ].join('\n');
 }
 
-function recordLine(servers: Map<string, ServerReport>, { name, message }: Line): void {
+function recordLine(servers: Map<string, ServerReport>, { name, message }: LogLine): void {
   const emptyReport: ServerReport = { ports: [], termsLed: [], messages: new Map() };
   const report = servers.get(name) ?? emptyReport;
   servers.set(name, report);
@@ -68,7 +68,7 @@ function recordLine(servers: Map<string, ServerReport>, { name, message }: Line)
   if (port !== undefined && !report.ports.includes(port)) report.ports.push(port);
   const [, term] = electionWonPattern.exec(message) ?? [];
   if (term !== undefined) report.termsLed.push(Number(term));
-  const [, counts = ''] = sent.exec(message) ?? [];
+  const [, counts = ''] = sentMessagesPattern.exec(message) ?? [];
   for (const [, kind = '', count] of counts.matchAll(/(\w+) (\d+)/g)) {
     report.messages.set(kind, (report.messages.get(kind) ?? 0) + Number(count));
   }
@@ -82,11 +82,13 @@ const formatTermsLed = (terms: readonly number[]): string => {
 };
 
 /** Formats one line per message kind, most frequent first. */
-function messageLines(counts: readonly ReadonlyMap<string, number>[]): readonly string[] {
-  const sums = new Map<string, number>();
+function formatMessageCounts(counts: readonly ReadonlyMap<string, number>[]): readonly string[] {
+  const totalsByKind = new Map<string, number>();
   for (const messages of counts) {
-    for (const [kind, count] of messages) sums.set(kind, (sums.get(kind) ?? 0) + count);
+    for (const [kind, count] of messages)
+      totalsByKind.set(kind, (totalsByKind.get(kind) ?? 0) + count);
   }
-  if (sums.size === 0) return ['messages  unknown: counts are logged only on a clean shutdown'];
-  return sortByCount(sums).map(([kind, count]) => `messages  ${kind} ${count}`);
+  if (totalsByKind.size === 0)
+    return ['messages  unknown: counts are logged only on a clean shutdown'];
+  return sortByCount(totalsByKind).map(([kind, count]) => `messages  ${kind} ${count}`);
 }

@@ -37,8 +37,8 @@ export function parseCertificates(
   label: string,
 ): [X509Certificate, ...X509Certificate[]] {
   const header = '-----BEGIN CERTIFICATE-----';
-  const [, ...blocks] = pem.split(header);
-  const [first, ...rest] = blocks.map((block, index) => {
+  const [, ...pemBlocks] = pem.split(header);
+  const [first, ...rest] = pemBlocks.map((block, index) => {
     try {
       return new X509Certificate(header + block);
     } catch (cause) {
@@ -67,29 +67,33 @@ export function parsePrivateKey(pem: string, label: string): KeyObject {
 }
 
 /**
- * Follows signatures from the first certificate of `chain` to a root in `trusted`. Returns the
+ * Follows signatures from the first certificate of `chain` to a root in `trustedRoots`. Returns the
  * path, root last, or undefined. This is not full path validation, which OpenSSL does in each
  * handshake; it serves to check files and to detect the removal of a CA.
  */
 export function findTrustPath(
   chain: readonly X509Certificate[],
-  trusted: readonly X509Certificate[],
+  trustedRoots: readonly X509Certificate[],
 ): X509Certificate[] | undefined {
   // A renewed CA may be listed beside its expired predecessor, so try the latest first.
-  const issuers = [...trusted, ...chain.slice(1)].sort(
+  const issuers = [...trustedRoots, ...chain.slice(1)].sort(
     (a, b) => Date.parse(b.validTo) - Date.parse(a.validTo),
   );
-  const visited = new Set<X509Certificate>();
-  const search = (certificate: X509Certificate): X509Certificate[] | undefined => {
-    if (trusted.includes(certificate) && isSignedBy(certificate, certificate)) return [certificate];
-    visited.add(certificate);
+  const visitedCertificates = new Set<X509Certificate>();
+  const findPathToRoot = (certificate: X509Certificate): X509Certificate[] | undefined => {
+    if (trustedRoots.includes(certificate) && isSignedBy(certificate, certificate))
+      return [certificate];
+    visitedCertificates.add(certificate);
     for (const issuer of issuers) {
-      const path = !visited.has(issuer) && isSignedBy(certificate, issuer) && search(issuer);
+      const path =
+        !visitedCertificates.has(issuer) &&
+        isSignedBy(certificate, issuer) &&
+        findPathToRoot(issuer);
       if (path) return [certificate, ...path];
     }
     return undefined;
   };
-  return chain[0] && search(chain[0]);
+  return chain[0] && findPathToRoot(chain[0]);
 }
 
 const isSignedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>

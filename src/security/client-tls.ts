@@ -22,16 +22,16 @@ export const shouldDialTls = (mode: SecurityMode, hasToken = false): boolean =>
  * server keeps its certificate when its address changes.
  */
 export const clientTlsOptions = (
-  { ca, own }: { readonly ca: string; readonly own?: KeyPair | undefined },
-  expected: ExpectedIdentity,
+  { ca, own: ownKeyPair }: { readonly ca: string; readonly own?: KeyPair | undefined },
+  expectedIdentity: ExpectedIdentity,
 ): ClientTlsOptions => ({
   secureContext: createSecureContext({
     ca,
-    ...(own && { cert: own.cert, key: own.key }),
+    ...(ownKeyPair && { cert: ownKeyPair.cert, key: ownKeyPair.key }),
     minVersion: minTlsVersion,
   }),
   checkServerIdentity: (_host, { subjectaltname }) => {
-    const message = findIdentityError(parseIdentity(subjectaltname), expected);
+    const message = findIdentityError(parseIdentity(subjectaltname), expectedIdentity);
     return message === undefined ? undefined : new Error(message);
   },
   servername: 'gossip-raft',

@@ -6,7 +6,7 @@ import type { SecuritySettings } from '../config/security-settings.ts';
 import { type Credentials, loadTlsMaterial, type MaterialOptions } from './credentials.ts';
 import { caFile, identityFiles } from './tls-files.ts';
 
-const pollMs = 500;
+const pollIntervalMs = 500;
 
 export type CredentialSource = {
   /** Configuration file to follow. Its `security` section takes precedence over `security`. */
@@ -32,9 +32,9 @@ export class CredentialStore {
   readonly #timer: NodeJS.Timeout;
   #settings: SecuritySettings;
   #current: Credentials;
-  #hasSection = false;
+  #hasSeenSecuritySection = false;
   #fileVersions: string;
-  #failure: { readonly message: string; count: number } | undefined;
+  #lastFailure: { readonly message: string; count: number } | undefined;
 
   /** Throws a StartupError if a required file is missing or invalid. */
   constructor({ path, security }: CredentialSource, options: CredentialStoreOptions = {}) {
@@ -48,7 +48,7 @@ export class CredentialStore {
     const { mode, adminTokenHash } = this.#settings;
     const tls = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, options);
     this.#current = { mode, adminTokenHash, tls };
-    this.#timer = setInterval(() => this.#poll(), pollMs).unref();
+    this.#timer = setInterval(() => this.#poll(), pollIntervalMs).unref();
   }
 
   get current(): Credentials {
@@ -63,30 +63,30 @@ export class CredentialStore {
 
   /** Rereads the files now. */
   reload(): void {
-    const previous = this.#current;
+    const previousCredentials = this.#current;
     const settingsError = this.#readSettings();
     const { mode, adminTokenHash } = this.#settings;
-    let tls = previous.tls;
+    let tls = previousCredentials.tls;
     try {
       const loadedTls = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, this.#options);
       if (!isDeepStrictEqual(loadedTls, tls)) tls = loadedTls;
-      this.#report(settingsError);
+      this.#reportFailure(settingsError);
     } catch (error) {
       if (!(error instanceof StartupError)) throw error;
-      const withoutTls =
+      const consequenceWithoutTls =
         mode === 'require'
           ? 'all connections are refused until this is fixed'
           : 'security stays off';
-      const result = tls ? 'the previous certificates stay in use' : withoutTls;
-      this.#report(`${error.message}; ${result}`);
+      const consequence = tls ? 'the previous certificates stay in use' : consequenceWithoutTls;
+      this.#reportFailure(`${error.message}; ${consequence}`);
     }
     // Without valid TLS files, `accept` and `connect` stay `off`. That is safe because they admit
     // anonymous callers anyway. Mode `require` must take effect regardless.
     const isOff = tls === undefined && mode !== 'require';
     const current: Credentials = { mode: isOff ? 'off' : mode, adminTokenHash, tls };
-    if (isDeepStrictEqual(current, previous)) return;
+    if (isDeepStrictEqual(current, previousCredentials)) return;
     this.#current = current;
-    for (const listener of [...this.#listeners]) listener(current, previous);
+    for (const listener of [...this.#listeners]) listener(current, previousCredentials);
   }
 
   close(): void {
@@ -96,7 +96,7 @@ export class CredentialStore {
 
   #poll(): void {
     const versions = this.#readFileVersions();
-    if (versions === this.#fileVersions && this.#failure === undefined) return;
+    if (versions === this.#fileVersions && this.#lastFailure === undefined) return;
     this.#fileVersions = versions;
     this.reload();
   }
@@ -109,7 +109,7 @@ export class CredentialStore {
       const settings = loadSecuritySettings(this.#path);
       if (settings !== undefined) {
         this.#settings = settings;
-        this.#hasSection = true;
+        this.#hasSeenSecuritySection = true;
         return undefined;
       }
     } catch (cause) {
@@ -118,20 +118,22 @@ export class CredentialStore {
     }
     // Keep the current mode: restoring an old configuration file must not disable security.
     const { mode } = this.#settings;
-    return this.#hasSection && mode !== 'off' ? `${error}; the mode stays "${mode}"` : undefined;
+    return this.#hasSeenSecuritySection && mode !== 'off'
+      ? `${error}; the mode stays "${mode}"`
+      : undefined;
   }
 
   /**
    * Warns when a reload fails twice in a row with the same message. A single failure is normal,
    * because a certificate and its key are replaced one after the other.
    */
-  #report(message: string | undefined): void {
-    if (message !== this.#failure?.message) {
-      this.#failure = message === undefined ? undefined : { message, count: 0 };
+  #reportFailure(message: string | undefined): void {
+    if (message !== this.#lastFailure?.message) {
+      this.#lastFailure = message === undefined ? undefined : { message, count: 0 };
     }
-    if (this.#failure === undefined) return;
-    this.#failure.count += 1;
-    if (this.#failure.count === 2) this.#options.warn?.(this.#failure.message);
+    if (this.#lastFailure === undefined) return;
+    this.#lastFailure.count += 1;
+    if (this.#lastFailure.count === 2) this.#options.warn?.(this.#lastFailure.message);
   }
 
   #readFileVersions(): string {

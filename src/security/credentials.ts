@@ -39,14 +39,19 @@ export type TlsMaterial = {
  * TLS settings with which every handshake fails. `ca` is a placeholder, because an empty value
  * would make Node.js trust the public root CAs.
  */
-const trustNothing: TlsMaterial = { ca: 'none', authorities: [], own: undefined, https: undefined };
+const emptyTrustStore: TlsMaterial = {
+  ca: 'none',
+  authorities: [],
+  own: undefined,
+  https: undefined,
+};
 
 /**
  * Returns the CAs and certificate for outgoing connections. Always defined in mode `require`, so
  * that invalid TLS files never cause a fallback to plaintext.
  */
 export const getDialMaterial = ({ mode, tls }: Credentials): TlsMaterial | undefined =>
-  tls ?? (mode === 'require' ? trustNothing : undefined);
+  tls ?? (mode === 'require' ? emptyTrustStore : undefined);
 
 export type OwnCertificate = KeyPair & CertificateInfo & { readonly rootFingerprint: string };
 
@@ -64,11 +69,11 @@ export function loadTlsMaterial(
   { tls: directory, https }: SecuritySettings,
   { identity, ca, servesHttps }: MaterialOptions,
 ): TlsMaterial {
-  const trusted = ca === undefined ? readCaBundle(directory) : parseCertificates(ca, 'the CA');
+  const trustedRoots = ca === undefined ? readCaBundle(directory) : parseCertificates(ca, 'the CA');
   return {
-    ca: formatCertificates(trusted),
-    authorities: trusted.map(describeCertificate),
-    own: identity && loadOwnCertificate(directory, identity, trusted),
+    ca: formatCertificates(trustedRoots),
+    authorities: trustedRoots.map(describeCertificate),
+    own: identity && loadOwnCertificate(directory, identity, trustedRoots),
     https: servesHttps && https ? loadKeyPair(https, 'check security.https').pair : undefined,
   };
 }
@@ -84,14 +89,14 @@ const mutualTlsUsages = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
 function loadOwnCertificate(
   directory: string,
   identity: ExpectedIdentity,
-  trusted: readonly X509Certificate[],
+  trustedRoots: readonly X509Certificate[],
 ): OwnCertificate {
   const files = identityFiles(directory, identity);
   const command = `gossip-raft tls issue ${identity.kind} ${identity.name ?? 'NAME'}`;
   const { pair, chain } = loadKeyPair(files, `create it with "${command}"`);
   const [leaf] = chain;
-  const path = findTrustPath(chain, trusted) ?? [];
-  const root = path.at(-1);
+  const trustPath = findTrustPath(chain, trustedRoots) ?? [];
+  const root = trustPath.at(-1);
   if (root === undefined) {
     throw new StartupError(
       `${files.cert}: the certificate is not signed by a trusted CA: its issuer ` +
@@ -99,7 +104,7 @@ function loadOwnCertificate(
     );
   }
   const info = describeCertificate(leaf);
-  const error = findValidityError(path) ?? findIdentityError(info.identity, identity);
+  const error = findValidityError(trustPath) ?? findIdentityError(info.identity, identity);
   if (error !== undefined) throw new StartupError(`${files.cert}: ${error}`);
   const { keyUsage = mutualTlsUsages } = leaf;
   if (identity.kind !== 'user' && !mutualTlsUsages.every(usage => keyUsage.includes(usage))) {

@@ -8,10 +8,10 @@ export type Identity = { readonly kind: IdentityKind; readonly name: string };
  */
 export type ExpectedIdentity = { readonly kind: IdentityKind; readonly name?: string | undefined };
 
-const scheme = 'gossip-raft://';
+const uriScheme = 'gossip-raft://';
 
 export const identityUri = ({ kind, name = 'NAME' }: ExpectedIdentity): string =>
-  `${scheme}${kind}/${name}`;
+  `${uriScheme}${kind}/${name}`;
 
 export const formatIdentity = ({ kind, name }: ExpectedIdentity): string =>
   name === undefined ? `a ${kind}` : `${kind} ${name}`;
@@ -28,21 +28,25 @@ export const listAltNames = (
 
 /** Returns undefined unless the subject alternative names contain exactly one identity. */
 export function parseIdentity(subjectAltName: string | undefined): Identity | undefined {
-  const [uri, ...others] = listAltNames(subjectAltName, 'URI').filter(u => u.startsWith(scheme));
-  if (uri === undefined || others.length > 0) return undefined;
-  const [, kindText, name] = /^(\w+)\/([^/\s]+)$/.exec(uri.slice(scheme.length)) ?? [];
-  const kind = identityKinds.find(known => known === kindText);
+  const [uri, ...otherUris] = listAltNames(subjectAltName, 'URI').filter(altName =>
+    altName.startsWith(uriScheme),
+  );
+  if (uri === undefined || otherUris.length > 0) return undefined;
+  const [, kindText, name] = /^(\w+)\/([^/\s]+)$/.exec(uri.slice(uriScheme.length)) ?? [];
+  const kind = identityKinds.find(candidateKind => candidateKind === kindText);
   return kind === undefined || name === undefined ? undefined : { kind, name };
 }
 
-/** Returns an error message unless `actual` is the expected identity. */
+/** Returns an error message unless `actualIdentity` is the expected identity. */
 export function findIdentityError(
-  actual: Identity | undefined,
-  expected: ExpectedIdentity,
+  actualIdentity: Identity | undefined,
+  expectedIdentity: ExpectedIdentity,
 ): string | undefined {
-  const isNameAllowed = expected.name === undefined || actual?.name === expected.name;
-  if (actual?.kind === expected.kind && isNameAllowed) return undefined;
-  const actualLabel = actual === undefined ? 'no single identity' : formatIdentity(actual);
-  const expectedLabel = `${formatIdentity(expected)} (URI ${identityUri(expected)})`;
+  const isNameAllowed =
+    expectedIdentity.name === undefined || actualIdentity?.name === expectedIdentity.name;
+  if (actualIdentity?.kind === expectedIdentity.kind && isNameAllowed) return undefined;
+  const actualLabel =
+    actualIdentity === undefined ? 'no single identity' : formatIdentity(actualIdentity);
+  const expectedLabel = `${formatIdentity(expectedIdentity)} (URI ${identityUri(expectedIdentity)})`;
   return `the certificate names ${actualLabel}, expected ${expectedLabel}`;
 }

@@ -2,7 +2,7 @@ import { createCipheriv, createDecipheriv, hkdfSync, randomBytes } from 'node:cr
 import { deflateSync, inflateSync } from 'node:zlib';
 import { z } from 'zod';
 import { StartupError } from '../common/errors/startup-error.ts';
-import { serverName } from '../common/server-name.ts';
+import { serverNamePattern } from '../common/server-name.ts';
 import { mebibyte } from '../common/types.ts';
 
 const invitationSchema = z.object({
@@ -16,7 +16,7 @@ const invitationSchema = z.object({
 export type Invitation = z.infer<typeof invitationSchema>;
 
 const joinFilesSchema = z.object({
-  name: z.string().regex(serverName),
+  name: z.string().regex(serverNamePattern),
   address: z.string(),
   configuration: z.string(),
   cert: z.string(),
@@ -25,7 +25,7 @@ const joinFilesSchema = z.object({
 /** The new server's files, which the cluster stores encrypted. */
 export type JoinFiles = z.infer<typeof joinFilesSchema>;
 
-const prefix = 'gri_';
+const invitationPrefix = 'gri_';
 const cipherName = 'aes-256-gcm';
 const nonceBytes = 12;
 const tagBytes = 16;
@@ -37,14 +37,15 @@ export const createInvitationSecret = (): string => randomBytes(32).toString('ba
  * incorrectly.
  */
 export const formatInvitation = (invitation: Invitation): string =>
-  prefix + deflateSync(JSON.stringify(invitation)).toString('base64url');
+  invitationPrefix + deflateSync(JSON.stringify(invitation)).toString('base64url');
 
 /** Throws a StartupError, which never quotes the text, if the invitation is malformed. */
 export function parseInvitation(text: string): Invitation {
-  const advice = `expected the whole line that "gossip-raft member invite" printed (${prefix}...)`;
-  if (!text.startsWith(prefix)) throw new StartupError(`the input is not an invitation; ${advice}`);
+  const advice = `expected the whole line that "gossip-raft member invite" printed (${invitationPrefix}...)`;
+  if (!text.startsWith(invitationPrefix))
+    throw new StartupError(`the input is not an invitation; ${advice}`);
   try {
-    const bytes = Buffer.from(text.slice(prefix.length), 'base64url');
+    const bytes = Buffer.from(text.slice(invitationPrefix.length), 'base64url');
     const json = inflateSync(bytes, { maxOutputLength: mebibyte }).toString();
     return invitationSchema.parse(JSON.parse(json));
   } catch {
@@ -67,13 +68,16 @@ export function sealJoinFiles(secret: string, files: JoinFiles): Buffer {
 }
 
 /** Reverses `sealJoinFiles`. Throws a StartupError if the secret or the bytes are wrong. */
-export function openJoinFiles(secret: string, sealed: Buffer): JoinFiles {
+export function openJoinFiles(secret: string, encryptedFiles: Buffer): JoinFiles {
   try {
-    const nonce = sealed.subarray(0, nonceBytes);
+    const nonce = encryptedFiles.subarray(0, nonceBytes);
     const key = deriveKey(secret, 'encryption');
     const cipher = createDecipheriv(cipherName, key, nonce, { authTagLength: tagBytes });
-    cipher.setAuthTag(sealed.subarray(-tagBytes));
-    const plaintext = [cipher.update(sealed.subarray(nonceBytes, -tagBytes)), cipher.final()];
+    cipher.setAuthTag(encryptedFiles.subarray(-tagBytes));
+    const plaintext = [
+      cipher.update(encryptedFiles.subarray(nonceBytes, -tagBytes)),
+      cipher.final(),
+    ];
     return joinFilesSchema.parse(JSON.parse(Buffer.concat(plaintext).toString()));
   } catch {
     throw new StartupError('the stored credentials cannot be decrypted; create a new invitation');

@@ -55,28 +55,28 @@ type PendingHandshake = { readonly socket: Socket; readonly timer: NodeJS.Timeou
 /** The first byte of a TLS connection (RFC 8446, 5.1). */
 const handshakeRecordType = 0x16;
 const defaultTimeoutMs = 10_000;
-const expiryCheckMs = 10_000;
-const plaintextReason = 'the client does not use TLS, which this listener requires';
+const expiryCheckIntervalMs = 10_000;
+const plaintextRejectionReason = 'the client does not use TLS, which this listener requires';
 
 /**
  * Serves plaintext and TLS on one port, as the security mode allows. TLS checks certificates only
  * during the handshake, so the acceptor closes connections that later cease to be allowed.
  */
 export class TlsAcceptor {
-  readonly #store: CredentialStore;
+  readonly #credentialStore: CredentialStore;
   readonly #options: TlsAcceptorOptions;
-  readonly #admitted = new Map<Socket, AdmittedConnection>();
+  readonly #admittedConnections = new Map<Socket, AdmittedConnection>();
   /**
    * Unfinished handshakes, keyed by local and remote address and port. A TLS socket has the same
    * key as the TCP socket that it wraps.
    */
-  readonly #pending = new Map<string, PendingHandshake>();
-  readonly #servers = new WeakMap<TlsMaterial, Server>();
+  readonly #pendingHandshakes = new Map<string, PendingHandshake>();
+  readonly #tlsServers = new WeakMap<TlsMaterial, Server>();
   readonly #unsubscribe: () => void;
-  readonly #timer = setInterval(() => this.recheck(), expiryCheckMs).unref();
+  readonly #timer = setInterval(() => this.recheck(), expiryCheckIntervalMs).unref();
 
   constructor(store: CredentialStore, options: TlsAcceptorOptions) {
-    this.#store = store;
+    this.#credentialStore = store;
     this.#options = options;
     this.#unsubscribe = store.onChange(() => this.recheck());
   }
@@ -87,33 +87,33 @@ export class TlsAcceptor {
       socket.destroy();
     };
     socket.on('error', destroy);
-    if (this.#store.current.mode === 'off') {
+    if (this.#credentialStore.current.mode === 'off') {
       this.#admitPlaintext(socket);
       return;
     }
-    this.#startDeadline(socket);
+    this.#startHandshakeDeadline(socket);
     const detectProtocol = (): void => {
       const bytes: Buffer | null = socket.read();
       if (bytes === null) return;
       socket.off('readable', detectProtocol).off('end', destroy).unshift(bytes);
       // The stream leaves paused mode one tick after its last `readable` listener is removed.
-      process.nextTick(() => this.#route(socket, bytes[0] === handshakeRecordType));
+      process.nextTick(() => this.#routeByProtocol(socket, bytes[0] === handshakeRecordType));
     };
     socket.on('readable', detectProtocol).on('end', destroy);
   }
 
   connectionOf(socket: Socket): Connection | undefined {
-    return this.#admitted.get(socket)?.connection;
+    return this.#admittedConnections.get(socket)?.connection;
   }
 
   connections(): Connection[] {
-    return [...this.#admitted.values()].map(({ connection }) => connection);
+    return [...this.#admittedConnections.values()].map(({ connection }) => connection);
   }
 
   /** Closes the connections that are no longer allowed. Call it when `isRevoked` changes. */
   recheck(): void {
-    for (const [socket, admitted] of this.#admitted) {
-      const reason = this.#findRejection(admitted);
+    for (const [socket, admittedConnection] of this.#admittedConnections) {
+      const reason = this.#findRejection(admittedConnection);
       if (reason !== undefined) this.#reject(socket, reason);
     }
   }
@@ -122,33 +122,33 @@ export class TlsAcceptor {
   close(): void {
     clearInterval(this.#timer);
     this.#unsubscribe();
-    for (const { socket } of this.#pending.values()) socket.destroy();
+    for (const { socket } of this.#pendingHandshakes.values()) socket.destroy();
   }
 
-  #startDeadline(socket: Socket): void {
+  #startHandshakeDeadline(socket: Socket): void {
     const key = endpointsKey(socket);
     const timer = setTimeout(() => {
       if (socket.writableEnded) socket.destroy();
       else this.#reject(socket, 'timed out waiting for a request or a TLS handshake');
     }, this.#options.timeoutMs ?? defaultTimeoutMs).unref();
-    this.#pending.set(key, { socket, timer });
+    this.#pendingHandshakes.set(key, { socket, timer });
     socket.once('close', () => {
       clearTimeout(timer);
-      if (this.#pending.get(key)?.socket === socket) this.#pending.delete(key);
+      if (this.#pendingHandshakes.get(key)?.socket === socket) this.#pendingHandshakes.delete(key);
     });
   }
 
-  #route(socket: Socket, isTls: boolean): void {
+  #routeByProtocol(socket: Socket, isTls: boolean): void {
     if (socket.destroyed) return;
-    const { tls } = this.#store.current;
+    const { tls } = this.#credentialStore.current;
     if (isTls && tls !== undefined) {
-      (this.#servers.get(tls) ?? this.#createServer(tls)).emit('connection', socket);
+      (this.#tlsServers.get(tls) ?? this.#createServer(tls)).emit('connection', socket);
     } else if (this.#allowsPlaintext(socket)) {
       this.#admitPlaintext(socket);
     } else if (tls === undefined) {
       this.#reject(socket, 'this listener requires TLS, but its TLS files are invalid');
     } else {
-      this.#options.rejected(remoteAddress(socket), plaintextReason);
+      this.#options.rejected(remoteAddress(socket), plaintextRejectionReason);
       // Closing with unread input would reset the connection and discard the response.
       socket.resume().end(this.#options.plaintextResponse ?? '');
     }
@@ -156,11 +156,11 @@ export class TlsAcceptor {
 
   #createServer(tls: TlsMaterial): Server {
     const { alpn, requestsCertificate = false, servesHttps } = this.#options;
-    const pair = (servesHttps ? tls.https : undefined) ?? tls.own;
+    const keyPair = (servesHttps ? tls.https : undefined) ?? tls.own;
     const server = createServer({
       ca: tls.ca,
-      cert: pair?.cert,
-      key: pair?.key,
+      cert: keyPair?.cert,
+      key: keyPair?.key,
       minVersion: minTlsVersion,
       ALPNProtocols: alpn && [...alpn],
       requestCert: requestsCertificate,
@@ -173,7 +173,7 @@ export class TlsAcceptor {
       const reason = describeTlsError(error) ?? error.code ?? error.message;
       this.#reject(socket, `TLS handshake failed: ${reason}`);
     });
-    this.#servers.set(tls, server);
+    this.#tlsServers.set(tls, server);
     return server;
   }
 
@@ -199,45 +199,45 @@ export class TlsAcceptor {
     this.#admit({ connection, chain, verifiedCa });
   }
 
-  #admit(admitted: AdmittedConnection): void {
-    const { socket } = admitted.connection;
-    const reason = this.#findRejection(admitted);
+  #admit(admittedConnection: AdmittedConnection): void {
+    const { socket } = admittedConnection.connection;
+    const reason = this.#findRejection(admittedConnection);
     if (reason !== undefined) {
       this.#reject(socket, reason);
       return;
     }
-    if (this.#pending.size > 0) {
+    if (this.#pendingHandshakes.size > 0) {
       const key = endpointsKey(socket);
-      clearTimeout(this.#pending.get(key)?.timer);
-      this.#pending.delete(key);
+      clearTimeout(this.#pendingHandshakes.get(key)?.timer);
+      this.#pendingHandshakes.delete(key);
     }
-    this.#admitted.set(socket, admitted);
-    socket.once('close', () => this.#admitted.delete(socket));
-    this.#options.admit(admitted.connection);
+    this.#admittedConnections.set(socket, admittedConnection);
+    socket.once('close', () => this.#admittedConnections.delete(socket));
+    this.#options.admit(admittedConnection.connection);
   }
 
-  #findRejection(admitted: AdmittedConnection): string | undefined {
-    const { socket, isTls, peer } = admitted.connection;
-    if (!isTls) return this.#allowsPlaintext(socket) ? undefined : plaintextReason;
-    const ca = this.#store.current.tls?.ca;
+  #findRejection(admittedConnection: AdmittedConnection): string | undefined {
+    const { socket, isTls, peer } = admittedConnection.connection;
+    if (!isTls) return this.#allowsPlaintext(socket) ? undefined : plaintextRejectionReason;
+    const ca = this.#credentialStore.current.tls?.ca;
     if (peer === undefined || ca === undefined) return undefined;
     if (this.#options.isRevoked?.(peer)) return 'the certificate is revoked';
-    if (ca !== admitted.verifiedCa) {
-      const path = findTrustPath(admitted.chain, parseCertificates(ca, 'the CA'));
+    if (ca !== admittedConnection.verifiedCa) {
+      const path = findTrustPath(admittedConnection.chain, parseCertificates(ca, 'the CA'));
       if (path === undefined) return 'the CA of the certificate is no longer trusted';
-      admitted.verifiedCa = ca;
+      admittedConnection.verifiedCa = ca;
     }
-    return findValidityError(admitted.chain.slice(0, 1));
+    return findValidityError(admittedConnection.chain.slice(0, 1));
   }
 
   #allowsPlaintext(socket: Socket): boolean {
-    if (this.#store.current.mode !== 'require') return true;
+    if (this.#credentialStore.current.mode !== 'require') return true;
     return this.#options.allowsPlaintext?.(socket) === true;
   }
 
   #reject(socket: Socket, reason: string): void {
     this.#options.rejected(remoteAddress(socket), reason);
-    this.#admitted.delete(socket);
+    this.#admittedConnections.delete(socket);
     socket.destroy();
   }
 }

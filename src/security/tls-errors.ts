@@ -2,7 +2,7 @@
  * Explanations of TLS errors. The patterns match both error codes and messages, because grpc-js
  * passes on only the message.
  */
-const causes: readonly (readonly [RegExp, string])[] = [
+const explanationsByPattern: readonly (readonly [RegExp, string])[] = [
   [
     /cert(?:ificate)? has expired/,
     'the certificate has expired; renew it with "gossip-raft tls issue"',
@@ -42,8 +42,10 @@ const causes: readonly (readonly [RegExp, string])[] = [
 export function describeTlsError(error: unknown): string | undefined {
   const text = [error, error instanceof Error ? error.cause : ''].map(formatError).join(' ');
   const nameMismatch = /the certificate names .*?\)/.exec(text)?.[0];
-  const normalized = text.toLowerCase().replaceAll('_', ' ');
-  return nameMismatch ?? causes.find(([pattern]) => pattern.test(normalized))?.[1];
+  const normalizedText = text.toLowerCase().replaceAll('_', ' ');
+  return (
+    nameMismatch ?? explanationsByPattern.find(([pattern]) => pattern.test(normalizedText))?.[1]
+  );
 }
 
 const formatError = (error: unknown): string =>

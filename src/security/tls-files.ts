@@ -13,8 +13,8 @@ export const nextCaFile = (directory: string): string => join(directory, 'ca.nex
 export const caKeyFile = (directory: string): string => join(directory, 'ca.key');
 
 export function identityFiles(directory: string, { kind, name }: ExpectedIdentity): KeyPairFiles {
-  const stem = join(directory, kind === 'gateway' ? kind : `${kind}s/${name}`);
-  return { cert: `${stem}.pem`, key: `${stem}.key` };
+  const basePath = join(directory, kind === 'gateway' ? kind : `${kind}s/${name}`);
+  return { cert: `${basePath}.pem`, key: `${basePath}.key` };
 }
 
 /** Reads a PEM file. Throws a StartupError that ends with `advice` if the file is missing. */

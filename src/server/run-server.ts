@@ -32,7 +32,7 @@ import {
 } from './lifecycle/event-handlers.ts';
 import { toHostLimits } from './lifecycle/host-limits.ts';
 import { ListenAddresses } from './lifecycle/listen-addresses.ts';
-import { peerAddresses } from './lifecycle/peer-addresses.ts';
+import { resolvePeerAddresses } from './lifecycle/peer-addresses.ts';
 import { createSnapshotStore, openTransport } from './lifecycle/peer-io.ts';
 import { handOverLeadership, stopConsensus } from './lifecycle/shutdown.ts';
 import { prepareUpgrade } from './lifecycle/upgrade-events.ts';
@@ -82,13 +82,13 @@ export async function runServer(serverOptions: ServerOptions): Promise<RunningSe
   const options = { ...serverOptions, machines };
   const { configuration, dataRoot, nodeId, logFormat = 'text' } = options;
   const endpoint = findEndpoint(options);
-  const file = join(resolveOutputRoot(dataRoot, nodeId), 'logs', `${nodeId}.log`);
+  const logFilePath = join(resolveOutputRoot(dataRoot, nodeId), 'logs', `${nodeId}.log`);
   const { isDebug } = options.settings;
-  const eventLog = new EventLog({ name: nodeId, format: logFormat, file, isDebug });
+  const eventLog = new EventLog({ name: nodeId, format: logFormat, file: logFilePath, isDebug });
   for (const warning of configuration.warnings) eventLog.log('warn', warning);
   for (const warning of memoryWarnings(configuration.limits)) eventLog.log('warn', warning);
   const security = new ServerSecurity(options, endpoint, eventLog);
-  return orClose(
+  return closeOnFailure(
     () => start(options, endpoint, eventLog, security),
     () => security.close(),
   );
@@ -101,7 +101,7 @@ async function start(
   security: ServerSecurity,
 ): Promise<RunningServer> {
   const { configuration, dataRoot, nodeId } = options;
-  const fatal = fatalHandler(options, eventLog);
+  const fatal = createFatalHandler(options, eventLog);
   let server: Components | undefined;
   const storage = await openServerStorage({
     dataDirectory: join(dataRoot, nodeId),
@@ -118,45 +118,51 @@ async function start(
   });
   const addresses = new ListenAddresses(nodeId as NodeId, eventLog, options.settings.bind);
   const closeStorage = (): Promise<void> => storage.close();
-  const logWhenUpgraded = await orClose(() => prepare(storage, eventLog), closeStorage);
-  const parts = await orClose(
-    () => assemble(options, storage, { eventLog, fatal, addresses, security }),
+  const logWhenUpgraded = await closeOnFailure(
+    () => prepareStorage(storage, eventLog),
     closeStorage,
   );
-  server = parts;
-  security.start(parts.context);
-  parts.context.access.start();
+  const components = await closeOnFailure(
+    () => assembleComponents(options, storage, { eventLog, fatal, addresses, security }),
+    closeStorage,
+  );
+  server = components;
+  security.start(components.context);
+  components.context.access.start();
   const listen = (): Promise<GrpcServer> =>
-    startGrpcServer(endpoint, parts.services, {
+    startGrpcServer(endpoint, components.services, {
       retryMs: listenRetryMs,
       credentials: security.credentials,
-      protectReflection: service => protectService(parts.context.access, service),
+      protectReflection: service => protectService(components.context.access, service),
       admitted: connection => security.callers.recordConnection(connection),
       waiting: text => eventLog.log('warn', text),
       refused: (address, reason) => eventLog.refused(address, reason),
     });
-  const grpc = await orClose(listen, () => close(parts, undefined, storage));
+  const grpc = await closeOnFailure(listen, () => close(components, undefined, storage));
   grpc.setHealth('SERVING');
   eventLog.log('info', `listens on ${formatAddress(endpoint)}, data in ${dataRoot}/${nodeId}`);
-  const { context, scrubber } = parts;
+  const { context, scrubber } = components;
   addresses.start(context.host.view(), grpc, endpoint);
   logWhenUpgraded(context);
   context.start();
   scrubber.start();
-  const stopAll = (): Promise<void> => stop(parts, grpc, storage, eventLog);
-  const database = await orClose(() => openSqlite(options, parts, eventLog), stopAll);
+  const stopAll = (): Promise<void> => stop(components, grpc, storage, eventLog);
+  const sqliteMirror = await closeOnFailure(
+    () => openSqlite(options, components, eventLog),
+    stopAll,
+  );
   return {
     ...createHandle(context, endpoint, eventLog),
     stop: once(async () => {
       await handOverLeadership(context);
-      await database?.close();
+      await sqliteMirror?.close();
       await stopAll();
     }),
   };
 }
 
 /** Runs a startup step and cleans up if it fails, so that an embedding program can retry. */
-async function orClose<Started>(
+async function closeOnFailure<Started>(
   start: () => Started | Promise<Started>,
   close: () => Promise<void> | void,
 ): Promise<Started> {
@@ -185,7 +191,7 @@ const createHandle = (
   eventLog: EventLog,
 ): Omit<RunningServer, 'stop'> => ({
   say: (level, text) => eventLog.log(level, text),
-  addresses: () => [endpoint, ...peerAddresses(context.host.view())],
+  addresses: () => [endpoint, ...resolvePeerAddresses(context.host.view())],
   showOpenChanges: descriptions => {
     context.openChanges = descriptions;
   },
@@ -206,7 +212,10 @@ async function openSqlite(
   });
 }
 
-async function prepare(storage: Storage, eventLog: EventLog): ReturnType<typeof prepareUpgrade> {
+async function prepareStorage(
+  storage: Storage,
+  eventLog: EventLog,
+): ReturnType<typeof prepareUpgrade> {
   logRecovery(storage, eventLog);
   await monitorDiskSpace(storage, eventLog);
   return prepareUpgrade(storage, eventLog);
@@ -241,7 +250,7 @@ type Dependencies = {
   readonly security: ServerSecurity;
 };
 
-function assemble(
+function assembleComponents(
   options: ServerOptions,
   storage: Storage,
   { eventLog, fatal, addresses, security }: Dependencies,
@@ -323,7 +332,7 @@ const createProtectedServices = (
 
 /** Updates peer connections and listen addresses after a membership change. */
 function updateAddresses(raftView: View, transport: Transport, addresses: ListenAddresses): void {
-  transport.setPeers(peerAddresses(raftView));
+  transport.setPeers(resolvePeerAddresses(raftView));
   addresses.update(raftView);
 }
 
@@ -348,7 +357,7 @@ const createScrubber = (
   });
 
 /** Reports only the first fatal error, because later ones are consequences of it. */
-function fatalHandler(options: ServerOptions, eventLog: EventLog): (message: string) => void {
+function createFatalHandler(options: ServerOptions, eventLog: EventLog): (message: string) => void {
   let hasFailed = false;
   return message => {
     if (hasFailed) return;
@@ -359,10 +368,10 @@ function fatalHandler(options: ServerOptions, eventLog: EventLog): (message: str
 }
 
 function once(run: () => Promise<void>): () => Promise<void> {
-  let running: Promise<void> | undefined;
+  let runPromise: Promise<void> | undefined;
   return () => {
-    running ??= run();
-    return running;
+    runPromise ??= run();
+    return runPromise;
   };
 }
 

@@ -2,13 +2,13 @@ import { defaultHistoryLimits } from '../machines/kv/state.ts';
 import { bytesPerRecord } from '../machines/runtime/idempotency-table.ts';
 import { stateLimits } from '../machines/runtime/replicated-state.ts';
 import {
-  clockKinds,
+  clockFaultKinds,
   faultKinds,
-  independentKinds,
+  independentFaultKinds,
   type SimulationOptions,
   type Workload,
 } from './core/options.ts';
-import { mix, Random } from './core/random.ts';
+import { mixSeed, Random } from './core/random.ts';
 import { sampleMachine } from './models/sample-machine.ts';
 
 /** Returns whether the seed is tuned to expose stale lease reads from a deposed leader. */
@@ -17,23 +17,30 @@ export const targetsLeaderLeases = (seed: number): boolean =>
 
 export function optionsForSeed(seed: number): SimulationOptions {
   // Options use separate random generators, so adding one leaves a seed's other options unchanged.
-  const extraRandom = new Random(mix(seed, 8));
-  const options = baseOptions(seed, extraRandom);
-  const base = extraRandom.chance(0.3) ? tuneForLeaderLeases(options, extraRandom) : options;
+  const extraRandom = new Random(mixSeed(seed, 8));
+  const options = chooseBaseOptions(seed, extraRandom);
+  const tunedOptions = extraRandom.chance(0.3)
+    ? tuneForLeaderLeases(options, extraRandom)
+    : options;
   const membershipOptions = extraRandom.chance(0.35)
-    ? withChangingMembers(base, extraRandom)
-    : base;
+    ? withChangingMembers(tunedOptions, extraRandom)
+    : tunedOptions;
   const compactionKeeps = extraRandom.pick([undefined, 0, 0, 10] as const);
-  const clocks = new Random(mix(seed, 17));
-  const kinds = [...membershipOptions.faultKinds, ...clockKinds.filter(() => clocks.chance(0.25))];
+  const clockFaultRandom = new Random(mixSeed(seed, 17));
+  const kinds = [
+    ...membershipOptions.faultKinds,
+    ...clockFaultKinds.filter(() => clockFaultRandom.chance(0.25)),
+  ];
   const chosenOptions = { ...membershipOptions, faultKinds: kinds, compactionKeeps };
   // Configure the servers with the actual bound on clock drift.
   const timings = { ...chosenOptions.timings, clockDriftMax: chosenOptions.clockDrift };
-  const withDiskFaults = withDiskRollback(
+  const optionsWithDiskFaults = withDiskRollback(
     withForeignCluster(withLogLoss({ ...chosenOptions, timings })),
   );
   const withWorkloads = withServices(
-    withJobs(withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(withDiskFaults))))),
+    withJobs(
+      withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(optionsWithDiskFaults)))),
+    ),
   );
   return withSampleMachine(withWorkloads);
 }
@@ -42,8 +49,8 @@ export function optionsForSeed(seed: number): SimulationOptions {
  * Picks the basic options for a seed. Keep the random calls in this order, or recorded seeds would
  * no longer reproduce the same runs.
  */
-function baseOptions(seed: number, extraRandom: Random): SimulationOptions {
-  const random = new Random(mix(seed, 1));
+function chooseBaseOptions(seed: number, extraRandom: Random): SimulationOptions {
+  const random = new Random(mixSeed(seed, 1));
   const electionTimeoutMs = random.pick([150, 300, 1000] as const);
   const delayMs = random.pick([0.1, 1, 5, electionTimeoutMs / 12] as const);
   return {
@@ -64,7 +71,7 @@ function baseOptions(seed: number, extraRandom: Random): SimulationOptions {
       depthMax: random.pick([1, 2, 3, 7] as const),
     },
     faultKinds: faultKinds
-      .filter(kind => !independentKinds.includes(kind))
+      .filter(kind => !independentFaultKinds.includes(kind))
       .filter(kind => random.chance(kind === 'wipe' ? 0.1 : 0.5)),
     faultIntervalMs: electionTimeoutMs * random.pick([0.3, 1, 3] as const),
     outageTimeouts: random.pick([0.3, 1, 3] as const),
@@ -85,7 +92,7 @@ function baseOptions(seed: number, extraRandom: Random): SimulationOptions {
     clockDrift: random.pick([0, 0.01, 0.1] as const),
     workload: chooseWorkload(seed, electionTimeoutMs),
     upgradesAtMs: [],
-    hasUnequalLeases: new Random(mix(seed, 9)).chance(0.3),
+    hasUnequalLeases: new Random(mixSeed(seed, 9)).chance(0.3),
     neighbour: 'none',
     clients: {
       count: random.pick([1, 2, 4] as const),
@@ -98,7 +105,7 @@ function baseOptions(seed: number, extraRandom: Random): SimulationOptions {
 }
 
 function chooseWorkload(seed: number, electionTimeoutMs: number): Workload {
-  const random = new Random(mix(seed, 11));
+  const random = new Random(mixSeed(seed, 11));
   return {
     ttlMs: Math.round(electionTimeoutMs * random.pick([0, 0, 0.3, 1, 3] as const)),
     hasWeakReads: random.chance(0.5),
@@ -119,35 +126,46 @@ function chooseWorkload(seed: number, electionTimeoutMs: number): Workload {
  * the combination could leave the cluster without a majority.
  */
 function withLogLoss(options: SimulationOptions): SimulationOptions {
-  const isChosen = options.spareCount === 0 && new Random(mix(options.seed, 18)).chance(0.25);
-  return isChosen ? { ...options, faultKinds: [...options.faultKinds, 'loseLog'] } : options;
+  const isEnabledForSeed =
+    options.spareCount === 0 && new Random(mixSeed(options.seed, 18)).chance(0.25);
+  return isEnabledForSeed
+    ? { ...options, faultKinds: [...options.faultKinds, 'loseLog'] }
+    : options;
 }
 
 /** For some seeds, enables a fault that restores one server's data directory from an old copy. */
 function withDiskRollback(options: SimulationOptions): SimulationOptions {
-  const { spareCount, neighbour, serverCount, faultKinds: kinds } = options;
-  const isIncompatible = spareCount > 0 || neighbour !== 'none' || serverCount < 3;
+  const { spareCount, neighbour: foreignClusterState, serverCount, faultKinds: kinds } = options;
+  const isIncompatible = spareCount > 0 || foreignClusterState !== 'none' || serverCount < 3;
   // The salt 75 was picked so that the seeds used in regression tests do not get this fault.
-  const isChosen = new Random(mix(options.seed, 75)).chance(0.12);
-  if (isIncompatible || kinds.includes('wipe') || !isChosen) return options;
+  const isEnabledForSeed = new Random(mixSeed(options.seed, 75)).chance(0.12);
+  if (isIncompatible || kinds.includes('wipe') || !isEnabledForSeed) return options;
   return { ...options, faultKinds: [...kinds, 'olderDisk'] };
 }
 
 /** Sometimes loads a custom state machine. A rolling upgrade then also migrates it. */
 function withSampleMachine(options: SimulationOptions): SimulationOptions {
   // The salt 1340 was picked so that the seeds used in regression tests do not get this workload.
-  const random = new Random(mix(options.seed, 1340));
-  const isChosen = random.chance(options.upgradesAtMs.length > 0 ? 0.2 : 0.04);
-  return isChosen ? { ...options, machines: [sampleMachine] } : options;
+  const random = new Random(mixSeed(options.seed, 1340));
+  const isEnabledForSeed = random.chance(options.upgradesAtMs.length > 0 ? 0.2 : 0.04);
+  return isEnabledForSeed ? { ...options, machines: [sampleMachine] } : options;
 }
 
 /** Sometimes schedules a rolling upgrade. */
 function withUpgrades(options: SimulationOptions): SimulationOptions {
-  const random = new Random(mix(options.seed, 34));
-  const { serverCount, spareCount, stormMs, neighbour } = options;
-  if (neighbour !== 'none' || !random.chance(0.2)) return options;
-  const length = serverCount + spareCount;
-  const upgradesAtMs = Array.from({ length }, () => stormMs * random.between(0, 0.9));
+  const random = new Random(mixSeed(options.seed, 34));
+  const {
+    serverCount,
+    spareCount,
+    stormMs: faultPhaseMs,
+    neighbour: foreignClusterState,
+  } = options;
+  if (foreignClusterState !== 'none' || !random.chance(0.2)) return options;
+  const totalServerCount = serverCount + spareCount;
+  const upgradesAtMs = Array.from(
+    { length: totalServerCount },
+    () => faultPhaseMs * random.between(0, 0.9),
+  );
   return { ...options, upgradesAtMs };
 }
 
@@ -156,8 +174,8 @@ function withUpgrades(options: SimulationOptions): SimulationOptions {
  */
 function withStore(options: SimulationOptions): SimulationOptions {
   // The salt 223 was picked so that the seeds used in regression tests do not get this workload.
-  const isChosen = new Random(mix(options.seed, 223)).chance(0.15);
-  if (!isChosen) return options;
+  const isEnabledForSeed = new Random(mixSeed(options.seed, 223)).chance(0.15);
+  if (!isEnabledForSeed) return options;
   const { workload, timings } = options;
   const ttlMs = workload.ttlMs === 0 ? timings.electionTimeoutMs : workload.ttlMs;
   const holderCount = Math.max(1, workload.holderCount);
@@ -167,12 +185,13 @@ function withStore(options: SimulationOptions): SimulationOptions {
 /** Sometimes enables jobs. Seeds up to 500 are excluded because mutation tests depend on them. */
 function withJobs(options: SimulationOptions): SimulationOptions {
   // The salt 319 was picked so that the seeds used in regression tests do not get this workload.
-  const isChosen = options.seed > 500 && new Random(mix(options.seed, 319)).chance(0.25);
-  if (!isChosen) return options;
+  const isEnabledForSeed =
+    options.seed > 500 && new Random(mixSeed(options.seed, 319)).chance(0.25);
+  if (!isEnabledForSeed) return options;
   const { workload, timings } = options;
   const ttlMs = workload.ttlMs === 0 ? timings.electionTimeoutMs : workload.ttlMs;
   // The salt 453 was picked for the same reason.
-  const hasJobExtensions = new Random(mix(options.seed, 453)).chance(0.4);
+  const hasJobExtensions = new Random(mixSeed(options.seed, 453)).chance(0.4);
   return { ...options, workload: { ...workload, hasJobs: true, hasJobExtensions, ttlMs } };
 }
 
@@ -181,12 +200,12 @@ function withJobs(options: SimulationOptions): SimulationOptions {
  * these simulations run longer, with less client traffic.
  */
 function withServices(options: SimulationOptions): SimulationOptions {
-  const { workload, seed, spareCount, neighbour } = options;
+  const { workload, seed, spareCount, neighbour: foreignClusterState } = options;
   // The salt 82 was picked so that the seeds used in regression tests do not get this workload.
-  const isChosen = seed > 2000 && new Random(mix(seed, 82)).chance(0.25);
+  const isEnabledForSeed = seed > 2000 && new Random(mixSeed(seed, 82)).chance(0.25);
   const isIncompatible =
-    workload.hasJobs || workload.hasStore || spareCount > 0 || neighbour !== 'none';
-  if (isIncompatible || !isChosen) return options;
+    workload.hasJobs || workload.hasStore || spareCount > 0 || foreignClusterState !== 'none';
+  if (isIncompatible || !isEnabledForSeed) return options;
   const electionTimeoutMs = 1000;
   // Favour faults that make a server unreachable for long enough that its services are moved.
   const otherFaultKinds = options.faultKinds.filter(
@@ -209,16 +228,16 @@ function withServices(options: SimulationOptions): SimulationOptions {
 
 /** Sometimes limits the idempotency table to about five keys. */
 function withSmallIdempotencyTable(options: SimulationOptions): SimulationOptions {
-  const isChosen = new Random(mix(options.seed, 23)).chance(0.2);
-  if (!options.workload.hasIdempotencyKeys || !isChosen) return options;
+  const isEnabledForSeed = new Random(mixSeed(options.seed, 23)).chance(0.2);
+  if (!options.workload.hasIdempotencyKeys || !isEnabledForSeed) return options;
   return { ...options, workload: { ...options.workload, idempotencyMaxBytes: 5 * bytesPerRecord } };
 }
 
 /** Sometimes enables the fault that makes a server's snapshot unreadable. */
 function withLostSnapshots(options: SimulationOptions): SimulationOptions {
   const { spareCount, snapshotInterval, faultKinds: kinds } = options;
-  const isChosen = new Random(mix(options.seed, 154)).chance(0.15);
-  if (spareCount > 0 || snapshotInterval === 0 || !isChosen) return options;
+  const isEnabledForSeed = new Random(mixSeed(options.seed, 154)).chance(0.15);
+  if (spareCount > 0 || snapshotInterval === 0 || !isEnabledForSeed) return options;
   return { ...options, faultKinds: [...kinds, 'loseSnapshot'] };
 }
 
@@ -227,10 +246,14 @@ function withLostSnapshots(options: SimulationOptions): SimulationOptions {
  * names, to test misrouted messages.
  */
 function withForeignCluster(options: SimulationOptions): SimulationOptions {
-  const random = new Random(mix(options.seed, 19));
+  const random = new Random(mixSeed(options.seed, 19));
   if (options.spareCount > 0 || !random.chance(0.15)) return options;
-  const neighbour = random.pick(['alive', 'dead'] as const);
-  return { ...options, neighbour, faultKinds: [...options.faultKinds, 'mixUp'] };
+  const foreignClusterState = random.pick(['alive', 'dead'] as const);
+  return {
+    ...options,
+    neighbour: foreignClusterState,
+    faultKinds: [...options.faultKinds, 'mixUp'],
+  };
 }
 
 /** Enables adding, removing, replacing and moving servers alongside the other faults. */
@@ -249,7 +272,7 @@ function withChangingMembers(options: SimulationOptions, random: Random): Simula
 /** Tunes the options to provoke conflicting membership changes by two leaders. */
 function tuneForMembership(options: SimulationOptions, random: Random): SimulationOptions {
   const { electionTimeoutMs } = options.timings;
-  const kinds = [
+  const candidateKinds = [
     'isolateLeader',
     'partition',
     'cutLink',
@@ -264,7 +287,7 @@ function tuneForMembership(options: SimulationOptions, random: Random): Simulati
     timings: { ...options.timings, leaseMs: 0 },
     faultKinds: [
       ...(['changeMembers', 'changeMembers', 'isolateLeader'] as const),
-      ...kinds.filter(() => random.chance(0.4)),
+      ...candidateKinds.filter(() => random.chance(0.4)),
     ],
     faultIntervalMs: electionTimeoutMs * random.pick([0.2, 0.5] as const),
     outageTimeouts: random.pick([1, 3, 6] as const),
@@ -287,7 +310,7 @@ function tuneForMembership(options: SimulationOptions, random: Random): Simulati
  */
 function tuneForLeaderLeases(options: SimulationOptions, random: Random): SimulationOptions {
   const { electionTimeoutMs } = options.timings;
-  const kinds = [
+  const candidateKinds = [
     'kill',
     'isolateLeader',
     'cutLink',
@@ -300,7 +323,7 @@ function tuneForLeaderLeases(options: SimulationOptions, random: Random): Simula
     ...options,
     serverCount: random.pick([3, 3, 5] as const),
     timings: { ...options.timings, leaseMs: electionTimeoutMs * random.pick([1, 2, 2] as const) },
-    faultKinds: ['changeSides', ...kinds.filter(() => random.chance(0.4))],
+    faultKinds: ['changeSides', ...candidateKinds.filter(() => random.chance(0.4))],
     faultIntervalMs: electionTimeoutMs * random.pick([0.3, 1] as const),
     outageTimeouts: random.pick([0.1, 1, 3] as const),
     network: { ...options.network, delayMs, jitterMs: delayMs, loss: 0 },

@@ -39,22 +39,32 @@ export type FailedSeed = {
 };
 
 /** Removes the faults that are not needed to reproduce a failure, in at most `runsMax` runs. */
-export async function shrink(seed: number, violation: string, runsMax = 200): Promise<FailedSeed> {
+export async function shrinkFaultPlan(
+  seed: number,
+  violation: string,
+  runsMax = 200,
+): Promise<FailedSeed> {
   const options = optionsForSeed(seed);
   const fullPlan = createFaultPlan(options);
   let plan: readonly Fault[] = fullPlan;
   let lastViolation = violation;
-  let runs = 0;
-  for (let size = Math.ceil(plan.length / 2); size >= 1; size = Math.floor(size / 2)) {
-    let start = 0;
-    while (start < plan.length && runs < runsMax) {
-      const candidate = plan.filter((_, index) => index < start || index >= start + size);
-      const outcome = await runSeed(seed, candidate);
-      runs += 1;
+  let runCount = 0;
+  for (
+    let chunkSize = Math.ceil(plan.length / 2);
+    chunkSize >= 1;
+    chunkSize = Math.floor(chunkSize / 2)
+  ) {
+    let chunkStart = 0;
+    while (chunkStart < plan.length && runCount < runsMax) {
+      const candidatePlan = plan.filter(
+        (_, index) => index < chunkStart || index >= chunkStart + chunkSize,
+      );
+      const outcome = await runSeed(seed, candidatePlan);
+      runCount += 1;
       if (outcome.type === 'failed') {
-        plan = candidate;
+        plan = candidatePlan;
         lastViolation = outcome.violation;
-      } else start += size;
+      } else chunkStart += chunkSize;
     }
   }
   return { options, violation: lastViolation, planned: fullPlan.length, plan };

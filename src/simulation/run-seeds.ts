@@ -28,7 +28,7 @@ export async function runSeeds(
 ): Promise<void> {
   let nextSeedIndex = 0;
   let isStopped = false;
-  const threads = Math.min(seeds.length, availableParallelism());
+  const threadCount = Math.min(seeds.length, availableParallelism());
   const runThread = (): Promise<void> =>
     new Promise((resolve, reject) => {
       const worker = new Worker(new URL('./seed-worker.js', import.meta.url));
@@ -51,7 +51,7 @@ export async function runSeeds(
       });
       sendNextSeed();
     });
-  await Promise.all(Array.from({ length: threads }, runThread));
+  await Promise.all(Array.from({ length: threadCount }, runThread));
 }
 
 function toOutcome(message: SeedMessage): SeedOutcome {

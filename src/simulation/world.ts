@@ -1,4 +1,4 @@
-import { setImmediate as turnOfTheOthers } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { ByteString } from '../common/codec/byte-string.ts';
 import { isMember, isMembershipStable } from '../consensus/state/quorum.ts';
 import type { Message, NodeId } from '../consensus/state/types.ts';
@@ -11,7 +11,7 @@ import { EventQueue } from './core/event-queue.ts';
 import { assertInvariant } from './core/failure.ts';
 import { Network, type NetworkTotals } from './core/network.ts';
 import { getInitialLevel, type SimulationOptions } from './core/options.ts';
-import { mix, Random } from './core/random.ts';
+import { mixSeed, Random } from './core/random.ts';
 import { FaultInjector } from './faults/fault-injector.ts';
 import type { Fault } from './faults/fault-plan.ts';
 import { ForeignCluster } from './faults/foreign-cluster.ts';
@@ -73,11 +73,11 @@ export class World {
   readonly #storeReaders: readonly SimulatedStoreReader[];
   readonly #watchers: readonly SimulatedWatcher[];
   readonly #pipelines: readonly SimulatedPipeline[];
-  readonly #holders: readonly SimulatedLeaseHolder[];
+  readonly #leaseHolders: readonly SimulatedLeaseHolder[];
   readonly #jobWorkloads: readonly JobWorkload[];
   readonly #serviceWorkloads: readonly ServiceWorkload[];
   readonly #random: Random;
-  readonly #faults: FaultInjector;
+  readonly #faultInjector: FaultInjector;
   readonly #operator: SimulatedOperator;
   readonly #foreignCluster: ForeignCluster | undefined;
   #nowMs = 0;
@@ -88,7 +88,7 @@ export class World {
   constructor(options: SimulationOptions, trace: Environment['trace'], extension?: WorldExtension) {
     this.#options = options;
     this.trace = trace && (text => trace(`${this.#nowMs.toFixed(2).padStart(10)} ${text}`));
-    this.#random = new Random(mix(options.seed, 6));
+    this.#random = new Random(mixSeed(options.seed, 6));
     this.#checker = new InvariantChecker(() => this.#nowMs, options.clockDrift, options.machines);
     const { serverCount, spareCount } = options;
     const serverIds = createServerIds(serverCount + spareCount);
@@ -122,13 +122,13 @@ export class World {
     this.#servers = serverIds.map((_, index) => {
       // Spare servers list all servers in their configuration and must not bootstrap a second
       // cluster.
-      const listed = index < serverCount ? initialMembers : serverIds;
-      return new SimulatedServer(index, listed, env);
+      const listedServers = index < serverCount ? initialMembers : serverIds;
+      return new SimulatedServer(index, listedServers, env);
     });
     if (options.neighbour !== 'none')
       this.#foreignCluster = new ForeignCluster(env, serverIds, receive);
     this.#operator = new SimulatedOperator(this.#servers, env);
-    this.#faults = new FaultInjector(this.#servers, this.#operator, env);
+    this.#faultInjector = new FaultInjector(this.#servers, this.#operator, env);
     this.#checker.setServers(this.#servers);
     const createMany = <Instance>(
       count: number,
@@ -141,7 +141,7 @@ export class World {
     this.#extension = extension;
     this.#extraClients = extension?.createClients(this.#servers, env) ?? [];
     this.#readers = createMany(options.clients.readerCount, SimulatedReader);
-    this.#holders = createMany(ttlMs > 0 ? holderCount : 0, SimulatedLeaseHolder);
+    this.#leaseHolders = createMany(ttlMs > 0 ? holderCount : 0, SimulatedLeaseHolder);
     this.#watchers = createMany(watcherCount, SimulatedWatcher);
     this.#storeReaders = createMany(hasStore ? 1 : 0, SimulatedStoreReader);
     this.#pipelines = createMany(pipelineDepth > 0 ? 1 : 0, SimulatedPipeline);
@@ -171,36 +171,37 @@ export class World {
     this.#operator.start();
     this.#foreignCluster?.start();
     for (const client of [...this.#clients, ...this.#extraClients]) client.start();
-    for (const other of [...this.#readers, ...this.#watchers, ...this.#pipelines]) other.start();
-    for (const other of [...this.#holders, ...this.#storeReaders, ...this.#jobWorkloads])
-      other.start();
+    for (const workload of [...this.#readers, ...this.#watchers, ...this.#pipelines])
+      workload.start();
+    for (const workload of [...this.#leaseHolders, ...this.#storeReaders, ...this.#jobWorkloads])
+      workload.start();
     for (const workload of this.#serviceWorkloads) workload.start();
     for (const [index, atMs] of this.#options.upgradesAtMs.entries()) {
       this.#queue.push(atMs, () => this.#servers[index]?.upgrade());
     }
-    for (const fault of plan) this.#queue.push(fault.atMs, () => this.#faults.inject(fault));
+    for (const fault of plan) this.#queue.push(fault.atMs, () => this.#faultInjector.inject(fault));
     await this.#runUntil(this.#options.stormMs);
-    this.#faults.repairAll();
+    this.#faultInjector.repairAll();
     await this.#runLivenessPhase();
     const runUntil = (endMs: number, isDone?: () => boolean) => this.#runUntil(endMs, isDone);
     for (const workload of this.#serviceWorkloads) {
-      this.#faults.repairAll();
+      this.#faultInjector.repairAll();
       await workload.converge(runUntil);
     }
     if (this.#extension !== undefined) {
-      this.#faults.repairAll();
+      this.#faultInjector.repairAll();
       await runUntil(this.#nowMs + 50 * electionTimeoutMs, this.#extension.hasDoneEnough);
     }
     await this.#converge();
     this.#checker.checkJournal();
     this.#checker.keys.check();
     this.#checker.store.check();
-    return this.#report();
+    return this.#buildReport();
   }
 
-  #report(): WorldReport {
+  #buildReport(): WorldReport {
     return {
-      events: this.#events(),
+      events: this.#countSteps(),
       virtualMs: this.#nowMs,
       committed: this.#checker.committedCount,
       acked: this.#checker.acked.size,
@@ -215,19 +216,19 @@ export class World {
     return spareCount > 0 || faultKinds.includes('olderDisk');
   }
 
-  #events(): number {
+  #countSteps(): number {
     return this.#servers.reduce((sum, { stepCount }) => sum + stepCount, 0);
   }
 
   async #runUntil(endMs: number, isDone = (): boolean => false): Promise<boolean> {
     while (!isDone()) {
-      const item = this.#queue.pop();
-      if (item === undefined) return false;
-      this.#nowMs = Math.max(this.#nowMs, item.atMs);
-      item.run();
+      const event = this.#queue.pop();
+      if (event === undefined) return false;
+      this.#nowMs = Math.max(this.#nowMs, event.atMs);
+      event.run();
       if (!this.#arePromisesFlushed) await this.#flushPromises();
       assertInvariant(this.#violation === undefined, this.#violation ?? '');
-      if (this.#nowMs >= endMs || this.#events() > stepsMax) return isDone();
+      if (this.#nowMs >= endMs || this.#countSteps() > stepsMax) return isDone();
     }
     return true;
   }
@@ -235,7 +236,7 @@ export class World {
   /** Lets promise callbacks run before the next event, which keeps the run deterministic. */
   async #flushPromises(): Promise<void> {
     this.#arePromisesFlushed = true;
-    await turnOfTheOthers();
+    await yieldToEventLoop();
   }
 
   /**
@@ -248,27 +249,29 @@ export class World {
     const isBootstrapped = this.#servers.some(({ hasJoined }) => hasJoined);
     // Add no permanent faults during membership changes, because the majority may still change.
     if (isBootstrapped && !this.#areMembersChanging) this.#leavePermanentFault();
-    const ackedBefore = this.#clients.map(({ ackedCount }) => ackedCount);
-    const isServed = (): boolean =>
-      this.#clients.every(({ ackedCount }, index) => ackedCount >= (ackedBefore[index] ?? 0) + 2);
+    const initialAckCounts = this.#clients.map(({ ackedCount }) => ackedCount);
+    const haveClientsProgressed = (): boolean =>
+      this.#clients.every(
+        ({ ackedCount }, index) => ackedCount >= (initialAckCounts[index] ?? 0) + 2,
+      );
     const { timings, clients, network } = this.#options;
     const roundTripMs = 2 * (network.delayMs + network.jitterMs);
     const timeoutMs =
       80 * timings.electionTimeoutMs +
       40 * (clients.timeoutMs + clients.pauseMs) +
-      this.#uncommitted() * roundTripMs;
-    const isAlive = await this.#runUntil(this.#nowMs + timeoutMs, isServed);
-    const overrun = this.#events() > stepsMax ? ' (too many steps)' : '';
+      this.#maxUncommittedCount() * roundTripMs;
+    const madeProgress = await this.#runUntil(this.#nowMs + timeoutMs, haveClientsProgressed);
+    const stepLimitNote = this.#countSteps() > stepsMax ? ' (too many steps)' : '';
     assertInvariant(
-      isAlive,
-      `liveness: clients made no progress with a connected majority${overrun}`,
+      madeProgress,
+      `liveness: clients made no progress with a connected majority${stepLimitNote}`,
     );
   }
 
   /**
    * Returns the largest backlog of uncommitted entries, which must commit before new writes can.
    */
-  #uncommitted(): number {
+  #maxUncommittedCount(): number {
     return Math.max(
       0,
       ...this.#servers.map(({ replica }) =>
@@ -280,13 +283,13 @@ export class World {
   #leavePermanentFault(): void {
     const majority = Math.floor(this.#servers.length / 2) + 1;
     const wipedServers = this.#servers.filter(({ hasLostData }) => hasLostData);
-    const intact = this.#shuffled(this.#servers.filter(({ hasLostData }) => !hasLostData));
-    const downCount = this.#random.below(intact.length - majority + 1);
-    const downServers = intact.slice(0, downCount);
-    const connected = intact.slice(downCount);
+    const intactServers = this.#shuffle(this.#servers.filter(({ hasLostData }) => !hasLostData));
+    const downCount = this.#random.below(intactServers.length - majority + 1);
+    const downServers = intactServers.slice(0, downCount);
+    const connectedServers = intactServers.slice(downCount);
     if (wipedServers.length + downCount > 0) this.#coverage.increment('liveness with servers lost');
     for (const server of downServers) server.crash(true);
-    this.#sparsifyNetwork(connected);
+    this.#sparsifyNetwork(connectedServers);
   }
 
   /** Blocks random links but keeps one path through all servers. */
@@ -295,12 +298,12 @@ export class World {
     if (keepProbability < 1) this.#coverage.increment('liveness over a sparse network');
     for (const [index, server] of servers.entries()) {
       for (const other of servers.slice(index + 2)) {
-        if (!this.#random.chance(keepProbability)) this.#faults.blockLink(server, other);
+        if (!this.#random.chance(keepProbability)) this.#faultInjector.blockLink(server, other);
       }
     }
   }
 
-  #shuffled<T>(items: readonly T[]): T[] {
+  #shuffle<T>(items: readonly T[]): T[] {
     return items
       .map(item => ({ item, key: this.#random.next() }))
       .sort((a, b) => a.key - b.key)
@@ -312,12 +315,17 @@ export class World {
    * leader and checks that all entries are committed and readable without further writes.
    */
   async #converge(): Promise<void> {
-    this.#faults.repairAll();
-    const writers = [...this.#clients, ...this.#pipelines, ...this.#holders, ...this.#jobWorkloads];
+    this.#faultInjector.repairAll();
+    const writers = [
+      ...this.#clients,
+      ...this.#pipelines,
+      ...this.#leaseHolders,
+      ...this.#jobWorkloads,
+    ];
     for (const writer of [...writers, ...this.#extraClients]) writer.stop();
     await this.#assertConvergence();
     this.#servers.find(({ isLeader }) => isLeader)?.crash(true);
-    this.#faults.repairAll();
+    this.#faultInjector.repairAll();
     await this.#assertConvergence();
     await this.#assertReadable();
     await this.#assertLeasesExpire();
@@ -351,8 +359,8 @@ export class World {
   /** Checks that every lease expires on every member without client writes. */
   async #assertLeasesExpire(): Promise<void> {
     const { timings, workload, clockDrift } = this.#options;
-    const longestMs = (2 * workload.ttlMs) / (1 - clockDrift);
-    const timeoutMs = longestMs + 20 * timings.electionTimeoutMs;
+    const longestTtlMs = (2 * workload.ttlMs) / (1 - clockDrift);
+    const timeoutMs = longestTtlMs + 20 * timings.electionTimeoutMs;
     const allExpired = (): boolean => {
       const { config } = findLatestLeader(this.#servers) ?? {};
       return this.#servers.every(server => server.leaseCount === 0 || !isMember(config, server));
@@ -369,11 +377,11 @@ export class World {
     if (this.#options.upgradesAtMs.length === 0 || !areAllIntact) return;
     const timeoutMs = 5000 + 20 * this.#options.timings.electionTimeoutMs;
     const level = getInitialLevel(this.#options) + 1;
-    const isRaised = (): boolean => {
+    const isLevelRaised = (): boolean => {
       const { config } = findLatestLeader(this.#servers) ?? {};
       return this.#servers.every(server => server.level === level || !isMember(config, server));
     };
-    const isDone = await this.#runUntil(this.#nowMs + timeoutMs, isRaised);
+    const isDone = await this.#runUntil(this.#nowMs + timeoutMs, isLevelRaised);
     assertInvariant(isDone, 'liveness: the feature level did not rise after the upgrade');
     this.#coverage.increment('feature level raised');
   }
@@ -411,8 +419,9 @@ export class World {
       );
     };
     const { timings, clients } = this.#options;
-    const steps = 60 + 40 * (this.#areMembersChanging ? Math.max(1, this.#options.spareCount) : 0);
-    const timeoutMs = steps * timings.electionTimeoutMs + 10 * clients.timeoutMs;
+    const electionTimeoutCount =
+      60 + 40 * (this.#areMembersChanging ? Math.max(1, this.#options.spareCount) : 0);
+    const timeoutMs = electionTimeoutCount * timings.electionTimeoutMs + 10 * clients.timeoutMs;
     const hasConverged = await this.#runUntil(this.#nowMs + timeoutMs, isConverged);
     assertInvariant(
       hasConverged,

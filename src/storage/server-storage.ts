@@ -39,20 +39,20 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
 }): Promise<ServerStorage<Loaded>> {
   const path = options.dataDirectory;
   try {
-    const disk = options.fileSystem ?? nodeFileSystem;
-    const space = new DiskSpace(disk, path, options.reserveBytes);
-    const fileSystem = space.withReserve();
+    const baseFileSystem = options.fileSystem ?? nodeFileSystem;
+    const diskSpace = new DiskSpace(baseFileSystem, path, options.reserveBytes);
+    const fileSystem = diskSpace.withReserve();
     const directory = await openDataDirectory(
       path,
       { clusterName: options.clusterName, nodeId: options.nodeId },
       fileSystem,
-      () => space.freeSpaceForStartup(),
+      () => diskSpace.freeSpaceForStartup(),
     );
-    const open = async () => {
+    const openStores = async () => {
       const loadedSnapshot = await options.load(path);
       // The archive may not use the reserved disk space. On a full disk, entries stay in the log
       // until they can be archived.
-      const archive = await JournalArchive.open(disk, path, directory.metadata);
+      const archive = await JournalArchive.open(baseFileSystem, path, directory.metadata);
       const openedLog = await WriteAheadLog.open({
         directory: path,
         directoryId: directory.metadata.directoryId,
@@ -66,21 +66,24 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
       });
       assertMetadataCurrent(directory.metadata, openedLog.recovered, path);
       // Quarantine corrupt snapshots, so that they are neither served nor preferred over a new one.
-      const corrupt = loadedSnapshot.damaged.map(file => ({ path: file, isCopied: false }));
-      if (corrupt.length > 0) await quarantineFiles(fileSystem, path, corrupt);
+      const corruptSnapshots = loadedSnapshot.damaged.map(file => ({
+        path: file,
+        isCopied: false,
+      }));
+      if (corruptSnapshots.length > 0) await quarantineFiles(fileSystem, path, corruptSnapshots);
       return { loaded: loadedSnapshot, archive, ...openedLog };
     };
-    const { log, ...rest } = await open().catch((error: unknown) => {
+    const { log, ...otherStorage } = await openStores().catch((error: unknown) => {
       directory.lock.release();
       throw error;
     });
     const close = async (): Promise<void> => {
-      space.stop();
+      diskSpace.stop();
       await log.close();
       directory.lock.release();
     };
     const { metadata, isNew } = directory;
-    return { metadata, isNew, log, space, ...rest, close };
+    return { metadata, isNew, log, space: diskSpace, ...otherStorage, close };
   } catch (error) {
     throw asStartupError(error, path);
   }

@@ -1,4 +1,4 @@
-import { fail } from '../../src/cli/support/fail.ts';
+import { exitWithError } from '../../src/cli/support/fail.ts';
 import { benchZones } from '../zones/run.ts';
 import { benchFailover } from './failover.ts';
 import { benchJobs } from './jobs.ts';
@@ -26,4 +26,4 @@ const bench = Object.hasOwn(benchmarks, name) ? benchmarks[name] : undefined;
 if (bench === undefined) {
   console.error(`npm run bench -- NAME: expected one of ${Object.keys(benchmarks).join(', ')}`);
   process.exitCode = 2;
-} else await bench(...args).catch(fail);
+} else await bench(...args).catch(exitWithError);

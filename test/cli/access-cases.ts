@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { checkRestoredSecurity } from '../../src/cli/backup/restored-access.ts';
-import { takeEnvironmentToken, tokenVariable } from '../../src/cli/support/environment-token.ts';
+import { takeEnvironmentToken, tokenEnvVariable } from '../../src/cli/support/environment-token.ts';
 import { authSlot } from '../../src/machines/auth/state.ts';
 import type { Case } from '../fixtures/cases.ts';
 
@@ -8,9 +8,9 @@ export const cliAccessCases: readonly Case[] = [
   {
     title: 'the CLI can still use its access token after removing it from the environment',
     run: () => {
-      process.env[tokenVariable] = 'secret';
+      process.env[tokenEnvVariable] = 'secret';
       takeEnvironmentToken();
-      assert.equal(process.env[tokenVariable], undefined);
+      assert.equal(process.env[tokenEnvVariable], undefined);
       assert.equal(takeEnvironmentToken(), 'secret');
     },
   },

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import type { Command } from 'commander';
 import { createProgram } from '../../src/cli/program.ts';
-import { readAccess } from '../../src/cli/support/access.ts';
+import { readAccessOptions } from '../../src/cli/support/access.ts';
 import { createToken } from '../../src/security/token.ts';
 import { cliAccessCases } from './access-cases.ts';
 
@@ -49,7 +49,7 @@ test('readAccess accepts a token file with CRLF, blank lines, a byte order mark 
   const tokenWithBom = `\ufeff${token}\r\n`;
   const utf16 = () => Buffer.from(tokenWithBom, 'utf16le');
   for (const content of [token, `\n ${token} \n\n`, tokenWithBom, utf16(), utf16().swap16()]) {
-    t.deepEqual(readAccess({ tokenFile: save(content) }), { token });
+    t.deepEqual(readAccessOptions({ tokenFile: save(content) }), { token });
   }
 });
 
@@ -57,7 +57,7 @@ test('readAccess rejects an invalid token or CA file with an error that names th
   for (const content of ['', token.slice(0, -1), `${token}\n${token}`, `Bearer ${token}`]) {
     const file = save(content);
     for (const options of [{ tokenFile: file }, { ca: file }]) {
-      const { message } = t.throws(() => readAccess(options));
+      const { message } = t.throws(() => readAccessOptions(options));
       t.true(message.includes(file));
       t.false(message.includes(token.slice(25, 40)));
     }
@@ -67,8 +67,8 @@ test('readAccess rejects an invalid token or CA file with an error that names th
 test('--token-file overrides GOSSIP_RAFT_TOKEN', t => {
   const otherToken = createToken().token;
   process.env['GOSSIP_RAFT_TOKEN'] = `${otherToken}\r`;
-  t.deepEqual(readAccess({ tokenFile: save(token) }), { token });
-  t.deepEqual(readAccess({}), { token: otherToken });
+  t.deepEqual(readAccessOptions({ tokenFile: save(token) }), { token });
+  t.deepEqual(readAccessOptions({}), { token: otherToken });
 });
 
 for (const { title, run } of cliAccessCases) {

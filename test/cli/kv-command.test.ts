@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
-import { kvHelp, runKvCommand } from '../../src/cli/kv/kv-commands.ts';
+import { formatKvHelp, runKvCommand } from '../../src/cli/kv/kv-commands.ts';
 import { splitFlags, UsageError } from '../../src/cli/kv/kv-flags.ts';
 import { tokenize } from '../../src/common/tokenize.ts';
 import { type ClusterClient, connect, TextKeys } from '../../src/sdk/client.ts';
@@ -113,5 +113,5 @@ test('the kv command accepts flags in any position', async t => {
   const { stdout } = await promisify(execFile)(process.execPath, ['dist/main.js', ...words]);
   t.is(stdout, 'OK\n');
   t.is(await run('GET shell'), '-5');
-  t.regex(kvHelp(), /COMPACT revision/);
+  t.regex(formatKvHelp(), /COMPACT revision/);
 });

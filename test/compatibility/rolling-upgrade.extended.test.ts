@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import { supportedLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
 import * as currentSdk from '../../src/sdk/client.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
@@ -98,7 +98,7 @@ testUnless(missingRelease('0.3.0'))(
     await lead('n2', 'old-leader');
     t.true(await hasLevel(releasedLevel));
     await restart('n2');
-    await until('the new feature level', () => hasLevel(supportedLevel));
+    await until('the new feature level', () => hasLevel(supportedFeatureLevel));
     await writeRound(http, 'old-gateway');
 
     await writers.stop();

@@ -9,10 +9,10 @@ import {
 } from '../../src/common/addresses.ts';
 import type { NodeId } from '../../src/common/types.ts';
 import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
-import { serverSettings } from '../../src/config/environment.ts';
+import { readServerSettings } from '../../src/config/environment.ts';
 import { joinXmlConfigurations, readXmlConfiguration } from '../../src/config/xml-configuration.ts';
 import { extractHostNames } from '../../src/gateway/http/guards/host-check.ts';
-import { publishedPorts } from '../../src/orchestrator/compose/ports.ts';
+import { publishedPortsSchema } from '../../src/orchestrator/compose/ports.ts';
 import { createBackend } from '../../src/sdk/jobs/create-backend.ts';
 import { toGrpcAddress } from '../../src/transport/grpc/channel-options.ts';
 import { readMemberChange, writeMemberChange } from '../../src/transport/wire/members.ts';
@@ -47,8 +47,8 @@ for (const { input, host, url } of hosts) {
   test(`the host ${input} is accepted in the configuration file, --host, NET_IFACE and Compose port mappings`, t => {
     t.deepEqual(parseNode({ host: input, port }), { host, port });
     t.is(hostOption().parseArg?.<string>(input, ''), host);
-    t.is(serverSettings('missing/config.json', { NET_IFACE: input }).ownHost, host);
-    t.like(publishedPorts.parse([`${input}:8080:80`]), [{ host_ip: host }]);
+    t.is(readServerSettings('missing/config.json', { NET_IFACE: input }).ownHost, host);
+    t.like(publishedPortsSchema.parse([`${input}:8080:80`]), [{ host_ip: host }]);
     t.is(toGrpcAddress({ host: input, port }), formatAddress({ host, port }));
   });
 

@@ -1,8 +1,9 @@
 import test from 'ava';
 import { resolveListenAddress, resolveLocalAddress } from '../../src/config/bind-address.ts';
-import { serverSettings } from '../../src/config/environment.ts';
+import { readServerSettings } from '../../src/config/environment.ts';
 
-const parse = (text: string) => serverSettings('missing/c.json', { GOSSIP_RAFT_BIND: text }).bind;
+const parse = (text: string) =>
+  readServerSettings('missing/c.json', { GOSSIP_RAFT_BIND: text }).bind;
 
 test('GOSSIP_RAFT_BIND accepts HOST or HOST:PORT and rejects a bare port, an out-of-range port or an invalid host', t => {
   t.deepEqual(parse('::'), { host: '::' });

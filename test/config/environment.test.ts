@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { serverSettings } from '../../src/config/environment.ts';
+import { readServerSettings } from '../../src/config/environment.ts';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
 
 const node = (port: number, host = 'localhost') => ({ host, port });
@@ -45,13 +45,13 @@ test('setting GATEWAY_PORT enables service deployment but leaves the command all
 
 test('server settings are read from .env, with paths relative to the configuration file', t => {
   const path = writeConfig(t, 'LOG_PATH=log/\nNET_IFACE=10.0.0.7\nTIME=1\nDEBUG=0\n');
-  t.deepEqual(serverSettings(path, { DEBUG: 'true' }), {
+  t.deepEqual(readServerSettings(path, { DEBUG: 'true' }), {
     logPath: join(path, '..', 'log/'),
     ownHost: '10.0.0.7',
     hasTimes: true,
     isDebug: true,
   });
-  const { ownHost } = serverSettings(path, { NET_IFACE: 'lo' });
+  const { ownHost } = readServerSettings(path, { NET_IFACE: 'lo' });
   t.true(ownHost === '127.0.0.1' || ownHost === undefined, 'an interface resolves to its address');
 });
 
@@ -61,8 +61,10 @@ test('the error for an invalid environment variable gives the expected value and
     name: 'StartupError',
     message: /\.env: RPC_PORT is "70000", expected a port from 1 to 65535; correct it$/,
   });
-  t.throws(() => serverSettings(path, {}), { message: /\.env: TIME is "yes", expected 1 or 0/ });
-  t.throws(() => serverSettings(path, { TIME: '1', NET_IFACE: 'no such' }), {
+  t.throws(() => readServerSettings(path, {}), {
+    message: /\.env: TIME is "yes", expected 1 or 0/,
+  });
+  t.throws(() => readServerSettings(path, { TIME: '1', NET_IFACE: 'no such' }), {
     message: /^the environment: NET_IFACE is "no such", expected an address/,
   });
 });
@@ -83,10 +85,10 @@ test('.env settings apply regardless of byte order mark, spacing, comments and l
     'A="C:\\a\\"\nTIME="1"',
     Buffer.from('# grün\nTIME=1', 'latin1'),
   ]) {
-    t.true(serverSettings(writeConfig(t, content), {}).hasTimes, JSON.stringify(content));
+    t.true(readServerSettings(writeConfig(t, content), {}).hasTimes, JSON.stringify(content));
   }
-  t.true(serverSettings(writeConfig(t, 'DEBUG=TRUE'), {}).isDebug);
-  t.is(serverSettings(writeConfig(t, 'LOG_PATH="/café #1"'), {}).logPath, '/café #1');
+  t.true(readServerSettings(writeConfig(t, 'DEBUG=TRUE'), {}).isDebug);
+  t.is(readServerSettings(writeConfig(t, 'LOG_PATH="/café #1"'), {}).logPath, '/café #1');
 });
 
 test('the error for an unparsable .env file names the invalid line or the wrong encoding', t => {
@@ -96,7 +98,10 @@ test('the error for an unparsable .env file names the invalid line or the wrong 
     [Buffer.from('\ufeffTIME=1', 'utf16le'), /\.env is UTF-16/],
     [Buffer.from('LOG_PATH=grün', 'latin1'), /\.env: LOG_PATH is not valid UTF-8/],
   ] as const) {
-    t.throws(() => serverSettings(writeConfig(t, content), {}), { name: 'StartupError', message });
+    t.throws(() => readServerSettings(writeConfig(t, content), {}), {
+      name: 'StartupError',
+      message,
+    });
   }
 });
 
@@ -114,5 +119,5 @@ test('a directory named .env is ignored', t => {
   const path = writeConfig(t, '');
   rmSync(join(path, '../.env'));
   mkdirSync(join(path, '../.env'));
-  t.false(serverSettings(path, {}).hasTimes);
+  t.false(readServerSettings(path, {}).hasTimes);
 });

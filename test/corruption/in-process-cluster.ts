@@ -10,7 +10,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
-import { serverSettings } from '../../src/config/environment.ts';
+import { readServerSettings } from '../../src/config/environment.ts';
 import {
   type LoadedConfiguration,
   loadConfiguration,
@@ -86,7 +86,7 @@ export class InProcessCluster {
         configuration: this.#configuration,
         dataRoot: join(this.folder, 'data'),
         logFormat: 'text',
-        settings: serverSettings(this.configurationPath, {}),
+        settings: readServerSettings(this.configurationPath, {}),
         hasTextRecords: false,
         // A standalone server process would exit here.
         onFatal: message => {

@@ -1,6 +1,6 @@
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { backup } from '../../src/cli/backup/backup.ts';
+import { createBackup } from '../../src/cli/backup/backup.ts';
 import { restoreBackup } from '../../src/cli/backup/restore-backup.ts';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { Random } from '../../src/simulation/core/random.ts';
@@ -251,7 +251,7 @@ class CorruptionRun {
   async tryBackups(fraction: number): Promise<Trial[]> {
     const { folder, configurationPath: config } = this.#cluster;
     const path = join(folder, 'a.backup');
-    await backup(path, { config });
+    await createBackup(path, { config });
     const content = readFileSync(path);
     const trials: Trial[] = [];
     for (const { how: description, broken: corrupted } of corruptedVariants(

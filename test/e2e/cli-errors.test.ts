@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { supportedLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
@@ -205,7 +205,7 @@ test.serial(
   async t => {
     const { version } = JSON.parse(readFileSync('package.json', 'utf8'));
     const { stdout } = await run(['--version']);
-    t.is(stdout, `${version} (feature level ${supportedLevel})\n`);
+    t.is(stdout, `${version} (feature level ${supportedFeatureLevel})\n`);
     const { stderr } = await run(['server', 'n0'], { GOSSIP_RAFT_CONFIG: '/nowhere.json' });
     t.regex(stderr, /\/nowhere\.json: no such file/);
   },

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { version } from '../../src/common/platform/package.ts';
-import { supportedLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
 import type * as ClientModule from '../../src/sdk/client.ts';
 import { buildNextVersion, nextLevel, nextVersion } from '../fixtures/second-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -66,11 +66,11 @@ test.serial(
     await restart('n0', nextProgram);
     await restart('n1', nextProgram);
     const upgradedStatuses = ['n0', 'n1'].map(
-      id => `${id} ${nextVersion}: ${supportedLevel} of ${nextLevel}`,
+      id => `${id} ${nextVersion}: ${supportedFeatureLevel} of ${nextLevel}`,
     );
     await waitForLevels([
       ...upgradedStatuses,
-      `n2 ${version}: ${supportedLevel} of ${supportedLevel}`,
+      `n2 ${version}: ${supportedFeatureLevel} of ${supportedFeatureLevel}`,
     ]);
     // An old leader cannot decode the operation. A new leader names the server that lacks it.
     t.regex(await tryNewOperation(), /n2|cannot be read/);
@@ -93,7 +93,7 @@ test.serial(
     t.not(await cluster.waitForExit('n0'), 0);
     t.regex(
       cluster.output('n0'),
-      new RegExp(`level ${nextLevel}|up to level ${supportedLevel}.*start a newer version`),
+      new RegExp(`level ${nextLevel}|up to level ${supportedFeatureLevel}.*start a newer version`),
     );
     cluster.startServer('n0', [], nextProgram);
     await waitUntilFollowing('n0');
@@ -109,7 +109,7 @@ test.serial(
     t.regex(
       String(restoreError?.message),
       new RegExp(
-        `written at feature level ${nextLevel}, .* up to level ${supportedLevel}: use a version`,
+        `written at feature level ${nextLevel}, .* up to level ${supportedFeatureLevel}: use a version`,
       ),
     );
     t.false(existsSync(join(cluster.folder, 'restored')));

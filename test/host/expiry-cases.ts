@@ -5,7 +5,7 @@ import { Host } from '../../src/host/core/host.ts';
 import type { HostContext } from '../../src/host/core/host-context.ts';
 import { PendingRequests } from '../../src/host/core/pending-requests.ts';
 import { ExpiryTicker } from '../../src/host/expiry.ts';
-import { defaultBytesMax } from '../../src/machines/jobs/state.ts';
+import { defaultJobsMaxBytes } from '../../src/machines/jobs/state.ts';
 import {
   defaultHistoryLimits,
   type KeysState,
@@ -69,7 +69,7 @@ class Leader {
     this.expiry = new ExpiryTicker({ ...context, applyLoop } as unknown as HostContext, {
       idempotencyMaxBytes,
       history: { ...defaultHistoryLimits, ageMs },
-      jobsMaxBytes: defaultBytesMax,
+      jobsMaxBytes: defaultJobsMaxBytes,
     });
     this.#host.start(effects => {
       for (const effect of effects) {

@@ -4,7 +4,7 @@ import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import { executeQuery } from '../../src/machines/runtime/query.ts';
 import { applyEntry } from '../../src/machines/runtime/replicated-state.ts';
 import type { Transaction } from '../../src/machines/runtime/transaction.ts';
-import { toCanonicalJson, withoutTimes } from '../../src/simulation/models/canonical.ts';
+import { omitClockFields, toCanonicalJson } from '../../src/simulation/models/canonical.ts';
 import type { GeneratorContext, NamedQuery } from '../../src/simulation/models/model.ts';
 import { ModelLog, serializeResults } from '../../src/simulation/models/model-log.ts';
 import { runModelQuery } from '../../src/simulation/models/model-transaction.ts';
@@ -63,7 +63,7 @@ export function findQueryMismatch(
     ...followerContext,
   });
   const expected = runModelQuery(differential.known.draft, name, query);
-  const [a, b] = [actual, expected].map(answer => toCanonicalJson(withoutTimes(answer)));
+  const [a, b] = [actual, expected].map(answer => toCanonicalJson(omitClockFields(answer)));
   return a === b
     ? undefined
     : `${name} ${JSON.stringify(query)}: ${a}\nbut the model returned: ${b}`;

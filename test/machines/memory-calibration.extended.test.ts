@@ -2,7 +2,7 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
-import { machinesBytes } from '../../src/machines/runtime/memory-usage.ts';
+import { totalMachineBytes } from '../../src/machines/runtime/memory-usage.ts';
 import { sessionsMemoryBytes } from '../../src/machines/runtime/sessions.ts';
 import { putKey } from '../fixtures/commands.ts';
 import { ServicesHarness } from '../fixtures/services-harness.ts';
@@ -18,7 +18,7 @@ function heapBytes(): number {
 }
 
 const estimate = ({ state, keys }: ServicesHarness): number =>
-  machinesBytes(state.states) + keys.history.bytes + sessionsMemoryBytes(state.sessions);
+  totalMachineBytes(state.states) + keys.history.bytes + sessionsMemoryBytes(state.sessions);
 
 type Grow = (log: ServicesHarness, step: number) => unknown;
 

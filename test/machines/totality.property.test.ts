@@ -25,7 +25,7 @@ import {
   type WatchName,
 } from '../../src/machines/runtime/registry.ts';
 import { decodeResult, encodeResult } from '../../src/machines/runtime/result.ts';
-import { operationCodec, supportedLevel } from '../../src/machines/runtime/transaction.ts';
+import { operationCodec, supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
 import { validateTransaction } from '../../src/server/validation/transaction.ts';
 import { Random } from '../../src/simulation/core/random.ts';
 import { ModelLog } from '../../src/simulation/models/model-log.ts';
@@ -187,7 +187,7 @@ function runSeed(seed: number, appliedOperations: Set<string>): void {
   const model = models[seed % models.length] ?? assert.fail('no model');
   const modelOperations = operations.filter(({ name }) => name.startsWith(`${model.name}.`));
   apply(log, reference, { type: 'openSession', nonce: '' });
-  apply(log, reference, { type: 'raiseLevel', level: supportedLevel });
+  apply(log, reference, { type: 'raiseLevel', level: supportedFeatureLevel });
   apply(log, reference, { type: 'tick', idempotencyMaxBytes: undefined, operations: [activation] });
   for (let sequence = 1; sequence <= 80; sequence += 1) {
     log.wallMs += random.pick([0, 1, 100, 3000]);

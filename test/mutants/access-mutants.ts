@@ -26,7 +26,7 @@ export const accessMutants: readonly Mutant[] = [
   ),
   accessMutant(
     'RPC access: streams are not rechecked when rights change',
-    inFile('server/access/access-control.ts', 'revision !== this.#checkedRevision', 'false'),
+    inFile('server/access/access-control.ts', 'revision !== this.#checkedAuthRevision', 'false'),
   ),
   accessMutant(
     'RPC access: tokens expire only by log time',
@@ -44,13 +44,13 @@ export const accessMutants: readonly Mutant[] = [
     'RPC access: the mode require admits anonymous callers',
     inFile(
       'server/access/access-control.ts',
-      'this.#isRequired ? caller.principal',
+      'this.#requiresCredentials ? caller.principal',
       'false ? caller.principal',
     ),
   ),
   accessMutant(
     'RPC access: a token ID is accepted without its secret',
-    inFile('server/access/rpc-caller.ts', 'verifyToken(at, digest)', 'undefined'),
+    inFile('server/access/rpc-caller.ts', 'verifyToken(authContext, digest)', 'undefined'),
   ),
   accessMutant(
     'RPC access: writes are proposed without a check',
@@ -70,7 +70,11 @@ export const accessMutants: readonly Mutant[] = [
   ),
   accessMutant(
     'RPC access: claims are not checked',
-    inFile('server/rpc/claim-access.ts', 'authorizeClaim(at, principal, request)', 'undefined'),
+    inFile(
+      'server/rpc/claim-access.ts',
+      'authorizeClaim(authContext, principal, request)',
+      'undefined',
+    ),
   ),
   accessMutant(
     'RPC access: a waiting read is not checked again',

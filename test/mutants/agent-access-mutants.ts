@@ -51,7 +51,7 @@ export const agentAccessMutants: readonly Mutant[] = [
   mutant(
     'child processes inherit the token',
     'cli/support/environment-token.ts',
-    'delete process.env[tokenVariable];',
+    'delete process.env[tokenEnvVariable];',
     '',
   ),
   mutant(

@@ -11,7 +11,7 @@ const locks = 'machines/kv/locks.ts';
 export const applyMutants: readonly Mutant[] = [
   mutant(
     'a lease is reported as expired before its expiry is applied',
-    inFile('host/queries.ts', '(await this.#hasApplied(endsAt))', 'endsAt > 0'),
+    inFile('host/queries.ts', '(await this.#hasApplied(expiryIndex))', 'expiryIndex > 0'),
     inFile('host/queries.ts', 'if (!isApplied || !this.', 'if (!isApplied && !this.'),
   ),
   mutant(
@@ -42,8 +42,8 @@ export const applyMutants: readonly Mutant[] = [
     'the feature level is raised although one member does not support it',
     inFile(
       'host/core/feature-level.ts',
-      'view.membersBelow(level, cluster).length > 0',
-      'view.membersBelow(level, cluster).length > 1',
+      'view.membersBelow(level, clusterState).length > 0',
+      'view.membersBelow(level, clusterState).length > 1',
     ),
   ),
   machineMutant(
@@ -82,15 +82,15 @@ export const applyMutants: readonly Mutant[] = [
     'a new leader halves lease TTLs',
     inFile(
       leaseManager,
-      'const deadlineMs = now + value.ttlMs;',
-      'const deadlineMs = now + value.ttlMs * (this.#grantedLeases === undefined ? 0.5 : 1);',
+      'const deadlineMs = now + leaseRecord.ttlMs;',
+      'const deadlineMs = now + leaseRecord.ttlMs * (this.#grantedLeases === undefined ? 0.5 : 1);',
     ),
   ),
   mutant(
     'a keep-alive does not extend the deadline',
     inFile(
       leaseManager,
-      'tracked.deadlineMs = Math.max(tracked.deadlineMs, fromMs + ttlMs);\n',
+      'trackedLease.deadlineMs = Math.max(trackedLease.deadlineMs, fromMs + ttlMs);\n',
       '',
     ),
   ),
@@ -106,8 +106,8 @@ export const applyMutants: readonly Mutant[] = [
     'keys.compact drops one revision too many',
     inFile(
       'machines/kv/operations.ts',
-      'draft.set(keysSlot, compactTo(state, revision));',
-      'draft.set(keysSlot, compactTo(state, Math.min(revision + 1, newestRevision(state))));',
+      'draft.set(keysSlot, compactToRevision(state, revision));',
+      'draft.set(keysSlot, compactToRevision(state, Math.min(revision + 1, newestRevision(state))));',
     ),
   ),
   mutant(
@@ -122,8 +122,8 @@ export const applyMutants: readonly Mutant[] = [
     'an aborted request also aborts later requests in its entry',
     inFile(
       runtime,
-      'const result = duplicate?.result ?? transactAndRecord(state, draft, item, access);',
-      "const before = session?.answers.get(item.sequence - 1)?.result;\n  const isLost = itemIndex > 0 && before?.type === 'aborted';\n  const result = duplicate?.result ?? (isLost ? before : transactAndRecord(state, draft, item, access));",
+      'const result = idempotencyOutcome?.result ?? transactAndRecord(state, draft, item, access);',
+      "const before = session?.answers.get(item.sequence - 1)?.result;\n  const isLost = itemIndex > 0 && before?.type === 'aborted';\n  const result = idempotencyOutcome?.result ?? (isLost ? before : transactAndRecord(state, draft, item, access));",
     ),
   ),
   mutant(
@@ -170,15 +170,15 @@ export const applyMutants: readonly Mutant[] = [
     'keys outlive their lease',
     inFile(
       'machines/kv/machine.ts',
-      'const removed = deleteLeaseKeys(draft, lease);',
-      'const removed = draft.at.item === 0 ? [] : deleteLeaseKeys(draft, lease);',
+      'const removedEntries = deleteLeaseKeys(draft, lease);',
+      'const removedEntries = draft.at.item === 0 ? [] : deleteLeaseKeys(draft, lease);',
     ),
   ),
   leaseMutant(
     'a re-elected leader keeps lease timers from its earlier term',
     inFile(
       leaseManager,
-      "role !== 'leader' || (this.#term !== undefined && this.#term !== term)",
+      "role !== 'leader' || (this.#leaderTerm !== undefined && this.#leaderTerm !== term)",
       "role !== 'leader'",
     ),
   ),

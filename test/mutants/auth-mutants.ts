@@ -116,11 +116,11 @@ export const authMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'auth state: any caller may read the results of a session',
-    inFile('machines/runtime/authorize.ts', 'owner === ownerOf(states, principal)', 'true'),
+    inFile('machines/runtime/authorize.ts', 'owner === getOwnerId(states, principal)', 'true'),
   ),
   machineMutant(
     'auth state: a user may adopt a session',
-    inFile('machines/runtime/authorize.ts', 'mayAdopt && ', ''),
+    inFile('machines/runtime/authorize.ts', 'mayAdoptSession && ', ''),
   ),
   machineMutant(
     'auth state: snapshots lose the session owners',

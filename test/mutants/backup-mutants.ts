@@ -21,7 +21,7 @@ export const backupMutants: readonly Mutant[] = [
   ),
   mutant(
     'a journal read skips a missing archive file',
-    inFile(reader, 'requireContiguous(batch, next, { from, throughSeq });', ''),
+    inFile(reader, 'requireContiguous(batch, nextSeq, { from, throughSeq });', ''),
     inFile(archive, 'if (file.firstSeq > nextSeq)', 'if (!file)'),
   ),
   mutant(

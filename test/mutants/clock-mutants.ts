@@ -43,7 +43,7 @@ export const clockMutants: readonly Mutant[] = [
     'a leader proposes only one clock tick',
     inFile(
       expiry,
-      'requests.appliedAt(result.position, () => {\n          this.#isProposed = false;\n',
+      'requests.appliedAt(result.position, () => {\n          this.#isProposalInFlight = false;\n',
       'requests.appliedAt(result.position, () => {\n',
     ),
   ),
@@ -63,7 +63,7 @@ export const clockMutants: readonly Mutant[] = [
     'deleting an idempotency key breaks lookups of colliding keys',
     inFile(
       'machines/runtime/idempotency-table.ts',
-      '      slots[gap] = next;\n      gap = slot;\n',
+      '      slots[vacantSlot] = nextAddress;\n      vacantSlot = slot;\n',
       '',
     ),
   ),

@@ -11,11 +11,11 @@ export const credentialMutants: readonly Mutant[] = [
   ),
   mutant(
     'TLS handshake: plaintext is admitted in mode require',
-    inFile(acceptor, "this.#store.current.mode !== 'require'", 'true'),
+    inFile(acceptor, "this.#credentialStore.current.mode !== 'require'", 'true'),
   ),
   mutant(
     'TLS handshake: a connection outlives the removal of its CA',
-    inFile(acceptor, 'ca !== admitted.verifiedCa', 'false'),
+    inFile(acceptor, 'ca !== admittedConnection.verifiedCa', 'false'),
   ),
   mutant(
     'TLS handshake: any server can pose as another',
@@ -23,6 +23,6 @@ export const credentialMutants: readonly Mutant[] = [
   ),
   mutant(
     'TLS handshake: the kind of an identity is ignored',
-    inFile('security/identity.ts', 'actual?.kind === expected.kind && ', ''),
+    inFile('security/identity.ts', 'actualIdentity?.kind === expectedIdentity.kind && ', ''),
   ),
 ];

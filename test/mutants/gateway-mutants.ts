@@ -23,31 +23,35 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a host name that ends with an allowed name is allowed',
-    inFile(host, 'normalizeHost(other) === name', 'name.endsWith(normalizeHost(other))'),
+    inFile(
+      host,
+      'normalizeHost(allowedHost) === name',
+      'name.endsWith(normalizeHost(allowedHost))',
+    ),
   ),
   gatewayMutant(
     'a journal page with a gap is accepted',
-    inFile(page, 'seq !== first.seq + index', 'seq < first.seq + index'),
+    inFile(page, 'seq !== firstEntry.seq + index', 'seq < firstEntry.seq + index'),
   ),
   gatewayMutant(
     'a journal page that starts too late is accepted',
-    inFile(page, ' && first.seq <= firstKept', ''),
+    inFile(page, ' && firstEntry.seq <= firstKept', ''),
   ),
   gatewayMutant(
     'an empty journal page is always treated as complete',
-    inFile(page, 'return expected <= lastSeq ? expected : undefined;', 'return undefined;'),
+    inFile(page, 'return expectedSeq <= lastSeq ? expectedSeq : undefined;', 'return undefined;'),
   ),
   gatewayMutant(
     'a member counts as following regardless of when it was last heard from',
     inFile(
       member,
-      'return ageMs + seenAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;',
-      'return ageMs + seenAgeMs >= 0;',
+      'return ageMs + lastRoundAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;',
+      'return ageMs + lastRoundAgeMs >= 0;',
     ),
   ),
   gatewayMutant(
     'a reachable member counts as following without recent leader heartbeats',
-    inFile(member, 'return ageMs + seenAgeMs <=', 'return ageMs <='),
+    inFile(member, 'return ageMs + lastRoundAgeMs <=', 'return ageMs <='),
   ),
   gatewayMutant(
     'a member that cannot vote counts towards fault tolerance',
@@ -107,7 +111,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a forged cursor can reach reserved keys',
-    inFile('api/kv/key-cursor.ts', ' && !isReserved(start)', ''),
+    inFile('api/kv/key-cursor.ts', ' && !isReservedKey(start)', ''),
   ),
   gatewayMutant(
     'a forged cursor with an oversized key is accepted',
@@ -129,21 +133,21 @@ export const gatewayMutants: readonly Mutant[] = [
     'a watch event omits prev for a newly created key',
     inFile(
       watchEvents,
-      'withPrevious ? { prev: before }',
-      'withPrevious && before ? { prev: before }',
+      'withPrevious ? { prev: previousBody }',
+      'withPrevious && previousBody ? { prev: previousBody }',
     ),
   ),
   gatewayMutant(
     'a watch event includes prev although it was not requested',
     inFile(
       watchEvents,
-      'withPrevious ? { prev: before }',
-      'withPrevious || before ? { prev: before }',
+      'withPrevious ? { prev: previousBody }',
+      'withPrevious || previousBody ? { prev: previousBody }',
     ),
   ),
   gatewayMutant(
     'a job delayed by a reconnect is delivered without renewing its lease',
-    inFile(claims, 'this.#wasOpen = true;', ''),
+    inFile(claims, 'this.#hasConnectedBefore = true;', ''),
   ),
   gatewayMutant(
     'a delayed job is delivered although its renewal was rejected',
@@ -155,11 +159,15 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'watch feed: a subscriber joins across a gap',
-    inFile(feed, 'this.#bufferedAfter <= through', 'this.#bufferedAfter <= through + 1'),
+    inFile(
+      feed,
+      'this.#bufferStartRevision <= through',
+      'this.#bufferStartRevision <= through + 1',
+    ),
   ),
   gatewayMutant(
     'watch feed: dropped changes still count as buffered',
-    inFile(feed, 'this.#bufferedAfter = this.#routing.revision(change);', ''),
+    inFile(feed, 'this.#bufferStartRevision = this.#routing.revision(change);', ''),
   ),
   gatewayMutant(
     'watch feed: the last revision is delivered twice',
@@ -167,7 +175,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'deleteRange does not validate its selector',
-    inFile('client/kv/text-keys.ts', 'keyChecks.deleteRange(range);', ''),
+    inFile('client/kv/text-keys.ts', 'keyArgumentChecks.deleteRange(range);', ''),
   ),
   gatewayMutant(
     'deleteRange takes an empty prefix for all keys',

@@ -30,7 +30,7 @@ export const historyMutants: readonly Mutant[] = [
     'compacted revisions still count towards the history size',
     inFile(
       history,
-      'for (let revision = sets.first; revision <= oldest; revision += 1)\n    bytes -= getRevisionBytes(history, revision);',
+      'for (let revision = changeSets.first; revision <= oldestRevision; revision += 1)\n    bytes -= getRevisionBytes(history, revision);',
       '',
     ),
   ),
@@ -86,8 +86,8 @@ export const historyMutants: readonly Mutant[] = [
     'a watch event reports the new value as the previous value',
     inFile(
       watch,
-      'isRecord(before) ? item(before)',
-      'isRecord(before) ? item(isRecord(version) ? version : before)',
+      'isRecord(before) ? toWatchItem(before)',
+      'isRecord(before) ? toWatchItem(isRecord(version) ? version : before)',
     ),
   ),
   keyMutant(
@@ -108,11 +108,11 @@ export const historyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'a private lease can be shared',
-    inFile(table, "  draft.require(!existing.isPrivate, 'leaseIsPrivate');\n", ''),
+    inFile(table, "  draft.require(!existingLease.isPrivate, 'leaseIsPrivate');\n", ''),
   ),
   keyMutant(
     'a shared lease ends when one of its keys is deleted',
-    inFile(table, 'granted.get(key)?.isPrivate) keys.push', 'granted.has(key)) keys.push'),
+    inFile(table, 'liveLeases.get(key)?.isPrivate) keys.push', 'liveLeases.has(key)) keys.push'),
   ),
   keyMutant(
     'a lease listed twice is revoked twice',
@@ -120,21 +120,21 @@ export const historyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'a renewal does not increment the renewal count',
-    inFile(table, 'renewals: existing.renewals + 1', 'renewals: existing.renewals'),
+    inFile(table, 'renewals: existingLease.renewals + 1', 'renewals: existingLease.renewals'),
   ),
   keyMutant(
     'a key moved to another lease stays attached to the old one',
     inFile(
       'machines/kv/lease-index.ts',
-      'before === 0 ? attached : attached.without(',
-      'before === 0 || after > 0 ? attached : attached.without(',
+      'before === 0 ? leaseIndex : leaseIndex.without(',
+      'before === 0 || after > 0 ? leaseIndex : leaseIndex.without(',
     ),
   ),
   keyMutant(
     'a watch skips the changes beyond its scan limit',
     inFile(
       watch,
-      'return { changes: events, through };',
+      'return { changes: events, through: lastRevision };',
       'return { changes: events, through: newestRevision(state) };',
     ),
   ),

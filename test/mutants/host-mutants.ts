@@ -9,7 +9,7 @@ const runner = 'host/core/effect-runner.ts';
 export const hostMutants: readonly Mutant[] = [
   mutant(
     'a quorum read does not wait for its read index to be applied',
-    inFile(readBarrier, 'this.#whenApplied(respond.index, ', 'this.#whenApplied(0, '),
+    inFile(readBarrier, 'this.#whenApplied(result.index, ', 'this.#whenApplied(0, '),
   ),
   leaseMutant(
     'a lease read does not wait for its read index to be applied',
@@ -23,8 +23,8 @@ export const hostMutants: readonly Mutant[] = [
     'a bounded read waits longer than its staleness bound',
     inFile(
       readBarrier,
-      'applyLoop.state.appliedIndex, end, boundMs);',
-      'applyLoop.state.appliedIndex, end);',
+      'applyLoop.state.appliedIndex, onWaitEnded, timeoutMs);',
+      'applyLoop.state.appliedIndex, onWaitEnded);',
     ),
   ),
   mutant(
@@ -43,8 +43,8 @@ export const hostMutants: readonly Mutant[] = [
     'staleness is measured from the heartbeat reply instead of the request',
     inFile(
       'consensus/step.ts',
-      'learnHorizon(replica, body)',
-      'learnHorizon(replica, { ...body, probeMs: context.now })',
+      'updateFreshnessBound(replica, body)',
+      'updateFreshnessBound(replica, { ...body, probeMs: context.now })',
     ),
   ),
   mutant(
@@ -92,7 +92,7 @@ export const hostMutants: readonly Mutant[] = [
     inFile(
       watch,
       'this.#cursor = batch.through;',
-      'this.#cursor = getWatchCursor(this.#state.states, this.#name);',
+      'this.#cursor = getWatchCursor(this.#state.states, this.#watchName);',
     ),
   ),
   mutant(
@@ -104,15 +104,15 @@ export const hostMutants: readonly Mutant[] = [
     inFile(
       watch,
       'this.#watcher.waitingBytes > backlogMaxBytes) return;',
-      'this.#watcher.waitingBytes > backlogMaxBytes) {\n        this.#cursor = getWatchCursor(this.#state.states, this.#name);\n        return;\n      }',
+      'this.#watcher.waitingBytes > backlogMaxBytes) {\n        this.#cursor = getWatchCursor(this.#state.states, this.#watchName);\n        return;\n      }',
     ),
   ),
   mutant(
     'journal sequence numbers advance per batch instead of per entry',
     inFile(
       'host/core/journal-reader.ts',
-      'next = batch.firstSeq + batch.count;',
-      'next = batch.firstSeq + 1;',
+      'nextSeq = batch.firstSeq + batch.count;',
+      'nextSeq = batch.firstSeq + 1;',
     ),
   ),
 ];

@@ -44,7 +44,7 @@ export const httpAccessMutants: readonly Mutant[] = [
     'HTTP access: a stream starts without a permission check',
     inFile(
       'gateway/http/sse.ts',
-      'await confirmAccess(context, caller => runProbe(caller, probe, deadlineMs));',
+      'await confirmAccess(context, caller => runAccessProbe(caller, probe, deadlineMs));',
       '',
     ),
   ),

@@ -17,7 +17,7 @@ export const identityMutants: readonly Mutant[] = [
     'a configuration from a non-member is accepted',
     inFile(
       validateConfig,
-      "  if (!isMember(config, sender) && !isMember(own, sender)) return 'stranger';\n",
+      "  if (!isMember(config, sender) && !isMember(ownConfig, sender)) return 'stranger';\n",
       '',
     ),
   ),
@@ -25,8 +25,8 @@ export const identityMutants: readonly Mutant[] = [
     'a configuration that shares no voter with the current one is adopted',
     inFile(
       validateConfig,
-      "isMember(config, identity) || sharesVoter(own, config) ? undefined : 'unrelated'",
-      "isMember(config, identity) || sharesVoter(own, own) ? undefined : 'unrelated'",
+      "isMember(config, identity) || sharesVoter(ownConfig, config) ? undefined : 'unrelated'",
+      "isMember(config, identity) || sharesVoter(ownConfig, ownConfig) ? undefined : 'unrelated'",
     ),
   ),
   mutant(
@@ -38,7 +38,7 @@ export const identityMutants: readonly Mutant[] = [
     ),
     inFile(
       validateConfig,
-      "  if (!isMember(config, sender) && !isMember(own, sender)) return 'stranger';\n",
+      "  if (!isMember(config, sender) && !isMember(ownConfig, sender)) return 'stranger';\n",
       '',
     ),
   ),
@@ -48,10 +48,10 @@ export const identityMutants: readonly Mutant[] = [
   ),
   mutant(
     'an arbitrarily large term increase is accepted',
-    inFile(boundsCheck, 'Math.min(countMax, term + counterJumpMax)', 'Math.max(term, 2 ** 53)'),
+    inFile(boundsCheck, 'Math.min(counterMax, term + counterJumpMax)', 'Math.max(term, 2 ** 53)'),
   ),
   mutant(
     'a heartbeat reply with a future probe timestamp is accepted',
-    inFile(boundsCheck, "checkLimit(now, 'probeMs'", "checkLimit(countMax, 'probeMs'"),
+    inFile(boundsCheck, "checkLimit(now, 'probeMs'", "checkLimit(counterMax, 'probeMs'"),
   ),
 ];

@@ -27,8 +27,8 @@ export const jobMutants: readonly Mutant[] = [
     'an expired lease does not count as an attempt',
     inFile(
       lifecycle,
-      "else fail(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });",
-      "else if (timesOutAtMs <= nowMs) fail(draft, job, { end: 'timedOut' });\n  else releaseJob(draft, job);",
+      "else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });",
+      "else if (timesOutAtMs <= nowMs) failAttempt(draft, job, { end: 'timedOut' });\n  else releaseJob(draft, job);",
     ),
   ),
   jobMutant(
@@ -59,7 +59,7 @@ export const jobMutants: readonly Mutant[] = [
     'a jobs snapshot includes changes made after it started',
     inFile(
       'common/collections/radix-map.ts',
-      '    this.#owner = {};\n    return iterateEntries',
+      '    this.#writeToken = {};\n    return iterateEntries',
       '    return iterateEntries',
     ),
   ),
@@ -89,7 +89,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a job heartbeat renews the lease but not its expiry timer',
-    inFile(lifecycle, 'dueAtMs: claimEndsAt(renewedClaim), run', 'run'),
+    inFile(lifecycle, 'dueAtMs: claimDeadlineMs(renewedClaim), run', 'run'),
   ),
   jobMutant(
     'job leases use wall-clock time',
@@ -103,20 +103,24 @@ export const jobMutants: readonly Mutant[] = [
     'a reclaimed job still belongs to its previous claim',
     inFile(
       table,
-      '    numbers?.delete(job.number);\n',
-      '    if (claim.leaseMs < 0) numbers?.delete(job.number);\n',
+      '    jobNumbers?.delete(job.number);\n',
+      '    if (claim.leaseMs < 0) jobNumbers?.delete(job.number);\n',
     ),
   ),
   jobMutant(
     'a retried completion is rejected',
-    inFile(workerOperations, "end === 'done' && request.result === run.result", "end !== 'done'"),
+    inFile(
+      workerOperations,
+      "attemptOutcome === 'done' && request.result === run.result",
+      "attemptOutcome !== 'done'",
+    ),
   ),
   mutant(
     'a cancelled claim is reported as empty before its outcome is known',
     inFile(
       dispatcher,
-      'this.#inFlight.has(id) || (waiter !== undefined && !this.#isServing)',
-      'this.#inFlight.has(id)',
+      'this.#inFlightClaims.has(id) || (waiter !== undefined && !this.#isReadyLeader)',
+      'this.#inFlightClaims.has(id)',
     ),
   ),
   mutant(
@@ -131,7 +135,7 @@ export const jobMutants: readonly Mutant[] = [
     'undelivered jobs stay claimed until their lease expires',
     inFile(
       dispatcher,
-      'if (connection.isClosed) this.#release(id);',
+      'if (connection.isClosed) this.#releaseJobs(id);',
       'if (connection.isClosed) return true;',
     ),
   ),
@@ -152,23 +156,31 @@ export const jobMutants: readonly Mutant[] = [
     inFile(
       dispatcher,
       'else connection.listener.claimed(id);',
-      'else connection.listener.claimed(id);\n    this.#context.timers.after(2000, () => connection.isClosed && this.#release(id));',
+      'else connection.listener.claimed(id);\n    this.#context.timers.after(2000, () => connection.isClosed && this.#releaseJobs(id));',
     ),
   ),
   mutant(
     'jobs of an in-flight claim are also assigned to the next claim',
-    inFile(dispatcher, 'if (this.#inFlight.size > 0 || this.#cancelRetry', 'if (this.#cancelRetry'),
+    inFile(
+      dispatcher,
+      'if (this.#inFlightClaims.size > 0 || this.#cancelRetry',
+      'if (this.#cancelRetry',
+    ),
   ),
   mutant(
     'a retried claim loses its position in the wait queue',
-    inFile(dispatcher, 'order: existing?.order ?? this.#arrivalCount', 'order: this.#arrivalCount'),
+    inFile(
+      dispatcher,
+      'order: existingWaiter?.order ?? this.#arrivalCount',
+      'order: this.#arrivalCount',
+    ),
   ),
   mutant(
     'a new leader dispatches jobs before applying earlier claims',
     inFile(
       dispatcher,
-      'return this.#term === view.term || view.positionAt(appliedIndex as LogIndex).term === view.term;',
-      'return appliedIndex > 0;',
+      'this.#dispatchTerm === view.term ||\n      view.positionAt(appliedIndex as LogIndex).term === view.term',
+      'appliedIndex > 0',
     ),
   ),
   jobMutant(
@@ -183,20 +195,24 @@ export const jobMutants: readonly Mutant[] = [
     'job groups are not served round-robin',
     inFile(
       'machines/jobs/fair-queue.ts',
-      'lastServed ?? groupQueue.jobs.first?.[0]',
+      'lastClaimToken ?? groupQueue.jobs.first?.[0]',
       'groupQueue.jobs.first?.[0]',
     ),
   ),
   jobMutant(
     'a job starts as soon as one of its parents completes',
-    inFile(lifecycle, 'if (open.length === 0) transition(', 'if (open.length >= 0) transition('),
+    inFile(
+      lifecycle,
+      'if (pendingParents.length === 0)\n      transition(',
+      'if (pendingParents.length >= 0) transition(',
+    ),
   ),
   jobMutant(
     'a job is deleted while other jobs depend on it',
     inFile(
       lifecycle,
-      'if (table.childrenOf(job.number) === undefined) remove(draft, job);',
-      'if (job.number > 0) remove(draft, job);',
+      'if (table.childrenOf(job.number) === undefined) removeJob(draft, job);',
+      'if (job.number > 0) removeJob(draft, job);',
     ),
   ),
   jobMutant(
@@ -211,8 +227,8 @@ export const jobMutants: readonly Mutant[] = [
     'a scheduled run fires again under a new leader',
     inFile(
       'machines/schedules/machine.ts',
-      'if (existing === undefined || throughMs <= existing.throughMs) return { jobs: 0 };\n    const dueSlotsMs = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);',
-      'if (existing === undefined) return { jobs: 0 };\n    const dueSlotsMs = slotsMs;',
+      'if (existingSchedule === undefined || processedThroughMs <= existingSchedule.throughMs)\n      return { jobs: 0 };\n    const dueTimesMs = occurrencesMs.filter(\n      scheduledAtMs =>\n        scheduledAtMs > existingSchedule.throughMs && scheduledAtMs <= processedThroughMs,\n    );',
+      'if (existingSchedule === undefined) return { jobs: 0 };\n    const dueTimesMs = occurrencesMs;',
     ),
   ),
   jobMutant(
@@ -269,7 +285,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'a schedule whose queue is full is proposed in a loop',
-    inFile('host/jobs/scheduler.ts', '    this.#recentlyFired.add(scheduled);\n', ''),
+    inFile('host/jobs/scheduler.ts', '    this.#recentlyFiredSchedules.add(schedule);\n', ''),
   ),
   sdkMutant(
     'jobs SDK: close releases a started at-most-once job',
@@ -277,7 +293,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: a rejected retry hides an unknown outcome',
-    inFile('sdk/jobs/http-backend.ts', 'unknownOutcome ?? error', 'error'),
+    inFile('sdk/jobs/http-backend.ts', 'unknownOutcomeError ?? error', 'error'),
   ),
   sdkMutant(
     'jobs SDK: a bulk retry is repeated after an unknown outcome',
@@ -285,6 +301,6 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: leases are not renewed without the thread',
-    inFile('sdk/jobs/lease-renewer-handle.ts', 'else this.#fallback.handle(command);', ''),
+    inFile('sdk/jobs/lease-renewer-handle.ts', 'else this.#fallbackRenewer.handle(command);', ''),
   ),
 ];

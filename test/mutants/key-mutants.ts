@@ -12,7 +12,11 @@ const table = 'machines/leases/lease-table.ts';
 export const keyMutants: readonly Mutant[] = [
   keyMutant(
     'history compaction drops one change set too many',
-    inFile(history, 'sets: sets.from(oldest + 1)', 'sets: sets.from(oldest + 2)'),
+    inFile(
+      history,
+      'sets: changeSets.from(oldestRevision + 1)',
+      'sets: changeSets.from(oldestRevision + 2)',
+    ),
   ),
   keyMutant(
     'compacting the first deletion of a key also drops its later deletion',
@@ -36,7 +40,11 @@ export const keyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'history exposes an intermediate value from within a transaction',
-    inFile(change, 'current?.modRevision === revision', 'current?.modRevision === -1'),
+    inFile(
+      change,
+      'currentVersion?.modRevision === revision',
+      'currentVersion?.modRevision === -1',
+    ),
   ),
   keyMutant(
     'a historical count omits keys that were deleted later',
@@ -48,7 +56,11 @@ export const keyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'an inner B+ tree node keeps a stale size',
-    inFile('common/collections/btree-update.ts', 'size: size + updated.size - child.size', 'size'),
+    inFile(
+      'common/collections/btree-update.ts',
+      'size: size + updatedChild.size - child.size',
+      'size',
+    ),
   ),
   keyMutant(
     'a lock passes to a waiter whose lease expires at the same time',
@@ -59,7 +71,7 @@ export const keyMutants: readonly Mutant[] = [
     inFile(
       locks,
       'grantLock(draft, lock, waiter, draft.nextToken());',
-      'grantLock(draft, lock, waiter, parseTicket(key));',
+      'grantLock(draft, lock, waiter, parseWaitTicket(key));',
     ),
   ),
   keyMutant(
@@ -72,7 +84,7 @@ export const keyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'reacquiring a lock with a shorter TTL shortens its lease',
-    inFile(locks, 'Math.max(existing.ttlMs, requestedMs)', 'requestedMs'),
+    inFile(locks, 'Math.max(existingLease.ttlMs, requestedTtlMs)', 'requestedTtlMs'),
   ),
   keyMutant(
     'lease expiry ignores the renewal count',
@@ -90,8 +102,8 @@ export const keyMutants: readonly Mutant[] = [
     'leases that expire together are removed one at a time',
     inFile(
       table,
-      '  remove(draft, leasesToEnd.map(leaseKey));\n  for (const lease of leasesToEnd) draft.endLease(lease);\n',
-      '  for (const lease of leasesToEnd) {\n    remove(draft, [leaseKey(lease)]);\n    draft.endLease(lease);\n  }\n',
+      '  removeLeases(draft, leasesToEnd.map(leaseKey));\n  for (const lease of leasesToEnd) draft.endLease(lease);\n',
+      '  for (const lease of leasesToEnd) {\n    removeLeases(draft, [leaseKey(lease)]);\n    draft.endLease(lease);\n  }\n',
     ),
   ),
   keyMutant(

@@ -23,15 +23,15 @@ export const leaderMutants: readonly Mutant[] = [
     'a lease renewed through the log keeps its old deadline',
     inFile(
       leaseManager,
-      'const deadlineMs = now + value.ttlMs;',
-      'const deadlineMs = this.#trackedLeases.get(lease)?.deadlineMs ?? now + value.ttlMs;',
+      'const deadlineMs = now + leaseRecord.ttlMs;',
+      'const deadlineMs = this.#trackedLeases.get(lease)?.deadlineMs ?? now + leaseRecord.ttlMs;',
     ),
   ),
   mutant(
     'a keep-alive succeeds after the expiry of the lease was proposed',
     inFile(
       leaseManager,
-      'this.#expiringLeases.has(lease) ? undefined : this.#trackedLeases.get(lease)',
+      'this.#expiringLeases.has(lease)\n        ? undefined\n        : this.#trackedLeases.get(lease)',
       'this.#trackedLeases.get(lease)',
     ),
   ),
@@ -39,19 +39,19 @@ export const leaderMutants: readonly Mutant[] = [
     'a lease is not requeued when its expiry proposal fails',
     inFile(
       leaseManager,
-      'if (tracked !== undefined && tracked.queuedAtMs === undefined)\n        this.#queueDeadline(lease, tracked);',
+      'if (trackedLease !== undefined && trackedLease.queuedAtMs === undefined)\n        this.#queueDeadline(lease, trackedLease);',
       '',
     ),
   ),
   mutant(
     'a failed lease expiry is never retried',
-    inFile(leaseManager, 'this.#sleepUntil(this.#context.host.now() + retryMs);', ''),
+    inFile(leaseManager, 'this.#sleepUntil(this.#context.host.now() + retryDelayMs);', ''),
   ),
   mutant(
     'deadlines of ended leases are never removed from the heap',
     inFile(
       leaseManager,
-      'if (this.#deadlines.size > 2 * this.#trackedLeases.size + heapSlack) this.#rebuildHeap();',
+      'if (this.#deadlines.size > 2 * this.#trackedLeases.size + staleDeadlinesMax)\n      this.#rebuildHeap();',
       '',
     ),
   ),
@@ -80,8 +80,8 @@ export const leaderMutants: readonly Mutant[] = [
     'a deposed leader keeps expiring leases',
     inFile(
       leaseManager,
-      "if (role !== 'leader' || (this.#term !== undefined && this.#term !== term)) {",
-      'if (this.#term !== undefined && this.#term !== term) {',
+      "if (role !== 'leader' || (this.#leaderTerm !== undefined && this.#leaderTerm !== term)) {",
+      'if (this.#leaderTerm !== undefined && this.#leaderTerm !== term) {',
     ),
   ),
   mutant(
@@ -91,11 +91,11 @@ export const leaderMutants: readonly Mutant[] = [
   mutant('the heap does not sift up', inFile(heap, 'while (index > 0)', 'while (index < 0)')),
   mutant(
     'the feature level is proposed again after every entry',
-    inFile(featureLevel, '    this.#isProposed = true;\n', ''),
+    inFile(featureLevel, '    this.#isProposalInFlight = true;\n', ''),
   ),
   mutant(
     'a failed feature level proposal is never retried',
-    inFile(featureLevel, '        finish();\n        this.#schedulePoll();\n', ''),
+    inFile(featureLevel, '        clearInFlight();\n        this.#schedulePoll();\n', ''),
   ),
   mutant(
     'the feature levels of members are checked only once',
@@ -103,14 +103,14 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'a leader replaying its log treats the cluster as new',
-    inFile(featureLevel, 'isCurrent && isUntouched', 'isUntouched'),
+    inFile(featureLevel, 'isCaughtUp && isInitialState', 'isInitialState'),
   ),
   mutant(
     'a follower tries to raise the feature level',
     inFile(
       featureLevel,
-      "this.#isProposed || role !== 'leader'",
-      "this.#isProposed || role === 'candidate'",
+      "this.#isProposalInFlight || role !== 'leader'",
+      "this.#isProposalInFlight || role === 'candidate'",
     ),
   ),
   mutant(
@@ -120,14 +120,18 @@ export const leaderMutants: readonly Mutant[] = [
       'if (level <= applyLoop.state.level) {',
       'if (level > applyLoop.state.level) level = identity.commandLevel;\n    else {',
     ),
-    inFile(featureLevel, 'const level = this.#commonLevel();', 'let level = this.#commonLevel();'),
+    inFile(
+      featureLevel,
+      'const level = this.#highestCommonLevel();',
+      'let level = this.#highestCommonLevel();',
+    ),
   ),
   mutant(
     'a command above the feature level is admitted',
     inFile(
       admission,
-      'requiredLevel(transaction) > level',
-      'requiredLevel(transaction) > level + 1',
+      'requiredFeatureLevel(transaction) > level',
+      'requiredFeatureLevel(transaction) > level + 1',
     ),
   ),
   mutant(
@@ -138,16 +142,16 @@ export const leaderMutants: readonly Mutant[] = [
     'a full idempotency table rejects retries of known keys',
     inFile(
       admission,
-      'findIdempotencyRecord(keys, key, fingerprint, nowMs) === undefined',
-      'findIdempotencyRecord(keys, key, fingerprint, nowMs) !== keys',
+      'findIdempotencyRecord(idempotencyStore, key, fingerprint, nowMs) === undefined',
+      'findIdempotencyRecord(idempotencyStore, key, fingerprint, nowMs) !== idempotencyStore',
     ),
   ),
   mutant(
     'admission ignores the age of keys in a full idempotency table',
     inFile(
       admission,
-      'if (!isFull(keys, nowMs)) return undefined;',
-      'if (!isFull(keys, 0)) return undefined;',
+      'if (!isIdempotencyTableFull(idempotencyStore, nowMs)) return undefined;',
+      'if (!isIdempotencyTableFull(idempotencyStore, 0)) return undefined;',
     ),
   ),
   mutant(
@@ -190,7 +194,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'unarchived legacy journal entries are not located',
-    inFile(upgrading, '  locations.finish();\n', ''),
+    inFile(upgrading, '  positionScanner.finish();\n', ''),
   ),
   mutant(
     'lease checkpoint: a keep-alive is confirmed before it is replicated',
@@ -198,7 +202,11 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: a keep-alive is confirmed although its entry was lost',
-    inFile('host/queries.ts', '!(await replicated)', '(await replicated) === undefined'),
+    inFile(
+      'host/queries.ts',
+      '!(await replicationResult)',
+      '(await replicationResult) === undefined',
+    ),
   ),
   mutant(
     'lease checkpoint: keep-alives are never replicated',
@@ -214,7 +222,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: proposed below the feature level',
-    inFile(checkpointer, 'level >= checkpointLevel', 'level >= 1'),
+    inFile(checkpointer, 'level >= checkpointFeatureLevel', 'level >= 1'),
   ),
   mutant(
     'lease checkpoint: deadlines are stored below the feature level',
@@ -222,7 +230,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: a renewal undoes a later keep-alive',
-    inFile(table, 'existing.ttlMs ? 0 : previousMs', 'existing.ttlMs ? 0 : 0'),
+    inFile(table, 'existingLease.ttlMs ? 0 : previousDeadlineMs', 'existingLease.ttlMs ? 0 : 0'),
   ),
   mutant(
     'lease checkpoint: deadlines of ended leases remain',

@@ -39,7 +39,11 @@ export const leaseMutants: readonly Mutant[] = [
   ),
   leaseMutant(
     'a candidate ignores the lease that it granted to the old leader',
-    inFile(election, '  deferCommit(replica, step.now, olderLeaseMs(replica, step.now));\n', ''),
+    inFile(
+      election,
+      '  deferCommit(replica, step.now, oldLeaseRemainingMs(replica, step.now));\n',
+      '',
+    ),
   ),
   leaseMutant(
     'a candidate ignores the old lease reported by voters',
@@ -47,7 +51,11 @@ export const leaseMutants: readonly Mutant[] = [
   ),
   leaseMutant(
     'the leader lease never expires',
-    inFile(leases, 'return Math.max(0, endsAt - now);', 'return Math.max(1, endsAt - now);'),
+    inFile(
+      leases,
+      'return Math.max(0, leaseEndsAt - now);',
+      'return Math.max(1, leaseEndsAt - now);',
+    ),
   ),
   leaseMutant(
     'a leader serves lease reads without checking its lease',
@@ -76,7 +84,7 @@ export const leaseMutants: readonly Mutant[] = [
   ),
   sleepMutant(
     'a server trusts its staleness estimate after a system suspend',
-    inFile('consensus/step.ts', '      invalidateHorizon(replica, context.now);\n', ''),
+    inFile('consensus/step.ts', '      invalidateFreshnessBound(replica, context.now);\n', ''),
   ),
   mutant(
     'a new leader serves lease reads before committing an entry in its term',

@@ -51,7 +51,7 @@ export const legacyMutants: readonly Mutant[] = [
     'a renewed legacy key expires at its original deadline',
     inFile(
       values,
-      "deadlines = deadlines.without(deadlineKey(before.expiresAtMs, 'key', key));",
+      "deadlines = deadlines.without(deadlineKey(previousRecord.expiresAtMs, 'key', key));",
       '',
     ),
   ),
@@ -99,16 +99,16 @@ export const legacyMutants: readonly Mutant[] = [
     'legacy keys that start with a zero byte become reserved keys',
     inFile(
       upgrade,
-      'while (isReserved(candidate) ||',
-      'while ((isReserved(candidate) && candidate.length > 1e6) ||',
+      'while (isReservedKey(candidateKey) ||',
+      'while ((isReservedKey(candidateKey) && candidateKey.length > 1e6) ||',
     ),
   ),
   legacyMutant(
     'legacy idempotency keys are lost in the upgrade',
     inFile(
       upgrade,
-      'uses.addHashed(hash, wildcardFingerprint,',
-      'if (term < 0) uses.addHashed(hash, wildcardFingerprint,',
+      'idempotencyTable.addHashed(hash, wildcardFingerprint,',
+      'if (term < 0) idempotencyTable.addHashed(hash, wildcardFingerprint,',
     ),
   ),
   legacyMutant(
@@ -129,13 +129,13 @@ export const legacyMutants: readonly Mutant[] = [
   ),
   legacyMutant(
     'legacy commands are accepted after current-format commands',
-    inFile(runtime, 'if (state.legacy === undefined && !isUntouched(state)) {', 'if (!state) {'),
+    inFile(runtime, 'if (state.legacy === undefined && !isInitialState(state)) {', 'if (!state) {'),
   ),
   legacyMutant(
     'a legacy entry that had no effect is indexed as a journal append',
     inFile(
       appends,
-      "if (kind !== 'command' || this.#withoutEffect.has(index)) return;",
+      "if (kind !== 'command' || this.#noEffectIndexes.has(index)) return;",
       "if (kind !== 'command') return;",
     ),
   ),
@@ -143,8 +143,8 @@ export const legacyMutants: readonly Mutant[] = [
     'legacy journal appends are read from the wrong transaction branch',
     inFile(
       appends,
-      'const isOfFailure = this.#failureTaken.has(index);',
-      'const isOfFailure = this.#failureTaken.has(-index);',
+      'const isFailureBranch = this.#failureBranchIndexes.has(index);',
+      'const isFailureBranch = this.#failureBranchIndexes.has(-index);',
     ),
   ),
 ];

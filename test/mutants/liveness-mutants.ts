@@ -28,7 +28,11 @@ export const livenessMutants: readonly Mutant[] = [
   ),
   mutant(
     'each pre-vote request takes the pre-vote from the previous candidate',
-    inFile(preVote, 'holder !== undefined && ranksBefore', 'holder === null && ranksBefore'),
+    inFile(
+      preVote,
+      'preVoteHolder !== undefined && ranksBefore',
+      'preVoteHolder === null && ranksBefore',
+    ),
   ),
   mutant(
     'a candidate that timed out keeps its pre-vote priority',
@@ -38,15 +42,15 @@ export const livenessMutants: readonly Mutant[] = [
     'a server campaigns without waiting for the candidate it pre-voted for',
     inFile(
       election,
-      "  if (replica.role === 'preCandidate' && isYielding(replica, step.now)) return;\n",
-      '  void isYielding;\n',
+      "  if (replica.role === 'preCandidate' && isYieldingToCandidate(replica, step.now)) return;\n",
+      '  void isYieldingToCandidate;\n',
     ),
   ),
   mutant(
     'a follower keeps an indirect sync source after the leader is reachable again',
     inFile(
       'consensus/replication/sync-source.ts',
-      "replica.pulling.isDetour && choice.reason === 'leader'",
+      "replica.pulling.isDetour && sourceChoice.reason === 'leader'",
       'false',
     ),
   ),
@@ -90,7 +94,7 @@ export const livenessMutants: readonly Mutant[] = [
   ),
   mutant(
     'stale pre-votes count towards a quorum',
-    inFile(election, ' &&\n    !isStale(replica, step.now, peerGossip);', ';'),
+    inFile(election, ' &&\n    !isGossipStale(replica, step.now, peerGossip);', ';'),
   ),
   mutant(
     'the pull timeout does not grow on a slow link',
@@ -118,14 +122,14 @@ export const livenessMutants: readonly Mutant[] = [
   ),
   mutant(
     'the replication stall timeout ignores the round-trip time',
-    inFile(stalledLeader, 'roundTripsPerPull = 4', 'roundTripsPerPull = 0'),
+    inFile(stalledLeader, 'roundTripsToResume = 4', 'roundTripsToResume = 0'),
   ),
   mutant(
     'a leader steps down while a voter is catching up',
     inFile(
       stalledLeader,
-      '!isWaiting || durableIndexSum !== leadership.durableIndexSum',
-      '!isWaiting',
+      '!isAwaitingCommit || durableIndexSum !== leadership.durableIndexSum',
+      '!isAwaitingCommit',
     ),
   ),
   mutant(

@@ -60,8 +60,8 @@ export const memberMutants: readonly Mutant[] = [
     'a removed server rejoins through a stale configuration',
     inFile(
       'consensus/create-replica.ts',
-      'pendingConfigId: leftConfig?.id ?? noConfig',
-      'pendingConfigId: noConfig',
+      'pendingConfigId: removalConfig?.id ?? noConfigId',
+      'pendingConfigId: noConfigId',
     ),
     inFile(
       'consensus/membership/join.ts',
@@ -75,13 +75,17 @@ export const memberMutants: readonly Mutant[] = [
   ),
   memberMutant(
     'a server stops as soon as it sees a configuration that excludes it',
-    inFile(removal, "removal === 'done' || !canStopSafely(replica, config)", "removal === 'done'"),
+    inFile(
+      removal,
+      "removalState === 'done' || !canStopSafely(replica, config)",
+      "removalState === 'done'",
+    ),
   ),
   memberMutant(
     'a removed server stops while it may have the only copy of a committed entry',
     inFile(
       removal,
-      'hasConfigInTerm(config, fact) && coversLog(config, fact.durable, last)',
+      'hasConfigInTerm(config, fact) && coversLog(config, fact.durable, lastLogPosition)',
       'hasConfigInTerm(config, fact)',
     ),
   ),

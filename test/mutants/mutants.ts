@@ -40,8 +40,8 @@ export const mutants: readonly Mutant[] = [
     inFile(commit, 'fact.term === replica.term && fact.durable.term', 'fact.durable.term'),
     inFile(
       'consensus/gossip/envelope.ts',
-      "if (trust === 'member') observeTerm",
-      "if (trust === 'member' && replica.role !== 'leader') observeTerm",
+      "if (senderTrust === 'member') observeTerm",
+      "if (senderTrust === 'member' && replica.role !== 'leader') observeTerm",
     ),
     inFile(
       'consensus/gossip/envelope.ts',
@@ -73,7 +73,7 @@ export const mutants: readonly Mutant[] = [
   ),
   mutant(
     'a commit position beyond the local log commits the entire log',
-    inFile(commit, 'last.term === peerCommit.term && ', ''),
+    inFile(commit, 'lastLogPosition.term === peerCommit.term && ', ''),
   ),
   mutant(
     'the leader counts its own entries before they are durable',
@@ -126,8 +126,8 @@ export const mutants: readonly Mutant[] = [
   ),
   mutant(
     'a follower truncates its log to match a less up-to-date source',
-    inFile(pulling, 'if (!isNewerLog || firstNewEntry.index', 'if (firstNewEntry.index'),
-    inFile(pulling, 'if (!isNewerLog || refusal', 'if (refusal'),
+    inFile(pulling, 'if (!isSourceLogNewer || firstNewEntry.index', 'if (firstNewEntry.index'),
+    inFile(pulling, 'if (!isSourceLogNewer || refusal', 'if (refusal'),
     inFile(
       'consensus/replication/sync-source.ts',
       'comparePositions(fact.last, lastPosition(replica.log)) > 0;\n}',
@@ -144,10 +144,10 @@ export const mutants: readonly Mutant[] = [
   ),
   mutant(
     'a higher term is ignored',
-    inFile(pulling, '  observeTerm(replica, step, last.term);\n', ''),
+    inFile(pulling, '  observeTerm(replica, step, lastEntry.term);\n', ''),
     inFile(
       'consensus/gossip/envelope.ts',
-      "  if (trust === 'member') observeTerm(replica, step, envelope.term);\n",
+      "  if (senderTrust === 'member') observeTerm(replica, step, envelope.term);\n",
       '',
     ),
     inFile('consensus/gossip/envelope.ts', '  observeTerm(replica, step, fact.term);\n', ''),
@@ -245,8 +245,8 @@ export const mutants: readonly Mutant[] = [
     'a wiped server is accepted as the original member',
     inFile(
       'consensus/gossip/gossip.ts',
-      'return isMember(config, { id: owner, directoryId });',
-      'return config.members.some(({ id }) => id === owner) && directoryId.length > 0;',
+      'return isMember(config, { id: serverId, directoryId });',
+      'return config.members.some(({ id }) => id === serverId) && directoryId.length > 0;',
     ),
     inFile(
       'consensus/membership/join.ts',
@@ -259,7 +259,7 @@ export const mutants: readonly Mutant[] = [
     'gossip from a restarted server is treated as stale',
     inFile(
       'consensus/gossip/gossip.ts',
-      '  if (fact.incarnation !== known.incarnation) return fact.incarnation > known.incarnation;\n',
+      'if (fact.incarnation !== knownVersion.incarnation)\n    return fact.incarnation > knownVersion.incarnation;\n',
       '',
     ),
   ),
@@ -289,7 +289,7 @@ export const mutants: readonly Mutant[] = [
   ),
   mutant(
     'a write is reported as durable without fsync',
-    inFile('storage/log/segment.ts', 'await syncOnce(segment.file);', ''),
+    inFile('storage/log/segment.ts', 'await syncWithoutRetry(segment.file);', ''),
   ),
   mutant(
     'the directory is not synced after creating a log segment',
@@ -316,7 +316,7 @@ export const mutants: readonly Mutant[] = [
     'a log record is accepted without verifying its checksum',
     inFile(
       'storage/log/record.ts',
-      '  if (crc32(source.subarray(offset + 12, end)) !== crc) return undefined;\n',
+      '  if (crc32(source.subarray(offset + 12, payloadEnd)) !== crc) return undefined;\n',
       '',
     ),
   ),
@@ -338,10 +338,14 @@ export const mutants: readonly Mutant[] = [
   ),
   mutant(
     'the metadata is overwritten in place',
-    inFile('storage/metadata/metadata.ts', 'writeAndSync(temporary,', 'writeAndSync(this.#path,'),
     inFile(
       'storage/metadata/metadata.ts',
-      '    this.#fileSystem.rename(temporary, this.#path);\n',
+      'writeAndSync(temporaryPath,',
+      'writeAndSync(this.#path,',
+    ),
+    inFile(
+      'storage/metadata/metadata.ts',
+      '    this.#fileSystem.rename(temporaryPath, this.#path);\n',
       '',
     ),
   ),

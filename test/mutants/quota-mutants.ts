@@ -12,11 +12,11 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'quota: one exempt operation exempts its whole transaction',
-    inFile(check, '.some(exceeds)', '.every(exceeds)'),
+    inFile(check, '.some(exceedsQuota)', '.every(exceedsQuota)'),
   ),
   machineMutant(
     'quota: job results are unlimited',
-    inFile(check, 'jobOutputFactor = 1.25', 'jobOutputFactor = 125'),
+    inFile(check, 'jobOutputQuotaFactor = 1.25', 'jobOutputQuotaFactor = 125'),
   ),
   machineMutant(
     'quota: schedules are not checked',
@@ -28,19 +28,23 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'quota: deleted keys still count',
-    inFile('machines/kv/change.ts', 'sumKeyBytes(removed)', 'sumKeyBytes([])'),
+    inFile('machines/kv/change.ts', 'sumKeyBytes(removedEntries)', 'sumKeyBytes([])'),
   ),
   machineMutant(
     'quota: the estimate depends on the height of a radix tree',
     inFile(
       'common/collections/radix-map.ts',
-      'if (number >= (keysPerSlotByHeight[height] ?? 1))',
-      'if (number + height > 0)',
+      'if (key >= (keysPerSlotByHeight[height] ?? 1))',
+      'if (key + height > 0)',
     ),
   ),
   mutant(
     'quota: the leader ignores members whose budget is unknown',
-    inFile(manager, 'budgets.get(id) || currentBytes', 'budgets.get(id) || Infinity'),
+    inFile(
+      manager,
+      'budgetsByServer.get(id) || currentBytes',
+      'budgetsByServer.get(id) || Infinity',
+    ),
   ),
   mutant(
     'quota: the leader sets it before all members support it',

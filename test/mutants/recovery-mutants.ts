@@ -55,8 +55,8 @@ export const recoveryMutants: readonly Mutant[] = [
     'a server keeps running on a rolled-back data directory',
     inFile(
       rollbackDetection,
-      'isNewer(fact, { incarnation, sequence }) ||',
-      'isNewer(fact, { incarnation: incarnation + fact.incarnation, sequence }) ||',
+      'isNewerFact(fact, { incarnation, sequence }) ||',
+      'isNewerFact(fact, { incarnation: incarnation + fact.incarnation, sequence }) ||',
     ),
   ),
   rollbackMutant(
@@ -123,8 +123,8 @@ export const recoveryMutants: readonly Mutant[] = [
     'a rolled-back peer with an equal restart count but a higher incarnation is trusted',
     inFile(
       'consensus/gossip/envelope.ts',
-      '!isNewer(storedFact, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact)',
-      '!isNewer(storedFact, senderEntry.fact)',
+      '!isNewerFact(storedFact, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact)',
+      '!isNewerFact(storedFact, senderEntry.fact)',
     ),
   ),
 ];

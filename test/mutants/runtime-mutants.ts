@@ -42,7 +42,7 @@ export const runtimeMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'a snapshot omits the acknowledged sequence number of sessions',
-    inFile(sessions, 'openSession(sessions, id, floor);', 'openSession(sessions, id);'),
+    inFile(sessions, 'openSession(sessions, id, sequenceFloor);', 'openSession(sessions, id);'),
   ),
   machineMutant(
     'an aborted transaction is cached under its idempotency key',
@@ -56,7 +56,7 @@ export const runtimeMutants: readonly Mutant[] = [
     'an idempotent replay is reported as having had an effect',
     inFile(
       runtime,
-      "hadEffect: duplicate === undefined && result.type !== 'aborted'",
+      "hadEffect: idempotencyOutcome === undefined && result.type !== 'aborted'",
       "hadEffect: result.type !== 'aborted'",
     ),
   ),
@@ -64,8 +64,8 @@ export const runtimeMutants: readonly Mutant[] = [
     'requests do not see the writes of earlier requests in the same entry',
     inFile(
       runtime,
-      '  const session = enterSession(state.sessions, id, owner);\n',
-      '  const session = enterSession(state.sessions, id, owner);\n  const { states } = state;\n',
+      '  const session = touchOwnedSession(state.sessions, id, owner);\n',
+      '  const session = touchOwnedSession(state.sessions, id, owner);\n  const { states } = state;\n',
     ),
     inFile(
       runtime,
@@ -93,16 +93,16 @@ export const runtimeMutants: readonly Mutant[] = [
     'a snapshot omits the last eviction time of idempotency keys',
     inFile(
       records,
-      '...emptyState.idempotency, maxBytes, forgottenAtMs, uses }',
-      '...emptyState.idempotency, maxBytes, uses }',
+      '...emptyState.idempotency, maxBytes, forgottenAtMs, uses: idempotencyTable }',
+      '...emptyState.idempotency, maxBytes, uses: idempotencyTable }',
     ),
   ),
   mutant(
     'a snapshot omits the size limit of the idempotency table',
     inFile(
       records,
-      '...emptyState.idempotency, maxBytes, forgottenAtMs, uses }',
-      '...emptyState.idempotency, forgottenAtMs, uses }',
+      '...emptyState.idempotency, maxBytes, forgottenAtMs, uses: idempotencyTable }',
+      '...emptyState.idempotency, forgottenAtMs, uses: idempotencyTable }',
     ),
   ),
   mutant(

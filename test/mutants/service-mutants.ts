@@ -21,21 +21,25 @@ const agent = 'orchestrator/agent/agent.ts';
 export const serviceMutants: readonly Mutant[] = [
   serviceMutant(
     'an agent report with a stale epoch is accepted',
-    inFile(nodeOperations, 'existing?.epoch === input.epoch && ', 'existing !== undefined && '),
+    inFile(
+      nodeOperations,
+      'reportedInstance?.epoch === input.epoch && ',
+      'reportedInstance !== undefined && ',
+    ),
   ),
   serviceMutant(
     'a replacement takes over before it is healthy',
     inFile(
       nodeOperations,
-      "fleet.set({ ...existing, state: 'running' });",
-      'markHealthy(fleet, existing, input.addresses);',
+      "fleet.set({ ...reportedInstance, state: 'running' });",
+      'markHealthy(fleet, reportedInstance, input.addresses);',
     ),
   ),
   serviceMutant(
     'a failed replacement also removes the serving instance',
     inFile(
       lifecycle,
-      'fleet.set({ ...predecessor, failures, dueAtMs, message: encodeMessage(why) });',
+      'fleet.set({ ...predecessor, failures: failureCount, dueAtMs, message: encodeMessage(reason) });',
       'fleet.remove(predecessor);',
     ),
   ),
@@ -57,11 +61,15 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'a brief load imbalance moves a service',
-    inFile(balance, 'nowMs - (unevenSinceMs ?? nowMs) < afterMs', 'afterMs < 0'),
+    inFile(balance, 'nowMs - (imbalanceSinceMs ?? nowMs) < imbalanceMinMs', 'imbalanceMinMs < 0'),
   ),
   serviceMutant(
     'rebalancing moves a service although that only reverses the imbalance',
-    inFile(balance, '2 * share - getLoadGap(high, low)', '0 * share'),
+    inFile(
+      balance,
+      '2 * loadPerInstance - getLoadGap(mostLoadedNode, leastLoadedNode)',
+      '0 * loadPerInstance',
+    ),
   ),
   serviceMutant(
     'two deployments publish the same port',
@@ -87,7 +95,7 @@ export const serviceMutants: readonly Mutant[] = [
     'a briefly fenced database restarts on a node without its data',
     inFile(
       lifecycle,
-      "if (hasAgentRestarted || isLost || desired.unit.order === 'startFirst') {",
+      "if (hasAgentRestarted || isLost || desiredUnit.unit.order === 'startFirst') {",
       'if (instance !== undefined) {',
     ),
   ),
@@ -105,7 +113,11 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'all instances of a service are replaced at once',
-    inFile(reconcile, 'if (isBusy || isWaiting) return false;', 'if (isWaiting) return false;'),
+    inFile(
+      reconcile,
+      'if (isBudgetExhausted || isInBackoff) return false;',
+      'if (isInBackoff) return false;',
+    ),
   ),
   serviceMutant(
     'a draining node keeps its instances',
@@ -117,7 +129,7 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'gossip from an older incarnation renews a node lease',
-    inFile(nodeOperations, 'incarnation > existing.incarnation || existing.isLost', 'true'),
+    inFile(nodeOperations, 'incarnation > existingNode.incarnation || existingNode.isLost', 'true'),
   ),
   serviceMutant(
     'an instance that missed its start deadline is replaced before it stops',
@@ -141,14 +153,14 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   fleetMutant(
     'an agent trusts a lease from before a reboot',
-    inFile(agent, 'memory?.boot === boot;', 'memory !== undefined;'),
+    inFile(agent, 'savedState?.boot === boot;', 'savedState !== undefined;'),
   ),
   fleetMutant(
     'a node counts its lease from when it learns of the renewal',
     inFile(
       lease,
-      'return isTrusted ? sample.atMs : undefined;',
-      'return isTrusted ? host.now() : undefined;',
+      'return isSampleTrusted ? sample.atMs : undefined;',
+      'return isSampleTrusted ? host.now() : undefined;',
     ),
   ),
   fleetMutant(

@@ -12,13 +12,13 @@ export const storageMutants: readonly Mutant[] = [
     'data directory: the lock admits a server while a reader holds it',
     inFile(
       'storage/fs/directory-lock.ts',
-      "acquire(directory, 'exclusive')",
-      "acquire(directory, 'shared')",
+      "acquireLock(directory, 'exclusive')",
+      "acquireLock(directory, 'shared')",
     ),
   ),
   mutant(
     'data directory: the PID file of a running 0.3.0 server is ignored',
-    inFile('storage/fs/directory-lock.ts', 'return isAlive(owner);', 'return false;'),
+    inFile('storage/fs/directory-lock.ts', 'return isAlive(lockHolder);', 'return false;'),
   ),
   mutant(
     'data directory: a start deletes foreign temporary files',
@@ -30,7 +30,11 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'data directory: quarantine deletes foreign directories',
-    inFile('storage/fs/quarantine.ts', 'namePattern.test(name)', "name.startsWith('damaged-')"),
+    inFile(
+      'storage/fs/quarantine.ts',
+      'quarantineNamePattern.test(name)',
+      "name.startsWith('damaged-')",
+    ),
   ),
   mutant(
     'data directory: a start ignores an interrupted installation',
@@ -152,21 +156,21 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'a fetched snapshot is renamed before it is synced',
-    inFile(snapshots, '  await syncFile(fileSystem, temporary);\n', ''),
+    inFile(snapshots, '  await syncFile(fileSystem, temporaryPath);\n', ''),
   ),
   mutant(
     'old snapshots are deleted before the rename of the new one is durable',
     inFile(
       snapshots,
-      '  await rename(temporary, path);\n  await syncDirectory(directory);\n  for',
-      '  await rename(temporary, path);\n  for',
+      '  await rename(temporaryPath, path);\n  await syncDirectory(directory);\n  for',
+      '  await rename(temporaryPath, path);\n  for',
     ),
   ),
   mutant(
     'an archive that lost its files restarts its sequence numbers',
     inFile(
       'storage/archive/archive-manifest.ts',
-      'const lastSeq = Math.max(stored?.lastSeq ?? 0, newestFile?.lastSeq ?? 0);',
+      'const lastSeq = Math.max(storedManifest?.lastSeq ?? 0, newestFile?.lastSeq ?? 0);',
       'const lastSeq = newestFile?.lastSeq ?? 0;',
     ),
   ),
@@ -212,7 +216,7 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'entries truncated during a scrub are reported as corrupt',
-    inFile(log, ' || version !== this.#removalVersion) continue;', ') continue;'),
+    inFile(log, '|| removalVersion !== this.#removalVersion)\n        continue;', ') continue;'),
   ),
   mutant(
     'the log scrubber checks only the newest segment',
@@ -235,8 +239,8 @@ export const storageMutants: readonly Mutant[] = [
     'a filled archive gap covers one log entry too many',
     inFile(
       'host/core/journal-reader.ts',
-      'throughIndex: next.index - 1 };',
-      'throughIndex: next.index };',
+      'throughIndex: nextLocation.index - 1 };',
+      'throughIndex: nextLocation.index };',
     ),
   ),
   mutant(

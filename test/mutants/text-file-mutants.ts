@@ -19,13 +19,13 @@ export const textFileMutants: readonly Mutant[] = [
   ),
   textFileMutant(
     'dump.txt announces a leader that is still waiting for the old lease',
-    inFile(dumpMessages, '    if (this.#isWaiting) return [];\n', ''),
+    inFile(dumpMessages, '    if (this.#isAwaitingOldLease) return [];\n', ''),
   ),
   textFileMutant(
     'dump.txt reports a lease renewal while the old lease may be valid',
     inFile(
       dumpMessages,
-      'this.#isWaiting ? [] : [...this.flush(), ...lines]',
+      'this.#isAwaitingOldLease ? [] : [...this.flush(), ...lines]',
       '[...this.flush(), ...lines]',
     ),
   ),
@@ -33,7 +33,7 @@ export const textFileMutants: readonly Mutant[] = [
     'dump.txt omits all renewals after a waiting leader steps down',
     inFile(
       dumpMessages,
-      "case 'steppedDown':\n        this.#isWaiting = false;",
+      "case 'steppedDown':\n        this.#isAwaitingOldLease = false;",
       "case 'steppedDown':",
     ),
   ),

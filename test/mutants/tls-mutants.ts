@@ -44,7 +44,7 @@ export const tlsMutants: readonly Mutant[] = [
     'this.#authenticate(call, envelope)',
     'undefined',
   ),
-  tlsMutant('a revoked peer is accepted', identity, 'revocation !== undefined', 'false'),
+  tlsMutant('a revoked peer is accepted', identity, 'revocationReason !== undefined', 'false'),
   tlsMutant(
     'replies are not authenticated',
     'peer/peer-link.ts',
@@ -55,8 +55,8 @@ export const tlsMutants: readonly Mutant[] = [
   tlsMutant(
     'a token falls back to plaintext',
     'grpc/dialer.ts',
-    'return lastMaterial.get(dial)',
-    'return tls',
+    'return lastTlsMaterial.get(dial)',
+    'return tlsMaterial',
   ),
   tlsMutant(
     'mode require admits plaintext',

@@ -10,17 +10,21 @@ export const transportMutants: readonly Mutant[] = [
     'small payloads retain their entire network buffers',
     inFile(
       'consensus/state/copy-payloads.ts',
-      'usedBytes >= usedFractionMin * retainedBytes',
+      'usedBytes >= bufferUsageMin * retainedBytes',
       'usedBytes <= retainedBytes',
     ),
   ),
   mutant(
     'a chunk is accepted at the wrong offset',
-    inFile(chunks, ' || offset !== this.#bytes', ''),
+    inFile(chunks, '||\n      offset !== this.#receivedBytes', ''),
   ),
   mutant(
     'chunks of different entries are joined',
-    inFile(chunks, 'name !== this.#name || totalBytes !== this.#totalBytes || offset', 'offset'),
+    inFile(
+      chunks,
+      'payloadId !== this.#payloadId ||\n      totalBytes !== this.#totalBytes ||\n      offset',
+      'offset',
+    ),
   ),
   mutant(
     'both halves of a split message carry the same previous position',

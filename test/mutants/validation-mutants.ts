@@ -9,21 +9,21 @@ const mutant = (name: string, file: string, from: string, to: string): Mutant =>
 
 export const validationMutants: readonly Mutant[] = [
   mutant('the failure branch is skipped', transaction, "'failure', failure,", "'failure', [],"),
-  mutant('a batch may be an object', transaction, '!scan.isArray', 'false'),
-  mutant('a batch may hold scalars', transaction, 'scan.firstNonObject !== undefined', 'false'),
-  mutant('the count is trusted', transaction, 'scan.elementCount === count', 'true'),
+  mutant('a batch may be an object', transaction, '!jsonScan.isArray', 'false'),
+  mutant('a batch may hold scalars', transaction, 'jsonScan.firstNonObject !== undefined', 'false'),
+  mutant('the count is trusted', transaction, 'jsonScan.elementCount === count', 'true'),
   mutant('any content type is admitted', transaction, 'isContentType(type)', 'true'),
   mutant('clients may fire schedules', transaction, "case 'schedules.fire':", ''),
   mutant('deployments are trusted', transaction, 'validateDeployment(operation)', 'undefined'),
   mutant('payloads are trusted', jobs, 'job.payload', 'undefined'),
   mutant('results are trusted', jobs, 'request.result', 'undefined'),
   mutant('cron patterns are trusted', jobs, 'validateTiming(schedule.timing)', 'undefined'),
-  mutant('one bad transaction fails its message', checks, 'indexes.push(index);', ''),
+  mutant('one bad transaction fails its message', checks, 'invalidIndexes.push(index);', ''),
   mutant('a decode error blames another caller', checks, 'itemsBefore + index', 'index'),
   mutant(
     'an encoding error escapes into the apply loop',
     'server/rpc/ack-entries.ts',
-    'encodeOrEmpty(context, result)',
+    'encodeResultOrEmpty(context, result)',
     'encodeResult(result)',
   ),
   mutant(

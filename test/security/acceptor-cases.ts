@@ -9,7 +9,7 @@ import type { KeyPair } from '../../src/security/certificates.ts';
 import { clientTlsOptions } from '../../src/security/client-tls.ts';
 import type { ExpectedIdentity } from '../../src/security/identity.ts';
 import { CertificateAuthority } from '../../src/security/issuing/certificate-authority.ts';
-import { keyPairOutput, writeFiles } from '../../src/security/issuing/write-files.ts';
+import { toKeyPairFiles, writeFiles } from '../../src/security/issuing/write-files.ts';
 import { TlsAcceptor, type TlsAcceptorOptions } from '../../src/security/tls-acceptor.ts';
 import { describeTlsError } from '../../src/security/tls-errors.ts';
 import type { Case } from '../fixtures/cases.ts';
@@ -99,7 +99,7 @@ const scenarios: Readonly<Record<string, (t: Owner) => Promise<void>>> = {
     const oldCaSocket = dial(await security.issue(n1));
     assert.equal(await request(oldCaSocket), 'n1');
     writeFileSync(security.caFile, security.ca + newCa.pem);
-    writeFiles(keyPairOutput(security.directory, n0, await newCa.issue(n0)));
+    writeFiles(toKeyPairFiles(security.directory, n0, await newCa.issue(n0)));
     store.reload();
     const newCaSocket = dial(await newCa.issue(n1), n0, newCa.pem);
     assert.deepEqual([await request(newCaSocket), await request(oldCaSocket)], ['n1', 'n1']);

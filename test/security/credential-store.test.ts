@@ -3,7 +3,7 @@ import test from 'ava';
 import { CredentialStore } from '../../src/security/credential-store.ts';
 import { parseIdentity } from '../../src/security/identity.ts';
 import { CertificateAuthority } from '../../src/security/issuing/certificate-authority.ts';
-import { keyPairOutput, writeFiles } from '../../src/security/issuing/write-files.ts';
+import { toKeyPairFiles, writeFiles } from '../../src/security/issuing/write-files.ts';
 import {
   createToken,
   formatTokenDigest,
@@ -44,7 +44,7 @@ test('CredentialStore throws on an invalid certificate or key at startup; on rel
   ] as const;
   const before = store.current;
   for (const [pair, message] of cases) {
-    writeFiles(keyPairOutput(directory, n0, pair));
+    writeFiles(toKeyPairFiles(directory, n0, pair));
     t.throws(() => new CredentialStore({ path }, { identity: n0 }), { message });
     for (let poll = 0; poll < 3; poll += 1) store.reload();
     t.is(store.current, before);

@@ -5,7 +5,7 @@ import type { AckSubscriber } from '../../src/host/core/pending-requests.ts';
 import type { ClaimListener } from '../../src/host/jobs/dispatcher.ts';
 import { decodeCommand } from '../../src/machines/runtime/command.ts';
 import { encodeFilter, encodeQuery } from '../../src/machines/runtime/query.ts';
-import { clientService } from '../../src/server/rpc/client-service.ts';
+import { createClientHandlers } from '../../src/server/rpc/client-service.ts';
 import type { AckEntriesReply } from '../../src/transport/generated/gossipraft/AckEntriesReply.ts';
 import type { QueriesReply } from '../../src/transport/generated/gossipraft/QueriesReply.ts';
 import type { WatchReply } from '../../src/transport/generated/gossipraft/WatchReply.ts';
@@ -27,7 +27,7 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
   const logged: unknown[] = [];
   const replies: Reply[] = [];
   const statuses: number[] = [];
-  const handlers: Record<string, unknown> = clientService({
+  const handlers: Record<string, unknown> = createClientHandlers({
     cluster: () => cluster,
     host: { view: () => ({ role: 'leader', peers: [], timings: { heartbeatIntervalMs: 1000 } }) },
     callers: new Set(),

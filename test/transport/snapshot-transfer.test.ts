@@ -19,7 +19,7 @@ import { SnapshotSource } from '../../src/server/snapshot/snapshot-source.ts';
 import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';
 import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { MemoryStore } from '../../src/storage/log/memory-store.ts';
-import { snapshotPaths, writeSnapshot } from '../../src/storage/snapshot/snapshot-file.ts';
+import { listSnapshotPaths, writeSnapshot } from '../../src/storage/snapshot/snapshot-file.ts';
 import type { ServerToServerHandlers } from '../../src/transport/generated/gossipraft/ServerToServer.ts';
 import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
 import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
@@ -134,7 +134,7 @@ test('an interrupted snapshot download resumes after the bytes already received 
   const keys = fetched?.state.states[keysSlot.name] as KeysState | undefined;
   t.is(keys?.keys.size, 20_000);
   t.is(targetArchive.lastSeq, 2);
-  t.is(snapshotPaths(nodeFileSystem, target).length, 1);
+  t.is(listSnapshotPaths(nodeFileSystem, target).length, 1);
 });
 
 /** Starts a source that sends `content()` as its snapshot, followed by one journal entry. */

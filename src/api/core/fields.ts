@@ -8,7 +8,10 @@ const secondsPattern = /^(?:0|[1-9]\d*)(?:\.\d+)?$/;
 const msPerSecond = 1000;
 
 /** Creates a string schema that fails with "expected …" when `parse` returns undefined. */
-const stringSchema = <Value>(parse: (text: string) => Value | undefined, expectation: string) =>
+const parsedStringSchema = <Value>(
+  parse: (text: string) => Value | undefined,
+  expectation: string,
+) =>
   z.string().transform((text, context) => {
     const value = parse(text);
     if (value !== undefined) return value;
@@ -18,7 +21,7 @@ const stringSchema = <Value>(parse: (text: string) => Value | undefined, expecta
 
 /** An integer in canonical decimal form. Rejects `+5`, ` 5`, `5e3`, `05` and `5.0`. */
 export const integerParam = ({ min, max }: { readonly min: number; readonly max: number }) =>
-  stringSchema(text => {
+  parsedStringSchema(text => {
     if (!integerPattern.test(text)) return undefined;
     const number = Number(text);
     return Number.isSafeInteger(number) && number >= min && number <= max ? number : undefined;
@@ -34,14 +37,14 @@ const booleanValues: Readonly<Record<string, boolean>> = {
   0: false,
 };
 export const booleanParam = () =>
-  stringSchema(
+  parsedStringSchema(
     text => (Object.hasOwn(booleanValues, text) ? booleanValues[text] : undefined),
     'true or false (or 1 or 0)',
   );
 
 /** Parses a duration in seconds, which may be fractional, to milliseconds. */
 export const secondsParam = () =>
-  stringSchema(
+  parsedStringSchema(
     text => {
       const ttlMs = Math.round(msPerSecond * Number(text));
       const isValid = secondsPattern.test(text) && ttlMs >= 1 && ttlMs <= ttlMaxMs;
@@ -53,6 +56,6 @@ export const secondsParam = () =>
 export const customParam = <Value>(
   parse: (text: string) => Value | undefined,
   expectation: string,
-) => stringSchema(parse, expectation);
+) => parsedStringSchema(parse, expectation);
 
 export const hasLoneSurrogate = (text: string): boolean => !text.isWellFormed();

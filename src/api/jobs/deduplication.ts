@@ -1,18 +1,18 @@
 import { z } from 'zod';
 import type { Deduplication } from '../../machines/jobs/deduplication.ts';
 import { customIdMaxBytes } from '../../machines/jobs/job.ts';
-import { boundedName, milliseconds } from './job-fields.ts';
+import { boundedNameSchema, millisecondsSchema } from './job-fields.ts';
 
-export const deduplicationId = boundedName(customIdMaxBytes);
+export const deduplicationId = boundedNameSchema(customIdMaxBytes);
 
 export const deduplicationSchema = z
   .strictObject({
     /** Jobs of one queue with the same ID are duplicates. Up to 128 bytes. */
     id: deduplicationId,
     /** Drops duplicates for this many milliseconds, even after the job has finished. */
-    throttleMs: milliseconds(1).optional(),
+    throttleMs: millisecondsSchema(1).optional(),
     /** Delays the job by this many milliseconds. A duplicate replaces it and restarts the delay. */
-    debounceMs: milliseconds(1).optional(),
+    debounceMs: millisecondsSchema(1).optional(),
   })
   .refine(({ throttleMs, debounceMs }) => throttleMs === undefined || debounceMs === undefined, {
     path: ['debounceMs'],

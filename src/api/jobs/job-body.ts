@@ -65,10 +65,10 @@ type Parents = NonNullable<QueryResult<'jobs.parents'>['found']>;
 
 /** Serializes the states and results of a job's parents to JSON. */
 export function serializeParents({ parents, next }: Parents): string {
-  const texts = parents.map(parent =>
+  const parentJsonTexts = parents.map(parent =>
     stringifyWithRaw(toParentBody(parent), { result: parent.result }),
   );
-  return `{"jobs":[${texts.join(',')}],"next":${next ?? null}}`;
+  return `{"jobs":[${parentJsonTexts.join(',')}],"next":${next ?? null}}`;
 }
 
 const toAttemptBody = ({ token, worker, startedAtMs, endedAtMs, end, error }: Attempt) => ({
@@ -123,8 +123,8 @@ export function stringifyWithRaw(
   body: object,
   rawMembers: Readonly<Record<string, ByteString | undefined>>,
 ): string {
-  const members = Object.entries(rawMembers).flatMap(([name, json]) =>
+  const serializedMembers = Object.entries(rawMembers).flatMap(([name, json]) =>
     json === undefined ? [] : [`,"${name}":${readStoredJson(json)}`],
   );
-  return `${JSON.stringify(body).slice(0, -1)}${members.join('')}}`;
+  return `${JSON.stringify(body).slice(0, -1)}${serializedMembers.join('')}}`;
 }

@@ -25,38 +25,43 @@ const validatedString =
       const message = validate(text, maxBytes);
       if (message !== undefined) context.addIssue({ code: 'custom', message });
     });
-export const boundedName = validatedString(findNameProblem);
+export const boundedNameSchema = validatedString(findNameProblem);
 
-export const queueName = boundedName(nameMaxBytes);
-export const jobType = boundedName(nameMaxBytes);
-export const workerName = validatedString(findStringProblem)(2 * nameMaxBytes);
+export const queueNameSchema = boundedNameSchema(nameMaxBytes);
+export const jobTypeSchema = boundedNameSchema(nameMaxBytes);
+export const workerNameSchema = validatedString(findStringProblem)(2 * nameMaxBytes);
 /** The ID of an existing job. Lenient, because the job may have been added through another API. */
-export const jobId = validatedString(findStringProblem)(customIdMaxBytes);
+export const existingJobIdSchema = validatedString(findStringProblem)(customIdMaxBytes);
 
 export const integerBetween = (min: number, max: number) => boundedInteger('an integer', min, max);
-export const milliseconds = (min: number, max = durationMaxMs) =>
+export const millisecondsSchema = (min: number, max = durationMaxMs) =>
   boundedInteger('an integer number of milliseconds', min, max);
 const tokenError = 'expected the token with which the job was claimed';
-export const jobToken = z
+export const jobTokenSchema = z
   .number({ error: tokenError })
   .int({ error: tokenError })
   .min(1, { error: tokenError });
-export const errorText = z
+export const errorTextSchema = z
   .string({ error: 'expected an error message string' })
   .refine(text => Buffer.byteLength(text) <= errorMaxBytes, {
     error: `expected at most ${errorMaxBytes} bytes`,
   });
 /** Any JSON value. The caller extracts its raw bytes from the request. */
-export const anyJson = z.unknown();
-export const claimMax = integerBetween(1, jobsPerClaimMax);
+export const anyJsonSchema = z.unknown();
+export const claimMaxSchema = integerBetween(1, jobsPerClaimMax);
 
 const dateError =
   'expected a date with a time zone, such as "2030-01-31T08:00:00Z", or milliseconds since 1970';
 /** Parses a date to milliseconds since the Unix epoch. Dates before 1970 become 0. */
 export const dateSchema = z
   .union([z.string(), z.number()], { error: dateError })
-  .transform((at, context) => {
-    const ms = typeof at === 'number' ? at : datePattern.test(at) ? Date.parse(at) : Number.NaN;
+  .transform((dateInput, context) => {
+    const ms =
+      typeof dateInput === 'number'
+        ? dateInput
+        : datePattern.test(dateInput)
+          ? Date.parse(dateInput)
+          : Number.NaN;
     if (Number.isInteger(ms) && ms <= dateMaxMs) return Math.max(0, ms);
     context.addIssue({ code: 'custom', message: dateError });
     return z.NEVER;
@@ -65,7 +70,7 @@ export const dateSchema = z
 const cursorPattern = /^(\d{1,4})\.(\d{1,15})$/;
 
 export const formatJobCursor = ({ line, place }: JobCursor): string => `${line}.${place}`;
-export const jobCursor = customParam((text): JobCursor | undefined => {
+export const jobCursorSchema = customParam((text): JobCursor | undefined => {
   const [, line, place] = cursorPattern.exec(text) ?? [];
   return line === undefined ? undefined : { line: Number(line), place: Number(place) };
 }, 'the cursor returned with the previous page');

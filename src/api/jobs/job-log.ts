@@ -4,8 +4,8 @@ import { logLineMaxBytes, logMaxLines } from '../../machines/jobs/job-log.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { ResultFor } from '../core/operation-result.ts';
 import { formatDate } from './job-body.ts';
-import { jobToken } from './job-fields.ts';
-import { jobNotFound, staleJobToken } from './job-problems.ts';
+import { jobTokenSchema } from './job-fields.ts';
+import { jobNotFoundProblem, staleTokenProblem } from './job-problems.ts';
 
 const logLine = z
   .string({ error: 'expected a string' })
@@ -14,7 +14,7 @@ const logLine = z
   });
 
 export const appendLogSchema = z.strictObject({
-  token: jobToken,
+  token: jobTokenSchema,
   lines: z.array(logLine).min(1).max(logMaxLines),
 });
 
@@ -28,8 +28,8 @@ export const toLogOperation = (id: string, token: number, lines: readonly string
 
 /** Returns the number of lines ever written. Throws if the lines were not accepted. */
 export function requireLogged(id: string, { type, total }: ResultFor<'jobs.log'>): number {
-  if (type === 'notFound') throw jobNotFound(id);
-  if (type === 'stale') throw staleJobToken(id, false);
+  if (type === 'notFound') throw jobNotFoundProblem(id);
+  if (type === 'stale') throw staleTokenProblem(id, false);
   return total;
 }
 
@@ -46,7 +46,7 @@ export type JobLogBody = {
 };
 
 export function toLogBody(id: string, { found }: QueryResult<'jobs.logs'>): JobLogBody {
-  if (found === undefined) throw jobNotFound(id);
+  if (found === undefined) throw jobNotFoundProblem(id);
   const lines = found.lines.map(({ atMs, attempt, text }) => ({
     at: formatDate(atMs),
     attempt,

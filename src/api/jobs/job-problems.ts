@@ -2,7 +2,7 @@ import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-ope
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import { RequestProblem } from '../core/problem.ts';
 
-export const jobNotFound = (id: string): RequestProblem =>
+export const jobNotFoundProblem = (id: string): RequestProblem =>
   new RequestProblem(
     'jobNotFound',
     `there is no job ${JSON.stringify(id)}: it never existed or has been removed`,
@@ -10,7 +10,7 @@ export const jobNotFound = (id: string): RequestProblem =>
   );
 
 /** The error for a worker whose claim token does not match the job's current claim. */
-export const staleJobToken = (id: string, isCancelled: boolean): RequestProblem =>
+export const staleTokenProblem = (id: string, isCancelled: boolean): RequestProblem =>
   new RequestProblem(
     'staleToken',
     isCancelled
@@ -24,7 +24,10 @@ export const staleJobToken = (id: string, isCancelled: boolean): RequestProblem 
 export const formatAllowedStates = (action: AdminAction): string =>
   jobStates.filter(state => isActionAllowed[action]({ state })).join(', ');
 
-export const wrongState = (state: JobState | undefined, action: AdminAction): RequestProblem =>
+export const wrongStateProblem = (
+  state: JobState | undefined,
+  action: AdminAction,
+): RequestProblem =>
   new RequestProblem(
     'wrongState',
     `the job is ${state}; "${action}" requires one of these states: ${formatAllowedStates(action)}`,

@@ -10,13 +10,13 @@ import { validateInput } from '../core/validate.ts';
 import type { JobToAdd } from './add-operation.ts';
 import { deduplicationSchema, toDeduplication } from './deduplication.ts';
 import {
-  anyJson,
-  boundedName,
+  anyJsonSchema,
+  boundedNameSchema,
   dateSchema,
-  jobId,
-  jobType,
-  milliseconds,
-  queueName,
+  existingJobIdSchema,
+  jobTypeSchema,
+  millisecondsSchema,
+  queueNameSchema,
 } from './job-fields.ts';
 import { retryPolicyFields, toRetryPolicy } from './retry-policy.ts';
 
@@ -24,22 +24,24 @@ import { retryPolicyFields, toRetryPolicy } from './retry-policy.ts';
 
 /** Fields shared by new jobs and the job template of a schedule. */
 export const jobTemplateFields = {
-  queue: queueName.default('default'),
-  type: jobType.default('default'),
-  payload: anyJson.refine(payload => payload !== undefined, { error: 'expected any JSON value' }),
-  group: queueName.optional(),
-  ttlMs: milliseconds(1).optional(),
+  queue: queueNameSchema.default('default'),
+  type: jobTypeSchema.default('default'),
+  payload: anyJsonSchema.refine(payload => payload !== undefined, {
+    error: 'expected any JSON value',
+  }),
+  group: queueNameSchema.optional(),
+  ttlMs: millisecondsSchema(1).optional(),
   ...retryPolicyFields,
 };
 
 const newJobSchema = z
   .strictObject({
     ...jobTemplateFields,
-    id: boundedName(customIdMaxBytes).optional(),
-    delayMs: milliseconds(0).optional(),
+    id: boundedNameSchema(customIdMaxBytes).optional(),
+    delayMs: millisecondsSchema(0).optional(),
     runAt: dateSchema.optional(),
     after: z
-      .array(jobId, { error: 'expected an array of parent job IDs' })
+      .array(existingJobIdSchema, { error: 'expected an array of parent job IDs' })
       .max(parentsMax, { error: `expected at most ${parentsMax} ids` })
       .optional(),
     ifDead: z.enum(['wait', 'cancel', 'run']).optional(),
@@ -89,30 +91,34 @@ export type PayloadReader = (limit: JsonSizeLimit) => ByteString | undefined;
  */
 export function parseNewJobs(
   values: readonly unknown[],
-  payloadAt: (index: number) => PayloadReader,
-  { isSingle }: { readonly isSingle: boolean },
+  getPayloadReader: (index: number) => PayloadReader,
+  { isSingle: isSingleJob }: { readonly isSingle: boolean },
 ): readonly JobToAdd[] {
-  const bodies = validateInput(newJobsSchema, values, {
+  const jobBodies = validateInput(newJobsSchema, values, {
     code: 'wrongShape',
-    describePath: path => describePath(path, isSingle),
+    describePath: path => describePath(path, isSingleJob),
     noun: 'field',
     hint: 'No jobs were added. Correct the request; see docs/reference/http-api.md.',
   });
-  return bodies.map((body, index) =>
-    toNewJob(body, payloadAt(index), isSingle ? '' : ` of ${formatJobIndex(String(index))}`),
+  return jobBodies.map((body, index) =>
+    toNewJob(
+      body,
+      getPayloadReader(index),
+      isSingleJob ? '' : ` of ${formatJobIndex(String(index))}`,
+    ),
   );
 }
 
 /** Describes a field path for an error message. `7.priority` is a field of the job at index 7. */
-function describePath(path: string, isSingle: boolean): string {
+function describePath(path: string, isSingleJob: boolean): string {
   const [, index, field = ''] = /^(\d+)(?:\.(.*))?$/.exec(path) ?? [];
   if (index === undefined) return 'the body';
-  if (isSingle) return field === '' ? 'the body' : `"${field}"`;
+  if (isSingleJob) return field === '' ? 'the body' : `"${field}"`;
   return field === '' ? formatJobIndex(index) : `"${field}" of ${formatJobIndex(index)}`;
 }
 
 /** Converts a validated job for `jobs.add`. `label` identifies the job in error messages. */
-export function toNewJob(body: NewJobBody, payload: PayloadReader, label = ''): JobToAdd {
+export function toNewJob(body: NewJobBody, readPayload: PayloadReader, label = ''): JobToAdd {
   const { id, after, ifDead = 'wait', deduplication } = body;
   if (id !== undefined && isReservedId(id)) {
     const detail = `"id"${label} is ${JSON.stringify(id)}, which is reserved by the cluster`;
@@ -128,7 +134,7 @@ export function toNewJob(body: NewJobBody, payload: PayloadReader, label = ''): 
     delayMs: body.delayMs ?? deduplication?.debounceMs ?? 0,
     startsAtMs: body.runAt ?? 0,
     after: after && { ids: after, ifDead },
-    ...toJobTemplate(body, payload, label),
+    ...toJobTemplate(body, readPayload, label),
   };
 }
 

@@ -2,14 +2,14 @@ import { z } from 'zod';
 import { defaultRetainedCounts } from '../../machines/jobs/lifecycle.ts';
 import { retainedJobsMax } from '../../machines/runtime/input-rules.ts';
 import type { Operation, QueryResult } from '../../machines/runtime/registry.ts';
-import { integerBetween, milliseconds } from './job-fields.ts';
+import { integerBetween, millisecondsSchema } from './job-fields.ts';
 import { retryPolicyFields, toRetryPolicy, toRetryPolicyBody } from './retry-policy.ts';
 
 /* Request and response bodies for queue settings. `null` resets a setting to its default. */
 
-const countMax = Number.MAX_SAFE_INTEGER;
+const settingValueMax = Number.MAX_SAFE_INTEGER;
 
-const keep = z.strictObject({
+const keepSchema = z.strictObject({
   done: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.done),
   dead: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.dead),
   cancelled: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.cancelled),
@@ -19,12 +19,14 @@ const keep = z.strictObject({
 export const queueSettingsSchema = z
   .strictObject({
     paused: z.boolean({ error: 'expected true or false' }).nullish(),
-    concurrency: integerBetween(1, countMax).nullish(),
-    groupConcurrency: integerBetween(1, countMax).nullish(),
-    rate: z.strictObject({ count: integerBetween(1, countMax), perMs: milliseconds(1) }).nullish(),
-    maxJobs: integerBetween(1, countMax).nullish(),
-    keep: keep.nullish(),
-    keepMs: milliseconds(1).nullish(),
+    concurrency: integerBetween(1, settingValueMax).nullish(),
+    groupConcurrency: integerBetween(1, settingValueMax).nullish(),
+    rate: z
+      .strictObject({ count: integerBetween(1, settingValueMax), perMs: millisecondsSchema(1) })
+      .nullish(),
+    maxJobs: integerBetween(1, settingValueMax).nullish(),
+    keep: keepSchema.nullish(),
+    keepMs: millisecondsSchema(1).nullish(),
     defaults: z.strictObject(retryPolicyFields).nullish(),
   })
   .refine(body => Object.keys(body).length > 0, { error: 'expected at least one setting' });
@@ -34,7 +36,7 @@ export type QueueSettingsInput = z.input<typeof queueSettingsSchema>;
 type ConfigureOperation = Extract<Operation, { readonly op: 'jobs.configure' }>;
 
 /** Maps each API setting to its fields in the `jobs.configure` operation. */
-const operationFields = {
+const operationFieldsBySetting = {
   paused: ['isPaused'],
   concurrency: ['concurrency'],
   groupConcurrency: ['groupConcurrency'],
@@ -58,10 +60,12 @@ export function toConfigureOperation(queue: string, body: Settings): ConfigureOp
     priority: body.defaults?.priority,
     rules: body.defaults ? toRetryPolicy(body.defaults) : undefined,
   };
-  const providedNames = (Object.keys(operationFields) as (keyof Settings)[]).filter(
+  const providedNames = (Object.keys(operationFieldsBySetting) as (keyof Settings)[]).filter(
     name => body[name] !== undefined,
   );
-  const fields: ConfigureOperation['unset'] = providedNames.flatMap(name => operationFields[name]);
+  const fields: ConfigureOperation['unset'] = providedNames.flatMap(
+    name => operationFieldsBySetting[name],
+  );
   return {
     op: 'jobs.configure',
     queue,
@@ -87,9 +91,14 @@ export function toSettingsBody(settings: QueueInfo['settings']) {
   };
 }
 
-export const toQueueBody = ({ name, counts, oldestReadyAtMs: atMs, settings }: QueueInfo) => ({
+export const toQueueBody = ({
+  name,
+  counts,
+  oldestReadyAtMs: oldestReadyMs,
+  settings,
+}: QueueInfo) => ({
   queue: name,
   jobs: counts,
-  oldest_ready_at: atMs === undefined ? null : new Date(atMs).toISOString(),
+  oldest_ready_at: oldestReadyMs === undefined ? null : new Date(oldestReadyMs).toISOString(),
   ...toSettingsBody(settings),
 });

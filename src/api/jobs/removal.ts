@@ -2,8 +2,13 @@ import { z } from 'zod';
 import { jobStates } from '../../machines/jobs/job.ts';
 import type { ResultFor } from '../core/operation-result.ts';
 import { RequestProblem } from '../core/problem.ts';
-import { formatJobCursor, integerBetween, jobCursor, milliseconds } from './job-fields.ts';
-import { jobNotFound } from './job-problems.ts';
+import {
+  formatJobCursor,
+  integerBetween,
+  jobCursorSchema,
+  millisecondsSchema,
+} from './job-fields.ts';
+import { jobNotFoundProblem } from './job-problems.ts';
 
 /** The most jobs that one clean request scans or removes. */
 export const cleanPageMax = 1000;
@@ -11,9 +16,9 @@ export const removableState = z.enum(jobStates).exclude(['claimed']);
 
 export const cleanSchema = z.strictObject({
   state: removableState,
-  olderThanMs: milliseconds(0).default(0),
+  olderThanMs: millisecondsSchema(0).default(0),
   limit: integerBetween(1, cleanPageMax).default(cleanPageMax),
-  cursor: jobCursor.default({ line: 0, place: 0 }),
+  cursor: jobCursorSchema.default({ line: 0, place: 0 }),
 });
 export type CleanInput = z.input<typeof cleanSchema>;
 
@@ -30,7 +35,7 @@ export const toCleanBody = ({ ids, next }: ResultFor<'jobs.clean'>) => ({
 /** Throws unless the job was removed. */
 export function requireRemoved(id: string, { type }: ResultFor<'jobs.delete'>): void {
   if (type === 'deleted') return;
-  if (type === 'notFound') throw jobNotFound(id);
+  if (type === 'notFound') throw jobNotFoundProblem(id);
   const [reason, hint] =
     type === 'claimed'
       ? ['a worker holds it', 'Cancel the job first, or wait until it has finished.']

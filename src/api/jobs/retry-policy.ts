@@ -1,16 +1,16 @@
 import { z } from 'zod';
-import { defaultRules, priorityMax, type RuleOverrides } from '../../machines/jobs/job.ts';
-import { integerBetween, milliseconds } from './job-fields.ts';
+import { defaultRetryRules, priorityMax, type RuleOverrides } from '../../machines/jobs/job.ts';
+import { integerBetween, millisecondsSchema } from './job-fields.ts';
 
 /* Retry and timeout options, which can be set on a job, a schedule or a queue. */
 
 const attemptsMax = 1000;
 
-const backoff = z
+const backoffSchema = z
   .strictObject({
-    kind: z.enum(['exponential', 'fixed']).default(defaultRules.backoff.kind),
-    ms: milliseconds(0).default(defaultRules.backoff.ms),
-    maxMs: milliseconds(1).optional(),
+    kind: z.enum(['exponential', 'fixed']).default(defaultRetryRules.backoff.kind),
+    ms: millisecondsSchema(0).default(defaultRetryRules.backoff.ms),
+    maxMs: millisecondsSchema(1).optional(),
   })
   .refine(({ ms, maxMs = ms }) => maxMs >= ms, {
     path: ['maxMs'],
@@ -20,9 +20,9 @@ const backoff = z
 export const retryPolicyFields = {
   priority: integerBetween(0, priorityMax).optional(),
   maxAttempts: integerBetween(1, attemptsMax).optional(),
-  backoff: backoff.optional(),
-  leaseMs: milliseconds(1).optional(),
-  timeoutMs: milliseconds(1).optional(),
+  backoff: backoffSchema.optional(),
+  leaseMs: millisecondsSchema(1).optional(),
+  timeoutMs: millisecondsSchema(1).optional(),
 };
 type RetryPolicyBody = z.output<z.ZodObject<typeof retryPolicyFields>>;
 
@@ -45,7 +45,7 @@ export function toRetryPolicy({
 const resolveBackoff = ({ kind, ms, maxMs }: NonNullable<RetryPolicyBody['backoff']>) => ({
   kind,
   ms,
-  maxMs: maxMs ?? Math.max(ms, defaultRules.backoff.maxMs),
+  maxMs: maxMs ?? Math.max(ms, defaultRetryRules.backoff.maxMs),
 });
 
 /**

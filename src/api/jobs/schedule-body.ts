@@ -19,11 +19,11 @@ export const serializeSchedule = (schedule: Schedule): string =>
 
 function toScheduleFields(schedule: Schedule) {
   const { id, timing, queue, type, group, priority, ttlMs, rules, missed } = schedule;
-  const nextMs = nextOccurrence(timing, schedule.throughMs, cronCalendar);
+  const nextFireAtMs = nextOccurrence(timing, schedule.throughMs, cronCalendar);
   return {
     id,
     ...toTimingBody(timing),
-    next_at: nextMs === undefined ? null : formatDate(nextMs),
+    next_at: nextFireAtMs === undefined ? null : formatDate(nextFireAtMs),
     fires: schedule.fires.toReversed().map(({ slotMs, job }) => ({
       at: formatDate(slotMs),
       job: job === undefined ? null : formatJobId(job),

@@ -5,7 +5,7 @@ import { scheduleIntervalMinMs } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
 import { extractRawMember } from '../core/raw-json.ts';
-import { boundedName, milliseconds } from './job-fields.ts';
+import { boundedNameSchema, millisecondsSchema } from './job-fields.ts';
 import { jobTemplateFields, toJobTemplate } from './new-jobs.ts';
 
 /* Validates a schedule and converts it to a `schedules.put` operation. */
@@ -19,7 +19,7 @@ export const scheduleSchema = z
       .string({ error: 'expected a time zone' })
       .refine(isTimezone, { error: 'expected a time zone such as "Europe/Rome"' })
       .optional(),
-    everyMs: milliseconds(scheduleIntervalMinMs).optional(),
+    everyMs: millisecondsSchema(scheduleIntervalMinMs).optional(),
     missed: z.enum(['skip', 'one', 'all']).default('one'),
     overlap: z.enum(['allow', 'skip']).default('allow'),
     ...jobTemplateFields,
@@ -39,18 +39,22 @@ type ScheduleBody = z.output<typeof scheduleSchema>;
 export type ScheduleInput = z.input<typeof scheduleSchema>;
 const defaultTimezone = 'UTC';
 
-export const scheduleName = boundedName(nameMaxBytes);
+export const scheduleNameSchema = boundedNameSchema(nameMaxBytes);
 
 const hasNextOccurrence = (pattern: string, timezone = defaultTimezone): boolean =>
   cronCalendar.next(pattern, timezone, Date.now()) !== undefined;
 
-type PutSchedule = Extract<Operation, { readonly op: 'schedules.put' }>;
+type PutScheduleOperation = Extract<Operation, { readonly op: 'schedules.put' }>;
 
-export const toPutSchedule = (id: string, body: ScheduleBody, text: Uint8Array): PutSchedule => ({
+export const toPutSchedule = (
+  id: string,
+  body: ScheduleBody,
+  rawBody: Uint8Array,
+): PutScheduleOperation => ({
   op: 'schedules.put',
   id,
   timing: toRecurrence(body),
-  ...toJobTemplate(body, limit => extractRawMember(text, 'payload', limit)),
+  ...toJobTemplate(body, limit => extractRawMember(rawBody, 'payload', limit)),
   missed: body.missed,
   overlap: body.overlap,
 });

@@ -2,33 +2,39 @@ import { z } from 'zod';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { progressMaxBytes, resultMaxBytes } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import { anyJson, errorText, jobId, milliseconds, jobToken as token } from './job-fields.ts';
+import {
+  anyJsonSchema,
+  errorTextSchema,
+  existingJobIdSchema,
+  millisecondsSchema,
+  jobTokenSchema as token,
+} from './job-fields.ts';
 
 /** The request schema for each action that a worker can take on a claimed job. */
 export const settleSchemas = {
-  complete: z.strictObject({ token, result: anyJson.optional() }),
+  complete: z.strictObject({ token, result: anyJsonSchema.optional() }),
   fail: z
     .strictObject({
       token,
-      error: errorText,
+      error: errorTextSchema,
       retry: z.boolean({ error: 'expected true or false' }).default(true),
-      delayMs: milliseconds(0).optional(),
+      delayMs: millisecondsSchema(0).optional(),
     })
     .refine(({ retry, delayMs }) => retry || delayMs === undefined, {
       path: ['delayMs'],
       error: 'but "retry" is false, so there is no retry to delay',
     }),
   release: z.strictObject({ token }),
-  heartbeat: z.strictObject({ token, progress: anyJson.optional() }),
+  heartbeat: z.strictObject({ token, progress: anyJsonSchema.optional() }),
 };
 export type WorkerAction = keyof typeof settleSchemas;
 
 /** One element of a batch request to `POST /v1/jobs/settle`. */
 export const settleRequestSchema = z.discriminatedUnion('action', [
-  settleSchemas.complete.safeExtend({ action: z.literal('complete'), id: jobId }),
-  settleSchemas.fail.safeExtend({ action: z.literal('fail'), id: jobId }),
-  settleSchemas.release.safeExtend({ action: z.literal('release'), id: jobId }),
-  settleSchemas.heartbeat.safeExtend({ action: z.literal('heartbeat'), id: jobId }),
+  settleSchemas.complete.safeExtend({ action: z.literal('complete'), id: existingJobIdSchema }),
+  settleSchemas.fail.safeExtend({ action: z.literal('fail'), id: existingJobIdSchema }),
+  settleSchemas.release.safeExtend({ action: z.literal('release'), id: existingJobIdSchema }),
+  settleSchemas.heartbeat.safeExtend({ action: z.literal('heartbeat'), id: existingJobIdSchema }),
 ]);
 export type SettleRequest = z.output<typeof settleRequestSchema>;
 type SettleOperation = Extract<Operation, { readonly op: 'jobs.settle' }>;

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import {
+  contentTypeMaxLength,
   headerValuePattern,
   isContentType,
-  typeMaxLength,
 } from '../../machines/runtime/input-rules.ts';
 
 /*
@@ -14,7 +14,9 @@ const fallbackType = 'application/octet-stream';
 
 export const contentType = z
   .string({ error: 'expected a content type, such as "text/plain"' })
-  .max(typeMaxLength, { error: `expected a content type of at most ${typeMaxLength} characters` })
+  .max(contentTypeMaxLength, {
+    error: `expected a content type of at most ${contentTypeMaxLength} characters`,
+  })
   .regex(headerValuePattern, { error: 'expected a content type that is valid in an HTTP header' });
 
 /** Returns the Content-Type to serve. An invalid type may have been stored through another API. */

@@ -6,7 +6,7 @@ import {
 } from '../../common/codec/byte-string.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { isLongMigratedKey, storedKeyMaxBytes } from '../../machines/kv/migrated-key.ts';
-import { isReserved } from '../../machines/kv/reserved.ts';
+import { isReservedKey } from '../../machines/kv/reserved.ts';
 
 /**
  * Maximum length of a pagination cursor, which is base64-encoded JSON that contains a key. One key
@@ -32,7 +32,7 @@ export function parseCursor(text: string): Cursor | 'none' | undefined {
     // A real cursor starts at a valid user key. A forged one must not reach internal keys.
     const isMigrated = isByteString(start, storedKeyMaxBytes) && isLongMigratedKey(start);
     const isKey =
-      (isMigrated || isByteString(start, keyMaxBytes)) && start !== '' && !isReserved(start);
+      (isMigrated || isByteString(start, keyMaxBytes)) && start !== '' && !isReservedKey(start);
     return isKey ? { revision, start } : undefined;
   } catch {
     return undefined;

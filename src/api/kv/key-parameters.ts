@@ -3,7 +3,7 @@ import type { ReadOptions } from '../../client/read/query.ts';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
-import { isReserved } from '../../machines/kv/reserved.ts';
+import { isReservedKey } from '../../machines/kv/reserved.ts';
 import { lockNameMaxLength } from '../../machines/runtime/input-rules.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 import { customParam, hasLoneSurrogate, integerParam } from '../core/fields.ts';
@@ -37,7 +37,7 @@ function validateKey(text: string): string | undefined {
   if (text === '') return 'the key is empty';
   // Every unpaired surrogate encodes as U+FFFD, so different keys would collide.
   if (hasLoneSurrogate(text)) return 'the key contains an unpaired surrogate';
-  if (isReserved(text)) {
+  if (isReservedKey(text)) {
     return 'the key begins with a zero byte, which is reserved for internal keys';
   }
   const { length } = encodeUtf8(text);

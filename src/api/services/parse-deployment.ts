@@ -7,7 +7,7 @@ import {
   type ParsedDeployment,
   readDeployment,
 } from '../../orchestrator/compose/read-deployment.ts';
-import { composeName } from '../../orchestrator/spec/field-rules.ts';
+import { composeNameSchema } from '../../orchestrator/spec/field-rules.ts';
 import { RequestProblem } from '../core/problem.ts';
 import { type ValidationErrorFormat, validateInput } from '../core/validate.ts';
 
@@ -44,7 +44,7 @@ export function parseDeploymentRequest(
   );
   const rules = { takenPorts, allow, addresses: allow?.addresses ?? [] };
   const { source, units, warnings, ...document } = read(text, rules);
-  const name = validateInput(composeName, document.name ?? nameOf(units), nameErrorFormat);
+  const name = validateInput(composeNameSchema, document.name ?? nameOf(units), nameErrorFormat);
   return { desired: { name, source, units, by }, warnings };
 }
 

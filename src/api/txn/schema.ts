@@ -4,7 +4,7 @@ import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { operationsMax } from '../../machines/runtime/transaction.ts';
 import { hasLoneSurrogate } from '../core/fields.ts';
 import { machineName } from '../custom/call-fields.ts';
-import { anyJson, jobId, jobToken } from '../jobs/job-fields.ts';
+import { anyJsonSchema, existingJobIdSchema, jobTokenSchema } from '../jobs/job-fields.ts';
 import { newJobsSchema } from '../jobs/new-jobs.ts';
 import { contentType } from '../kv/content-type.ts';
 import { lockName as lock } from '../kv/key-parameters.ts';
@@ -51,7 +51,7 @@ const comparisonSchema = z
     key: key.optional(),
     ...rangeFields,
     lock: lock.optional(),
-    job: jobId.optional(),
+    job: existingJobIdSchema.optional(),
     exists: z.boolean().optional(),
     version: nonNegativeInt.optional(),
     create_revision: nonNegativeInt.optional(),
@@ -170,15 +170,15 @@ const operationSchema = z.discriminatedUnion('op', [
   z.strictObject({ op: z.literal('add_jobs'), jobs: newJobsSchema }),
   z.strictObject({
     op: z.literal('complete_job'),
-    job: jobId,
-    token: jobToken,
-    result: anyJson.optional(),
+    job: existingJobIdSchema,
+    token: jobTokenSchema,
+    result: anyJsonSchema.optional(),
   }),
   z.strictObject({
     op: z.literal('call'),
     machine: machineName,
     command: machineName,
-    input: anyJson.optional(),
+    input: anyJsonSchema.optional(),
     min_version: z.number({ error: 'expected an integer' }).int().positive().optional(),
   }),
 ]);

@@ -1,9 +1,14 @@
 import { InvalidArgumentError } from 'commander';
-import { authNameRule, type Grant, isAuthName, parseGrant } from '../../machines/auth/grant.ts';
+import { authNameRuleText, type Grant, isAuthName, parseGrant } from '../../machines/auth/grant.ts';
 import { authLimits } from '../../machines/auth/state.ts';
 
 const dayMs = 86_400_000;
-const msPerUnit: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: dayMs };
+const msByDurationUnit: Readonly<Record<string, number>> = {
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: dayMs,
+};
 
 /** Applies a parser to each value of a variadic argument. */
 export const variadicParser =
@@ -15,7 +20,7 @@ export function parseName(text: string): string {
   // logged as a name.
   if (text.startsWith('grt_')) throw new InvalidArgumentError('Expected a name, not a token.');
   if (isAuthName(text)) return text;
-  throw new InvalidArgumentError(`Expected ${authNameRule}.`);
+  throw new InvalidArgumentError(`Expected ${authNameRuleText}.`);
 }
 
 export function parseGrantArgument(text: string): Grant {
@@ -39,7 +44,7 @@ export function parseLabel(text: string): string {
  */
 export function parseTtlMs(text: string): number {
   const [, count, unit = 's'] = /^(\d+)([smhd])?$/.exec(text) ?? [];
-  const ttlMs = Number(count) * (msPerUnit[unit] ?? 0);
+  const ttlMs = Number(count) * (msByDurationUnit[unit] ?? 0);
   if (ttlMs > 0 && ttlMs <= authLimits.tokenTtlMs) return ttlMs;
   throw new InvalidArgumentError(
     `Expected a duration from 1s to ${authLimits.tokenTtlMs / dayMs}d, such as 12h.`,

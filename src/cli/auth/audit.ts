@@ -2,15 +2,15 @@ import { authLimits } from '../../machines/auth/state.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { print, printRow } from '../support/print.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
-import { formatTime, leaseRead, withUserClient } from './requests.ts';
+import { formatTime, leaseReadOptions, withUserClient } from './requests.ts';
 
-type Options = ClientOptions & { readonly after?: number; readonly json?: boolean };
+type AuditOptions = ClientOptions & { readonly after?: number; readonly json?: boolean };
 
 /** `gossip-raft audit`: prints the retained audit records, oldest first. */
-export const listAuditRecords = ({ after = 0, json, ...options }: Options): Promise<void> =>
+export const listAuditRecords = ({ after = 0, json, ...options }: AuditOptions): Promise<void> =>
   withUserClient(options, async client => {
     const input = { after, limit: authLimits.auditRecords };
-    const { answer } = await client.query('auth.audit', input, leaseRead, commandTimeoutMs);
+    const { answer } = await client.query('auth.audit', input, leaseReadOptions, commandTimeoutMs);
     const firstRecordNumber = answer.records[0]?.number ?? 0;
     if (firstRecordNumber > after + 1) {
       process.stderr.write(

@@ -7,7 +7,7 @@ import type { ClientOptions } from '../support/access.ts';
 import { submitOperation } from '../support/run-operation.ts';
 import { withClient } from '../support/with-client.ts';
 
-export const leaseRead = { consistency: 'lease' } as const;
+export const leaseReadOptions = { consistency: 'lease' } as const;
 
 export const formatTime = (wallMs: number): string => new Date(wallMs).toISOString();
 
@@ -35,7 +35,7 @@ export function requireSecurity({ path, security }: LoadedConfiguration): Securi
  * Commits a change to users, roles or tokens, and throws if it aborts. The abort reason of such an
  * operation is an error code followed by a message.
  */
-export async function commit(client: ClusterClient, operation: Operation): Promise<void> {
+export async function commitAuthChange(client: ClusterClient, operation: Operation): Promise<void> {
   const result = await submitOperation(client, operation);
   if (result.type === 'aborted') throw new StartupError(result.reason.replace(/^\w+ /, ''));
 }

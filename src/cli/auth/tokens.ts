@@ -3,13 +3,19 @@ import { resolve } from 'node:path';
 import { ClusterClient } from '../../client/cluster-client.ts';
 import { listSeedServers } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { serverName, serverNameRule } from '../../common/server-name.ts';
+import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { createToken, parseToken, type TokenDigest } from '../../security/token.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { print, printRow } from '../support/print.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
-import { commit, formatTime, leaseRead, requireSecurity, withUserClient } from './requests.ts';
+import {
+  commitAuthChange,
+  formatTime,
+  leaseReadOptions,
+  requireSecurity,
+  withUserClient,
+} from './requests.ts';
 import { formatGrants } from './users.ts';
 
 type IssueOptions = ClientOptions & { readonly out?: string };
@@ -25,7 +31,7 @@ export const createUserToken = (
 ): Promise<void> =>
   withUserClient(options, client =>
     issueToken(user, options.out, digest =>
-      commit(client, { op: 'auth.createToken', ...digest, user, label, ttlMs }),
+      commitAuthChange(client, { op: 'auth.createToken', ...digest, user, label, ttlMs }),
     ),
   );
 
@@ -34,7 +40,8 @@ export const createUserToken = (
  * certificate. Existing tokens stay valid, including a lost admin token.
  */
 export async function recoverAdminToken(name: string, options: IssueOptions): Promise<void> {
-  if (!serverName.test(name)) throw new StartupError(`${serverNameRule}, got "${name}"`);
+  if (!serverNamePattern.test(name))
+    throw new StartupError(`${invalidServerNameMessage}, got "${name}"`);
   const configuration = loadConfiguration(resolve(options.config));
   // Force TLS. In security mode `accept`, a client without a token would connect in plaintext and
   // never present the server's certificate.
@@ -47,8 +54,9 @@ export async function recoverAdminToken(name: string, options: IssueOptions): Pr
     stallMs: configuration.timing.electionMs,
     security: { security, identity: { kind: 'server', name } },
   });
-  const register = (digest: TokenDigest) => commit(client, { op: 'auth.recover', ...digest });
-  await issueToken('admin', options.out, register).finally(() => client.close());
+  const registerToken = (digest: TokenDigest) =>
+    commitAuthChange(client, { op: 'auth.recover', ...digest });
+  await issueToken('admin', options.out, registerToken).finally(() => client.close());
   process.stderr.write(
     'the lost token is still valid; see "token list admin" and "token revoke ID"\n',
   );
@@ -56,20 +64,26 @@ export async function recoverAdminToken(name: string, options: IssueOptions): Pr
 
 export const revokeToken = (id: string, options: ClientOptions): Promise<void> =>
   withUserClient(options, async client => {
-    await commit(client, { op: 'auth.revokeToken', id });
+    await commitAuthChange(client, { op: 'auth.revokeToken', id });
     print(`revoked token ${id}`);
   });
 
 export const listTokens = (user: string | undefined, options: ClientOptions): Promise<void> =>
   withUserClient(options, async client => {
-    const { answer } = await client.query('auth.tokens', { user }, leaseRead, commandTimeoutMs);
+    const { answer } = await client.query(
+      'auth.tokens',
+      { user },
+      leaseReadOptions,
+      commandTimeoutMs,
+    );
     if (answer.tokens.length === 0) {
-      const { users } = (await client.query('auth.users', {}, leaseRead, commandTimeoutMs)).answer;
+      const { users } = (await client.query('auth.users', {}, leaseReadOptions, commandTimeoutMs))
+        .answer;
       if (!users.some(({ name }) => name === user))
         throw new StartupError(`there is no user ${user}`);
     }
     for (const token of answer.tokens.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
-      const status = formatStatus(token.expiresAtMs, token.revokedAtMs);
+      const status = formatTokenStatus(token.expiresAtMs, token.revokedAtMs);
       printRow(token.id, token.user, formatTime(token.createdAtMs), status, token.label);
     }
   });
@@ -78,16 +92,17 @@ export const listTokens = (user: string | undefined, options: ClientOptions): Pr
 export const showOwnToken = (options: ClientOptions): Promise<void> =>
   withUserClient(options, async (client, token) => {
     const id = parseToken(token)?.id ?? '';
-    const { found } = (await client.query('auth.whoami', { id }, leaseRead, commandTimeoutMs))
-      .answer;
+    const { found } = (
+      await client.query('auth.whoami', { id }, leaseReadOptions, commandTimeoutMs)
+    ).answer;
     if (found === undefined) throw new StartupError(`token ${id} is revoked`);
     printRow('user', found.user);
-    printRow('token', id, formatStatus(found.expiresAtMs));
+    printRow('token', id, formatTokenStatus(found.expiresAtMs));
     printRow('roles', found.roles.join(' ') || '-');
     printRow('grants', formatGrants(found.grants));
   });
 
-function formatStatus(expiresAtMs: number | undefined, revokedAtMs?: number): string {
+function formatTokenStatus(expiresAtMs: number | undefined, revokedAtMs?: number): string {
   if (revokedAtMs !== undefined) return `revoked ${formatTime(revokedAtMs)}`;
   if (expiresAtMs === undefined) return 'valid';
   return `${Date.now() < expiresAtMs ? 'valid until' : 'expired'} ${formatTime(expiresAtMs)}`;
@@ -111,8 +126,8 @@ async function issueToken(
     throw error;
   }
   if (file === undefined) print(token);
-  const location = file === undefined ? '; it cannot be shown again' : ` in ${file}`;
-  process.stderr.write(`created token ${id} for ${user}${location}\n`);
+  const locationSuffix = file === undefined ? '; it cannot be shown again' : ` in ${file}`;
+  process.stderr.write(`created token ${id} for ${user}${locationSuffix}\n`);
 }
 
 function writeTokenFile(file: string, token: string): void {

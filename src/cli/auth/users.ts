@@ -4,11 +4,11 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { print, printRow } from '../support/print.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
-import { commit, formatTime, leaseRead, withUserClient } from './requests.ts';
+import { commitAuthChange, formatTime, leaseReadOptions, withUserClient } from './requests.ts';
 
 /* The `user` and `role` commands. */
 
-type Change<Item> = {
+type ListChange<Item> = {
   readonly name: string;
   readonly add?: readonly Item[];
   readonly remove?: readonly Item[];
@@ -18,7 +18,7 @@ export const addUser = (name: string, roles: readonly string[], options: ClientO
   commitAndPrint({ op: 'auth.addUser', name, roles }, `added user ${name}`, options);
 
 export const changeUser = (
-  { name, add = [], remove = [] }: Change<string>,
+  { name, add = [], remove = [] }: ListChange<string>,
   options: ClientOptions,
 ) => commitAndPrint({ op: 'auth.changeUser', name, add, remove }, `updated user ${name}`, options);
 
@@ -31,7 +31,7 @@ export const removeUser = (name: string, options: ClientOptions) =>
 
 export const listUsers = (options: ClientOptions) =>
   withUserClient(options, async client => {
-    const { answer } = await client.query('auth.users', {}, leaseRead, commandTimeoutMs);
+    const { answer } = await client.query('auth.users', {}, leaseReadOptions, commandTimeoutMs);
     for (const { name, roles, createdAtMs } of answer.users) {
       printRow(name, roles.join(' ') || '-', formatTime(createdAtMs));
     }
@@ -45,7 +45,7 @@ export const putRole = (name: string, grants: readonly Grant[], options: ClientO
   );
 
 export const changeRole = (
-  { name, add = [], remove = [] }: Change<Grant>,
+  { name, add = [], remove = [] }: ListChange<Grant>,
   options: ClientOptions,
 ) => commitAndPrint({ op: 'auth.changeRole', name, add, remove }, `updated role ${name}`, options);
 
@@ -54,7 +54,7 @@ export const removeRole = (name: string, options: ClientOptions) =>
 
 export const listRoles = (options: ClientOptions) =>
   withUserClient(options, async client => {
-    const { answer } = await client.query('auth.roles', {}, leaseRead, commandTimeoutMs);
+    const { answer } = await client.query('auth.roles', {}, leaseReadOptions, commandTimeoutMs);
     for (const { name, grants, isBuiltIn } of answer.roles) {
       printRow(name, isBuiltIn ? 'built-in' : 'custom', formatGrants(grants));
     }
@@ -69,6 +69,6 @@ const commitAndPrint = (
   options: ClientOptions,
 ): Promise<void> =>
   withUserClient(options, async client => {
-    await commit(client, operation);
+    await commitAuthChange(client, operation);
     print(message);
   });

@@ -4,47 +4,57 @@ import { Presets, SingleBar } from 'cli-progress';
 import { openBackup } from '../../client/cluster/backup-stream.ts';
 import { ServerCalls } from '../../client/connection/server-calls.ts';
 import { ServerDirectory } from '../../client/connection/server-directory.ts';
-import { clientSecurity, listSeedServers } from '../../client/create-client.ts';
+import { buildClientSecurity, listSeedServers } from '../../client/create-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { mebibyte } from '../../common/types.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { type BackupItem, CorruptBackupError } from '../../formats/backup-items.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { partPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
-import { type ClientOptions, readAccess } from '../support/access.ts';
+import { partialBackupPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
+import { type ClientOptions, readAccessOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 
 /** `gossip-raft backup FILE`: writes a point-in-time backup of the cluster to one file. */
-export async function backup(file: string, options: ClientOptions): Promise<void> {
+export async function createBackup(file: string, options: ClientOptions): Promise<void> {
   const path = resolve(file);
   if (existsSync(path)) throw new StartupError(`${path} already exists; choose another file name`);
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
-  const security = clientSecurity(configuration, readAccess(options));
-  const directory = new ServerDirectory(clusterName, listSeedServers(configuration), security);
-  const bar = new SingleBar(
+  const security = buildClientSecurity(configuration, readAccessOptions(options));
+  const serverDirectory = new ServerDirectory(
+    clusterName,
+    listSeedServers(configuration),
+    security,
+  );
+  const progressBar = new SingleBar(
     { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
     Presets.shades_classic,
   );
   cleanUpOnSignal(path);
   try {
-    const stream = await openBackup(new ServerCalls(directory), directory, commandTimeoutMs);
+    const stream = await openBackup(
+      new ServerCalls(serverDirectory),
+      serverDirectory,
+      commandTimeoutMs,
+    );
     const { position, keys, firstSeq, lastSeq } = stream.header;
-    bar.start(keys + lastSeq - firstSeq + 1, 0);
+    progressBar.start(keys + lastSeq - firstSeq + 1, 0);
     const madeAt = new Date().toISOString();
     const header = { clusterName, ...stream.header, madeAt };
-    const parts = withProgress(stream.parts, count => bar.increment(count));
+    const parts = withProgress(stream.parts, count => progressBar.increment(count));
     const sizeBytes = await writeBackup(nodeFileSystem, path, header, parts);
-    bar.stop();
-    const size = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
-    const text = `${keys} keys and ${Math.max(0, lastSeq - firstSeq + 1)} entries`;
-    process.stdout.write(`${path}: ${text}, as of log entry ${position.index}, ${size}\n`);
+    progressBar.stop();
+    const formattedSize = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
+    const contentSummary = `${keys} keys and ${Math.max(0, lastSeq - firstSeq + 1)} entries`;
+    process.stdout.write(
+      `${path}: ${contentSummary}, as of log entry ${position.index}, ${formattedSize}\n`,
+    );
   } catch (error) {
-    bar.stop();
+    progressBar.stop();
     throw asStartupError(error, path);
   } finally {
-    directory.close();
+    serverDirectory.close();
   }
 }
 
@@ -52,7 +62,7 @@ export async function backup(file: string, options: ClientOptions): Promise<void
 function cleanUpOnSignal(path: string): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, () => {
-      rmSync(partPath(path), { force: true });
+      rmSync(partialBackupPath(path), { force: true });
       process.stderr.write('stopped; no backup was made\n');
       process.exit(1);
     });

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { configOption, dataOption, machineOption } from '../support/options.ts';
+import { configOption, dataDirOption, machineOption } from '../support/options.ts';
 
 /** Registers `backup`, `restore`, `recover` and `export`. */
 export function addBackupCommands(program: Command): void {
@@ -10,7 +10,7 @@ export function addBackupCommands(program: Command): void {
     .argument('<file>', 'backup file to create; must not exist')
     .addOption(configOption())
     .action(async (file: string, options) => {
-      const { backup } = await import('./backup.ts');
+      const { createBackup: backup } = await import('./backup.ts');
       await backup(file, options);
     });
 
@@ -21,7 +21,7 @@ export function addBackupCommands(program: Command): void {
     .option('--from-text <file>', 'replay a logs.txt into a running, empty cluster instead')
     .option('--server <name...>', 'restore only these servers (default: all configured servers)')
     .addOption(configOption())
-    .addOption(dataOption())
+    .addOption(dataDirOption())
     .action(async (file: string | undefined, options) => {
       if (options.fromText !== undefined) {
         if (file !== undefined)

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, rmdirSync, statSync } from 'node:fs';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LogIndex, Position } from '../../common/types.ts';
-import { countMax } from '../../common/types.ts';
+import { counterMax } from '../../common/types.ts';
 import type { Config, DirectoryId } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
@@ -13,7 +13,7 @@ import { installState, isPendingInstall } from '../../storage/directory/install-
 import { isDatabaseFile, isStateFile } from '../../storage/directory/owned-files.ts';
 import { lockDirectory } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { installFetched, writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
+import { installFetchedSnapshot, writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
 
 /** State of an old cluster, to be written into a data directory of a new cluster. */
 export type DirectoryContent = {
@@ -34,7 +34,7 @@ export type DirectoryContent = {
   readonly createConfig?: (directoryId: DirectoryId) => Config;
 };
 
-type Owner = { readonly clusterName: string; readonly nodeId: string };
+type DirectoryOwner = { readonly clusterName: string; readonly nodeId: string };
 
 /**
  * Atomically creates the data directory of a server in a new cluster. The log starts at an index
@@ -42,7 +42,7 @@ type Owner = { readonly clusterName: string; readonly nodeId: string };
  */
 export async function restoreDirectory(
   path: string,
-  owner: Owner,
+  owner: DirectoryOwner,
   content: DirectoryContent,
 ): Promise<void> {
   const isNew = !existsSync(path);
@@ -79,15 +79,15 @@ export function assertNoServerState(path: string): void {
  */
 export async function replaceState(
   path: string,
-  owner: Owner,
+  owner: DirectoryOwner,
   content: DirectoryContent,
 ): Promise<string | undefined> {
   const position = {
     ...content.position,
     index: restoreBaseIndex(content.position.index) as LogIndex,
   };
-  // Servers reject messages with an index above `countMax`, so the new log needs headroom.
-  if (restoreBaseIndex(position.index) > countMax) {
+  // Servers reject messages with an index above `counterMax`, so the new log needs headroom.
+  if (restoreBaseIndex(position.index) > counterMax) {
     throw new StartupError(
       'this data has been restored too many times: log indexes would overflow',
     );
@@ -109,7 +109,7 @@ export async function replaceState(
 
 async function writeState(
   path: string,
-  owner: Owner,
+  owner: DirectoryOwner,
   { state, batches, origin, createConfig }: DirectoryContent,
   position: Position,
 ): Promise<void> {
@@ -126,7 +126,8 @@ async function writeState(
     const snapshot = await writeSnapshot(nodeFileSystem, path, header, records);
     // Install the restored snapshot as if a peer had sent it, so that the log starts after the
     // snapshot's position.
-    if (snapshot !== undefined) await installFetched(nodeFileSystem, path, snapshot.path, position);
+    if (snapshot !== undefined)
+      await installFetchedSnapshot(nodeFileSystem, path, snapshot.path, position);
     dataDirectory.metadata.persistVote(position.term, undefined);
     if (config !== undefined) dataDirectory.metadata.persistConfig(config);
   } finally {

@@ -15,7 +15,7 @@ import { lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { loadMachines } from '../support/load-machines.ts';
 import {
   assertDataDirectory,
-  type Inspection,
+  type DirectoryInspection,
   inspectDirectory,
   scanJournal,
 } from './inspect-directory.ts';
@@ -30,45 +30,49 @@ export async function exportDirectory(
   file: string,
   options: { readonly machine?: readonly string[] } = {},
 ): Promise<void> {
-  const [path, target] = [resolve(directory), resolve(file)];
+  const [path, outputPath] = [resolve(directory), resolve(file)];
   assertDataDirectory(path);
-  if (existsSync(target))
-    throw new StartupError(`${target} already exists; choose another file name`);
+  if (existsSync(outputPath))
+    throw new StartupError(`${outputPath} already exists; choose another file name`);
   const machines = await loadMachines(options.machine);
   const lock = lockDirectoryForReading(path);
-  await writeExport(path, target, machines).finally(() => lock.release());
+  await writeExport(path, outputPath, machines).finally(() => lock.release());
 }
 
 async function writeExport(
   path: string,
-  target: string,
+  outputPath: string,
   machines: readonly MachineDefinition[],
 ): Promise<void> {
   const inspection = await inspectDirectory(path, machines);
-  const missing = [...inspection.problems];
-  const tempPath = `${target}.${randomUUID()}.part`;
+  const problems = [...inspection.problems];
+  const tempPath = `${outputPath}.${randomUUID()}.part`;
   const counts = { keys: 0, objects: 0 };
   try {
-    const lines = Readable.from(generateLines(inspection, missing, counts));
+    const lines = Readable.from(generateLines(inspection, problems, counts));
     await pipeline(lines, createWriteStream(tempPath, { mode: 0o600 }));
-    renameSync(tempPath, target);
+    renameSync(tempPath, outputPath);
   } catch (error) {
     rmSync(tempPath, { force: true });
     throw error;
   }
-  const text = `${counts.keys} keys and ${counts.objects} journal entries`;
-  process.stdout.write(`${target}: ${text}, as of log entry ${inspection.position.index}\n`);
-  if (missing.length === 0) return;
-  const list = missing.map(problem => `\n  - ${problem}`).join('');
-  throw new StartupError(`the data directory is corrupt, so the export is incomplete:${list}`);
+  const countSummary = `${counts.keys} keys and ${counts.objects} journal entries`;
+  process.stdout.write(
+    `${outputPath}: ${countSummary}, as of log entry ${inspection.position.index}\n`,
+  );
+  if (problems.length === 0) return;
+  const problemList = problems.map(problem => `\n  - ${problem}`).join('');
+  throw new StartupError(
+    `the data directory is corrupt, so the export is incomplete:${problemList}`,
+  );
 }
 
-type Counts = { keys: number; objects: number };
+type ExportCounts = { keys: number; objects: number };
 
 async function* generateLines(
-  inspection: Inspection,
-  missing: string[],
-  counts: Counts,
+  inspection: DirectoryInspection,
+  problems: string[],
+  counts: ExportCounts,
 ): AsyncGenerator<string> {
   const { metadata, position } = inspection;
   yield toJsonLine({
@@ -101,7 +105,7 @@ async function* generateLines(
   }
   for await (const chunk of scanJournal(inspection)) {
     if (chunk.type === 'gap') {
-      missing.push(`journal entries ${chunk.from} to ${chunk.to} are missing: ${chunk.reason}`);
+      problems.push(`journal entries ${chunk.from} to ${chunk.to} are missing: ${chunk.reason}`);
       yield toJsonLine({ type: 'missing', from: chunk.from, to: chunk.to });
       continue;
     }
@@ -116,7 +120,7 @@ async function* generateLines(
       yield `{"type":"object","seq":${firstSeq + offset},"term":${term},"data":${text}}\n`;
     }
   }
-  yield toJsonLine({ type: 'end', ...counts, missing });
+  yield toJsonLine({ type: 'end', ...counts, missing: problems });
 }
 
 const toJsonLine = (value: object): string => `${JSON.stringify(value)}\n`;

@@ -17,7 +17,7 @@ import {
   applyEntry,
   MissingMachineCode,
   UnreadableEntry,
-  upgrade,
+  upgradeIfLegacy,
 } from '../../machines/runtime/replicated-state.ts';
 import { systemTimers } from '../../server/lifecycle/environment.ts';
 import { type LoadedState, loadState } from '../../server/snapshot/load-state.ts';
@@ -34,7 +34,7 @@ import { DurableJsonAdapter } from '../../storage/metadata/metadata.ts';
 import type { MetadataDocument } from '../../storage/metadata/metadata-document.ts';
 
 /** The readable contents of a data directory, and the problems found while reading it. */
-export type Inspection = {
+export type DirectoryInspection = {
   /** Undefined if metadata.json is missing or corrupt. */
   readonly metadata: MetadataDocument | undefined;
   readonly snapshot: Position;
@@ -74,7 +74,7 @@ export function assertDataDirectory(path: string): void {
 export async function inspectDirectory(
   directory: string,
   machines: readonly MachineDefinition[] = [],
-): Promise<Inspection> {
+): Promise<DirectoryInspection> {
   if (fileSystem.list(directory).some(isPendingInstall)) {
     throw new StartupError(
       `a restore or recovery of ${directory} was interrupted; start the server, or run ` +
@@ -86,10 +86,10 @@ export async function inspectDirectory(
   const loadedState = await loadState(directory, text => problems.push(text));
   const { state } = loadedState;
   state.definitions = machines;
-  const tail = await readLog(directory, metadata, loadedState, problems);
-  const entries = tail?.entries() ?? [];
-  const store = { archiveFloor: metadata?.archiveFloor, update: () => undefined };
-  const archive = await JournalArchive.open(fileSystem, directory, store);
+  const logTail = await readLog(directory, metadata, loadedState, problems);
+  const entries = logTail?.entries() ?? [];
+  const metadataStub = { archiveFloor: metadata?.archiveFloor, update: () => undefined };
+  const archive = await JournalArchive.open(fileSystem, directory, metadataStub);
   if (metadata === undefined && (archive.firstSeq ?? 1) > 1) {
     const gapMessage = `journal entries before ${archive.firstSeq} are missing`;
     problems.push(
@@ -97,19 +97,19 @@ export async function inspectDirectory(
     );
   }
   const log = {
-    firstIndex: (tail?.firstIndex ?? state.appliedIndex + 1) as LogIndex,
-    read: (range: Parameters<LogTail['read']>[0]) => Promise.resolve(tail?.read(range) ?? []),
+    firstIndex: (logTail?.firstIndex ?? state.appliedIndex + 1) as LogIndex,
+    read: (range: Parameters<LogTail['read']>[0]) => Promise.resolve(logTail?.read(range) ?? []),
   };
   const sources = { state, log, archive, timers: systemTimers };
   await indexLegacyJournal(sources);
-  const last = applyAll(loadedState, entries, problems);
+  const lastPosition = applyLogEntries(loadedState, entries, problems);
   // Callers expect the current state format, even if an older release wrote the directory.
-  upgrade(state);
+  upgradeIfLegacy(state);
   return {
     metadata,
     snapshot: loadedState.position,
-    log: last && { firstIndex: log.firstIndex, lastIndex: last.index },
-    position: last ?? loadedState.position,
+    log: lastPosition && { firstIndex: log.firstIndex, lastIndex: lastPosition.index },
+    position: lastPosition ?? loadedState.position,
     sources,
     archive,
     problems,
@@ -143,7 +143,7 @@ async function readLog(
     tailMaxBytes: Number.POSITIVE_INFINITY,
     snapshot,
   };
-  const files = await readAndClose(options, metadata);
+  const files = await readAndCloseLogFiles(options, metadata);
   const { tail, runs, segments, corruption } = files;
   if (corruption !== undefined) {
     problems.push(`${corruption.path}: ${corruption.why}; later log entries are ignored`);
@@ -159,7 +159,7 @@ async function readLog(
   return findLogBase({ runs, firstIndex, lastIndex }, snapshot).needsReset ? undefined : tail;
 }
 
-async function readAndClose(
+async function readAndCloseLogFiles(
   options: Parameters<typeof readLogFiles>[0],
   metadata: MetadataDocument | undefined,
 ): Promise<LogFiles> {
@@ -182,17 +182,17 @@ async function readLogDirectoryId(directory: string): Promise<string> {
 }
 
 /** Applies the entries after the snapshot and returns the position of the last usable entry. */
-function applyAll(
+function applyLogEntries(
   { state }: LoadedState,
   entries: readonly Entry[],
   problems: string[],
 ): Position | undefined {
-  let last: Position | undefined;
+  let lastPosition: Position | undefined;
   for (const entry of entries) {
     if (entry.index > state.appliedIndex + 1) {
       const missingRange = `${state.appliedIndex + 1} to ${entry.index - 1}`;
       problems.push(`log entries ${missingRange} are missing; later log entries are ignored`);
-      return last;
+      return lastPosition;
     }
     try {
       if (entry.index > state.appliedIndex) applyEntry(state, entry);
@@ -201,22 +201,22 @@ function applyAll(
       if (error instanceof MissingMachineCode) throw new StartupError(error.message);
       if (!(error instanceof UnreadableEntry)) throw error;
       problems.push(`${error.message}; later log entries are ignored`);
-      return last;
+      return lastPosition;
     }
-    last = { term: entry.term, index: entry.index };
+    lastPosition = { term: entry.term, index: entry.index };
   }
-  return last;
+  return lastPosition;
 }
 
 /** Returns the highest journal sequence number in the directory. */
-export const getLastSeq = ({ sources, archive }: Inspection): number =>
+export const getLastSeq = ({ sources, archive }: DirectoryInspection): number =>
   Math.max(getJournal(sources.state).lastSeq, archive.lastSeq);
 
 /** Yields all journal batches in order, with a gap in place of each unreadable range. */
-export async function* scanJournal(inspection: Inspection): AsyncGenerator<JournalChunk> {
+export async function* scanJournal(inspection: DirectoryInspection): AsyncGenerator<JournalChunk> {
   const { sources, archive } = inspection;
   const lastSeq = getLastSeq(inspection);
-  const resumePoints = [
+  const resumeSeqs = [
     ...archive.files.map(({ firstSeq }) => firstSeq),
     ...Array.from(getJournal(sources.state).places.capture(), ({ first }) => first),
     archive.lastSeq + 1,
@@ -231,7 +231,7 @@ export async function* scanJournal(inspection: Inspection): AsyncGenerator<Journ
       }
     } catch (error) {
       if (!(error instanceof UnreadableJournalError)) throw error;
-      const resumeSeq = resumePoints.find(seq => seq > nextSeq) ?? lastSeq + 1;
+      const resumeSeq = resumeSeqs.find(seq => seq > nextSeq) ?? lastSeq + 1;
       yield { type: 'gap', from: nextSeq, to: resumeSeq - 1, reason: error.message };
       nextSeq = resumeSeq;
     }
@@ -239,9 +239,9 @@ export async function* scanJournal(inspection: Inspection): AsyncGenerator<Journ
 }
 
 /** Returns the highest term recorded in the directory. */
-export const getHighestTerm = ({ metadata, position }: Inspection): Term =>
+export const getHighestTerm = ({ metadata, position }: DirectoryInspection): Term =>
   Math.max(metadata?.term ?? 0, position.term) as Term;
 
 /** Returns the member IDs of the last membership stored in the directory. */
-export const getMemberIds = ({ metadata }: Inspection): readonly string[] =>
+export const getMemberIds = ({ metadata }: DirectoryInspection): readonly string[] =>
   metadata?.config?.members.map(({ id }) => id) ?? [];

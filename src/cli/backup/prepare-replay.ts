@@ -14,27 +14,32 @@ import { validateBatch, validateTransaction } from '../../server/validation/tran
  */
 export function prepareReplay(command: RestoredCommand): Transaction {
   const { compare, success, failure } =
-    command.type === 'putAll' ? createAppend(command.data) : command.transaction;
-  const transaction = { compare, success: success.map(repair), failure: failure.map(repair) };
+    command.type === 'putAll' ? createJournalAppend(command.data) : command.transaction;
+  const transaction = {
+    compare,
+    success: success.map(repairOperation),
+    failure: failure.map(repairOperation),
+  };
   const violation = validateTransaction(transaction);
   if (violation !== undefined) throw new UnreadableLine(violation);
   return transaction;
 }
 
-function createAppend(data: Uint8Array): Transaction {
+function createJournalAppend(data: Uint8Array): Transaction {
   const count = splitJsonArray(data).length;
   if (count === 0) throw new UnreadableLine('PUT_ALL is not followed by a JSON array of objects');
   return singleOperation({ op: 'journal.append', batchId: randomUUID(), count, data });
 }
 
-function repair(operation: Operation): Operation {
+function repairOperation(operation: Operation): Operation {
   if (operation.op === 'keys.put') return { ...operation, type: toSafeContentType(operation.type) };
   if (operation.op !== 'journal.append') return operation;
   if (validateBatch(operation.data, operation.count) === undefined) return operation;
   const objects = readStoredBatch(operation.data).map(element =>
-    validateBatch(toBatch([element]), 1) === undefined ? element : wrapMalformed(element),
+    validateBatch(encodeJsonBatch([element]), 1) === undefined ? element : wrapMalformed(element),
   );
-  return { ...operation, data: toBatch(objects) };
+  return { ...operation, data: encodeJsonBatch(objects) };
 }
 
-const toBatch = (elements: readonly Uint8Array[]): Buffer => Buffer.from(joinJsonArray(elements));
+const encodeJsonBatch = (elements: readonly Uint8Array[]): Buffer =>
+  Buffer.from(joinJsonArray(elements));

@@ -16,16 +16,16 @@ import { loadMachines } from '../support/load-machines.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
 import {
   assertDataDirectory,
+  type DirectoryInspection,
   getHighestTerm,
   getLastSeq,
   getMemberIds,
-  type Inspection,
   inspectDirectory,
   scanJournal,
 } from './inspect-directory.ts';
 import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
 
-type Options = {
+type RecoverOptions = {
   readonly config: string;
   readonly dryRun?: boolean;
   readonly yes?: boolean;
@@ -36,7 +36,7 @@ type Options = {
  * `gossip-raft recover DIRECTORY`: creates a single-server cluster from one data directory after a
  * permanent loss of quorum. The previous state is kept in a subdirectory.
  */
-export async function recover(directory: string, options: Options): Promise<void> {
+export async function recover(directory: string, options: RecoverOptions): Promise<void> {
   const path = resolve(directory);
   assertDataDirectory(path);
   const isDryRun = options.dryRun === true;
@@ -52,7 +52,7 @@ export async function recover(directory: string, options: Options): Promise<void
   }
 }
 
-async function recoverLocked(path: string, options: Options): Promise<void> {
+async function recoverLocked(path: string, options: RecoverOptions): Promise<void> {
   const inspection = await inspectDirectory(path, await loadMachines(options.machine));
   const nodeId = inspection.metadata?.nodeId ?? basename(path);
   print(await formatReport(inspection, nodeId, path));
@@ -67,7 +67,7 @@ async function recoverLocked(path: string, options: Options): Promise<void> {
   printWarnings(checkRestoredSecurity(inspection.sources.state.states, configuration));
   await requireConfirmation(options.yes === true, path);
   const clusterId = randomUUID() as string as ClusterId;
-  const content = buildContent(inspection, { clusterId, nodeId, address });
+  const content = buildDirectoryContent(inspection, { clusterId, nodeId, address });
   const previousStatePath = await replaceState(path, { clusterName, nodeId }, content);
   print(`${path} is now the only server of a new cluster (${clusterId})`);
   print(`the previous state was moved to ${previousStatePath}`);
@@ -78,17 +78,21 @@ function print(text: string): void {
 }
 
 /** Formats a report of the directory's contents and the risks of recovering from it. */
-async function formatReport(inspection: Inspection, nodeId: string, path: string): Promise<string> {
+async function formatReport(
+  inspection: DirectoryInspection,
+  nodeId: string,
+  path: string,
+): Promise<string> {
   const { metadata, snapshot, log, position, sources, problems } = inspection;
   const metrics = collectMachineMetrics(sources.state);
   const [keys, locks] = ['keys', 'locks'].map(name => findMetric(metrics, 'keys', name));
-  const others = getMemberIds(inspection).filter(id => id !== nodeId);
+  const otherMemberIds = getMemberIds(inspection).filter(id => id !== nodeId);
   const name = metadata?.clusterName ?? 'unknown';
   const id = metadata?.config?.clusterId ?? 'no cluster ID';
-  const entries = log === undefined ? 'none' : `${log.firstIndex} to ${log.lastIndex}`;
+  const logRangeText = log === undefined ? 'none' : `${log.firstIndex} to ${log.lastIndex}`;
   const commitIndex = Math.max(snapshot.index, metadata?.committed?.index ?? 0);
   const committedRange = commitIndex === 0 ? 'nothing' : `entries up to ${commitIndex}`;
-  const tail =
+  const uncommittedNotice =
     position.index > commitIndex
       ? `entries ${commitIndex + 1} to ${position.index} will be treated as committed ` +
         'although the newest may not have been, so writes with an unknown outcome may take ' +
@@ -97,15 +101,15 @@ async function formatReport(inspection: Inspection, nodeId: string, path: string
   return [
     `${path}: server ${nodeId} of the cluster "${name}" (${id}), term ${getHighestTerm(inspection)}`,
     `  known to be committed  ${committedRange} (by snapshot and metadata.json)`,
-    `  log                    entries ${entries}`,
+    `  log                    entries ${logRangeText}`,
     `  last entry             ${position.index} of term ${position.term}`,
     `  keys, locks            ${keys}, ${locks}`,
     `  journal entries        ${await describeJournal(inspection)}`,
-    `  other members          ${others.join(', ') || 'unknown'}`,
+    `  other members          ${otherMemberIds.join(', ') || 'unknown'}`,
     'consequences of creating a new cluster from this directory:',
     `  - any writes that the other servers committed after entry ${position.index} are lost; ` +
       'only those servers can show whether there are any',
-    `  - ${tail}`,
+    `  - ${uncommittedNotice}`,
     '  - client sessions end, and watches fail because their history is compacted',
     ...describeRevivedTokens(sources.state.states, `entry ${position.index}`).map(
       warning => `  - ${warning}`,
@@ -114,7 +118,7 @@ async function formatReport(inspection: Inspection, nodeId: string, path: string
   ].join('\n');
 }
 
-async function describeJournal(inspection: Inspection): Promise<string> {
+async function describeJournal(inspection: DirectoryInspection): Promise<string> {
   let count = 0;
   const gaps: string[] = [];
   for await (const chunk of scanJournal(inspection)) {
@@ -124,7 +128,7 @@ async function describeJournal(inspection: Inspection): Promise<string> {
   return `${count}, up to ${getLastSeq(inspection)}${gaps.join('')}`;
 }
 
-async function assertRecoverable(inspection: Inspection, path: string): Promise<void> {
+async function assertRecoverable(inspection: DirectoryInspection, path: string): Promise<void> {
   const { position, metadata } = inspection;
   if (metadata?.isDeparted === true) {
     throw new StartupError(
@@ -170,8 +174,8 @@ async function requireConfirmation(isConfirmed: boolean, path: string): Promise<
     throw new StartupError('recovery cancelled; nothing was changed');
 }
 
-function buildContent(
-  inspection: Inspection,
+function buildDirectoryContent(
+  inspection: DirectoryInspection,
   firstMember: { readonly clusterId: ClusterId; readonly nodeId: string; readonly address: string },
 ): DirectoryContent {
   // Start at a term above every term in this data directory. Higher terms on other servers of the
@@ -200,6 +204,6 @@ function buildContent(
   };
 }
 
-async function* readBatches(inspection: Inspection): AsyncGenerator<ArchivedBatch> {
+async function* readBatches(inspection: DirectoryInspection): AsyncGenerator<ArchivedBatch> {
   for await (const chunk of scanJournal(inspection)) if (chunk.type === 'batch') yield chunk.batch;
 }

@@ -23,7 +23,7 @@ import {
 } from './create-data-directory.ts';
 import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
 
-type Options = {
+type RestoreOptions = {
   readonly config: string;
   readonly dataDir?: string;
   /** Names of the servers to restore. Defaults to all configured servers. */
@@ -34,77 +34,78 @@ type Options = {
  * `gossip-raft restore FILE`: creates the data directories of a new cluster from a backup. The
  * directories must not hold a server's state; other files in them are left alone.
  */
-export async function restoreBackup(file: string, options: Options): Promise<void> {
+export async function restoreBackup(file: string, options: RestoreOptions): Promise<void> {
   const path = resolve(file);
   if (!existsSync(path)) throw new StartupError(`backup file ${path} does not exist`);
   const configuration = loadConfiguration(resolve(options.config));
-  const root = options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
+  const dataRoot =
+    options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   const names = selectServers(configuration, options.server ?? []);
-  const directories = names.map(name => join(root, name));
+  const directories = names.map(name => join(dataRoot, name));
   directories.forEach(assertNoServerState);
-  const bar = new SingleBar(
+  const progressBar = new SingleBar(
     { format: '{bar} {percentage}% of {name}, {eta_formatted} left' },
     Presets.shades_classic,
   );
   // The backup is read once per server, plus once up front so that a corrupt file creates nothing.
-  const total = statSync(path).size;
-  bar.start(total * (1 + names.length), 0, { name: file });
+  const backupSizeBytes = statSync(path).size;
+  progressBar.start(backupSizeBytes * (1 + names.length), 0, { name: file });
   try {
     const { header, content } = await loadBackup(path);
     assertRestorable(header, content, path);
     const { states } = content.state;
     const warnings = checkRestoredSecurity(states, configuration);
-    bar.increment(total);
+    progressBar.increment(backupSizeBytes);
     for (const [index, directory] of directories.entries()) {
       const owner = { clusterName: configuration.clusterName, nodeId: names[index] ?? '' };
       await restoreDirectory(directory, owner, content);
-      bar.increment(total);
+      progressBar.increment(backupSizeBytes);
     }
-    bar.stop();
-    const entries = Math.max(0, header.lastSeq - header.firstSeq + 1);
-    const text = `${header.keys} keys and ${entries} entries, backed up at ${header.madeAt}`;
-    process.stdout.write(`restored ${names.join(', ')} in ${root}: ${text}\n`);
+    progressBar.stop();
+    const journalEntryCount = Math.max(0, header.lastSeq - header.firstSeq + 1);
+    const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}`;
+    process.stdout.write(`restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n`);
     printWarnings([...warnings, ...describeRevivedTokens(states, header.madeAt)]);
   } finally {
-    bar.stop();
+    progressBar.stop();
   }
 }
 
 function selectServers(
   { nodes, path }: LoadedConfiguration,
-  requested: readonly string[],
+  requestedNames: readonly string[],
 ): string[] {
   const configuredNames = Object.keys(nodes);
-  const unknownName = requested.find(name => !configuredNames.includes(name));
+  const unknownName = requestedNames.find(name => !configuredNames.includes(name));
   if (unknownName !== undefined) {
     throw new StartupError(
       `there is no server "${unknownName}" in ${path}; it lists ${configuredNames.join()}`,
     );
   }
-  return requested.length === 0 ? configuredNames : [...requested];
+  return requestedNames.length === 0 ? configuredNames : [...requestedNames];
 }
 
 type LoadedBackup = { readonly header: BackupHeader; readonly content: DirectoryContent };
 
 /** Verifies the entire backup file and loads its state. */
 async function loadBackup(path: string): Promise<LoadedBackup> {
-  const builder = new StateBuilder();
+  const stateBuilder = new StateBuilder();
   try {
     const header = await readBackupHeader(nodeFileSystem, path);
-    const count = new BackupCounter();
+    const itemCounter = new BackupCounter();
     for await (const part of readBackup(nodeFileSystem, path)) {
-      count.add(part);
-      if (part.type === 'record') builder.add(part.bytes);
+      itemCounter.add(part);
+      if (part.type === 'record') stateBuilder.add(part.bytes);
     }
     const { position } = header;
-    const checksum = count.totals.checksum.toString(16);
+    const checksum = itemCounter.totals.checksum.toString(16);
     const origin = `${header.clusterId ?? header.clusterName}-${position.index}-${checksum}`;
-    requireSupportedLevel(path, builder.level);
-    const state = builder.finish();
+    requireSupportedLevel(path, stateBuilder.level);
+    const state = stateBuilder.finish();
     return { header, content: { position, state, origin, batches: () => readBatches(path) } };
   } catch (error) {
     if (error instanceof MalformedBytes) {
-      requireSupportedLevel(path, builder.level);
+      requireSupportedLevel(path, stateBuilder.level);
       const reason = `${path} is corrupt or was written by a newer version (${error.message})`;
       throw new StartupError(`${reason}; nothing was changed`);
     }

@@ -11,7 +11,7 @@ import { decodeUtf8 } from '../support/read-text.ts';
 import { withClient } from '../support/with-client.ts';
 import { prepareReplay } from './prepare-replay.ts';
 
-const timeoutMs = 30_000;
+const requestTimeoutMs = 30_000;
 /** Maximum number of transactions in flight. The client session preserves their order. */
 const inFlightMax = 100;
 
@@ -24,28 +24,28 @@ export async function restoreText(path: string, options: { config: string }): Pr
   if (commands.length === 0) {
     throw new StartupError(`${path} contains no commands to restore; pass another file`);
   }
-  const bar = new SingleBar(
+  const progressBar = new SingleBar(
     { format: '{bar} {value}/{total} lines, {eta_formatted} left' },
     Presets.shades_classic,
   );
-  let refusedCount = 0;
+  let abortedCount = 0;
   await withClient(options, async client => {
-    await requireEmpty(client);
-    bar.start(commands.length, 0);
+    await requireEmptyCluster(client);
+    progressBar.start(commands.length, 0);
     const pendingReplays = new Set<Promise<void>>();
     for (const command of commands) {
-      const replayPromise: Promise<void> = replay(client, command).then(hadEffect => {
-        if (!hadEffect) refusedCount += 1;
+      const replayPromise: Promise<void> = replayTransaction(client, command).then(hadEffect => {
+        if (!hadEffect) abortedCount += 1;
         pendingReplays.delete(replayPromise);
-        bar.increment();
+        progressBar.increment();
       });
       pendingReplays.add(replayPromise);
       if (pendingReplays.size >= inFlightMax) await Promise.race(pendingReplays);
     }
     await Promise.all(pendingReplays);
-  }).finally(() => bar.stop());
-  const refusedSuffix = refusedCount === 0 ? '' : `; ${refusedCount} of them could not be replayed`;
-  process.stdout.write(`restored from ${commands.length} lines of ${path}${refusedSuffix}\n`);
+  }).finally(() => progressBar.stop());
+  const abortedSuffix = abortedCount === 0 ? '' : `; ${abortedCount} of them could not be replayed`;
+  process.stdout.write(`restored from ${commands.length} lines of ${path}${abortedSuffix}\n`);
 }
 
 function readCommands(path: string): Transaction[] {
@@ -79,10 +79,15 @@ function readLogText(path: string): string {
   }
 }
 
-async function requireEmpty(client: ClusterClient): Promise<void> {
+async function requireEmptyCluster(client: ClusterClient): Promise<void> {
   const query = keyRange({ limit: 1, countOnly: true });
-  const { answer } = await client.query('keys.range', query, { consistency: 'lease' }, timeoutMs);
-  const { lastSeq } = await client.readEntries({ from: 1, limit: 1 }, timeoutMs);
+  const { answer } = await client.query(
+    'keys.range',
+    query,
+    { consistency: 'lease' },
+    requestTimeoutMs,
+  );
+  const { lastSeq } = await client.readEntries({ from: 1, limit: 1 }, requestTimeoutMs);
   if (answer.count === 0 && lastSeq === 0 && !(await hasMachineData(client))) return;
   throw new StartupError(
     'the store is not empty; restore into a new cluster to avoid overwriting data',
@@ -90,11 +95,19 @@ async function requireEmpty(client: ClusterClient): Promise<void> {
 }
 
 async function hasMachineData(client: ClusterClient): Promise<boolean> {
-  const { answer } = await client.query('custom.status', {}, { consistency: 'lease' }, timeoutMs);
+  const { answer } = await client.query(
+    'custom.status',
+    {},
+    { consistency: 'lease' },
+    requestTimeoutMs,
+  );
   return answer.machines.some(({ revision }) => revision > 0);
 }
 
-async function replay(client: ClusterClient, transaction: Transaction): Promise<boolean> {
-  const { result } = await client.transact(transaction, { timeoutMs });
+async function replayTransaction(
+  client: ClusterClient,
+  transaction: Transaction,
+): Promise<boolean> {
+  const { result } = await client.transact(transaction, { timeoutMs: requestTimeoutMs });
   return result.type === 'done';
 }

@@ -1,6 +1,6 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import { authState, isTokenValid, listValues } from '../../machines/auth/state.ts';
+import { getAuthState, isTokenValid, listValues } from '../../machines/auth/state.ts';
 import type { States } from '../../machines/contract/draft.ts';
 
 /**
@@ -11,7 +11,7 @@ export function checkRestoredSecurity(
   states: States,
   { path, security }: Pick<LoadedConfiguration, 'path' | 'security'>,
 ): string[] {
-  if (authState(states).users.size === 0 || security?.mode === 'require') return [];
+  if (getAuthState(states).users.size === 0 || security?.mode === 'require') return [];
   if (security !== undefined) {
     return [`the security mode in ${path} is "${security.mode}", so clients need no token`];
   }
@@ -26,12 +26,14 @@ export function checkRestoredSecurity(
  * is restored.
  */
 export function describeRevivedTokens(states: States, since: string): string[] {
-  const { users, tokens } = authState(states);
+  const { users, tokens } = getAuthState(states);
   if (users.size === 0) return [];
-  const count = listValues(tokens).filter(token => isTokenValid(token, Date.now())).length;
+  const validTokenCount = listValues(tokens).filter(token =>
+    isTokenValid(token, Date.now()),
+  ).length;
   return [
     `tokens, rights and server certificates revoked after ${since} are valid again (valid ` +
-      `tokens: ${count}); review them with "gossip-raft token list", "user list" and "role list"`,
+      `tokens: ${validTokenCount}); review them with "gossip-raft token list", "user list" and "role list"`,
     'newer tokens do not work; "gossip-raft token recover SERVER" creates an admin token',
   ];
 }

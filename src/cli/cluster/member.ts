@@ -5,12 +5,12 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { canReplace } from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { serverName, serverNameRule } from '../../common/server-name.ts';
+import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { commandTimeoutMs as timeoutMs, withClient } from '../support/with-client.ts';
 
-const pollMs = 200;
+const pollIntervalMs = 200;
 
 type ChangeOptions = {
   readonly config: string;
@@ -24,11 +24,11 @@ export async function listMembers(options: { readonly config: string }): Promise
   await withClient(options, async client => {
     await client.currentConfig(timeoutMs);
     const { members, leader, changes } = await fetchClusterView(client);
-    const width = Math.max(...members.map(({ id }) => id.length));
+    const idColumnWidth = Math.max(...members.map(({ id }) => id.length));
     for (const { id, address, standing, reachable } of members) {
       const role = id === leader ? 'leader' : standing;
-      const state = reachable ? '' : '  (cannot be reached)';
-      print(`${id.padEnd(width)}  ${role.padEnd(7)}  ${address}${state}`);
+      const unreachableSuffix = reachable ? '' : '  (cannot be reached)';
+      print(`${id.padEnd(idColumnWidth)}  ${role.padEnd(7)}  ${address}${unreachableSuffix}`);
     }
     for (const change of changes) print(change);
   });
@@ -40,13 +40,13 @@ export async function addMember(
   address: string | undefined,
   options: ChangeOptions,
 ): Promise<void> {
-  const put = buildPutChange(loadConfiguration(resolve(options.config)), id, address);
-  await change(options, () => Promise.resolve([put]));
+  const putChange = buildPutChange(loadConfiguration(resolve(options.config)), id, address);
+  await submitMemberChanges(options, () => Promise.resolve([putChange]));
 }
 
 /** `gossip-raft member remove NAME` */
 export const removeMember = (name: string, options: ChangeOptions): Promise<void> =>
-  change(options, async client => {
+  submitMemberChanges(options, async client => {
     const { id } = await client.member(name, timeoutMs);
     return [{ type: 'remove', id }];
   });
@@ -75,7 +75,7 @@ export async function replaceMember(
       `${name} cannot replace itself; omit --with to let it rejoin with an empty data directory`,
     );
   }
-  await change(options, async client => {
+  await submitMemberChanges(options, async client => {
     const member = await client.member(name, timeoutMs);
     if (replacement !== undefined) {
       if (!canReplace(await client.currentConfig(timeoutMs), member, replacement)) {
@@ -84,8 +84,11 @@ export async function replaceMember(
             `server, or use "gossip-raft member remove ${name}"`,
         );
       }
-      const file = loadConfiguration(resolve(options.config));
-      return [buildPutChange(file, replacement, address), { type: 'remove', id: member.id }];
+      const configuration = loadConfiguration(resolve(options.config));
+      return [
+        buildPutChange(configuration, replacement, address),
+        { type: 'remove', id: member.id },
+      ];
     }
     if (options.force !== true && (await client.hasDataDirectory(member))) {
       throw new StartupError(
@@ -104,20 +107,20 @@ function buildPutChange(
   id: string,
   address: string | undefined,
 ): MemberChange {
-  if (!serverName.test(id)) {
-    throw new StartupError(`${serverNameRule}, got ${JSON.stringify(id.slice(0, 64))}`);
+  if (!serverNamePattern.test(id)) {
+    throw new StartupError(`${invalidServerNameMessage}, got ${JSON.stringify(id.slice(0, 64))}`);
   }
   const node = nodes[id];
-  const text = address ?? (node === undefined ? undefined : encodeAddress(node));
-  if (text === undefined) {
+  const memberAddress = address ?? (node === undefined ? undefined : encodeAddress(node));
+  if (memberAddress === undefined) {
     throw new StartupError(`${path} lists no server "${id}"; pass its address as host:port`);
   }
-  const problem = findAddressError(text);
+  const problem = findAddressError(memberAddress);
   if (problem !== undefined) throw new StartupError(problem);
-  return { type: 'put', id: id as NodeId, address: text };
+  return { type: 'put', id: id as NodeId, address: memberAddress };
 }
 
-async function change(
+async function submitMemberChanges(
   options: ChangeOptions,
   buildChanges: (client: ClusterClient) => Promise<readonly MemberChange[]>,
 ): Promise<void> {
@@ -138,18 +141,18 @@ async function showProgress(client: ClusterClient, timeoutSeconds: number): Prom
       print(`done: ${members.map(({ id }) => id).join(', ')}; ${leader} is the leader`);
       return;
     }
-    const text = changes.join('\n');
-    if (text !== lastStatus && text !== '') print(text);
-    if (text !== lastStatus) lastProgressAtMs = performance.now();
-    lastStatus = text;
+    const statusText = changes.join('\n');
+    if (statusText !== lastStatus && statusText !== '') print(statusText);
+    if (statusText !== lastStatus) lastProgressAtMs = performance.now();
+    lastStatus = statusText;
     if (performance.now() - lastProgressAtMs > 1000 * timeoutSeconds) {
-      const state = changes.join(', ') || 'there is no leader';
+      const pendingSummary = changes.join(', ') || 'there is no leader';
       throw new StartupError(
-        `no progress for ${timeoutSeconds} s: ${state}; the change is still pending, ` +
+        `no progress for ${timeoutSeconds} s: ${pendingSummary}; the change is still pending, ` +
           'check it with "gossip-raft member list"',
       );
     }
-    await wait(pollMs);
+    await wait(pollIntervalMs);
   }
 }
 

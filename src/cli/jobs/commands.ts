@@ -28,8 +28,8 @@ export function addJobCommands(program: Command): void {
     )
     .addOption(configOption())
     .action(async options => {
-      const { runWorker: work } = await import('./worker.ts');
-      await work(options);
+      const { runWorker } = await import('./worker.ts');
+      await runWorker(options);
     });
 }
 
@@ -87,20 +87,20 @@ function addJobSubcommands(job: Command): void {
       const { listJobs } = await import('./jobs.ts');
       await listJobs(options);
     });
-  for (const [action, description] of Object.entries(jobActions)) {
+  for (const [action, description] of Object.entries(jobActionDescriptions)) {
     job
       .command(action)
       .description(description)
       .argument('<ids...>', 'job IDs')
       .addOption(configOption())
       .action(async (ids: readonly string[], options) => {
-        const { applyJobAction: steerJobs } = await import('./jobs.ts');
-        await steerJobs(action as keyof typeof jobActions, ids, options);
+        const { applyJobAction } = await import('./jobs.ts');
+        await applyJobAction(action as keyof typeof jobActionDescriptions, ids, options);
       });
   }
 }
 
-const jobActions = {
+const jobActionDescriptions = {
   cancel: 'cancel jobs and notify their workers',
   retry: 'requeue jobs that ended without success',
   promote: 'make delayed jobs ready now',

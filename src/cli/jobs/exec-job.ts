@@ -4,12 +4,12 @@ import type { Job } from '../../sdk/jobs/job.ts';
 import { type JobEnded, UnrecoverableError } from '../../sdk/jobs/job.ts';
 
 /** Time between SIGTERM and SIGKILL when a command is aborted. */
-const graceMs = 10_000;
+const killGraceMs = 10_000;
 /**
- * How long the worker waits for an aborted command. It exceeds `graceMs`, so that the command
+ * How long the worker waits for an aborted command. It exceeds `killGraceMs`, so that the command
  * counts towards the worker's concurrency until SIGKILL has ended it.
  */
-export const commandAbortGraceMs = graceMs + 2000;
+export const commandAbortGraceMs = killGraceMs + 2000;
 const errorMaxLength = 2000;
 /**
  * Maximum number of characters kept from a command's output. It is far above the size limit of a
@@ -17,14 +17,14 @@ const errorMaxLength = 2000;
  */
 const outputMaxLength = 1024 * 1024;
 
-const runningCommands = new Set<() => void>();
+const commandKillers = new Set<() => void>();
 
 /**
  * Kills all running job commands. They have their own process groups and would otherwise outlive
  * the worker.
  */
 export function killRunningCommands(): void {
-  for (const kill of runningCommands) kill();
+  for (const kill of commandKillers) kill();
 }
 
 /**
@@ -43,7 +43,7 @@ export async function execJob(command: string, job: Job, signal: AbortSignal): P
   };
   // A separate process group lets one signal reach all descendants of the command.
   const child = spawn(command, { shell: true, env, detached: true });
-  const kill = (signalName: NodeJS.Signals): void => {
+  const killProcessGroup = (signalName: NodeJS.Signals): void => {
     try {
       if (child.pid !== undefined) process.kill(-child.pid, signalName);
     } catch {
@@ -51,7 +51,7 @@ export async function execJob(command: string, job: Job, signal: AbortSignal): P
     }
   };
   const forceKill = (): void => {
-    kill('SIGKILL');
+    killProcessGroup('SIGKILL');
     // A process that left the group may hold the pipes open indefinitely.
     child.stdout.destroy();
     child.stderr.destroy();
@@ -62,11 +62,11 @@ export async function execJob(command: string, job: Job, signal: AbortSignal): P
       forceKill();
       return;
     }
-    kill('SIGTERM');
-    setTimeout(forceKill, graceMs).unref();
+    killProcessGroup('SIGTERM');
+    setTimeout(forceKill, killGraceMs).unref();
   };
   signal.addEventListener('abort', terminate, { once: true });
-  const exited = new Promise<string | undefined>((resolve, reject) => {
+  const exitPromise = new Promise<string | undefined>((resolve, reject) => {
     child.once('error', reject);
     child.once('close', (code, exitSignal) =>
       resolve(code === 0 ? undefined : `exit ${code ?? exitSignal}`),
@@ -75,17 +75,17 @@ export async function execJob(command: string, job: Job, signal: AbortSignal): P
   // Ignore EPIPE from a command that does not read its payload.
   child.stdin.on('error', () => undefined);
   child.stdin.end(job.dataText);
-  runningCommands.add(forceKill);
-  const [problem, stdout, stderr] = await Promise.all([
-    exited,
+  commandKillers.add(forceKill);
+  const [exitFailure, stdout, stderr] = await Promise.all([
+    exitPromise,
     readTail(child.stdout),
     readTail(child.stderr),
   ]).finally(() => {
-    runningCommands.delete(forceKill);
+    commandKillers.delete(forceKill);
     signal.removeEventListener('abort', terminate);
   });
-  if (problem !== undefined) {
-    throw new Error(`${problem}: ${stderr.text.trim().slice(-errorMaxLength)}`);
+  if (exitFailure !== undefined) {
+    throw new Error(`${exitFailure}: ${stderr.text.trim().slice(-errorMaxLength)}`);
   }
   if (!stdout.isTruncated) return parseResult(stdout.text);
   throw new UnrecoverableError(

@@ -1,7 +1,7 @@
 import { buffer } from 'node:stream/consumers';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
 import { serializeJob, toAddedJobs, toJobSummary } from '../../api/jobs/job-body.ts';
-import { jobNotFound } from '../../api/jobs/job-problems.ts';
+import { jobNotFoundProblem } from '../../api/jobs/job-problems.ts';
 import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
@@ -16,13 +16,13 @@ import { decodeUtf8 } from '../support/read-text.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
-type Options = { readonly config: string };
+type ConfigOptions = { readonly config: string };
 
 const msPerSecond = 1000;
 const pageLimit = 1000;
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 
-type AddOptions = Options & {
+type AddJobOptions = ConfigOptions & {
   readonly type?: string;
   readonly id?: string;
   readonly group?: string;
@@ -39,33 +39,33 @@ type AddOptions = Options & {
 export const addJob = (
   queue: string,
   payloadArg: string | undefined,
-  { type, wait = false, ...options }: AddOptions,
+  { type, wait = false, ...options }: AddJobOptions,
 ): Promise<void> =>
   withClient(options, async client => {
-    const text =
+    const payloadText =
       payloadArg === undefined || payloadArg === '-'
         ? decodeUtf8(await buffer(process.stdin), 'the payload')
         : payloadArg;
-    const payload = parseJsonArgument(text, 'the payload');
+    const payload = parseJsonArgument(payloadText, 'the payload');
     const body = { ...toJobOptions(options), queue, type, payload };
     // Use the original JSON text so that large numbers keep their precision.
-    const rawJson = Buffer.from(`{"payload":${text}}`);
-    const read = (limit: JsonSizeLimit) => extractRawMember(rawJson, 'payload', limit);
-    const jobs = parseNewJobs([body], () => read, { isSingle: true });
-    const [added] = toAddedJobs(jobs, await runOperation(client, { op: 'jobs.add', jobs }));
-    const { id = '' } = added ?? {};
+    const rawJson = Buffer.from(`{"payload":${payloadText}}`);
+    const readRawPayload = (limit: JsonSizeLimit) => extractRawMember(rawJson, 'payload', limit);
+    const jobs = parseNewJobs([body], () => readRawPayload, { isSingle: true });
+    const [addedJob] = toAddedJobs(jobs, await runOperation(client, { op: 'jobs.add', jobs }));
+    const { id = '' } = addedJob ?? {};
     if (wait) await waitUntilFinished(client, id);
     print(wait ? await fetchJobJson(client, id) : id);
   });
 
 async function waitUntilFinished(client: ClusterClient, id: string): Promise<void> {
-  const neverAborted = new AbortController();
-  await new CompletionWaiters(client).wait(id, neverAborted.signal);
+  const unusedAbortController = new AbortController();
+  await new CompletionWaiters(client).wait(id, unusedAbortController.signal);
 }
 
 async function fetchJobJson(client: ClusterClient, id: string): Promise<string> {
-  const { answer } = await client.query('jobs.get', { id }, leaseRead, commandTimeoutMs);
-  if (answer.found === undefined) throw jobNotFound(id);
+  const { answer } = await client.query('jobs.get', { id }, leaseReadOptions, commandTimeoutMs);
+  if (answer.found === undefined) throw jobNotFoundProblem(id);
   // In JSON a raw carriage return is white space; escaping it would make the output invalid.
   return serializeJob(answer.found).replaceAll('\r', '');
 }
@@ -79,7 +79,7 @@ function toJobOptions({
   at,
   attempts,
   timeout,
-}: AddOptions): Omit<JobInput, 'payload'> {
+}: AddJobOptions): Omit<JobInput, 'payload'> {
   return {
     ...{ id, group, after, priority, runAt: at, maxAttempts: attempts },
     delayMs: delay === undefined ? undefined : msPerSecond * delay,
@@ -88,10 +88,10 @@ function toJobOptions({
 }
 
 /** `gossip-raft job get ID`: prints the job as JSON. */
-export const showJob = (id: string, options: Options): Promise<void> =>
+export const showJob = (id: string, options: ConfigOptions): Promise<void> =>
   withClient(options, async client => print(await fetchJobJson(client, id)));
 
-type ListOptions = Options & {
+type ListJobsOptions = ConfigOptions & {
   readonly queue?: string;
   readonly state?: string;
   readonly type?: string;
@@ -99,7 +99,13 @@ type ListOptions = Options & {
 };
 
 /** `gossip-raft job list`: prints the ID, queue, type, state and attempt count of each job. */
-export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions): Promise<void> =>
+export const listJobs = ({
+  queue,
+  state,
+  type,
+  worker,
+  ...options
+}: ListJobsOptions): Promise<void> =>
   withClient(options, async client => {
     if (state !== undefined && !(jobStates as readonly string[]).includes(state)) {
       throw new StartupError(
@@ -107,19 +113,19 @@ export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions
       );
     }
     const filter = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
-    for (let from: JobCursor | undefined = { line: 0, place: 0 }; from !== undefined; ) {
-      const fields: QueryFields<'jobs.list'> = { ...filter, from };
+    for (let cursor: JobCursor | undefined = { line: 0, place: 0 }; cursor !== undefined; ) {
+      const fields: QueryFields<'jobs.list'> = { ...filter, from: cursor };
       const page: Read<'jobs.list'> = await client.query(
         'jobs.list',
         fields,
-        leaseRead,
+        leaseReadOptions,
         commandTimeoutMs,
       );
       for (const job of page.answer.jobs.map(toJobSummary)) {
         const { id, attempt, max_attempts: max } = job;
         printRow(id, job.queue, job.type, job.state, `${attempt}/${max}`);
       }
-      from = page.answer.next;
+      cursor = page.answer.next;
     }
   });
 
@@ -127,7 +133,7 @@ export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions
 export const applyJobAction = (
   action: 'cancel' | 'retry' | 'promote',
   ids: readonly string[],
-  options: Options,
+  options: ConfigOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     const queue = new Queue(client, 'any', { requestTimeoutMs: commandTimeoutMs });

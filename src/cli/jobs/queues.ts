@@ -3,17 +3,17 @@ import { Queue } from '../../sdk/jobs/queue.ts';
 import { parseJsonArgument, print, printRow } from '../support/print.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
-type Options = { readonly config: string };
+type ConfigOptions = { readonly config: string };
 
 /** `gossip-raft queue list`: prints each queue with its job counts by state. */
-export const listQueues = (options: Options): Promise<void> =>
+export const listQueues = (options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
-    const leaseRead = { consistency: 'lease' } as const;
+    const leaseReadOptions = { consistency: 'lease' } as const;
     const allQueuesQuery = { queue: undefined };
     const { answer } = await client.query(
       'jobs.queues',
       allQueuesQuery,
-      leaseRead,
+      leaseReadOptions,
       commandTimeoutMs,
     );
     for (const { name, counts, settings } of answer.queues) {
@@ -25,7 +25,7 @@ export const listQueues = (options: Options): Promise<void> =>
   });
 
 /** `gossip-raft queue set QUEUE SETTINGS`: updates the queue and prints the resulting settings. */
-export const setQueue = (name: string, settings: string, options: Options): Promise<void> =>
+export const setQueue = (name: string, settings: string, options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
     const queue = new Queue(client, name, { requestTimeoutMs: commandTimeoutMs });
     await queue.configure(

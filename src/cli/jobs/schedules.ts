@@ -8,49 +8,57 @@ import { parseJsonArgument, print } from '../support/print.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
-type Options = { readonly config: string };
+type ConfigOptions = { readonly config: string };
 
 const pageLimit = 1000;
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 
 /** `gossip-raft schedule put ID FIELDS`: creates or updates a schedule and prints its next run. */
-export const putSchedule = (id: string, fields: string, options: Options): Promise<void> =>
+export const putSchedule = (id: string, fields: string, options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
     const body = validateInput(scheduleSchema, parseJsonArgument(fields, 'the schedule'));
     await runOperation(client, toPutSchedule(id, body, Buffer.from(fields)));
-    const { answer } = await client.query('schedules.get', { id }, leaseRead, commandTimeoutMs);
+    const { answer } = await client.query(
+      'schedules.get',
+      { id },
+      leaseReadOptions,
+      commandTimeoutMs,
+    );
     if (answer.found !== undefined) print(formatSchedule(answer.found));
   });
 
 /** `gossip-raft schedule list`: prints each schedule with its next run, last run and last job. */
-export const listSchedules = (options: Options): Promise<void> =>
+export const listSchedules = (options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
-    for (let start: string | undefined, isFirst = true; isFirst || start !== undefined; ) {
-      isFirst = false;
+    for (let start: string | undefined, isFirstPage = true; isFirstPage || start !== undefined; ) {
+      isFirstPage = false;
       const query = { start, limit: pageLimit };
       const page: Read<'schedules.list'> = await client.query(
         'schedules.list',
         query,
-        leaseRead,
+        leaseReadOptions,
         commandTimeoutMs,
       );
-      for (const scheduled of page.answer.schedules) print(formatSchedule(scheduled));
+      for (const schedule of page.answer.schedules) print(formatSchedule(schedule));
       start = page.answer.next;
     }
   });
 
 /** `gossip-raft schedule remove ID`: removes the schedule but not the jobs it created. */
-export const removeSchedule = (id: string, options: Options): Promise<void> =>
+export const removeSchedule = (id: string, options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
     const { wasThere } = await runOperation(client, { op: 'schedules.remove', id });
     if (!wasThere) throw new StartupError(`there is no schedule ${JSON.stringify(id)}`);
   });
 
-type Scheduled = Read<'schedules.list'>['answer']['schedules'][number];
+type ScheduleInfo = Read<'schedules.list'>['answer']['schedules'][number];
 
-function formatSchedule(scheduled: Scheduled): string {
-  const { id, next_at: nextAt, fires } = JSON.parse(serializeSchedule(scheduled));
-  const [last] = fires as readonly { readonly at: string; readonly job: string | null }[];
-  const lastRun = last === undefined ? 'never yet' : `last ${last.at} (${last.job ?? 'left out'})`;
+function formatSchedule(schedule: ScheduleInfo): string {
+  const { id, next_at: nextAt, fires } = JSON.parse(serializeSchedule(schedule));
+  const [lastFiring] = fires as readonly { readonly at: string; readonly job: string | null }[];
+  const lastRun =
+    lastFiring === undefined
+      ? 'never yet'
+      : `last ${lastFiring.at} (${lastFiring.job ?? 'left out'})`;
   return [id, `next ${nextAt ?? 'never'}`, lastRun].map(escapeControls).join('\t');
 }

@@ -4,8 +4,8 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeMultiline } from '../../common/events/control-characters.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { Worker } from '../../sdk/jobs/worker.ts';
-import { type ClientOptions, readAccess } from '../support/access.ts';
-import { fail } from '../support/fail.ts';
+import { type ClientOptions, readAccessOptions } from '../support/access.ts';
+import { exitWithError } from '../support/fail.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { commandAbortGraceMs, execJob, killRunningCommands } from './exec-job.ts';
 
@@ -29,13 +29,15 @@ export async function runWorker(
   process.once('exit', killRunningCommands);
   const client = createClusterClient(loadConfiguration(resolve(options.config)), {
     connectsAtOnce: true,
-    ...readAccess(options),
+    ...readAccessOptions(options),
   });
   const { queue, exec, concurrency, name, grace } = options;
   const nameOption = name === undefined ? {} : { name };
-  const run = (job: Parameters<typeof execJob>[1], { signal }: { readonly signal: AbortSignal }) =>
-    execJob(exec, job, signal);
-  const worker = new Worker(client, queue, run, {
+  const runJob = (
+    job: Parameters<typeof execJob>[1],
+    { signal }: { readonly signal: AbortSignal },
+  ) => execJob(exec, job, signal);
+  const worker = new Worker(client, queue, runJob, {
     concurrency,
     abortGraceMs: commandAbortGraceMs,
     ...nameOption,
@@ -51,7 +53,8 @@ export async function runWorker(
   worker.on('error', error => {
     // Exit if the access token is rejected. It will not become valid again, and without it the
     // worker cannot renew leases or report results.
-    if ('code' in error && error.code === 'unauthenticated') fail(new StartupError(error.message));
+    if ('code' in error && error.code === 'unauthenticated')
+      exitWithError(new StartupError(error.message));
     log(error.message);
   });
   log(`${worker.name} is waiting for jobs from ${queue.join(', ')}`);

@@ -14,8 +14,8 @@ export function addKvCommands(program: Command): void {
     .allowUnknownOption()
     .addOption(configOption())
     .action(async (args: string[], options) => {
-      const { runKv: kv } = await import('./kv.ts');
-      await kv(args, options);
+      const { runKv } = await import('./kv.ts');
+      await runKv(args, options);
     });
 
   program
@@ -35,8 +35,8 @@ export function addKvCommands(program: Command): void {
         .default(0),
     )
     .action(async (name: string, args: string[], options) => {
-      const { runWithLock: lock } = await import('./lock.ts');
-      await lock(name, args, options);
+      const { runWithLock } = await import('./lock.ts');
+      await runWithLock(name, args, options);
     });
 
   addLeaseCommands(program);
@@ -60,8 +60,8 @@ function addLeaseCommands(program: Command): void {
     .option('--once', 'renew once and exit')
     .addOption(configOption())
     .action(async (leases: readonly number[], options) => {
-      const { renewLeases: keepLeases } = await import('./lease.ts');
-      await keepLeases(leases, options);
+      const { renewLeases } = await import('./lease.ts');
+      await renewLeases(leases, options);
     });
   lease
     .command('show')

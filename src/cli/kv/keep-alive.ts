@@ -4,7 +4,7 @@ import { keepLeasesAlive } from '../../gateway/kv/keep-alive.ts';
 
 /** Fraction of the TTL to rely on: this clock may run 10% slow and the leader's 10% fast. */
 const safeTtlFraction = 0.8;
-const intervalMaxMs = 3_600_000;
+const renewIntervalMaxMs = 3_600_000;
 
 /**
  * Renews a lease until the returned function is called. Calls `onLost` once if the lease has ended
@@ -16,36 +16,36 @@ export function keepAlive(
   { lease, ttlMs }: { readonly lease: number; readonly ttlMs: number },
   onLost: () => void,
 ): () => void {
-  const intervalMs = Math.min(ttlMs / 3, intervalMaxMs);
+  const intervalMs = Math.min(ttlMs / 3, renewIntervalMaxMs);
   let isStopped = false;
-  let deadline: NodeJS.Timeout | undefined;
+  let deadlineTimer: NodeJS.Timeout | undefined;
   const stop = (): void => {
     isStopped = true;
-    clearInterval(timer);
-    clearTimeout(deadline);
+    clearInterval(renewTimer);
+    clearTimeout(deadlineTimer);
   };
   const reportLoss = (): void => {
     if (isStopped) return;
     stop();
     onLost();
   };
-  const resetDeadline = (startedAt: number): void => {
-    clearTimeout(deadline);
-    const leftMs = startedAt + safeTtlFraction * ttlMs - performance.now();
-    deadline = setTimeout(reportLoss, Math.min(leftMs, timerMaxMs));
+  const resetDeadline = (startedAtMs: number): void => {
+    clearTimeout(deadlineTimer);
+    const remainingMs = startedAtMs + safeTtlFraction * ttlMs - performance.now();
+    deadlineTimer = setTimeout(reportLoss, Math.min(remainingMs, timerMaxMs));
   };
   const renew = async (): Promise<void> => {
-    const sentAt = performance.now();
+    const sentAtMs = performance.now();
     const response = await keepLeasesAlive(client, [lease], intervalMs).catch(() => undefined);
     if (response === undefined || isStopped) return;
     const isAlive = response.answer.leases.some(
       status => status.lease === lease && status.ttlMs > 0,
     );
-    if (isAlive) resetDeadline(sentAt);
+    if (isAlive) resetDeadline(sentAtMs);
     else reportLoss();
   };
   resetDeadline(performance.now());
-  const timer = setInterval(renew, intervalMs);
+  const renewTimer = setInterval(renew, intervalMs);
   // Renew immediately, because an unknown part of the TTL has already elapsed.
   renew().catch(() => undefined);
   return stop;

@@ -1,5 +1,5 @@
 import type { KeySelector, TextKeys } from '../../client/kv/text-keys.ts';
-import { hasControls } from '../../common/events/control-characters.ts';
+import { hasControlCharacters } from '../../common/events/control-characters.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { type FlagKinds, type Flags, splitFlags, UsageError } from './kv-flags.ts';
 
@@ -119,7 +119,7 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'list keys and values; see the flags below',
     argCount: { min: 0, max: 0 },
     flags: listFlags,
-    run: (keys, _, flags) => list(keys, flags),
+    run: (keys, _, flags) => listKeyValues(keys, flags),
   }),
   INCR: defineCommand({
     usage: 'INCR key [by]',
@@ -146,10 +146,10 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
 };
 
 /** A key alone on its line needs quotes only if it contains control characters. */
-const formatKey = (key: string): string => (hasControls(key) ? quoteToken(key) : key);
+const formatKey = (key: string): string => (hasControlCharacters(key) ? quoteToken(key) : key);
 
 /** Lists keys and values, quoted so that each line is valid input for `SET`. */
-async function list(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<string> {
+async function listKeyValues(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<string> {
   const isKeysOnly = flags['keys-only'] ?? false;
   const { items, count, isMore } = await keys.read({
     ...toKeyRange(flags),
@@ -181,7 +181,7 @@ const formatUsages = (): string =>
     .map(({ usage, help }) => `  ${usage}\n      ${help}`)
     .join('\n');
 
-export const kvHelp = (): string =>
+export const formatKvHelp = (): string =>
   [
     formatUsages(),
     `  flags of LIST: ${Object.keys(listFlags)
@@ -195,7 +195,7 @@ export async function runKvCommand(
   keys: TextKeys,
   [name = '', ...args]: readonly string[],
 ): Promise<string> {
-  if (name.toUpperCase() === 'HELP') return kvHelp();
+  if (name.toUpperCase() === 'HELP') return formatKvHelp();
   const command = kvCommands[name.toUpperCase()];
   if (command === undefined) {
     const commandNames = Object.keys(kvCommands).join(', ');

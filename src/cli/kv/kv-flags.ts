@@ -27,10 +27,10 @@ export function splitFlags<Kinds extends FlagKinds>(
   args: readonly string[],
   kinds: Kinds,
 ): { readonly words: readonly string[]; readonly flags: Flags<Kinds> } {
-  const words: string[] = [];
+  const positionalArgs: string[] = [];
   const flags: Record<string, unknown> = {};
   for (const token of tokenize(args, kinds)) {
-    if (token.kind === 'positional') words.push(args[token.index] ?? '');
+    if (token.kind === 'positional') positionalArgs.push(args[token.index] ?? '');
     if (token.kind !== 'option') continue;
     const { name } = token;
     const text = token.inlineValue === false ? args[token.index + 1] : token.value;
@@ -38,7 +38,7 @@ export function splitFlags<Kinds extends FlagKinds>(
     if (flags[name] !== undefined) throw new UsageError(`--${name} is given more than once`);
     flags[name] = value;
   }
-  return { words, flags: flags as Flags<Kinds> };
+  return { words: positionalArgs, flags: flags as Flags<Kinds> };
 }
 
 /**

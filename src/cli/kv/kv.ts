@@ -8,7 +8,7 @@ import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { escapeMultiline } from '../../common/events/control-characters.ts';
 import { TokenizeError, tokenize } from '../../common/tokenize.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
-import { type ClientOptions, readAccess } from '../support/access.ts';
+import { type ClientOptions, readAccessOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 import { runKvCommand } from './kv-commands.ts';
 import { UsageError } from './kv-flags.ts';
@@ -17,41 +17,41 @@ import { UsageError } from './kv-flags.ts';
 export async function runKv(args: readonly string[], options: ClientOptions): Promise<void> {
   const client = createCheckedClient(loadConfiguration(resolve(options.config)), {
     connectsAtOnce: false,
-    ...readAccess(options),
+    ...readAccessOptions(options),
   });
   try {
     const keys = new TextKeys(client, { timeoutMs: commandTimeoutMs });
-    if (args.length > 0) await runOne(keys, args);
-    else await runLines(keys);
+    if (args.length > 0) await runSingleCommand(keys, args);
+    else await runStdinCommands(keys);
   } finally {
     client.close();
   }
 }
 
-async function runOne(keys: TextKeys, args: readonly string[]): Promise<void> {
+async function runSingleCommand(keys: TextKeys, args: readonly string[]): Promise<void> {
   const problem = await printResult(() => runKvCommand(keys, args));
   if (problem !== undefined) process.exitCode = problem instanceof ClusterError ? 1 : 2;
 }
 
-async function runLines(keys: TextKeys): Promise<void> {
+async function runStdinCommands(keys: TextKeys): Promise<void> {
   const isInteractive = process.stdin.isTTY === true;
-  const lines = createInterface({
+  const lineReader = createInterface({
     input: process.stdin,
     output: process.stdout,
     terminal: isInteractive,
   });
-  lines.setPrompt(isInteractive ? '> ' : '');
-  lines.on('SIGINT', () => lines.close());
-  lines.prompt();
-  for await (const line of lines) {
+  lineReader.setPrompt(isInteractive ? '> ' : '');
+  lineReader.on('SIGINT', () => lineReader.close());
+  lineReader.prompt();
+  for await (const line of lineReader) {
     if (['exit', 'quit'].includes(line.trim().toLowerCase())) break;
     if (line.trim() !== '') {
       const problem = await printResult(() => runKvCommand(keys, tokenize(line)));
       if (problem !== undefined && !isInteractive) process.exitCode = 1;
     }
-    lines.prompt();
+    lineReader.prompt();
   }
-  lines.close();
+  lineReader.close();
 }
 
 /** Prints the command's output. On an expected error, prints the message and returns the error. */

@@ -11,17 +11,17 @@ import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 import { keepAlive } from './keep-alive.ts';
 
-type Options = { readonly config: string };
+type ConfigOptions = { readonly config: string };
 
 const msPerSecond = 1000;
 const pageLimit = 1000;
 /**
  * Read options that send a query to the leader, the only server that knows when each lease expires.
  */
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 
 /** `gossip-raft lease grant SECONDS`: grants a lease and prints its ID. */
-export const grantLease = (seconds: number, options: Options): Promise<void> =>
+export const grantLease = (seconds: number, options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
     const ttlMs = msPerSecond * seconds;
     const { lease } = await runOperation(client, { op: 'leases.grant', ttlMs });
@@ -29,16 +29,21 @@ export const grantLease = (seconds: number, options: Options): Promise<void> =>
   });
 
 /** `gossip-raft lease revoke ID...`: revokes the leases and prints how many were still active. */
-export const revokeLeases = (leases: readonly number[], options: Options): Promise<void> =>
+export const revokeLeases = (leases: readonly number[], options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
     const { ended } = await runOperation(client, { op: 'leases.revoke', leases });
     print(String(ended));
   });
 
 /** `gossip-raft lease show ID`: prints the remaining time and the attached keys and locks. */
-export const showLease = (lease: number, options: Options): Promise<void> =>
+export const showLease = (lease: number, options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
-    const { answer } = await client.query('leases.get', { lease }, leaseRead, commandTimeoutMs);
+    const { answer } = await client.query(
+      'leases.get',
+      { lease },
+      leaseReadOptions,
+      commandTimeoutMs,
+    );
     if (answer.found === undefined) throw leaseEndedError(lease);
     print(formatLease(answer.found));
     for (let start: ByteString | undefined = '' as ByteString; start !== undefined; ) {
@@ -46,7 +51,7 @@ export const showLease = (lease: number, options: Options): Promise<void> =>
       const page: Read<'keys.attached'> = await client.query(
         'keys.attached',
         query,
-        leaseRead,
+        leaseReadOptions,
         commandTimeoutMs,
       );
       for (const key of page.answer.keys) print(`key ${quoteToken(toBuffer(key).toString())}`);
@@ -56,14 +61,14 @@ export const showLease = (lease: number, options: Options): Promise<void> =>
   });
 
 /** `gossip-raft lease list`: prints the active leases, ordered by ID. */
-export const listLeases = (options: Options): Promise<void> =>
+export const listLeases = (options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
     for (let start: number | undefined = 1; start !== undefined; ) {
       const query: QueryFields<'leases.list'> = { start, limit: pageLimit };
       const page: Read<'leases.list'> = await client.query(
         'leases.list',
         query,
-        leaseRead,
+        leaseReadOptions,
         commandTimeoutMs,
       );
       for (const lease of page.answer.leases) print(formatLease(lease));
@@ -77,7 +82,7 @@ export const listLeases = (options: Options): Promise<void> =>
  */
 export const renewLeases = (
   leases: readonly number[],
-  options: Options & { readonly once?: boolean },
+  options: ConfigOptions & { readonly once?: boolean },
 ): Promise<void> =>
   withClient(options, async client => {
     const { answer } = await keepLeasesAlive(client, leases, commandTimeoutMs);
@@ -93,13 +98,15 @@ function renewUntilStopped(
   leases: readonly { readonly lease: number; readonly ttlMs: number }[],
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const stops = leases.map(entry => keepAlive(client, entry, () => end(entry.lease)));
-    const end = (lost?: number): void => {
-      for (const stop of stops) stop();
-      if (lost === undefined) resolve();
-      else reject(leaseEndedError(lost));
+    const stopCallbacks = leases.map(entry =>
+      keepAlive(client, entry, () => stopRenewing(entry.lease)),
+    );
+    const stopRenewing = (lostLeaseId?: number): void => {
+      for (const stop of stopCallbacks) stop();
+      if (lostLeaseId === undefined) resolve();
+      else reject(leaseEndedError(lostLeaseId));
     };
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => end());
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => stopRenewing());
   });
 }
 

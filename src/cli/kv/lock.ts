@@ -18,9 +18,9 @@ type LockOptions = {
 };
 
 const msPerSecond = 1000;
-const signalExitBase = 128;
+const signalExitCodeBase = 128;
 /** Time between SIGTERM and SIGKILL after the lock is lost. */
-const graceMs = 5000;
+const killGraceMs = 5000;
 
 /**
  * `gossip-raft lock NAME -- command`: runs the command while holding the lock, and terminates it if
@@ -33,7 +33,7 @@ export const runWithLock = (
 ): Promise<void> =>
   withClient(options, async client => {
     const ttlMs = msPerSecond * options.ttl;
-    const heldLock = await acquire(client, name, { ttlMs, waitMs: msPerSecond * options.wait });
+    const heldLock = await acquireLock(client, name, { ttlMs, waitMs: msPerSecond * options.wait });
     if (heldLock === undefined) {
       throw new StartupError(
         `lock ${name} is held by another client; try again later or use --wait`,
@@ -51,14 +51,19 @@ export const runWithLock = (
     }
   });
 
-async function acquire(
+async function acquireLock(
   client: ClusterClient,
   name: string,
   { ttlMs, waitMs }: { readonly ttlMs: number; readonly waitMs: number },
 ): Promise<HeldLock | undefined> {
   const holder = `${hostname()}:${process.pid}:${randomUUID()}`;
-  const hold = { ttlMs, lease: undefined, waits: waitMs > 0 };
-  const result = await submitOperation(client, { op: 'keys.acquire', lock: name, holder, ...hold });
+  const leaseOptions = { ttlMs, lease: undefined, waits: waitMs > 0 };
+  const result = await submitOperation(client, {
+    op: 'keys.acquire',
+    lock: name,
+    holder,
+    ...leaseOptions,
+  });
   if (result.type === 'aborted' && result.reason === 'lockHeld') return undefined;
   const [answer] = result.type === 'done' ? result.answers : [];
   if (answer?.op !== 'keys.acquire') {
@@ -89,12 +94,12 @@ async function runWhileHeld(
 ): Promise<number> {
   const env = { ...process.env, LOCK_NAME: name, LOCK_TOKEN: String(heldLock.token) };
   const child = spawn(program, args, { stdio: 'inherit', env });
-  const exited = new Promise<number>((resolve, reject) => {
+  const exitCodePromise = new Promise<number>((resolve, reject) => {
     child.once('error', ({ message }) => {
       reject(new StartupError(`${program} cannot be started: ${message}`));
     });
     child.once('exit', (code, signal) => {
-      resolve(code ?? signalExitBase + (signal === null ? 0 : constants.signals[signal]));
+      resolve(code ?? signalExitCodeBase + (signal === null ? 0 : constants.signals[signal]));
     });
   });
   // Forward signals to the command. The lock is released only after the command exits.
@@ -105,11 +110,11 @@ async function runWhileHeld(
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, forwardSignal);
   const stopRenewing = keepAlive(client, heldLock, () => terminateOnLockLoss(child, name));
-  return await exited.finally(stopRenewing);
+  return await exitCodePromise.finally(stopRenewing);
 }
 
 function terminateOnLockLoss(child: ChildProcess, name: string): void {
   process.stderr.write(`lost lock ${name}; terminating the command\n`);
   child.kill('SIGTERM');
-  setTimeout(() => child.kill('SIGKILL'), graceMs).unref();
+  setTimeout(() => child.kill('SIGKILL'), killGraceMs).unref();
 }

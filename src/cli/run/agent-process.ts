@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { mainPath } from '../node-command.ts';
 
-const restartAfterMs = 1000;
-const checkIntervalMs = 2000;
+const restartDelayMs = 1000;
+const livenessCheckIntervalMs = 2000;
 /**
  * Number of consecutive liveness checks without a heartbeat after which the agent is killed.
  * Counting checks instead of elapsed time avoids killing a healthy agent after this process has
@@ -21,11 +21,11 @@ const stopAttemptsMax = 3;
 
 /** Supervises the agent: a child process that runs a server's services and can outlive it. */
 export class AgentProcess {
-  readonly #node: string;
+  readonly #serverName: string;
   readonly #configuration: LoadedConfiguration;
   #child: ChildProcess;
   #isReady = false;
-  #restart: NodeJS.Timeout | undefined;
+  #restartTimer: NodeJS.Timeout | undefined;
   #isStopped = false;
 
   /**
@@ -33,13 +33,13 @@ export class AgentProcess {
    * point a restarted agent at another directory, where it would not find the running instances.
    */
   constructor(node: string, configuration: LoadedConfiguration) {
-    this.#node = node;
+    this.#serverName = node;
     this.#configuration = configuration;
     this.#child = this.#start();
   }
 
   #start(): ChildProcess {
-    const child = spawn(process.execPath, [mainPath, 'agent', this.#node], {
+    const child = spawn(process.execPath, [mainPath, 'agent', this.#serverName], {
       // The IPC channel closes when this process exits for any reason, which notifies the agent.
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       detached: true,
@@ -50,12 +50,12 @@ export class AgentProcess {
     child.send?.(this.#configuration, () => undefined);
     child.once('exit', () => this.#scheduleRestart());
     child.once('error', () => this.#scheduleRestart());
-    this.#watch(child);
+    this.#monitorHeartbeats(child);
     return child;
   }
 
   /** Kills the agent if it hangs. Its replacement adopts the running instances. */
-  #watch(child: ChildProcess): void {
+  #monitorHeartbeats(child: ChildProcess): void {
     let missedChecks = missedChecksMax - startupChecksMax;
     child.on('message', () => {
       this.#isReady = true;
@@ -64,30 +64,30 @@ export class AgentProcess {
     const timer = setInterval(() => {
       missedChecks += 1;
       if (missedChecks > missedChecksMax) child.kill('SIGKILL');
-    }, checkIntervalMs);
+    }, livenessCheckIntervalMs);
     child.once('exit', () => clearInterval(timer));
   }
 
   #scheduleRestart(): void {
-    if (this.#isStopped || this.#restart !== undefined) return;
-    this.#restart = setTimeout(() => {
-      this.#restart = undefined;
+    if (this.#isStopped || this.#restartTimer !== undefined) return;
+    this.#restartTimer = setTimeout(() => {
+      this.#restartTimer = undefined;
       this.#start();
-    }, restartAfterMs);
+    }, restartDelayMs);
   }
 
   /** Stops the agent and its instances. A crashed agent is restarted so that it can stop them. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    clearTimeout(this.#restart);
+    clearTimeout(this.#restartTimer);
     for (let attempt = 0; attempt < stopAttemptsMax; attempt += 1) {
       const child = hasExited(this.#child) ? this.#start() : this.#child;
-      const exited = once(child, 'exit').catch(() => undefined);
+      const exitPromise = once(child, 'exit').catch(() => undefined);
       // Wait for the first heartbeat: an earlier signal would kill the agent without cleanup.
-      const ready = once(child, 'message').catch(() => undefined);
-      if (!this.#isReady) await Promise.race([ready, exited]);
+      const firstHeartbeat = once(child, 'message').catch(() => undefined);
+      if (!this.#isReady) await Promise.race([firstHeartbeat, exitPromise]);
       child.kill('SIGTERM');
-      await exited;
+      await exitPromise;
       if (child.exitCode === 0) return;
     }
   }

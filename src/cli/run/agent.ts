@@ -17,7 +17,7 @@ import {
   hasDeployment,
 } from '../../orchestrator/daemon/select-drivers.ts';
 import { startProxy } from '../../orchestrator/daemon/start-proxy.ts';
-import { loadAgentState, takeOver } from '../../orchestrator/daemon/state-files.ts';
+import { loadAgentState, replacePreviousAgent } from '../../orchestrator/daemon/state-files.ts';
 import { withUnitFiles } from '../../orchestrator/drivers/unit-files.ts';
 import { InstanceLogs } from '../../orchestrator/logs/instance-logs.ts';
 import type { Driver } from '../../orchestrator/spec/driver.ts';
@@ -25,13 +25,13 @@ import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { openDeploymentGateway } from './deployment-gateway.ts';
 
-const orphanPollMs = 500;
+const orphanCheckIntervalMs = 500;
 const heartbeatIntervalMs = 1000;
-const sweepIntervalMs = 60 * 60 * 1000;
+const logCleanupIntervalMs = 60 * 60 * 1000;
 const queryTimeoutMs = 10_000;
 const nanosecondsPerMs = 1e6;
 /** Machine-wide monotonic time in milliseconds, which stays comparable across agent restarts. */
-const now = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;
+const monotonicNowMs = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;
 
 /**
  * `gossip-raft agent NAME`: runs the services of one server. The server spawns this command and
@@ -63,7 +63,7 @@ export async function runAgent(name: string): Promise<void> {
   // If the server restarts in time, the new agent adopts those instances.
   setInterval(() => {
     if (!hasServer && !agent.isBusy && agent.isLeaseExpired) process.exit(0);
-  }, orphanPollMs).unref();
+  }, orphanCheckIntervalMs).unref();
 }
 
 async function startAgent(node: string, configuration: LoadedConfiguration, directory: string) {
@@ -71,27 +71,31 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   if (workloads === undefined) {
     throw new StartupError('cannot run services: the configuration has no "workloads" section');
   }
-  await takeOver(directory);
-  const sampler = new LoadSampler(process.env['LOAD_LEVEL_FILE']);
+  await replacePreviousAgent(directory);
+  const loadSampler = new LoadSampler(process.env['LOAD_LEVEL_FILE']);
   const { client, credentials } = connectAsServer(node, configuration);
   const logs = new InstanceLogs(directory);
   const deploymentExists = (deployment: string) => hasDeployment(client, deployment);
-  const home = { cluster: configuration.clusterName, node, folder: directory };
-  const drivers = withRecording(createDrivers(workloads, home, deploymentExists), logs, directory);
-  const usable = new DriverMonitor(drivers, getEnabledDrivers(workloads));
+  const driverContext = { cluster: configuration.clusterName, node, folder: directory };
+  const drivers = withInstanceRecords(
+    createDrivers(workloads, driverContext, deploymentExists),
+    logs,
+    directory,
+  );
+  const driverMonitor = new DriverMonitor(drivers, getEnabledDrivers(workloads));
   const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));
   const proxy = await startProxy(node, configuration, {
     ...{ client, logs, credentials },
     isLocalInstance: address => agent.addresses.includes(address),
   });
   const backend = new ClusterAgentBackend(client, node, () => ({
-    ...{ ...sampler.load, ...proxy.status(), labels },
+    ...{ ...loadSampler.load, ...proxy.status(), labels },
     shownEpoch: agent.shownEpoch,
-    drivers: agent.isOpen ? usable.names : [],
-    driverNotes: usable.notes,
+    drivers: agent.isOpen ? driverMonitor.names : [],
+    driverNotes: driverMonitor.notes,
   }));
   const agent: Agent = new Agent({
-    ...{ backend, drivers, now },
+    ...{ backend, drivers, now: monotonicNowMs },
     after: (delayMs, run) => {
       const timer = setTimeout(run, delayMs);
       return () => clearTimeout(timer);
@@ -101,7 +105,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   await agent.start();
   const sweepTimer = setInterval(() => {
     sweepLogs(client, logs, agent).catch(() => undefined);
-  }, sweepIntervalMs);
+  }, logCleanupIntervalMs);
   const watch = client.watch({
     machine: 'services',
     filter: {},
@@ -119,8 +123,8 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     watch.close();
     proxy.close();
     clearInterval(sweepTimer);
-    usable.stop();
-    sampler.stop();
+    driverMonitor.stop();
+    loadSampler.stop();
     client.close();
   };
   return { agent, close };
@@ -148,11 +152,11 @@ export async function sweepLogs(
   agent: Pick<Agent, 'instances'>,
 ): Promise<void> {
   const allNodesQuery = { node: undefined };
-  const leaseRead = { consistency: 'lease' } as const;
+  const leaseReadOptions = { consistency: 'lease' } as const;
   const response = await client.query(
     'services.instances',
     allNodesQuery,
-    leaseRead,
+    leaseReadOptions,
     queryTimeoutMs,
   );
   // Also keep the logs of local instances that started after the query.
@@ -163,7 +167,7 @@ export async function sweepLogs(
  * Wraps the drivers so that starting a service instance writes two records to disk: its spec, for
  * operators to inspect, and the deployment it belongs to, by which its logs are found.
  */
-const withRecording = <Name>(
+const withInstanceRecords = <Name>(
   drivers: ReadonlyMap<Name, Driver>,
   logs: InstanceLogs,
   directory: string,

@@ -3,16 +3,16 @@ import {
   addSettingFlags,
   allowedHostsOption,
   configOption,
-  dataOption,
-  formatOption,
+  dataDirOption,
   hostOption,
   integerParser,
+  logFormatOption,
   machineOption,
-  recordsOption,
+  textRecordsOption,
   unlistedAddressOption,
 } from '../support/options.ts';
 
-const portNumber = integerParser(0, 65_535);
+const parsePort = integerParser(0, 65_535);
 
 /** Registers the commands that start servers and gateways. */
 export function addRunCommands(program: Command): void {
@@ -23,65 +23,66 @@ export function addRunCommands(program: Command): void {
 }
 
 function addServerCommand(program: Command): void {
-  const server = program
+  const serverCommand = program
     .command('server')
     .description('start one Raft server')
     .argument('[name]', 'server name from the configuration, such as n0')
     .addOption(configOption())
-    .addOption(dataOption())
-    .addOption(formatOption())
-    .addOption(recordsOption())
+    .addOption(dataDirOption())
+    .addOption(logFormatOption())
+    .addOption(textRecordsOption())
     .addOption(unlistedAddressOption())
     .addOption(machineOption())
     .option('--sqlite', 'mirror the log, jobs and queues to raft.db (SQLite) in the data directory')
-    .option('--http <port>', 'also serve the HTTP API on this port (default: off)', portNumber)
+    .option('--http <port>', 'also serve the HTTP API on this port (default: off)', parsePort)
     .addOption(hostOption())
     .addOption(allowedHostsOption())
     .action(async (name: string | undefined, options) => {
-      const { serve } = await import('./server.ts');
+      const { serveRaftServer: serve } = await import('./server.ts');
       await serve({ ...options, name });
     });
-  addSettingFlags(server);
+  addSettingFlags(serverCommand);
 }
 
 function addClientCommand(program: Command): void {
   program
     .command('client')
     .description('start the client server (HTTP gateway)')
-    .argument('[port]', 'HTTP port', portNumber, 8000)
+    .argument('[port]', 'HTTP port', parsePort, 8000)
     .addOption(configOption())
-    .addOption(formatOption())
+    .addOption(logFormatOption())
     .addOption(hostOption())
     .addOption(allowedHostsOption())
     // Accepted and ignored, because scripts pass the same flags to `server` and `client`.
-    .addOption(dataOption().hideHelp())
-    .addOption(recordsOption().hideHelp())
+    .addOption(dataDirOption().hideHelp())
+    .addOption(textRecordsOption().hideHelp())
     .action(async (port: number, options) => {
-      const { serveGateway: serveClient } = await import('./gateway.ts');
-      await serveClient({ ...options, port });
+      const { serveGateway } = await import('./gateway.ts');
+      await serveGateway({ ...options, port });
     });
 }
 
 function addDevCommand(program: Command): void {
-  const dev = program
+  const devCommand = program
     .command('dev')
     .description('start all configured servers and a gateway on this machine')
     .addOption(configOption())
-    .addOption(dataOption())
-    .addOption(formatOption())
+    .addOption(dataDirOption())
+    .addOption(logFormatOption())
     .addOption(machineOption())
-    .option('-p, --port <port>', 'HTTP port of the gateway', portNumber, 8000)
+    .option('-p, --port <port>', 'HTTP port of the gateway', parsePort, 8000)
     .option('--secure', 'require TLS and tokens; the first run creates the credentials')
     .action(async (options, command: Command) => {
       const { runLocalCluster } = await import('./dev.ts');
-      const isGiven = (name: string): boolean => command.getOptionValueSource(name) !== 'default';
+      const wasFlagPassed = (name: string): boolean =>
+        command.getOptionValueSource(name) !== 'default';
       await runLocalCluster({
         ...options,
-        isPortGiven: isGiven('port'),
-        isConfigGiven: isGiven('config'),
+        isPortGiven: wasFlagPassed('port'),
+        isConfigGiven: wasFlagPassed('config'),
       });
     });
-  addSettingFlags(dev);
+  addSettingFlags(devCommand);
 }
 
 function addInternalCommands(program: Command): void {

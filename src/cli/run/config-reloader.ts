@@ -2,7 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { ServerCalls } from '../../client/connection/server-calls.ts';
 import type { ServerAddress } from '../../client/connection/server-connection.ts';
 import { ServerDirectory } from '../../client/connection/server-directory.ts';
-import { clientSecurity } from '../../client/create-client.ts';
+import { buildClientSecurity } from '../../client/create-client.ts';
 import { changeMembers } from '../../client/write/change-members.ts';
 import { encodeAddress, formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
@@ -18,14 +18,14 @@ const proposalTimeoutMs = 5000;
  * Delays before a failed membership change is retried. A change that was rejected as unsafe waits
  * longer, to give more servers time to start.
  */
-const pauseMs = 1000;
-const refusedPauseMs = 5000;
+const retryDelayMs = 1000;
+const rejectedRetryDelayMs = 5000;
 
-type Nodes = LoadedConfiguration['nodes'];
+type ServerList = LoadedConfiguration['nodes'];
 
 /** Returns the membership changes that turn the server list `before` into `after`. */
-function diffMembers(before: Nodes, after: Nodes): MemberChange[] {
-  const put = Object.entries(after)
+function diffMembers(before: ServerList, after: ServerList): MemberChange[] {
+  const putChanges = Object.entries(after)
     .filter(([id, node]) => {
       const oldAddress = before[id];
       return oldAddress === undefined || encodeAddress(oldAddress) !== encodeAddress(node);
@@ -36,7 +36,7 @@ function diffMembers(before: Nodes, after: Nodes): MemberChange[] {
       address: formatAddress(node),
     }));
   const removedIds = Object.keys(before).filter(id => after[id] === undefined);
-  return [...put, ...removedIds.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
+  return [...putChanges, ...removedIds.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
 }
 
 /** Settings that a server reads only at startup. */
@@ -59,12 +59,12 @@ function formatRestartWarning(
     field => JSON.stringify(before[field]) !== JSON.stringify(after[field]),
   );
   if (fields.length === 0) return undefined;
-  const name = fields.includes('clusterName')
+  const clusterNameWarning = fields.includes('clusterName')
     ? `; the server will then reject its data directory, which belongs to "${before.clusterName}"`
     : '';
   return (
     `the configuration file changed ${fields.join(', ')}, which takes effect after a ` +
-    `restart${name}`
+    `restart${clusterNameWarning}`
   );
 }
 
@@ -84,27 +84,27 @@ export type ReloadableServer = {
  * change. A failed proposal is retried until it succeeds or the edit is reverted.
  */
 export class ConfigReloader {
-  readonly #initial: LoadedConfiguration;
+  readonly #startupConfiguration: LoadedConfiguration;
   readonly #server: ReloadableServer;
   readonly #ownHost: HostOverride;
-  readonly #unwatch: () => void;
+  readonly #stopWatching: () => void;
   /** The server list at startup or at the last accepted proposal. */
-  #accepted: Nodes;
-  #desired: Nodes;
-  #isBusy = false;
+  #acceptedServers: ServerList;
+  #desiredServers: ServerList;
+  #isProposing = false;
   #isStopped = false;
-  #pause = new AbortController();
+  #retryDelayController = new AbortController();
   /** The last message logged per topic, so that saving the file again does not repeat it. */
-  readonly #lastLogged = new Map<string, string>();
+  readonly #lastMessageByTopic = new Map<string, string>();
 
-  constructor(configuration: LoadedConfiguration, server: ReloadableServer, own: HostOverride) {
-    this.#initial = configuration;
+  constructor(configuration: LoadedConfiguration, server: ReloadableServer, ownHost: HostOverride) {
+    this.#startupConfiguration = configuration;
     this.#server = server;
-    this.#ownHost = own;
-    this.#accepted = configuration.nodes;
-    this.#desired = withOwnHost(configuration.nodes, own);
-    this.#lastLogged.set('warnings', configuration.warnings.join('; '));
-    this.#unwatch = watchConfiguration(configuration.path, {
+    this.#ownHost = ownHost;
+    this.#acceptedServers = configuration.nodes;
+    this.#desiredServers = withOwnHost(configuration.nodes, ownHost);
+    this.#lastMessageByTopic.set('warnings', configuration.warnings.join('; '));
+    this.#stopWatching = watchConfiguration(configuration.path, {
       changed: changed => this.#onChange(changed),
       invalid: message => {
         this.#logOnce(
@@ -119,16 +119,20 @@ export class ConfigReloader {
 
   stop(): void {
     this.#isStopped = true;
-    this.#unwatch();
-    this.#pause.abort();
+    this.#stopWatching();
+    this.#retryDelayController.abort();
   }
 
-  #onChange(changed: LoadedConfiguration): void {
-    this.#lastLogged.delete('invalid');
-    this.#logOnce('ignored', 'warn', formatRestartWarning(this.#initial, changed));
-    this.#logOnce('warnings', 'warn', changed.warnings.join('; '));
-    this.#desired = withOwnHost(changed.nodes, this.#ownHost);
-    this.#pause.abort();
+  #onChange(newConfiguration: LoadedConfiguration): void {
+    this.#lastMessageByTopic.delete('invalid');
+    this.#logOnce(
+      'ignored',
+      'warn',
+      formatRestartWarning(this.#startupConfiguration, newConfiguration),
+    );
+    this.#logOnce('warnings', 'warn', newConfiguration.warnings.join('; '));
+    this.#desiredServers = withOwnHost(newConfiguration.nodes, this.#ownHost);
+    this.#retryDelayController.abort();
     this.#startProposing();
   }
 
@@ -137,32 +141,32 @@ export class ConfigReloader {
   }
 
   async #propose(): Promise<void> {
-    if (this.#isBusy) return;
-    this.#isBusy = true;
+    if (this.#isProposing) return;
+    this.#isProposing = true;
     while (!this.#isStopped) {
-      const desired = this.#desired;
-      const changes = diffMembers(this.#accepted, desired);
+      const desiredServers = this.#desiredServers;
+      const changes = diffMembers(this.#acceptedServers, desiredServers);
       if (changes.length === 0) break;
-      this.#pause = new AbortController();
-      const pending = await this.#submit(changes);
-      if (pending === undefined) this.#accepted = desired;
-      else await this.#wait(pending);
+      this.#retryDelayController = new AbortController();
+      const pendingChange = await this.#submit(changes);
+      if (pendingChange === undefined) this.#acceptedServers = desiredServers;
+      else await this.#waitBeforeRetry(pendingChange);
     }
-    this.#isBusy = false;
-    this.#lastLogged.delete('open');
+    this.#isProposing = false;
+    this.#lastMessageByTopic.delete('open');
     this.#server.showOpenChanges([]);
   }
 
   /** Proposes the changes. Returns undefined if accepted, otherwise the reason and retry delay. */
   async #submit(changes: readonly MemberChange[]): Promise<PendingChange | undefined> {
     const text = changes.map(formatChange).join(', ');
-    const security = clientSecurity(this.#initial, {
+    const security = buildClientSecurity(this.#startupConfiguration, {
       identity: { kind: 'server', name: this.#ownHost.id },
     });
     let directory: ServerDirectory | undefined;
     try {
       directory = new ServerDirectory(
-        this.#initial.clusterName,
+        this.#startupConfiguration.clusterName,
         this.#server.addresses(),
         security,
       );
@@ -177,23 +181,23 @@ export class ConfigReloader {
       if (!(error instanceof ClusterError || error instanceof StartupError)) throw error;
       const prefix = `the configuration file requests ${text}`;
       return error instanceof ClusterError && error.code === 'unsafeChange'
-        ? { message: `${prefix}: rejected, ${error.message}`, pauseMs: refusedPauseMs }
-        : { message: `${prefix}: ${error.message}; retrying`, pauseMs };
+        ? { message: `${prefix}: rejected, ${error.message}`, pauseMs: rejectedRetryDelayMs }
+        : { message: `${prefix}: ${error.message}; retrying`, pauseMs: retryDelayMs };
     } finally {
       directory?.close();
     }
   }
 
-  async #wait({ message, pauseMs: ms }: PendingChange): Promise<void> {
+  async #waitBeforeRetry({ message, pauseMs: ms }: PendingChange): Promise<void> {
     this.#logOnce('open', 'warn', message);
     this.#server.showOpenChanges([message]);
-    await wait(ms, undefined, { signal: this.#pause.signal }).catch(() => undefined);
+    await wait(ms, undefined, { signal: this.#retryDelayController.signal }).catch(() => undefined);
   }
 
   #logOnce(topic: string, level: EventLevel, text: string | undefined): void {
-    if (text === undefined || text === '') this.#lastLogged.delete(topic);
-    else if (this.#lastLogged.get(topic) !== text) {
-      this.#lastLogged.set(topic, text);
+    if (text === undefined || text === '') this.#lastMessageByTopic.delete(topic);
+    else if (this.#lastMessageByTopic.get(topic) !== text) {
+      this.#lastMessageByTopic.set(topic, text);
       this.#server.say(level, text);
     }
   }

@@ -29,7 +29,7 @@ export async function openDeploymentGateway(
   const { gatewayPort: port, gatewayHost: host, gatewayToken: token } = workloads;
   // Deploy with the sender's token, so that the request never gets the permissions of the agent's
   // certificate.
-  const answer = (text: Uint8Array, sender: DocumentSender) =>
+  const handleDocument = (text: Uint8Array, sender: DocumentSender) =>
     deploy(text, { client: client.withToken(sender.userToken), workloads, ...sender }).catch(
       formatFailure,
     );
@@ -45,7 +45,7 @@ export async function openDeploymentGateway(
       credentials,
       authorize,
       isComplete,
-      handle: answer,
+      handle: handleDocument,
     });
     log(`accepts deployments on ${formatAddress({ host, port: listener.port })}`);
     return listener;
@@ -55,19 +55,19 @@ export async function openDeploymentGateway(
   }
 }
 
-type Sender = DocumentSender & {
+type DeployContext = DocumentSender & {
   readonly client: ClusterClient;
   readonly workloads: Workloads;
 };
 
-async function deploy(text: Uint8Array, sender: Sender): Promise<readonly string[]> {
+async function deploy(text: Uint8Array, sender: DeployContext): Promise<readonly string[]> {
   const { client, workloads } = sender;
   const { desired, warnings } = parseDeploymentRequest(text, { ...sender, nameOf: deriveName });
   if (sender.wentIdle) await assertNoServiceRemoved(client, desired);
   await collectLoadReports(client, workloads, commandTimeoutMs);
   const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
   const services = listPlacedServices(desired.units, placed);
-  const unplacedUnits = desired.units
+  const unplacedServices = desired.units
     .flatMap(unit => unit.services)
     .filter(name => !services.some(({ service }) => service === name));
   return [
@@ -75,7 +75,7 @@ async function deploy(text: Uint8Array, sender: Sender): Promise<readonly string
       placement =>
         `accepted ${placement.service} ${placement.instance} -> ${formatPlacement(placement)}`,
     ),
-    ...unplacedUnits.map(service => `accepted ${service}`),
+    ...unplacedServices.map(service => `accepted ${service}`),
     ...(isChanged ? [] : ['nothing has changed']),
     ...warnings.map(warning => `warning: ${warning}`),
   ];
@@ -89,8 +89,13 @@ async function assertNoServiceRemoved(
   client: ClusterClient,
   { name, units }: QueryFields<'services.plan'>,
 ): Promise<void> {
-  const leaseRead = { consistency: 'lease' } as const;
-  const { answer } = await client.query('services.get', { name }, leaseRead, commandTimeoutMs);
+  const leaseReadOptions = { consistency: 'lease' } as const;
+  const { answer } = await client.query(
+    'services.get',
+    { name },
+    leaseReadOptions,
+    commandTimeoutMs,
+  );
   const declaredServices = units.flatMap(({ services }) => services);
   const deployedServices = answer.found?.plan.units.flatMap(({ unit }) => unit.services) ?? [];
   const omittedServices = deployedServices.filter(service => !declaredServices.includes(service));

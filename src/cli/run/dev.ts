@@ -9,7 +9,7 @@ import { watchConfiguration } from '../../config/watch-configuration.ts';
 import { type RunningGateway, runGateway } from '../../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { formatCurlFlags, prepareSecureConfiguration } from '../security/local-cluster.ts';
-import { fail } from '../support/fail.ts';
+import { exitWithError } from '../support/fail.ts';
 import { loadMachines } from '../support/load-machines.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
@@ -17,13 +17,13 @@ import { ensureConfiguration } from './ensure-configuration.ts';
 import { reconcileAsServer } from './local-membership.ts';
 import { LocalServers } from './local-servers.ts';
 
-const pollMs = 20;
+const pollIntervalMs = 20;
 const healthTimeoutMs = 2000;
 /** Time without a leader after which a warning with the reason is logged. */
 const noLeaderWarningMs = 10_000;
 const host = '127.0.0.1';
 
-type Options = {
+type DevOptions = {
   readonly config: string;
   /** True if the user chose the configuration file. Otherwise a missing file is created. */
   readonly isConfigGiven: boolean;
@@ -38,7 +38,7 @@ type Options = {
 };
 
 /** `gossip-raft dev`: runs each server in a child process and the gateway in this process. */
-export async function runLocalCluster(options: Options): Promise<void> {
+export async function runLocalCluster(options: DevOptions): Promise<void> {
   const startedAt = Date.now();
   const log = new EventLog({ name: 'client', format: options.logFormat });
   // Report a faulty file once, and not from every server.
@@ -49,7 +49,7 @@ export async function runLocalCluster(options: Options): Promise<void> {
   let isStopping = false;
   const stop = async (): Promise<void> => {
     isStopping = true;
-    unwatch();
+    stopWatchingConfig();
     await gateway.stop();
     await servers.stop();
     await log.close('stopped');
@@ -62,14 +62,14 @@ export async function runLocalCluster(options: Options): Promise<void> {
     log: (level, text) => log.log(level, text),
     onAllExited: () => {
       log.log('error', 'all servers have exited');
-      stop().then(() => process.exit(1), fail);
+      stop().then(() => process.exit(1), exitWithError);
     },
   });
   servers.setDesired(Object.keys(configuration.nodes));
   let hasFileChanged = false;
   // Start the servers that are added to the configuration file. The running servers propose the
   // membership change themselves.
-  const unwatch = watchConfiguration(configuration.path, {
+  const stopWatchingConfig = watchConfiguration(configuration.path, {
     changed: ({ nodes }) => {
       hasFileChanged ||= !isDeepStrictEqual(nodes, configuration.nodes);
       servers.setDesired(Object.keys(nodes));
@@ -78,9 +78,9 @@ export async function runLocalCluster(options: Options): Promise<void> {
   });
   stopOnSignal(stop);
   const isCancelled = (): boolean => isStopping;
-  const election = waitForLeader(gateway, log, isCancelled);
+  const leaderPromise = waitForLeader(gateway, log, isCancelled);
   // Wait for one of our own servers: another local cluster may be using the same addresses.
-  while (servers.servingCount === 0 && !isStopping) await wait(pollMs);
+  while (servers.servingCount === 0 && !isStopping) await wait(pollIntervalMs);
   await reconcileAsServer({
     configuration: {
       ...configuration,
@@ -90,14 +90,14 @@ export async function runLocalCluster(options: Options): Promise<void> {
     isCancelled: () => isStopping || hasFileChanged,
     machineFiles: options.machine,
   }).catch((error: Error) => log.log('warn', error.message));
-  await election;
+  await leaderPromise;
   const tookMs = Date.now() - startedAt;
   const health = await waitForHealth(gateway, isCancelled);
   if (!isStopping) printWelcome(configuration, gateway, options, { tookMs, health });
 }
 
 async function prepareConfiguration(
-  { config, isConfigGiven, secure }: Options,
+  { config, isConfigGiven, secure }: DevOptions,
   log: (message: string) => void,
 ): Promise<LoadedConfiguration> {
   const path = resolve(config);
@@ -107,7 +107,7 @@ async function prepareConfiguration(
 
 async function startGateway(
   configuration: LoadedConfiguration,
-  options: Options,
+  options: DevOptions,
   log: EventLog,
 ): Promise<RunningGateway> {
   const preferredPort = options.port;
@@ -129,9 +129,12 @@ async function waitForLeader(
   isCancelled: () => boolean,
 ): Promise<void> {
   const warningTimer = setTimeout(() => {
-    fetchClusterView(client).then(view => log.log('warn', `no leader yet: ${view.reason}`), fail);
+    fetchClusterView(client).then(
+      view => log.log('warn', `no leader yet: ${view.reason}`),
+      exitWithError,
+    );
   }, noLeaderWarningMs);
-  while (client.leader === undefined && !isCancelled()) await wait(pollMs);
+  while (client.leader === undefined && !isCancelled()) await wait(pollIntervalMs);
   clearTimeout(warningTimer);
 }
 
@@ -144,31 +147,31 @@ async function waitForHealth(
   for (;;) {
     const view = await fetchClusterView(client);
     if (view.health === 'GREEN' || performance.now() > endsAtMs || isCancelled()) return view;
-    await wait(pollMs);
+    await wait(pollIntervalMs);
   }
 }
 
 function printWelcome(
   { clusterName, dataRoot, security }: LoadedConfiguration,
   { port, client }: RunningGateway,
-  { dataDir }: Options,
+  { dataDir }: DevOptions,
   { tookMs, health }: { readonly tookMs: number; readonly health: ClusterView },
 ): void {
   const isSecured = security !== undefined && security.mode !== 'off';
   const url = `${isSecured ? 'https' : 'http'}://127.0.0.1:${port}`;
-  const curl = isSecured ? `curl -s ${formatCurlFlags(security)}` : 'curl -s';
+  const curlCommand = isSecured ? `curl -s ${formatCurlFlags(security)}` : 'curl -s';
   const servers = health.members.map(({ id, address }) => `${id} ${address}`);
-  const count = servers.length === 1 ? '1 server' : `${servers.length} servers`;
+  const serverCountText = servers.length === 1 ? '1 server' : `${servers.length} servers`;
   const lines = [
     '',
-    `  ${pc.bold(clusterName)}  ${count}, ` +
+    `  ${pc.bold(clusterName)}  ${serverCountText}, ` +
       `leader ${pc.bold(client.leader ?? '')}, ready in ${(tookMs / 1000).toFixed(1)} s`,
     `  health ${formatHealth(health)}`,
     `  HTTP   ${pc.cyan(url)}    cluster: ${url}/v1/cluster`,
     `  gRPC   ${servers.join(', ')}`,
     `  data   ${dataDir === undefined ? dataRoot : resolve(dataDir)}`,
     '',
-    `  try    ${curl} ${url}/put_all -H 'content-type: application/json' -d '[{"hello":"world"}]'`,
+    `  try    ${curlCommand} ${url}/put_all -H 'content-type: application/json' -d '[{"hello":"world"}]'`,
     '  stop   Ctrl-C',
     '',
   ];

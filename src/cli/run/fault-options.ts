@@ -2,19 +2,19 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { InjectedFaults } from '../../transport/peer/fault-injection.ts';
 
 const unreliableRpcVariable = 'RAFT_UNRELIABLE_RPC';
-const reelectionVariable = 'RAFT_FORCE_MORE_REELECTION';
+const forceElectionsVariable = 'RAFT_FORCE_MORE_REELECTION';
 
 /** Reads the fault injection variables. Returns undefined if none is enabled. */
 export function readFaultOptions(environment: NodeJS.ProcessEnv): InjectedFaults | undefined {
-  const isOn = (name: string): boolean => {
+  const isEnabled = (name: string): boolean => {
     const value = environment[name] ?? '';
     if (value === '1') return true;
     if (value === '' || value === '0') return false;
     throw new StartupError(`${name} is "${value}", expected 1 or 0`);
   };
   const faults = {
-    hasBadLinks: isOn(unreliableRpcVariable),
-    hasMoreElections: isOn(reelectionVariable),
+    hasBadLinks: isEnabled(unreliableRpcVariable),
+    hasMoreElections: isEnabled(forceElectionsVariable),
   };
   return faults.hasBadLinks || faults.hasMoreElections ? faults : undefined;
 }
@@ -25,5 +25,7 @@ export const describeFaults = ({ hasBadLinks, hasMoreElections }: InjectedFaults
     ...(hasBadLinks
       ? [`10% of messages are dropped and 10% are delayed (${unreliableRpcVariable})`]
       : []),
-    ...(hasMoreElections ? [`the leader is muted to force elections (${reelectionVariable})`] : []),
+    ...(hasMoreElections
+      ? [`the leader is muted to force elections (${forceElectionsVariable})`]
+      : []),
   ].join('; ');

@@ -16,13 +16,13 @@ import { mainPath, nodeFlags } from '../node-command.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 import { stopChild } from './local-servers.ts';
 
-const pollMs = 100;
+const pollIntervalMs = 100;
 /** Reconciliation fails if its status does not change for this long. */
 const stallTimeoutMs = 60_000;
 /** Time for a removed server to record its removal and exit. */
 const exitTimeoutMs = 10_000;
 
-type Options = {
+type ReconcileOptions = {
   readonly client: ClusterClient;
   readonly configuration: Pick<LoadedConfiguration, 'nodes' | 'path' | 'dataRoot'>;
   readonly log: (message: string) => void;
@@ -44,12 +44,16 @@ export async function reconcileLocal(options: { readonly config: string }): Prom
  * already has a data directory.
  */
 export async function reconcileAsServer(
-  options: Omit<Options, 'client'> & { readonly configuration: LoadedConfiguration },
+  options: Omit<ReconcileOptions, 'client'> & { readonly configuration: LoadedConfiguration },
 ): Promise<number> {
   const { configuration } = options;
   const names = Object.keys(configuration.nodes);
-  const hasRun = (id: string) => existsSync(join(configuration.dataRoot, id, 'metadata.json'));
-  const identity = { kind: 'server', name: names.find(hasRun) ?? names[0] ?? '' } as const;
+  const hasDataDirectory = (id: string) =>
+    existsSync(join(configuration.dataRoot, id, 'metadata.json'));
+  const identity = {
+    kind: 'server',
+    name: names.find(hasDataDirectory) ?? names[0] ?? '',
+  } as const;
   const client = createClusterClient(configuration, { connectsAtOnce: false, identity });
   try {
     await new LocalMembership({ ...options, client }).reconcile();
@@ -69,10 +73,10 @@ export async function reconcileAsServer(
  * membership.
  */
 export class LocalMembership {
-  readonly #options: Options;
+  readonly #options: ReconcileOptions;
   readonly #retiringServers = new Map<string, ChildProcess | undefined>();
 
-  constructor(options: Options) {
+  constructor(options: ReconcileOptions) {
     this.#options = options;
   }
 
@@ -82,18 +86,18 @@ export class LocalMembership {
    */
   async reconcile(): Promise<void> {
     try {
-      let previous = '';
+      let previousStatus = '';
       let deadlineMs = 0;
       while (this.#options.isCancelled?.() !== true) {
-        const status = await this.#step();
+        const status = await this.#reconcileOnce();
         if (status === undefined) return await this.#waitForExits();
-        if (status !== previous) deadlineMs = performance.now() + stallTimeoutMs;
-        previous = status;
-        if (performance.now() > deadlineMs) throw this.#failure(status);
-        await wait(pollMs);
+        if (status !== previousStatus) deadlineMs = performance.now() + stallTimeoutMs;
+        previousStatus = status;
+        if (performance.now() > deadlineMs) throw this.#createReconcileError(status);
+        await wait(pollIntervalMs);
       }
     } finally {
-      await Promise.all(this.#running.map(stopChild));
+      await Promise.all(this.#runningChildren.map(stopChild));
     }
   }
 
@@ -101,7 +105,7 @@ export class LocalMembership {
    * Compares the membership with the configuration once, and proposes any missing changes. Returns
    * the reason to keep waiting, or undefined if they match.
    */
-  async #step(): Promise<string | undefined> {
+  async #reconcileOnce(): Promise<string | undefined> {
     const { client, configuration } = this.#options;
     const view = await fetchClusterView(client);
     const respondingMembers = view.members.filter(
@@ -113,7 +117,9 @@ export class LocalMembership {
     if (
       !respondingMembers.some(({ id, fact }) => fact?.directoryId === this.#readDirectoryId(id))
     ) {
-      throw this.#failure('the configured ports belong to a cluster with another data directory');
+      throw this.#createReconcileError(
+        'the configured ports belong to a cluster with another data directory',
+      );
     }
     for (const member of view.members) this.#retireIfUnlisted(member);
     if (view.leader === undefined) return view.reason;
@@ -121,10 +127,10 @@ export class LocalMembership {
     const isDone =
       Object.keys(configuration.nodes).every(id => voters.some(voter => voter.id === id)) &&
       !view.members.some(({ id }) => this.#retiringServers.has(id));
-    return isDone ? undefined : this.#propose(view);
+    return isDone ? undefined : this.#proposeChanges(view);
   }
 
-  async #propose({ members, changes: pending, reason }: ClusterView): Promise<string> {
+  async #proposeChanges({ members, changes: pending, reason }: ClusterView): Promise<string> {
     const { client, configuration, log, isCancelled } = this.#options;
     const remainingIds = members
       .filter(({ isLeaving }) => !isLeaving)
@@ -191,7 +197,7 @@ export class LocalMembership {
     }
   }
 
-  get #running(): ChildProcess[] {
+  get #runningChildren(): ChildProcess[] {
     return [...this.#retiringServers.values()]
       .flatMap(child => child ?? [])
       .filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
@@ -199,10 +205,10 @@ export class LocalMembership {
 
   async #waitForExits(): Promise<void> {
     const signal = AbortSignal.timeout(exitTimeoutMs);
-    await Promise.allSettled(this.#running.map(child => once(child, 'exit', { signal })));
+    await Promise.allSettled(this.#runningChildren.map(child => once(child, 'exit', { signal })));
   }
 
-  #failure(reason: string): StartupError {
+  #createReconcileError(reason: string): StartupError {
     const { path, dataRoot } = this.#options.configuration;
     return new StartupError(
       `cannot match the membership to ${path}: ${reason}. See ${join(dataRoot, 'logs')}`,

@@ -4,15 +4,15 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { EventLevel } from '../../common/events/messages.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { mainPath, nodeFlags } from '../node-command.ts';
-import type { FromServer, ToServer } from '../support/parent-ipc.ts';
+import type { ParentMessage, ServerMessage } from '../support/parent-ipc.ts';
 
 /** Delay before a crashed server is restarted. */
-const restartAfterMs = 3000;
+const restartDelayMs = 3000;
 /** A server that crashes this many times within `crashWindowMs` is not restarted. */
 const crashesMax = 5;
 const crashWindowMs = 60_000;
 /** Timeouts for a server to acknowledge the shutdown notice, and then to exit. */
-const noticeTimeoutMs = 1000;
+const shutdownAckTimeoutMs = 1000;
 const stopTimeoutMs = 10_000;
 
 export type LocalServersOptions = {
@@ -42,7 +42,7 @@ type LocalServer = {
 export class LocalServers {
   readonly #options: LocalServersOptions;
   readonly #servers = new Map<string, LocalServer>();
-  #desired: readonly string[] = [];
+  #configuredNames: readonly string[] = [];
   #isStopping = false;
 
   constructor(options: LocalServersOptions) {
@@ -60,11 +60,11 @@ export class LocalServers {
   /** Sets the list of configured servers and starts those that are not running. */
   setDesired(names: readonly string[]): void {
     if (this.#isStopping) return;
-    const previousServers = this.#desired;
-    this.#desired = names;
+    const previousServers = this.#configuredNames;
+    this.#configuredNames = names;
     for (const name of names) {
       const server = this.#servers.get(name);
-      if (server === undefined) this.#start(name, newServer());
+      if (server === undefined) this.#start(name, createServerState());
       else if (server.child !== undefined) server.isRelisted = !previousServers.includes(name);
       else if (server.restart === undefined) this.#start(name, { ...server, crashTimesMs: [] });
     }
@@ -84,10 +84,10 @@ export class LocalServers {
 
   #start(name: string, server: LocalServer): void {
     const { config, dataDir, logFormat, machineFiles = [] } = this.#options;
-    const data = dataDir === undefined ? [] : ['--data-dir', dataDir];
-    const records = ['--log-format', logFormat, '--text-records'];
+    const dataDirFlags = dataDir === undefined ? [] : ['--data-dir', dataDir];
+    const loggingFlags = ['--log-format', logFormat, '--text-records'];
     const machines = machineFiles.flatMap(file => ['--machine', file]);
-    const flags = [name, '--config', config, ...records, ...data, ...machines];
+    const flags = [name, '--config', config, ...loggingFlags, ...dataDirFlags, ...machines];
     const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
       // The IPC channel closes when this process exits for any reason, which stops the child.
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -96,7 +96,7 @@ export class LocalServers {
     });
     server.child = child;
     this.#servers.set(name, server);
-    child.on('message', ({ type }: FromServer) => {
+    child.on('message', ({ type }: ServerMessage) => {
       if (type === 'listening') server.isServing = true;
       if (type === 'removed') server.isRemoved = true;
     });
@@ -120,15 +120,15 @@ export class LocalServers {
     code: number | null,
     signal: NodeJS.Signals | null,
   ): void {
-    const couldStart = server.isServing || signal !== null;
+    const hadStarted = server.isServing || signal !== null;
     server.child = undefined;
     server.isServing = false;
     if (this.#isStopping) return;
     if (server.isRemoved) {
       this.#servers.delete(name);
-      if (server.isRelisted) this.#start(name, newServer());
+      if (server.isRelisted) this.#start(name, createServerState());
     } else if (code === 0) this.#log('warn', `${name} was stopped`, 'not restarting it');
-    else if (!couldStart) this.#log('error', `${name} could not start`, 'see its output above');
+    else if (!hadStarted) this.#log('error', `${name} could not start`, 'see its output above');
     else this.#scheduleRestart(name, server, describeExit(name, code, signal));
     this.#notifyIfAllExited();
   }
@@ -148,20 +148,20 @@ export class LocalServers {
       this.#log('error', text, `it failed ${detail}; see its output above`);
       return;
     }
-    this.#log('warn', text, `restarting it in ${restartAfterMs / 1000} s`);
+    this.#log('warn', text, `restarting it in ${restartDelayMs / 1000} s`);
     server.restart = setTimeout(() => {
       server.restart = undefined;
       this.#start(name, server);
-    }, restartAfterMs);
+    }, restartDelayMs);
   }
 
-  #log(level: EventLevel, event: string, next: string): void {
-    const count = `${this.servingCount} of ${this.count} servers running`;
-    this.#options.log(level, `${event}: ${count}; ${next}`);
+  #log(level: EventLevel, event: string, followUp: string): void {
+    const runningSummary = `${this.servingCount} of ${this.count} servers running`;
+    this.#options.log(level, `${event}: ${runningSummary}; ${followUp}`);
   }
 }
 
-const newServer = (): LocalServer => ({
+const createServerState = (): LocalServer => ({
   child: undefined,
   isServing: false,
   isRemoved: false,
@@ -178,9 +178,9 @@ const hasExited = ({ exitCode, signalCode }: ChildProcess): boolean =>
 
 /** Announces the cluster shutdown. Resolves when the server acknowledges, exits or times out. */
 async function announceShutdown(child: ChildProcess): Promise<void> {
-  const message: ToServer = { type: 'clusterShutdown' };
-  const acknowledged = new Promise<void>(resolve => {
-    child.on('message', ({ type }: FromServer) => {
+  const message: ParentMessage = { type: 'clusterShutdown' };
+  const ackPromise = new Promise<void>(resolve => {
+    child.on('message', ({ type }: ServerMessage) => {
       if (type === 'readyToStop') resolve();
     });
     child.once('exit', () => resolve());
@@ -189,14 +189,14 @@ async function announceShutdown(child: ChildProcess): Promise<void> {
       if (error !== null) resolve();
     });
   });
-  await Promise.race([acknowledged, wait(noticeTimeoutMs, undefined, { ref: false })]);
+  await Promise.race([ackPromise, wait(shutdownAckTimeoutMs, undefined, { ref: false })]);
 }
 
 export async function stopChild(child: ChildProcess): Promise<void> {
   if (hasExited(child)) return;
-  const exited = once(child, 'exit');
+  const exitPromise = once(child, 'exit');
   child.kill('SIGTERM');
   const timer = setTimeout(() => child.kill('SIGKILL'), stopTimeoutMs);
-  await exited;
+  await exitPromise;
   clearTimeout(timer);
 }

@@ -2,12 +2,12 @@ import { resolve } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { type Endpoint, isWildcard } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { type ServerSettings, serverSettings, withOwnHost } from '../../config/environment.ts';
+import { readServerSettings, type ServerSettings, withOwnHost } from '../../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { RunningGateway } from '../../gateway/run-gateway.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { runServer } from '../../server/run-server.ts';
-import { fail } from '../support/fail.ts';
+import { exitWithError } from '../support/fail.ts';
 import { loadMachines } from '../support/load-machines.ts';
 import { notifyParent, onClusterShutdown } from '../support/parent-ipc.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
@@ -17,8 +17,8 @@ import { describeFaults, readFaultOptions } from './fault-options.ts';
 import type { HttpFlags } from './start-gateway.ts';
 
 function throwMissingName({ nodes }: LoadedConfiguration): never {
-  const [first] = Object.keys(nodes);
-  throw new StartupError(`missing server name; for example: gossip-raft server ${first}`);
+  const [firstServerName] = Object.keys(nodes);
+  throw new StartupError(`missing server name; for example: gossip-raft server ${firstServerName}`);
 }
 
 type ServeOptions = HttpFlags & {
@@ -53,22 +53,22 @@ function resolveAddresses(
   const allNodes = unlistedAddress === undefined ? nodes : { ...nodes, [id]: unlistedAddress };
   // Announcing a wildcard would make every peer connect to its own machine.
   const ownHost = { id, host: host !== undefined && isWildcard(host) ? undefined : host };
-  const wildcard = host !== undefined && isWildcard(host) ? { host } : undefined;
-  return { own: ownHost, nodes: withOwnHost(allNodes, ownHost), bind: bind ?? wildcard };
+  const wildcardBind = host !== undefined && isWildcard(host) ? { host } : undefined;
+  return { own: ownHost, nodes: withOwnHost(allNodes, ownHost), bind: bind ?? wildcardBind };
 }
 
 /** `gossip-raft server NAME`: runs one server until a signal stops it. */
-export async function serve(options: ServeOptions): Promise<void> {
+export async function serveRaftServer(options: ServeOptions): Promise<void> {
   // Disable V8's pretenuring. The B+ tree nodes loaded from a snapshot are all long-lived, so V8
   // would allocate later nodes directly in old space, including the short-lived copies that every
   // write makes.
   setFlagsFromString('--no-allocation-site-pretenuring');
   const configuration = loadConfiguration(resolve(options.config));
-  const settings = serverSettings(configuration.path, process.env);
+  const settings = readServerSettings(configuration.path, process.env);
   const faults = readFaultOptions(process.env);
   const nodeId = options.name ?? configuration.ownServer ?? throwMissingName(configuration);
   const { own: ownHost, nodes, bind } = resolveAddresses(configuration, nodeId, settings, options);
-  const local = { ...configuration, localServer: bind && { id: nodeId, bind } };
+  const localConfiguration = { ...configuration, localServer: bind && { id: nodeId, bind } };
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   const machines = await loadMachines(options.machine);
@@ -87,7 +87,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     onRemoved: () => {
       notifyParent('removed');
       // The removal can arrive before startup has finished.
-      serverPromise.then(() => stop()).then(() => process.exit(0), fail);
+      serverPromise.then(() => stop()).then(() => process.exit(0), exitWithError);
     },
   });
   const server = await serverPromise;
@@ -95,7 +95,8 @@ export async function serve(options: ServeOptions): Promise<void> {
     server.say('warn', `fault injection is enabled: ${describeFaults(faults)}`);
   // The embedded gateway reaches this server over the network, like a standalone gateway.
   let gateway: RunningGateway | undefined;
-  const agent = configuration.workloads && new AgentProcess(nodeId, { ...local, nodes, dataRoot });
+  const agent =
+    configuration.workloads && new AgentProcess(nodeId, { ...localConfiguration, nodes, dataRoot });
   const stop = async (): Promise<void> => {
     // Stop the agent first, while this server can still replicate its final reports.
     await agent?.stop();
@@ -105,7 +106,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   if (options.http !== undefined) {
     const { startGateway } = await import('./start-gateway.ts');
     const gatewayOptions = {
-      configuration: local,
+      configuration: localConfiguration,
       port: options.http,
       flags: options,
       ownServer: nodeId,

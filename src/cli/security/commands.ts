@@ -24,8 +24,8 @@ export function addSecurityCommands(program: Command): void {
 }
 
 function addRolloutCommands(program: Command): void {
-  const security = program.command('security').description('secure an existing cluster');
-  security
+  const securityCommand = program.command('security').description('secure an existing cluster');
+  securityCommand
     .command('init')
     .description('create certificates and an admin token, and set the mode to "accept"')
     .addOption(configOption())
@@ -36,7 +36,7 @@ function addRolloutCommands(program: Command): void {
       const { initSecurity } = await import('./init.ts');
       await initSecurity(options);
     });
-  security
+  securityCommand
     .command('mode')
     .description('set the security mode in the configuration file')
     .addArgument(new Argument('<mode>', 'new mode').choices(securityModes))
@@ -46,7 +46,7 @@ function addRolloutCommands(program: Command): void {
       const { setSecurityMode } = await import('./mode.ts');
       setSecurityMode(mode, options);
     });
-  addAccessOptions(security.command('status'))
+  addAccessOptions(securityCommand.command('status'))
     .description('show modes and certificates; exit with code 1 unless the next step is safe')
     .addOption(configOption())
     .action(async options => {
@@ -56,8 +56,8 @@ function addRolloutCommands(program: Command): void {
 }
 
 function addTlsCommands(program: Command): void {
-  const tls = program.command('tls').description('issue certificates and rotate the CA');
-  tls
+  const tlsCommand = program.command('tls').description('issue certificates and rotate the CA');
+  tlsCommand
     .command('issue')
     .description('issue or renew a certificate')
     .addArgument(
@@ -76,26 +76,28 @@ function addTlsCommands(program: Command): void {
       await issueCertificate({ kind, name }, options);
     });
 
-  const rotate = tls.command('rotate-ca').description('replace the CA in three steps');
-  const load = () => import('./rotate-ca.ts');
-  rotate
+  const rotateCaCommand = tlsCommand
+    .command('rotate-ca')
+    .description('replace the CA in three steps');
+  const importRotateCa = () => import('./rotate-ca.ts');
+  rotateCaCommand
     .command('start')
     .description('add a new CA to ca.pem')
     .addOption(caCertOption())
     .addOption(configOption())
-    .action(async options => (await load()).startRotation(options));
-  rotate
+    .action(async options => (await importRotateCa()).startRotation(options));
+  rotateCaCommand
     .command('reissue')
     .description('reissue all certificates with the new CA')
     .addOption(daysOption())
     .addOption(caKeyOption('private key of the new CA, if it is your own'))
     .addOption(configOption())
-    .action(async options => (await load()).reissueCertificates(options));
-  rotate
+    .action(async options => (await importRotateCa()).reissueCertificates(options));
+  rotateCaCommand
     .command('finish')
     .description('remove the old CA from ca.pem')
     .addOption(configOption())
-    .action(async options => (await load()).finishRotation(options));
+    .action(async options => (await importRotateCa()).finishRotation(options));
 }
 
 const daysOption = (): Option =>

@@ -41,7 +41,7 @@ export const formatConfiguration = (value: object): string =>
  * Builds the `allowedHosts` setting from `hosts`. Gateways reject requests for unlisted host names;
  * IP addresses and localhost need no entry.
  */
-export function allowHostNames(hosts: readonly string[]) {
+export function buildAllowedHosts(hosts: readonly string[]) {
   const allowedHosts = [...new Set(hosts)].filter(host => !isIP(host) && host !== 'localhost');
   return allowedHosts.length === 0 ? {} : { allowedHosts };
 }

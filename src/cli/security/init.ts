@@ -10,21 +10,21 @@ import type { Identity } from '../../security/identity.ts';
 import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
 import {
   assertAbsent,
-  keyPairOutput,
   type OutputFile,
+  toKeyPairFiles,
   writeFiles,
 } from '../../security/issuing/write-files.ts';
 import { caFile, caKeyFile, readPem } from '../../security/tls-files.ts';
 import { createToken, formatTokenDigest } from '../../security/token.ts';
 import { print } from '../support/print.ts';
 import {
-  allowHostNames,
+  buildAllowedHosts,
   configurationFileName,
   formatConfiguration,
   readConfigurationText,
   setField,
 } from './configuration-file.ts';
-import { configuredHosts } from './issue.ts';
+import { listConfiguredHosts } from './issue.ts';
 import { parseServerArgument } from './server-argument.ts';
 
 type InitOptions = {
@@ -50,7 +50,7 @@ export async function initCluster(
   const document = {
     clusterName: options.name,
     nodes: Object.fromEntries(nodes),
-    ...allowHostNames(hosts),
+    ...buildAllowedHosts(hosts),
   };
   const parsed = parseConfiguration(document);
   if (parsed.type === 'invalid') throw new StartupError(`${parsed.field}: ${parsed.problem}`);
@@ -63,7 +63,7 @@ export async function initCluster(
   );
   const security = { mode: 'require', tls: './tls', adminTokenHash };
   writeFiles([...files, { path, content: formatConfiguration({ ...document, security }) }]);
-  printDistribution(path, parsed.configuration, options);
+  printCopyInstructions(path, parsed.configuration, options);
   print('Then, in the directory with the files:');
   print('  gossip-raft server NAME --http 8000                # on each machine');
   print('  gossip-raft member list --token-file admin.token   # here');
@@ -84,7 +84,7 @@ export async function initSecurity(
   const { files, adminTokenHash } = await createCredentials(dirname(path), configuration, options);
   const content = setField(text, ['security'], { mode: 'accept', tls: './tls', adminTokenHash });
   writeFiles([...files, { path, content }]);
-  printDistribution(path, configuration, options);
+  printCopyInstructions(path, configuration, options);
   print('The mode is "accept": the cluster is not protected until it is "require".');
   print('"gossip-raft security status" shows when the next step is safe.');
 }
@@ -95,26 +95,28 @@ export async function createCredentials(
   configuration: ClusterConfiguration,
   options: InitOptions = {},
 ): Promise<{ readonly files: readonly OutputFile[]; readonly adminTokenHash: string }> {
-  const tls = join(directory, 'tls');
+  const tlsDirectory = join(directory, 'tls');
   const authority = await chooseAuthority(configuration.clusterName, options);
-  const admin = createToken();
+  const adminToken = createToken();
   const files: OutputFile[] = [
-    { path: join(directory, 'admin.token'), content: `${admin.token}\n`, isSecret: true },
-    { path: caFile(tls), content: authority.pem },
+    { path: join(directory, 'admin.token'), content: `${adminToken.token}\n`, isSecret: true },
+    { path: caFile(tlsDirectory), content: authority.pem },
   ];
   if (options.caKey === undefined) {
-    files.push({ path: caKeyFile(tls), content: authority.exportKey(), isSecret: true });
+    files.push({ path: caKeyFile(tlsDirectory), content: authority.exportKey(), isSecret: true });
   }
   const identities: Identity[] = [
     { kind: 'gateway', name: 'gateway' },
     ...Object.keys(configuration.nodes).map(name => ({ kind: 'server' as const, name })),
   ];
   for (const identity of identities) {
-    const hosts = [...configuredHosts(configuration, identity), ...(options.host ?? [])];
-    files.push(...keyPairOutput(tls, identity, await authority.issue(identity, { hosts })));
+    const hosts = [...listConfiguredHosts(configuration, identity), ...(options.host ?? [])];
+    files.push(
+      ...toKeyPairFiles(tlsDirectory, identity, await authority.issue(identity, { hosts })),
+    );
   }
   assertAbsent(files);
-  return { files, adminTokenHash: formatTokenDigest(admin) };
+  return { files, adminTokenHash: formatTokenDigest(adminToken) };
 }
 
 function chooseAuthority(name: string, { caCert: cert, caKey: key }: InitOptions) {
@@ -125,13 +127,18 @@ function chooseAuthority(name: string, { caCert: cert, caKey: key }: InitOptions
   return CertificateAuthority.load(readPem(cert), readPem(key), { cert, key });
 }
 
-function printDistribution(path: string, { nodes }: ClusterConfiguration, options: InitOptions) {
+function printCopyInstructions(
+  path: string,
+  { nodes }: ClusterConfiguration,
+  options: InitOptions,
+) {
   print(`Wrote the credentials to ${dirname(path)}. Copy them, keeping the layout:`);
   print(`  every machine: tls/ca.pem ${relative(dirname(path), path)}`);
   for (const [name, { host }] of Object.entries(nodes)) {
     print(`  ${name} (${host}): tls/servers/${name}.pem tls/servers/${name}.key`);
   }
   print('  a standalone gateway: tls/gateway.pem tls/gateway.key');
-  const secrets = options.caKey === undefined ? 'admin.token and tls/ca.key' : 'admin.token';
-  print(`Keep ${secrets} private and off the servers.`);
+  const secretFileNames =
+    options.caKey === undefined ? 'admin.token and tls/ca.key' : 'admin.token';
+  print(`Keep ${secretFileNames} private and off the servers.`);
 }

@@ -17,13 +17,13 @@ import {
   type Invitation,
   sealJoinFiles,
 } from '../../security/invitation.ts';
-import { keyPairOutput, writeFiles } from '../../security/issuing/write-files.ts';
+import { toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { print } from '../support/print.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 import {
-  allowHostNames,
+  buildAllowedHosts,
   formatConfiguration,
   loadSecuredConfiguration,
   readConfigurationText,
@@ -32,7 +32,7 @@ import {
 import { loadAuthority } from './issue.ts';
 import { assertValidName, parseServerArgument } from './server-argument.ts';
 
-type Options = ClientOptions & {
+type InviteOptions = ClientOptions & {
   /** Seconds until the invitation expires. */
   readonly ttl: number;
   readonly host?: readonly string[];
@@ -43,7 +43,7 @@ type Options = ClientOptions & {
  * `gossip-raft member invite`: creates an invitation with which a new server can join. Nothing but
  * the invitation is printed to stdout, so it can be piped.
  */
-export async function inviteMember(server: string, options: Options): Promise<void> {
+export async function inviteMember(server: string, options: InviteOptions): Promise<void> {
   const [name, endpoint] = parseServerArgument(server);
   const configuration = loadSecuredConfiguration(options.config);
   const { clusterName, security, allowedHosts } = configuration;
@@ -55,13 +55,13 @@ export async function inviteMember(server: string, options: Options): Promise<vo
   const identity = { kind: 'server', name } as const;
   const hosts = [endpoint.host, ...allowedHosts, ...(options.host ?? [])];
   const authority = await loadAuthority(security.tls, options.caKey);
-  const pair = await authority.issue(identity, { hosts });
+  const keyPair = await authority.issue(identity, { hosts });
   await withClient(options, async client => {
     const servers = await listMembers(client, configuration);
-    assertUnused(servers, name, endpoint);
+    assertNameAndAddressFree(servers, name, endpoint);
     const secret = createInvitationSecret();
     const sealedFiles = sealJoinFiles(secret, {
-      ...pair,
+      ...keyPair,
       name,
       address: formatAddress(endpoint),
       configuration: deriveConfiguration(
@@ -78,7 +78,7 @@ export async function inviteMember(server: string, options: Options): Promise<vo
       ttlMs: 1000 * options.ttl,
     });
     // Keep a copy in the TLS directory, so that a later CA rotation reissues this certificate too.
-    writeFiles(keyPairOutput(security.tls, identity, pair));
+    writeFiles(toKeyPairFiles(security.tls, identity, keyPair));
     const ca = formatCertificates(readCaBundle(security.tls));
     print(formatInvitation({ clusterName, servers, ca, secret }));
     process.stderr.write(
@@ -106,13 +106,17 @@ async function listMembers(client: ClusterClient, { nodes }: SecuredConfiguratio
   }));
 }
 
-function assertUnused(servers: Invitation['servers'], name: string, endpoint: Endpoint): void {
+function assertNameAndAddressFree(
+  servers: Invitation['servers'],
+  name: string,
+  endpoint: Endpoint,
+): void {
   if (servers.some(({ id }) => id === name)) {
     throw new StartupError(`${name} is already a member; "tls issue" renews its certificate`);
   }
-  const owner = servers.find(server => isSameEndpoint(server, endpoint));
-  if (owner === undefined) return;
-  throw new StartupError(`${formatAddress(endpoint)} is already used by ${owner.id}`);
+  const conflictingServer = servers.find(server => isSameEndpoint(server, endpoint));
+  if (conflictingServer === undefined) return;
+  throw new StartupError(`${formatAddress(endpoint)} is already used by ${conflictingServer.id}`);
 }
 
 /**
@@ -130,7 +134,7 @@ function deriveConfiguration(
     num_nodes: undefined,
     dataDirectory: undefined,
     nodes: Object.fromEntries(servers.map(({ id, ...node }) => [id, node])),
-    ...allowHostNames(hosts),
+    ...buildAllowedHosts(hosts),
     security: { mode, tls: './tls', adminTokenHash },
   });
 }

@@ -5,13 +5,13 @@ import type { ClusterConfiguration } from '../../config/cluster-configuration.ts
 import { parseCertificates } from '../../security/certificates.ts';
 import { formatIdentity, type Identity, listAltNames } from '../../security/identity.ts';
 import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
-import { keyPairOutput, writeFiles } from '../../security/issuing/write-files.ts';
+import { toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { caFile, caKeyFile, identityFiles, readPem } from '../../security/tls-files.ts';
 import { print } from '../support/print.ts';
 import { loadSecuredConfiguration } from './configuration-file.ts';
 import { assertValidName } from './server-argument.ts';
 
-type Options = {
+type IssueOptions = {
   readonly config: string;
   readonly host?: readonly string[];
   readonly days?: number;
@@ -20,7 +20,7 @@ type Options = {
 };
 
 /** `gossip-raft tls issue`. Without `--host`, a renewal keeps the hosts of the old certificate. */
-export async function issueCertificate(identity: Identity, options: Options): Promise<void> {
+export async function issueCertificate(identity: Identity, options: IssueOptions): Promise<void> {
   assertValidName(identity.name);
   if (identity.kind === 'user' && options.host !== undefined) {
     throw new StartupError('a user certificate has no hosts; omit --host');
@@ -30,14 +30,14 @@ export async function issueCertificate(identity: Identity, options: Options): Pr
   const directory = resolve(options.out ?? tls);
   const authority = await loadAuthority(tls, options.caKey);
   const hosts = [
-    ...configuredHosts(configuration, identity),
-    ...(options.host ?? previousHosts(directory, identity)),
+    ...listConfiguredHosts(configuration, identity),
+    ...(options.host ?? readCertificateHosts(directory, identity)),
   ];
-  const pair = await authority.issue(identity, { hosts, days: options.days });
-  const files = keyPairOutput(directory, identity, pair);
+  const keyPair = await authority.issue(identity, { hosts, days: options.days });
+  const files = toKeyPairFiles(directory, identity, keyPair);
   if (directory !== tls) files.unshift({ path: caFile(directory), content: readPem(caFile(tls)) });
   writeFiles(files);
-  const expiry = new Date(parseCertificates(pair.cert, 'the certificate')[0].validTo);
+  const expiry = new Date(parseCertificates(keyPair.cert, 'the certificate')[0].validTo);
   print(
     `issued a certificate for ${formatIdentity(identity)}, valid until ${expiry.toISOString()}`,
   );
@@ -58,7 +58,7 @@ export function loadAuthority(
  * Returns the hosts that a certificate must cover: `allowedHosts`, plus the server's own host or,
  * for a gateway, the hosts of all servers.
  */
-export function configuredHosts(
+export function listConfiguredHosts(
   { nodes, allowedHosts }: ClusterConfiguration,
   { kind, name }: Identity,
 ): string[] {
@@ -67,7 +67,7 @@ export function configuredHosts(
 }
 
 /** The hosts in the identity's existing certificate, if it has one. */
-export function previousHosts(directory: string, identity: Identity): string[] {
+export function readCertificateHosts(directory: string, identity: Identity): string[] {
   const { cert } = identityFiles(directory, identity);
   if (!existsSync(cert)) return [];
   const [{ subjectAltName }] = parseCertificates(readPem(cert), cert);

@@ -12,7 +12,7 @@ import {
   openJoinFiles,
   parseInvitation,
 } from '../../security/invitation.ts';
-import { assertAbsent, keyPairOutput, writeFiles } from '../../security/issuing/write-files.ts';
+import { assertAbsent, toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { caFile } from '../../security/tls-files.ts';
 import { print } from '../support/print.ts';
 import { readText } from '../support/read-text.ts';
@@ -28,29 +28,29 @@ export async function joinCluster({ dir }: { readonly dir: string }): Promise<vo
   const invitation = parseInvitation(await readSecretLine());
   const { name, address, configuration, ...pair } = await fetchJoinFiles(invitation);
   const identity = { kind: 'server', name } as const;
-  const config = resolve(dir, configurationFileName);
-  const tls = resolve(dir, 'tls');
+  const configPath = resolve(dir, configurationFileName);
+  const tlsDirectory = resolve(dir, 'tls');
   const files = [
-    { path: caFile(tls), content: invitation.ca },
-    ...keyPairOutput(tls, identity, pair),
-    { path: config, content: configuration },
+    { path: caFile(tlsDirectory), content: invitation.ca },
+    ...toKeyPairFiles(tlsDirectory, identity, pair),
+    { path: configPath, content: configuration },
   ].filter(({ path, content }) => !existsSync(path) || readText(path) !== content);
   assertAbsent(files);
   writeFiles(files);
-  const addSelf = async (client: ClusterClient): Promise<void> => {
+  const addSelfToCluster = async (client: ClusterClient): Promise<void> => {
     await client.changeMembers([{ type: 'put', id: name as NodeId, address }], commandTimeoutMs);
     await runOperation(client, { op: 'auth.removeInvitation', name });
   };
-  await withClient({ config }, addSelf, { identity });
+  await withClient({ config: configPath }, addSelfToCluster, { identity });
   print(`${name} was added at ${address}. It becomes a voter after you start it:`);
-  print(`  gossip-raft server ${name} --config ${config}`);
+  print(`  gossip-raft server ${name} --config ${configPath}`);
 }
 
 /** Reads the first non-empty line of stdin. A terminal does not echo it. */
 async function readSecretLine(): Promise<string> {
-  const terminal = process.stdin.isTTY === true;
-  const lines = createInterface({ input: process.stdin, terminal });
-  if (terminal) process.stderr.write('Paste the invitation and press Enter (it is not shown).\n');
+  const isTerminal = process.stdin.isTTY === true;
+  const lines = createInterface({ input: process.stdin, terminal: isTerminal });
+  if (isTerminal) process.stderr.write('Paste the invitation and press Enter (it is not shown).\n');
   try {
     for await (const line of lines) if (line.trim() !== '') return line.trim();
     return '';

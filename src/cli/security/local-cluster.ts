@@ -12,12 +12,12 @@ import { loadSecuredConfiguration, readConfigurationText, setField } from './con
  * secured copy, `NAME.secure.json`, whose credentials and data are in `secure/`.
  */
 export async function prepareSecureConfiguration(
-  original: string,
+  originalPath: string,
   log: (message: string) => void,
 ): Promise<string> {
-  const configuration = loadConfiguration(original);
-  const copy = `${original.replace(/\.json$/, '')}.secure.json`;
-  const path = configuration.security === undefined ? copy : original;
+  const configuration = loadConfiguration(originalPath);
+  const secureCopyPath = `${originalPath.replace(/\.json$/, '')}.secure.json`;
+  const path = configuration.security === undefined ? secureCopyPath : originalPath;
   if (!existsSync(path)) {
     const text = setField(readConfigurationText(configuration), ['dataDirectory'], './secure/data');
     const { createCredentials } = await import('./init.ts');
@@ -44,7 +44,7 @@ export function formatCurlFlags({ tls }: SecuritySettings): string {
   return `--cacert ${quotePath(caFile(tls))} -H "authorization: Bearer $(cat ${tokenFile})"`;
 }
 
-function quotePath(absolute: string): string {
-  const path = relative('.', absolute);
+function quotePath(absolutePath: string): string {
+  const path = relative('.', absolutePath);
   return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`;
 }

@@ -19,15 +19,15 @@ export function setSecurityMode(
 ): void {
   const configuration = loadSecuredConfiguration(options.config);
   const { path, security } = configuration;
-  const from = securityModes.indexOf(security.mode);
-  const steps = securityModes.indexOf(mode) - from;
-  if (Math.abs(steps) > 1 && options.force !== true) {
+  const currentModeIndex = securityModes.indexOf(security.mode);
+  const modeDistance = securityModes.indexOf(mode) - currentModeIndex;
+  if (Math.abs(modeDistance) > 1 && options.force !== true) {
     throw new StartupError(
       `servers in the modes "${security.mode}" and "${mode}" cannot communicate; set ` +
-        `"${securityModes[from + Math.sign(steps)]}" everywhere first, or pass --force`,
+        `"${securityModes[currentModeIndex + Math.sign(modeDistance)]}" everywhere first, or pass --force`,
     );
   }
-  if (steps > 0) validateTlsFiles(security, Object.keys(configuration.nodes));
+  if (modeDistance > 0) validateTlsFiles(security, Object.keys(configuration.nodes));
   const content = setField(readConfigurationText(configuration), ['security', 'mode'], mode);
   writeFiles([{ path, content }]);
   print(`${path}: the mode is "${mode}"`);

@@ -1,12 +1,12 @@
 import type { MemberView } from '../../client/cluster/member-view.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
-import { authLevel } from '../../machines/auth/state.ts';
+import { authFeatureLevel } from '../../machines/auth/state.ts';
 
 /**
  * The security settings in the operator's local configuration and TLS files. CAs are identified by
  * fingerprint.
  */
-export type LocalState = {
+export type LocalSecurityState = {
   readonly mode: SecurityMode;
   readonly hasToken: boolean;
   readonly authorities: readonly string[];
@@ -17,7 +17,7 @@ export type RolloutMember = Pick<
   MemberView,
   'id' | 'reachable' | 'isFollowing' | 'commandLevel' | 'security'
 >;
-export type Rollout = {
+export type RolloutAssessment = {
   /**
    * The command that the operator should run next; undefined if the cluster is secured and no CA
    * rotation is in progress.
@@ -28,7 +28,7 @@ export type Rollout = {
 };
 
 /** A client without a token counts as still active for this long after its last request. */
-const activeMs = 5000;
+const activeCallerWindowMs = 5000;
 const nextModeCommands = {
   off: 'security init',
   accept: 'security mode connect',
@@ -37,31 +37,34 @@ const nextModeCommands = {
 };
 
 /** Determines the next step of enabling security or rotating the CA, and whether it is safe. */
-export function assessRollout(local: LocalState, members: readonly RolloutMember[]): Rollout {
-  const collect = (check: (member: RolloutMember) => string[]): string[] =>
+export function assessRollout(
+  local: LocalSecurityState,
+  members: readonly RolloutMember[],
+): RolloutAssessment {
+  const collectBlockers = (check: (member: RolloutMember) => string[]): string[] =>
     members.flatMap(member => check(member).map(problem => `${member.id} ${problem}`));
-  const blockers = collect(member => checkMember(local, member));
+  const blockers = collectBlockers(member => findMemberBlockers(local, member));
   if (local.mode !== 'off' && !local.hasToken) {
     blockers.push('pass --token-file, to verify that TLS and your token work');
   }
   const { nextAuthorities } = local;
   if (nextAuthorities.length === 0) {
-    if (local.mode === 'connect') blockers.push(...collect(checkCallers));
+    if (local.mode === 'connect') blockers.push(...collectBlockers(findInsecureCallers));
     return { next: nextModeCommands[local.mode], blockers };
   }
   if (!members.some(({ security }) => nextAuthorities.includes(security?.rootFingerprint ?? ''))) {
     return { next: 'tls rotate-ca reissue', blockers };
   }
-  blockers.push(...collect(member => checkOldCa(nextAuthorities, member)));
+  blockers.push(...collectBlockers(member => findOldCaUsers(nextAuthorities, member)));
   return { next: 'tls rotate-ca finish', blockers };
 }
 
-function checkMember(local: LocalState, member: RolloutMember): string[] {
+function findMemberBlockers(local: LocalSecurityState, member: RolloutMember): string[] {
   const { reachable, security, commandLevel = 0, isFollowing } = member;
   if (!reachable) return ['cannot be reached'];
   if (security === undefined) return ['does not support TLS; upgrade it'];
-  if (commandLevel < authLevel) {
-    return [`is at feature level ${commandLevel}, below ${authLevel}; upgrade all servers`];
+  if (commandLevel < authFeatureLevel) {
+    return [`is at feature level ${commandLevel}, below ${authFeatureLevel}; upgrade all servers`];
   }
   if (security.mode !== local.mode) return [`is in mode "${security.mode}", not "${local.mode}"`];
   if (security.isRevoked) return ['has a revoked certificate; run "gossip-raft tls issue"'];
@@ -72,19 +75,25 @@ function checkMember(local: LocalState, member: RolloutMember): string[] {
   return isFollowing ? [] : ['is not following a leader'];
 }
 
-function checkCallers({ security }: RolloutMember): string[] {
+function findInsecureCallers({ security }: RolloutMember): string[] {
   if (security === undefined) return [];
-  const anonymous = security.anonymousCallers.filter(({ ageMs }) => ageMs < activeMs);
+  const anonymousCallers = security.anonymousCallers.filter(
+    ({ ageMs }) => ageMs < activeCallerWindowMs,
+  );
   return [
     ...security.plaintextConnections.map(host => `has a plaintext connection from ${host}`),
-    ...anonymous.map(({ host }) => `gets requests without a token from ${host}`),
+    ...anonymousCallers.map(({ host }) => `gets requests without a token from ${host}`),
   ];
 }
 
-function checkOldCa(next: readonly string[], { security }: RolloutMember): string[] {
+function findOldCaUsers(
+  newCaFingerprints: readonly string[],
+  { security }: RolloutMember,
+): string[] {
   if (security === undefined) return [];
-  if (!next.includes(security.rootFingerprint)) return ['has a certificate from the old CA'];
+  if (!newCaFingerprints.includes(security.rootFingerprint))
+    return ['has a certificate from the old CA'];
   return security.authorities
-    .filter(({ fingerprint }) => !next.includes(fingerprint))
+    .filter(({ fingerprint }) => !newCaFingerprints.includes(fingerprint))
     .flatMap(({ holders }) => holders.map(name => `serves ${name}, which uses the old CA`));
 }

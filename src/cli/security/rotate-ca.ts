@@ -10,13 +10,13 @@ import {
 import { readCaBundle } from '../../security/credentials.ts';
 import { formatIdentity, type Identity, parseIdentity } from '../../security/identity.ts';
 import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
-import { keyPairOutput, type OutputFile, writeFiles } from '../../security/issuing/write-files.ts';
+import { type OutputFile, toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { caFile, caKeyFile, identityFiles, nextCaFile, readPem } from '../../security/tls-files.ts';
 import { print } from '../support/print.ts';
 import { loadSecuredConfiguration, type SecuredConfiguration } from './configuration-file.ts';
-import { configuredHosts, previousHosts } from './issue.ts';
+import { listConfiguredHosts, readCertificateHosts } from './issue.ts';
 
-type Options = { readonly config: string };
+type ConfigOptions = { readonly config: string };
 
 /**
  * Path of the new CA's key during a rotation. It replaces `ca.key` only in the `reissue` step,
@@ -29,7 +29,7 @@ const nextKeyFile = (directory: string): string => join(directory, 'ca.next.key'
  * needed.
  */
 export async function startRotation(
-  options: Options & { readonly caCert?: string },
+  options: ConfigOptions & { readonly caCert?: string },
 ): Promise<void> {
   const { clusterName, security } = loadSecuredConfiguration(options.config);
   const { tls } = security;
@@ -51,7 +51,7 @@ export async function startRotation(
 
 /** `gossip-raft tls rotate-ca reissue`: reissues the certificates, signed by the new CA. */
 export async function reissueCertificates(
-  options: Options & { readonly caKey?: string; readonly days?: number },
+  options: ConfigOptions & { readonly caKey?: string; readonly days?: number },
 ): Promise<void> {
   const configuration = loadSecuredConfiguration(options.config);
   const { tls } = configuration.security;
@@ -64,9 +64,12 @@ export async function reissueCertificates(
   const identities = listIdentities(configuration);
   const files: OutputFile[] = [];
   for (const identity of identities) {
-    const hosts = [...configuredHosts(configuration, identity), ...previousHosts(tls, identity)];
-    const pair = await authority.issue(identity, { hosts, days: options.days });
-    files.push(...keyPairOutput(tls, identity, pair));
+    const hosts = [
+      ...listConfiguredHosts(configuration, identity),
+      ...readCertificateHosts(tls, identity),
+    ];
+    const keyPair = await authority.issue(identity, { hosts, days: options.days });
+    files.push(...toKeyPairFiles(tls, identity, keyPair));
   }
   writeFiles(files);
   if (existsSync(nextKeyFile(tls))) renameSync(nextKeyFile(tls), caKeyFile(tls));
@@ -75,7 +78,7 @@ export async function reissueCertificates(
 }
 
 /** `gossip-raft tls rotate-ca finish`: removes the old CA from the trusted CAs. */
-export function finishRotation(options: Options): void {
+export function finishRotation(options: ConfigOptions): void {
   const configuration = loadSecuredConfiguration(options.config);
   const { tls } = configuration.security;
   const nextCas = parseCertificates(readNextCa(tls), nextCaFile(tls));
@@ -98,7 +101,9 @@ async function chooseNextCa(clusterName: string, file: string | undefined) {
     return { chain: authority.chain, key: authority.exportKey() };
   }
   const chain = readChain(file);
-  const isComplete = chain.every(one => one.ca && findTrustPath([one], chain) !== undefined);
+  const isComplete = chain.every(
+    certificate => certificate.ca && findTrustPath([certificate], chain) !== undefined,
+  );
   const error = isComplete ? findValidityError(chain) : 'expected CA certificates up to the root';
   if (error !== undefined) throw new StartupError(`${file}: ${error}`);
   return { chain, key: undefined };

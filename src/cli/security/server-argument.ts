@@ -5,7 +5,7 @@ import {
   parseAddress,
 } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { serverName, serverNameRule } from '../../common/server-name.ts';
+import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 
 /** Parses `NAME=HOST:PORT`. */
 export function parseServerArgument(text: string): [name: string, endpoint: Endpoint] {
@@ -26,6 +26,6 @@ export function parseServerArgument(text: string): [name: string, endpoint: Endp
  * in file names and URIs.
  */
 export function assertValidName(name: string): void {
-  if (serverName.test(name)) return;
-  throw new StartupError(`${serverNameRule}, got ${JSON.stringify(name.slice(0, 64))}`);
+  if (serverNamePattern.test(name)) return;
+  throw new StartupError(`${invalidServerNameMessage}, got ${JSON.stringify(name.slice(0, 64))}`);
 }

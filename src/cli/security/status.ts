@@ -17,7 +17,7 @@ export const showSecurityStatus = (options: ClientOptions): Promise<void> =>
   withClient(options, async (client, { security }) => {
     const { members, reason } = await fetchClusterView(client);
     const { mode = 'off', tls } = client.credentials?.current ?? {};
-    const local = {
+    const localSecurity = {
       mode,
       hasToken: client.options.security?.token !== undefined,
       authorities: tls?.authorities.map(({ fingerprint }) => fingerprint) ?? [],
@@ -25,7 +25,7 @@ export const showSecurityStatus = (options: ClientOptions): Promise<void> =>
     };
     for (const member of members) print(formatMember(member).join('\n  '));
     if (members.some(({ reachable }) => !reachable)) print(reason);
-    const { next, blockers } = assessRollout(local, members);
+    const { next, blockers } = assessRollout(localSecurity, members);
     printVerdict(security?.mode === 'off' ? 'security mode accept' : next, blockers);
   });
 
@@ -41,7 +41,9 @@ function printVerdict(command: string | undefined, blockers: readonly string[]):
 
 const readFingerprints = (file: string): string[] =>
   existsSync(file)
-    ? parseCertificates(readPem(file), file).map(one => describeCertificate(one).fingerprint)
+    ? parseCertificates(readPem(file), file).map(
+        caCertificate => describeCertificate(caCertificate).fingerprint,
+      )
     : [];
 
 function formatMember({ id, reachable, security }: MemberView): string[] {
@@ -50,9 +52,9 @@ function formatMember({ id, reachable, security }: MemberView): string[] {
   const { certificate, authorities, rootFingerprint } = security;
   return [
     title,
-    `certificate ${certificate.serial} from CA ${shorten(rootFingerprint)}, ${formatExpiry(certificate)}`,
+    `certificate ${certificate.serial} from CA ${shortenFingerprint(rootFingerprint)}, ${formatExpiry(certificate)}`,
     ...authorities.map(
-      ca => `trusts CA ${shorten(ca.fingerprint)} (${ca.subject}), ${formatExpiry(ca)}`,
+      ca => `trusts CA ${shortenFingerprint(ca.fingerprint)} (${ca.subject}), ${formatExpiry(ca)}`,
     ),
     ...security.plaintextConnections.map(host => `plaintext: ${host}, connected`),
     ...security.plaintextCallers.map(caller => `plaintext: ${formatCaller(caller)}`),
@@ -61,7 +63,7 @@ function formatMember({ id, reachable, security }: MemberView): string[] {
   ];
 }
 
-const shorten = (fingerprint: string): string => fingerprint.slice(0, 12);
+const shortenFingerprint = (fingerprint: string): string => fingerprint.slice(0, 12);
 
 const formatExpiry = ({ expiresAtMs }: { expiresAtMs: number }): string =>
   `expires ${new Date(expiresAtMs).toISOString().slice(0, 10)}`;

@@ -107,14 +107,14 @@ function addNodeCommands(node: Command): void {
     .description('list servers with their status, load level and drivers')
     .addOption(configOption())
     .action(async options => (await import('./services.ts')).listNodes(options));
-  for (const [action, [as, description]] of Object.entries(nodeActions)) {
+  for (const [action, [nodeState, description]] of Object.entries(nodeActions)) {
     node
       .command(action)
       .description(description)
       .argument('<server>', 'server name')
       .addOption(configOption())
       .action(async (name: string, options) =>
-        (await import('./services.ts')).markNode(name, as, options),
+        (await import('./services.ts')).setNodeState(name, nodeState, options),
       );
   }
 }

@@ -24,9 +24,9 @@ import { readBytes } from '../support/read-text.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
-type Options = { readonly config: string };
+type ConfigOptions = { readonly config: string };
 type DesiredDeployment = QueryFields<'services.plan'>;
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 
 /** Returns the user name that is recorded as the author of a change. */
 function getUserName(): string {
@@ -38,41 +38,41 @@ function getUserName(): string {
   }
 }
 
-function instanceColumns({ id, unit, node, state, message }: Instance): string[] {
+function toInstanceColumns({ id, unit, node, state, message }: Instance): string[] {
   const [summary] = decodeUtf8(message).split(/\r?\n/);
   return [unit, id, node ?? '-', state, ...(summary ? [summary] : [])];
 }
 
-type DeployOptions = Options & { readonly plan?: boolean; readonly name?: string };
+type DeployOptions = ConfigOptions & { readonly plan?: boolean; readonly name?: string };
 
 /** `gossip-raft deploy FILE`: deploys the file and prints the placement. `--plan` is a dry run. */
 export async function deploy(file: string, options: DeployOptions): Promise<void> {
   const text = readBytes(file);
   const getDefaultName = (): string => options.name ?? parse(file).name;
   await withClient(options, async (client, { workloads }) => {
-    const sender = { client, workloads, nameOf: getDefaultName, by: getUserName() };
-    const { desired, warnings } = parseDeploymentRequest(text, sender);
+    const deploymentContext = { client, workloads, nameOf: getDefaultName, by: getUserName() };
+    const { desired, warnings } = parseDeploymentRequest(text, deploymentContext);
     for (const warning of warnings) process.stderr.write(`${warning}\n`);
     await collectLoadReports(client, workloads, commandTimeoutMs);
     if (options.plan === true) await printPlan(client, desired);
-    else await deployNow(client, desired);
+    else await applyDeployment(client, desired);
   });
 }
 
 async function printPlan(client: ClusterClient, desired: DesiredDeployment): Promise<void> {
-  const planned = await planDeployment(client, desired, commandTimeoutMs);
-  for (const { unit, from = '-', to = 'nowhere', why, scores } of planned.decisions) {
+  const deploymentPlan = await planDeployment(client, desired, commandTimeoutMs);
+  for (const { unit, from = '-', to = 'nowhere', why, scores } of deploymentPlan.decisions) {
     const scoreList = scores
       .map(candidate => `${candidate.node} ${candidate.score ?? candidate.why}`)
       .join(', ');
     printRow(unit, `${from} -> ${to}`, why, `(${scoreList})`);
   }
-  for (const { unit, node = '-' } of planned.ends) printRow(unit, `${node} -> ends`);
-  if (!planned.isWhole) print('(further changes omitted)');
-  if (!planned.isChanged) print('nothing would change');
+  for (const { unit, node = '-' } of deploymentPlan.ends) printRow(unit, `${node} -> ends`);
+  if (!deploymentPlan.isWhole) print('(further changes omitted)');
+  if (!deploymentPlan.isChanged) print('nothing would change');
 }
 
-async function deployNow(client: ClusterClient, desired: DesiredDeployment): Promise<void> {
+async function applyDeployment(client: ClusterClient, desired: DesiredDeployment): Promise<void> {
   const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
   for (const placement of listPlacedServices(desired.units, placed)) {
     printRow(placement.service, placement.instance, formatPlacement(placement));
@@ -80,20 +80,20 @@ async function deployNow(client: ClusterClient, desired: DesiredDeployment): Pro
   if (!isChanged) print('nothing has changed');
 }
 
-export const listServices = (options: Options): Promise<void> =>
+export const listServices = (options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
     const allNodesQuery = { node: undefined };
     const { answer } = await client.query(
       'services.instances',
       allNodesQuery,
-      leaseRead,
+      leaseReadOptions,
       commandTimeoutMs,
     );
     for (const instance of answer.instances)
-      printRow(instance.deployment, ...instanceColumns(instance));
+      printRow(instance.deployment, ...toInstanceColumns(instance));
   });
 
-type LogOptions = Options & {
+type LogOptions = ConfigOptions & {
   readonly instance?: string;
   readonly follow?: boolean;
   readonly tail: number;
@@ -106,8 +106,8 @@ export const showLogs = (
   { instance, follow: follows = false, tail, ...options }: LogOptions,
 ): Promise<void> =>
   withClient(options, async client => {
-    const choice = { deployment, service, instance, tail, follows };
-    const { text, count, failures: unreachable } = await readLogs(client, choice);
+    const logSelector = { deployment, service, instance, tail, follows };
+    const { text, count, failures: unreachable } = await readLogs(client, logSelector);
     if (unreachable.length > 0) {
       process.stderr.write(`logs may be incomplete: no response from ${unreachable.join(', ')}\n`);
     }
@@ -119,26 +119,36 @@ export const showLogs = (
   });
 
 /** Number of recent placement decisions that `service show` prints. */
-const decisionsShown = 20;
+const shownDecisionsMax = 20;
 
 /** `gossip-raft service show`: prints the instances, their failure output and recent decisions. */
-export const showService = (name: string, options: Options): Promise<void> =>
+export const showService = (name: string, options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
-    const { answer } = await client.query('services.get', { name }, leaseRead, commandTimeoutMs);
+    const { answer } = await client.query(
+      'services.get',
+      { name },
+      leaseReadOptions,
+      commandTimeoutMs,
+    );
     if (answer.found === undefined) throw new StartupError(`there is no deployment "${name}"`);
     printRow(`${name}, by ${answer.found.by} at ${formatDate(answer.found.changedAtMs)}`);
     for (const instance of answer.instances) {
       const addresses = instance.addresses.map(({ port, address }) => `${port} at ${address}`);
-      printRow(...instanceColumns(instance), ...addresses);
+      printRow(...toInstanceColumns(instance), ...addresses);
       for (const line of decodeUtf8(instance.message).split('\n').slice(1)) print(`  ${line}`);
     }
-    const { nodes } = (await client.query('services.nodes', {}, leaseRead, commandTimeoutMs))
+    const { nodes } = (await client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs))
       .answer;
     for (const { host, port, service, message } of toPublishedPorts(answer.found, nodes)) {
       printRow(service, formatAddress({ host, port }), message);
     }
-    const query = { deployment: name, instance: undefined, limit: decisionsShown };
-    const history = await client.query('services.decisions', query, leaseRead, commandTimeoutMs);
+    const query = { deployment: name, instance: undefined, limit: shownDecisionsMax };
+    const history = await client.query(
+      'services.decisions',
+      query,
+      leaseReadOptions,
+      commandTimeoutMs,
+    );
     for (const decision of history.answer.decisions.toReversed()) {
       printRow(formatDate(decision.atMs), toEventMessage(toDecisionEvent(decision)).text);
     }
@@ -148,7 +158,7 @@ const formatDate = (ms: number): string => new Date(ms).toISOString();
 
 export const scaleService = (
   { name, service, replicas }: { name: string; service: string; replicas: number },
-  options: Options,
+  options: ConfigOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     await runOperation(client, {
@@ -164,7 +174,7 @@ export const scaleService = (
 export const moveService = (
   instance: string,
   to: string | undefined,
-  options: Options,
+  options: ConfigOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     await runOperation(client, {
@@ -180,14 +190,14 @@ export const moveService = (
 export const restartServices = (
   name: string,
   service: string | undefined,
-  options: Options,
+  options: ConfigOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     await runOperation(client, { op: 'services.restart', name, service, by: getUserName() });
     print(`restarting ${service ?? name}`);
   });
 
-export const removeServices = (name: string, options: Options): Promise<void> =>
+export const removeServices = (name: string, options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
     const { wasThere } = await runOperation(client, {
       op: 'services.remove',
@@ -198,9 +208,9 @@ export const removeServices = (name: string, options: Options): Promise<void> =>
     print(`removing ${name}`);
   });
 
-export const listNodes = (options: Options): Promise<void> =>
+export const listNodes = (options: ConfigOptions): Promise<void> =>
   withClient(options, async client => {
-    const { answer } = await client.query('services.nodes', {}, leaseRead, commandTimeoutMs);
+    const { answer } = await client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs);
     for (const { name, standing, isLost, isCordoned, isDraining } of answer.nodes) {
       const availability = isDraining ? 'draining' : isCordoned ? 'cordoned' : 'open';
       const drivers = standing?.drivers.join(', ') || 'no drivers';
@@ -208,10 +218,10 @@ export const listNodes = (options: Options): Promise<void> =>
     }
   });
 
-export const markNode = (
+export const setNodeState = (
   node: string,
   as: 'open' | 'cordoned' | 'draining',
-  options: Options,
+  options: ConfigOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     await runOperation(client, { op: 'services.mark', node, as, by: getUserName() });

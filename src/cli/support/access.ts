@@ -1,7 +1,7 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { formatCertificates, parseCertificates } from '../../security/certificates.ts';
 import { parseToken } from '../../security/token.ts';
-import { takeEnvironmentToken, tokenVariable } from './environment-token.ts';
+import { takeEnvironmentToken, tokenEnvVariable } from './environment-token.ts';
 import { readBytes } from './read-text.ts';
 
 /** The values of `--token-file` and `--ca`. Both are file paths. */
@@ -9,11 +9,14 @@ export type AccessOptions = { readonly tokenFile?: string; readonly ca?: string 
 export type ClientOptions = AccessOptions & { readonly config: string };
 
 /** Reads a command's token and CA bundle (PEM). Throws a StartupError if either is invalid. */
-export function readAccess({ tokenFile, ca }: AccessOptions): { token?: string; ca?: string } {
-  const text = tokenFile === undefined ? takeEnvironmentToken() : readSavedText(tokenFile);
+export function readAccessOptions({ tokenFile, ca }: AccessOptions): {
+  token?: string;
+  ca?: string;
+} {
+  const text = tokenFile === undefined ? takeEnvironmentToken() : readUnicodeFile(tokenFile);
   return {
-    ...(text !== undefined && { token: requireToken(text, tokenFile ?? tokenVariable) }),
-    ...(ca !== undefined && { ca: formatCertificates(parseCertificates(readSavedText(ca), ca)) }),
+    ...(text !== undefined && { token: requireToken(text, tokenFile ?? tokenEnvVariable) }),
+    ...(ca !== undefined && { ca: formatCertificates(parseCertificates(readUnicodeFile(ca), ca)) }),
   };
 }
 
@@ -21,10 +24,12 @@ export function readAccess({ tokenFile, ca }: AccessOptions): { token?: string; 
  * Reads a text file as UTF-8, or as UTF-16 if it has that byte order mark. Windows PowerShell
  * writes UTF-16 when output is redirected with `>`.
  */
-function readSavedText(file: string): string {
+function readUnicodeFile(file: string): string {
   const bytes = readBytes(file);
-  const mark = bytes.subarray(0, 2).toString('hex');
-  return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8').decode(bytes);
+  const byteOrderMark = bytes.subarray(0, 2).toString('hex');
+  return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[byteOrderMark] ?? 'utf-8').decode(
+    bytes,
+  );
 }
 
 /**

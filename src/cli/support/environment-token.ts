@@ -1,15 +1,15 @@
-export const tokenVariable = 'GOSSIP_RAFT_TOKEN';
+export const tokenEnvVariable = 'GOSSIP_RAFT_TOKEN';
 
-let token: string | undefined;
+let cachedToken: string | undefined;
 
 /**
  * Returns `GOSSIP_RAFT_TOKEN`, or undefined if it is unset or empty. The first call removes the
  * variable from the environment, so that no child process inherits it.
  */
 export function takeEnvironmentToken(): string | undefined {
-  token = process.env[tokenVariable] || token;
-  delete process.env[tokenVariable];
-  return token;
+  cachedToken = process.env[tokenEnvVariable] || cachedToken;
+  delete process.env[tokenEnvVariable];
+  return cachedToken;
 }
 
 /** Hides a token or invitation that was passed in place of a file name, an ID or a flag. */

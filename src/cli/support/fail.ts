@@ -10,7 +10,7 @@ import { redactTokens } from './environment-token.ts';
  * Prints the error and exits with code 1. An expected error prints only its message. Any other
  * error is a bug and prints its stack trace.
  */
-export function fail(error: unknown): never {
+export function exitWithError(error: unknown): never {
   const text = isExpectedError(error) ? error.message : describeBug(error);
   try {
     writeSync(process.stderr.fd, `gossip-raft: ${escapeMultiline(redactTokens(text))}\n`);

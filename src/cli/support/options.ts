@@ -12,21 +12,21 @@ import {
 export const configOption = (): Option =>
   new Option('-c, --config <file>', 'cluster configuration file')
     .env('GOSSIP_RAFT_CONFIG')
-    .argParser(nonEmpty)
+    .argParser(parseNonEmptyPath)
     .default('cluster-configuration.json');
-export const dataOption = (): Option =>
+export const dataDirOption = (): Option =>
   new Option(
     '-d, --data-dir <dir>',
     'parent of the per-server data directories; overrides the configured dataDirectory',
   )
     .env('GOSSIP_RAFT_DATA_DIR')
-    .argParser(nonEmpty);
-export const formatOption = (): Option =>
+    .argParser(parseNonEmptyPath);
+export const logFormatOption = (): Option =>
   new Option('--log-format <format>', 'format of log lines')
     .choices(['text', 'json'])
     .default('text');
 
-export const recordsOption = (): Option =>
+export const textRecordsOption = (): Option =>
   new Option('--text-records', 'mirror the log, metadata and events to text files in logs_node_N/');
 
 export const hostOption = (): Option =>
@@ -47,7 +47,7 @@ export const caOption = (): Option =>
   new Option(
     '--ca <file>',
     "CA certificates to trust (default: the configuration's ca.pem)",
-  ).argParser(nonEmpty);
+  ).argParser(parseNonEmptyPath);
 
 /**
  * Adds `--token-file` and `--ca` to a command, or to each of its subcommands. No flag takes the
@@ -58,7 +58,7 @@ export function addAccessOptions(command: Command, ca: () => Option = caOption):
   if (command.commands.length > 0) return command;
   const help = 'file with an access token (default: the token in GOSSIP_RAFT_TOKEN)';
   return command
-    .addOption(new Option('--token-file <file>', help).argParser(nonEmpty))
+    .addOption(new Option('--token-file <file>', help).argParser(parseNonEmptyPath))
     .addOption(ca());
 }
 
@@ -104,14 +104,14 @@ const settingFlags = [
  * that child processes inherit them.
  */
 export function addSettingFlags(command: Command): Command {
-  const names = new Map<string, string>();
+  const variableByOption = new Map<string, string>();
   for (const [flag, variable, text] of settingFlags) {
     const option = new Option(flag, `${text} (${variable})`);
-    names.set(option.attributeName(), variable);
+    variableByOption.set(option.attributeName(), variable);
     command.addOption(option);
   }
   return command.hook('preAction', () => {
-    for (const [name, variable] of names) {
+    for (const [name, variable] of variableByOption) {
       const value: unknown = command.getOptionValue(name);
       if (value !== undefined) process.env[variable] = value === true ? '1' : String(value);
     }
@@ -123,8 +123,9 @@ export const integerParser =
   (text: string): number => {
     const number = /^\d+$/.test(text) ? Number(text) : Number.NaN;
     if (number >= min && number <= max) return number;
-    const limits = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
-    throw new InvalidArgumentError(`Expected an integer ${limits}.`);
+    const rangeText =
+      max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
+    throw new InvalidArgumentError(`Expected an integer ${rangeText}.`);
   };
 
 export function parseHostArgument(text: string): string {
@@ -139,7 +140,7 @@ function parseAddressArgument(text: string): Endpoint {
   return parseAddress(text);
 }
 
-function nonEmpty(text: string): string {
+function parseNonEmptyPath(text: string): string {
   if (text !== '') return text;
   throw new InvalidArgumentError('Expected a path.');
 }

@@ -1,8 +1,8 @@
 /* IPC messages between `gossip-raft dev` and the server processes it starts. */
 
 /** Announces that all local servers are about to stop. The server replies `readyToStop`. */
-export type ToServer = { readonly type: 'clusterShutdown' };
-export type FromServer = {
+export type ParentMessage = { readonly type: 'clusterShutdown' };
+export type ServerMessage = {
   readonly type:
     | 'listening'
     /** The server is prepared for its peers to stop. */
@@ -12,15 +12,15 @@ export type FromServer = {
 };
 
 /** Sends a message to the parent process. Does nothing without an IPC channel. */
-export function notifyParent(type: FromServer['type']): void {
-  const message: FromServer = { type };
+export function notifyParent(type: ServerMessage['type']): void {
+  const message: ServerMessage = { type };
   if (process.connected) process.send?.(message);
 }
 
 /** Calls `prepare` when the parent announces a cluster shutdown or disconnects. */
 export function onClusterShutdown(prepare: () => void): void {
   process.on('message', message => {
-    if ((message as Partial<ToServer> | null)?.type !== 'clusterShutdown') return;
+    if ((message as Partial<ParentMessage> | null)?.type !== 'clusterShutdown') return;
     prepare();
     notifyParent('readyToStop');
   });

@@ -1,4 +1,4 @@
-import { fail } from './fail.ts';
+import { exitWithError } from './fail.ts';
 
 /**
  * Runs `stop` and exits on SIGTERM, SIGINT or SIGHUP. Does the same when the parent's IPC channel
@@ -6,7 +6,7 @@ import { fail } from './fail.ts';
  */
 export function stopOnSignal(stop: () => Promise<void>, { outlivesParent = false } = {}): void {
   const shutDown = (): void => {
-    stop().then(() => process.exit(0), fail);
+    stop().then(() => process.exit(0), exitWithError);
   };
   process.once('SIGTERM', shutDown);
   process.once('SIGINT', shutDown);

@@ -7,7 +7,7 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { Identity } from '../../security/identity.ts';
-import { type ClientOptions, readAccess } from './access.ts';
+import { type ClientOptions, readAccessOptions } from './access.ts';
 
 /** Timeout for each cluster request of a CLI command, including retries. */
 export const commandTimeoutMs = 5000;
@@ -22,7 +22,7 @@ export async function withClient(
   certificate?: { readonly identity: Identity },
 ): Promise<void> {
   const configuration = loadConfiguration(resolve(options.config));
-  const access = certificate ?? readAccess(options);
+  const access = certificate ?? readAccessOptions(options);
   const client = createClusterClient(configuration, { connectsAtOnce: false, ...access });
   try {
     await run(client, configuration);

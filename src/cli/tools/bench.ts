@@ -1,12 +1,12 @@
-import { Agent, request as requestOver } from 'node:http';
+import { Agent, request as createHttpRequest } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import { createHistogram, performance, type RecordableHistogram } from 'node:perf_hooks';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
-import { type AccessOptions, readAccess } from '../support/access.ts';
+import { type AccessOptions, readAccessOptions } from '../support/access.ts';
 
-type Options = AccessOptions & {
+type BenchOptions = AccessOptions & {
   readonly url: string;
   readonly clients: number;
   readonly entries: number;
@@ -22,10 +22,10 @@ const requestTimeoutMs = 10_000;
 const detailMaxLength = 500;
 
 /** `gossip-raft bench`: runs a closed-loop load on a gateway and prints throughput and latency. */
-export async function bench(options: Options): Promise<void> {
+export async function bench(options: BenchOptions): Promise<void> {
   const { clients, entries, seconds, warmup, read } = options;
   const url = parseOrigin(options.url);
-  const { token, ca } = readAccess(options);
+  const { token, ca } = readAccessOptions(options);
   if ((token ?? ca) !== undefined && !url.startsWith('https:')) {
     throw new StartupError(`a token or CA needs HTTPS, but --url is ${url}; use https://`);
   }
@@ -37,20 +37,21 @@ export async function bench(options: Options): Promise<void> {
   const target = { url, agent, token };
   const request =
     read === undefined ? buildPutRequest(entries) : await prepareReadRequest(read, target);
-  await run({ ...target, request, clients, seconds: warmup });
-  const { histogram, elapsedMs } = await run({ ...target, request, clients, seconds });
+  await runLoad({ ...target, request, clients, seconds: warmup });
+  const { histogram, elapsedMs } = await runLoad({ ...target, request, clients, seconds });
   agent.destroy();
-  const ms = (microseconds: number): string => (microseconds / microsecondsPerMs).toFixed(2);
-  const perSecond = histogram.count / (elapsedMs / 1000);
-  const rate = Math.round(perSecond);
+  const formatAsMs = (microseconds: number): string =>
+    (microseconds / microsecondsPerMs).toFixed(2);
+  const requestsPerSecond = histogram.count / (elapsedMs / 1000);
+  const rate = Math.round(requestsPerSecond);
   const throughput =
     read === undefined
-      ? `${entries} entries per put: ${rate} puts/s, ${Math.round(perSecond * entries)} entries/s`
+      ? `${entries} entries per put: ${rate} puts/s, ${Math.round(requestsPerSecond * entries)} entries/s`
       : `${read} reads: ${rate} reads/s`;
   process.stdout.write(
     `${clients} clients, ${throughput}; ` +
-      `latency in ms: median ${ms(histogram.percentile(50))}, ` +
-      `p99 ${ms(histogram.percentile(99))}, max ${ms(histogram.max)}\n`,
+      `latency in ms: median ${formatAsMs(histogram.percentile(50))}, ` +
+      `p99 ${formatAsMs(histogram.percentile(99))}, max ${formatAsMs(histogram.max)}\n`,
   );
 }
 
@@ -79,44 +80,55 @@ function buildPutRequest(entries: number): BenchRequest {
   return { method: 'POST', path: '/put_all', type: 'application/json', body };
 }
 
-const benchKey = '/v1/kv/bench';
+const benchKeyPath = '/v1/kv/bench';
 const valueBytes = 256;
 
 /** Writes the benchmark key and returns the request that reads it. */
-async function prepareReadRequest(consistency: string, target: Target): Promise<BenchRequest> {
+async function prepareReadRequest(consistency: string, target: BenchTarget): Promise<BenchRequest> {
   const body = Buffer.alloc(valueBytes, 'x');
-  const put = { method: 'PUT', path: benchKey, type: 'text/plain', body };
-  await send({ ...target, request: put });
-  const bound = consistency === 'bounded' ? '&maxStalenessMs=60000' : '';
-  const path = `${benchKey}?consistency=${consistency}${bound}`;
+  const putRequest = { method: 'PUT', path: benchKeyPath, type: 'text/plain', body };
+  await send({ ...target, request: putRequest });
+  const stalenessParam = consistency === 'bounded' ? '&maxStalenessMs=60000' : '';
+  const path = `${benchKeyPath}?consistency=${consistency}${stalenessParam}`;
   return { method: 'GET', path, type: 'text/plain', body: Buffer.alloc(0) };
 }
 
-type Target = { readonly url: string; readonly agent: Agent; readonly token: string | undefined };
+type BenchTarget = {
+  readonly url: string;
+  readonly agent: Agent;
+  readonly token: string | undefined;
+};
 
-type Load = Target & {
+type BenchLoad = BenchTarget & {
   readonly request: BenchRequest;
   readonly clients: number;
   readonly seconds: number;
 };
 
-async function run(load: Load): Promise<{ histogram: RecordableHistogram; elapsedMs: number }> {
+async function runLoad(
+  load: BenchLoad,
+): Promise<{ histogram: RecordableHistogram; elapsedMs: number }> {
   const histogram = createHistogram();
   const startedAt = performance.now();
-  const endAt = startedAt + 1000 * load.seconds;
-  const client = async (): Promise<void> => {
-    while (performance.now() < endAt) {
+  const endsAtMs = startedAt + 1000 * load.seconds;
+  const runClient = async (): Promise<void> => {
+    while (performance.now() < endsAtMs) {
       const sentAt = performance.now();
       await send(load);
       const tookMs = performance.now() - sentAt;
       histogram.record(Math.max(1, Math.round(microsecondsPerMs * tookMs)));
     }
   };
-  await Promise.all(Array.from({ length: load.clients }, client));
+  await Promise.all(Array.from({ length: load.clients }, runClient));
   return { histogram, elapsedMs: performance.now() - startedAt };
 }
 
-function send({ url, agent, token, request }: Target & Pick<Load, 'request'>): Promise<void> {
+function send({
+  url,
+  agent,
+  token,
+  request,
+}: BenchTarget & Pick<BenchLoad, 'request'>): Promise<void> {
   const { method, path, type, body } = request;
   return new Promise((resolve, reject) => {
     const headers = {
@@ -124,7 +136,7 @@ function send({ url, agent, token, request }: Target & Pick<Load, 'request'>): P
       'content-length': body.length,
       ...(token !== undefined && { authorization: `Bearer ${token}` }),
     };
-    const httpRequest = requestOver(`${url}${path}`, { agent, method, headers }, response => {
+    const httpRequest = createHttpRequest(`${url}${path}`, { agent, method, headers }, response => {
       const isSuccess = (response.statusCode ?? 500) < 300;
       let detail = '';
       if (isSuccess) response.resume();

@@ -11,8 +11,8 @@ export function addToolCommands(program: Command): void {
     .description('summarize servers, elections and message counts from server logs')
     .argument('<files...>', 'server log files, such as data/logs/n0.log')
     .action(async (files: readonly string[]) => {
-      const { buildLogReport: reportOf } = await import('../../logging/log-report.ts');
-      const report = reportOf(files.map(readText).join('\n'));
+      const { buildLogReport } = await import('../../logging/log-report.ts');
+      const report = buildLogReport(files.map(readText).join('\n'));
       if (report === undefined) {
         throw new StartupError(`no server log lines found in ${files.join(', ')}`);
       }

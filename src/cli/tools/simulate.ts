@@ -1,6 +1,6 @@
 import { Presets, SingleBar } from 'cli-progress';
 import pc from 'picocolors';
-import { runSeed, shrink } from '../../simulation/run-seed.ts';
+import { runSeed, shrinkFaultPlan } from '../../simulation/run-seed.ts';
 import { runSeeds, seedRange } from '../../simulation/run-seeds.ts';
 import { createTotals, type SimulationTotals } from '../../simulation/totals.ts';
 
@@ -16,32 +16,34 @@ export function simulate(options: {
 }): Promise<void> {
   return options.seed === undefined
     ? simulateMany(options.from, options.seeds)
-    : replay(options.seed);
+    : replaySeed(options.seed);
 }
 
 async function simulateMany(from: number, count: number): Promise<void> {
-  const bar = new SingleBar(
+  const progressBar = new SingleBar(
     { format: '{bar} {value}/{total} seeds, {events} events, {duration_formatted}' },
     Presets.shades_classic,
   );
   const totals = createTotals();
   const startedAt = performance.now();
-  bar.start(count, 0, { events: 0 });
-  const failed: { readonly seed: number; readonly violation: string }[] = [];
+  progressBar.start(count, 0, { events: 0 });
+  const failures: { readonly seed: number; readonly violation: string }[] = [];
   await runSeeds(seedRange({ from, count }), (seed, outcome) => {
-    if (outcome.type === 'failed') failed.push({ seed, violation: outcome.violation });
+    if (outcome.type === 'failed') failures.push({ seed, violation: outcome.violation });
     else totals.add(outcome.report);
-    bar.update(totals.seeds, { events: totals.events });
-    return failed.length === 0;
+    progressBar.update(totals.seeds, { events: totals.events });
+    return failures.length === 0;
   });
-  bar.stop();
+  progressBar.stop();
   printSummary(totals, (performance.now() - startedAt) / 1000);
-  for (const { seed, violation } of failed) await printFailure(seed, violation);
+  for (const { seed, violation } of failures) await printFailure(seed, violation);
 }
 
 function printSummary(totals: SimulationTotals, seconds: number): void {
-  const rate = Math.round(totals.events / seconds).toLocaleString('en');
-  print(`\n${totals.seeds} seeds, ${totals.events.toLocaleString('en')} events, ${rate} events/s`);
+  const eventsPerSecond = Math.round(totals.events / seconds).toLocaleString('en');
+  print(
+    `\n${totals.seeds} seeds, ${totals.events.toLocaleString('en')} events, ${eventsPerSecond} events/s`,
+  );
   print(
     `${totals.committed.toLocaleString('en')} entries committed, ` +
       `${totals.acked.toLocaleString('en')} batches acknowledged, ` +
@@ -58,7 +60,7 @@ function printSummary(totals: SimulationTotals, seconds: number): void {
 
 async function printFailure(seed: number, violation: string): Promise<void> {
   print(pc.red(`\nseed ${seed}: ${violation}`));
-  const { options, plan, planned, violation: shrunk } = await shrink(seed, violation);
+  const { options, plan, planned, violation: shrunk } = await shrinkFaultPlan(seed, violation);
   print(`options ${JSON.stringify(options)}`);
   print(`${plan.length} of ${planned} faults reproduce the failure (${shrunk}):`);
   for (const fault of plan) print(`  ${JSON.stringify(fault)}`);
@@ -66,7 +68,7 @@ async function printFailure(seed: number, violation: string): Promise<void> {
   process.exitCode = 1;
 }
 
-async function replay(seed: number): Promise<void> {
+async function replaySeed(seed: number): Promise<void> {
   const outcome = await runSeed(seed, undefined, print);
   if (outcome.type === 'passed') {
     print(`seed ${seed} passed: ${outcome.report.events} events`);

@@ -21,14 +21,16 @@ export const durationSchema = z.custom(
   'expected milliseconds, 0 or more',
 );
 
-const timeoutMs = durationSchema;
-const id = stringSchema;
-const servers = z.array(z.object({ id, host: stringSchema, port: integerSchema(1, 65_535) }));
-const range = optionsSchema({ from: integerSchema(0), limit: integerSchema(0) });
-const memberChange = z.discriminatedUnion('type', [
-  optionsSchema({ type: z.literal('put'), id, address: stringSchema }),
-  optionsSchema({ type: z.literal('remove'), id }),
-  optionsSchema({ type: z.literal('replace'), id, directoryId: stringSchema }),
+const timeoutSchema = durationSchema;
+const idSchema = stringSchema;
+const serversSchema = z.array(
+  z.object({ id: idSchema, host: stringSchema, port: integerSchema(1, 65_535) }),
+);
+const journalRangeSchema = optionsSchema({ from: integerSchema(0), limit: integerSchema(0) });
+const memberChangeSchema = z.discriminatedUnion('type', [
+  optionsSchema({ type: z.literal('put'), id: idSchema, address: stringSchema }),
+  optionsSchema({ type: z.literal('remove'), id: idSchema }),
+  optionsSchema({ type: z.literal('replace'), id: idSchema, directoryId: stringSchema }),
 ]);
 
 /** Returns a function that checks the arguments of `call` against `parameters`, in their order. */
@@ -44,7 +46,7 @@ export function createArgumentCheck(call: string, parameters: Readonly<Record<st
 const checkOptions = createArgumentCheck('new ClusterClient', {
   options: optionsSchema({
     clusterName: stringSchema,
-    servers: servers.min(1),
+    servers: serversSchema.min(1),
     pendingMaxBytes: integerSchema(1),
     stallMs: durationSchema,
     connectsAtOnce: z.boolean().optional(),
@@ -56,7 +58,10 @@ const checkSecurity = createArgumentCheck('new ClusterClient', {
   'options.security': optionsSchema({
     token: stringSchema,
     ca: stringSchema,
-    identity: z.object({ kind: nameSchema(['server', 'gateway', 'user']), name: id.optional() }),
+    identity: z.object({
+      kind: nameSchema(['server', 'gateway', 'user']),
+      name: idSchema.optional(),
+    }),
     isGateway: z.boolean(),
     path: stringSchema,
     security: z.object({ mode: stringSchema, tls: stringSchema }),
@@ -71,9 +76,9 @@ const checkQuery = createArgumentCheck('ClusterClient.query', {
     consistency: nameSchema(['lease', 'quorum', 'bounded', 'local']),
     maxStalenessMs: durationSchema.optional(),
     minIndex: integerSchema(0).optional(),
-    server: id.optional(),
+    server: idSchema.optional(),
   }),
-  timeoutMs,
+  timeoutMs: timeoutSchema,
 });
 
 const checkWatch = createArgumentCheck('ClusterClient.watch', {
@@ -87,7 +92,7 @@ const checkWatch = createArgumentCheck('ClusterClient.watch', {
 });
 
 /** The argument checks of each `ClusterClient` method. Each throws an InvalidArgumentError. */
-export const clientChecks = {
+export const clientArgumentChecks = {
   create(options: { readonly security?: unknown }): void {
     checkOptions(options);
     assertSecrets('new ClusterClient', 'options.security', options.security ?? {});
@@ -95,7 +100,10 @@ export const clientChecks = {
   },
   transact: createArgumentCheck('ClusterClient.transact', {
     transaction: z.lazy(() => codecSchema(transactionCodec)),
-    options: optionsSchema({ timeoutMs, idempotency: codecSchema(idempotencyCodec) }),
+    options: optionsSchema({
+      timeoutMs: timeoutSchema,
+      idempotency: codecSchema(idempotencyCodec),
+    }),
   }),
   query(name: string, query: unknown, options: unknown, timeout: unknown): void {
     checkQuery(name, options, timeout);
@@ -108,37 +116,40 @@ export const clientChecks = {
   },
   authorize: createArgumentCheck('ClusterClient.authorize', {
     permission: nameSchema([...permissionNames]),
-    timeoutMs,
+    timeoutMs: timeoutSchema,
   }),
   registerGateway: createArgumentCheck('ClusterClient.registerGateway', {
-    gateway: optionsSchema({ url: stringSchema.optional(), server: id.optional() }),
+    gateway: optionsSchema({ url: stringSchema.optional(), server: idSchema.optional() }),
   }),
-  setSeedServers: createArgumentCheck('ClusterClient.setSeedServers', { servers }),
-  readEntries: createArgumentCheck('ClusterClient.readEntries', { range, timeoutMs }),
+  setSeedServers: createArgumentCheck('ClusterClient.setSeedServers', { servers: serversSchema }),
+  readEntries: createArgumentCheck('ClusterClient.readEntries', {
+    range: journalRangeSchema,
+    timeoutMs: timeoutSchema,
+  }),
   readEntriesAt: createArgumentCheck('ClusterClient.readEntriesAt', {
-    server: id,
-    range,
-    timeoutMs,
+    server: idSchema,
+    range: journalRangeSchema,
+    timeoutMs: timeoutSchema,
   }),
   openWork: createArgumentCheck('ClusterClient.openWork', {
     listener: z.object({ opened: functionSchema, replied: functionSchema }),
   }),
   transferLeadership: createArgumentCheck('ClusterClient.transferLeadership', {
-    to: id.optional(),
-    timeoutMs,
+    to: idSchema.optional(),
+    timeoutMs: timeoutSchema,
   }),
   changeMembers: createArgumentCheck('ClusterClient.changeMembers', {
-    changes: z.array(memberChange),
-    timeoutMs,
+    changes: z.array(memberChangeSchema),
+    timeoutMs: timeoutSchema,
   }),
-  currentConfig: createArgumentCheck('ClusterClient.currentConfig', { timeoutMs }),
+  currentConfig: createArgumentCheck('ClusterClient.currentConfig', { timeoutMs: timeoutSchema }),
   hasDataDirectory: createArgumentCheck('ClusterClient.hasDataDirectory', {
-    member: z.object({ id, directoryId: stringSchema.optional() }),
+    member: z.object({ id: idSchema, directoryId: stringSchema.optional() }),
   }),
-  member: createArgumentCheck('ClusterClient.member', { name: id, timeoutMs }),
+  member: createArgumentCheck('ClusterClient.member', { name: idSchema, timeoutMs: timeoutSchema }),
   describe: createArgumentCheck('ClusterClient.describe', {
-    server: id,
-    timeoutMs,
+    server: idSchema,
+    timeoutMs: timeoutSchema,
     options: optionsSchema({ wantsQueues: z.boolean().optional() }),
   }),
 };

@@ -5,7 +5,7 @@ import { isByteString } from '../../common/codec/byte-string.ts';
 import type { HasLayout, Layout } from '../../common/codec/layout.ts';
 import { optionsSchema, suggestName } from '../../common/errors/arguments.ts';
 
-const schemas = new WeakMap<HasLayout, z.ZodType>();
+const schemaCache = new WeakMap<HasLayout, z.ZodType>();
 
 /**
  * Builds a zod schema that accepts only values that the codec can encode without loss. Encoders do
@@ -13,11 +13,11 @@ const schemas = new WeakMap<HasLayout, z.ZodType>();
  * characters in byte strings.
  */
 export function codecSchema(codec: HasLayout): z.ZodType {
-  const cached = schemas.get(codec);
-  if (cached !== undefined) return cached;
+  const cachedSchema = schemaCache.get(codec);
+  if (cachedSchema !== undefined) return cachedSchema;
   assert(codec.layout !== undefined, 'every request codec must have a layout');
   const schema = buildSchema(codec.layout);
-  schemas.set(codec, schema);
+  schemaCache.set(codec, schema);
   return schema;
 }
 
@@ -30,7 +30,7 @@ export function fieldSchemas({ layout }: HasLayout): Record<string, z.ZodType> {
 
 /** A schema that accepts one of `names`. Its error message suggests the most similar name. */
 export const nameSchema = (names: readonly string[]): z.ZodType =>
-  z.enum(names, { error: ({ input }) => suggest(input, names) });
+  z.enum(names, { error: ({ input }) => formatSuggestion(input, names) });
 
 export function integerSchema(min: number, max = Number.MAX_SAFE_INTEGER): z.ZodType {
   const isValid = (value: number) => Number.isInteger(value) && value >= min && value <= max;
@@ -38,7 +38,7 @@ export function integerSchema(min: number, max = Number.MAX_SAFE_INTEGER): z.Zod
   return z.number({ error }).refine(isValid, { error });
 }
 
-const suggest = (input: unknown, names: readonly string[]): string =>
+const formatSuggestion = (input: unknown, names: readonly string[]): string =>
   suggestName(typeof input === 'string' ? input : '', names);
 
 function buildSchema(layout: Layout): z.ZodType {
@@ -86,11 +86,11 @@ function sizedSchema(
   { min, max }: { readonly min: number; readonly max: number },
   measure: (value: unknown) => number,
 ): z.ZodType {
-  const bounds = max === Number.MAX_SAFE_INTEGER ? '' : ` of ${min} to ${max} bytes`;
+  const sizeSuffix = max === Number.MAX_SAFE_INTEGER ? '' : ` of ${min} to ${max} bytes`;
   return z.custom(value => {
     const sizeBytes = measure(value);
     return sizeBytes >= min && sizeBytes <= max;
-  }, `expected ${kind}${bounds}`);
+  }, `expected ${kind}${sizeSuffix}`);
 }
 
 function unionSchema({ tag, variants }: Extract<Layout, { type: 'union' }>): z.ZodType {
@@ -101,7 +101,7 @@ function unionSchema({ tag, variants }: Extract<Layout, { type: 'union' }>): z.Z
   return z.discriminatedUnion(tag, [first, ...rest], {
     error: ({ code, input }) =>
       code === 'invalid_union'
-        ? suggest((input as Record<string, unknown>)[tag], [...variants.keys()])
+        ? formatSuggestion((input as Record<string, unknown>)[tag], [...variants.keys()])
         : `expected an object with "${tag}"`,
   });
 }

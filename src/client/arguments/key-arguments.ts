@@ -5,9 +5,13 @@ import { queryCodec } from '../../machines/runtime/query.ts';
 import { createArgumentCheck, durationSchema } from './client-arguments.ts';
 import { fieldSchemas, integerSchema } from './codec-schema.ts';
 
-const key = stringSchema;
-const revision = integerSchema(0);
-const selectorFields = { prefix: key.optional(), start: key.optional(), end: key.optional() };
+const keySchema = stringSchema;
+const revisionSchema = integerSchema(0);
+const selectorFields = {
+  prefix: keySchema.optional(),
+  start: keySchema.optional(),
+  end: keySchema.optional(),
+};
 type Selector = { readonly [Name in keyof typeof selectorFields]?: unknown };
 
 /** The fields of a `keys.range` query, all optional. */
@@ -19,7 +23,7 @@ const allKeysHint = "to select all keys, pass { start: '', end: '' }";
  * Lists the selector fields that are explicitly set to undefined, which usually means that the
  * caller passed an unset variable.
  */
-const undefinedFields = (selector: Selector): string[] =>
+const listUndefinedFields = (selector: Selector): string[] =>
   (['prefix', 'start', 'end'] as const).filter(
     name => name in selector && selector[name] === undefined,
   );
@@ -29,7 +33,7 @@ function findSelectorProblem(selector: Selector): string | undefined {
   if (selector.prefix !== undefined) {
     return hasBound ? 'expected either "prefix" or "start" and "end", not both' : undefined;
   }
-  const [unsetField] = undefinedFields(selector);
+  const [unsetField] = listUndefinedFields(selector);
   return hasBound || unsetField === undefined
     ? undefined
     : `but "${unsetField}" is undefined; ${allKeysHint}`;
@@ -39,7 +43,7 @@ function findDeleteProblem(selector: Selector): string | undefined {
   const { prefix, start, end } = selector;
   if (prefix || (start === '' && end === '')) return undefined;
   if (!start && !end) return `expected a non-empty "prefix", "start" or "end"; ${allKeysHint}`;
-  const unsetField = undefinedFields(selector).find(name => name !== 'prefix');
+  const unsetField = listUndefinedFields(selector).find(name => name !== 'prefix');
   return unsetField === undefined
     ? undefined
     : `but "${unsetField}" is undefined; pass '' for no bound`;
@@ -53,7 +57,7 @@ const toRefinement =
   };
 
 /** The argument checks of each `TextKeys` method. Each throws an InvalidArgumentError. */
-export const keyChecks = {
+export const keyArgumentChecks = {
   create: createArgumentCheck('new TextKeys', {
     client: z.custom(
       value => typeof value === 'object' && value !== null && 'transact' in value,
@@ -62,11 +66,11 @@ export const keyChecks = {
     options: optionsSchema({ timeoutMs: durationSchema }),
   }),
   get: createArgumentCheck('TextKeys.get', {
-    key,
-    options: optionsSchema({ revision: revision.optional() }),
+    key: keySchema,
+    options: optionsSchema({ revision: revisionSchema.optional() }),
   }),
   set: createArgumentCheck('TextKeys.set', {
-    key,
+    key: keySchema,
     value: stringSchema,
     options: optionsSchema({
       ttlMs: integerSchema(1, ttlMaxMs).optional(),
@@ -74,14 +78,17 @@ export const keyChecks = {
       prev: z.boolean().optional(),
     }),
   }),
-  delete: createArgumentCheck('TextKeys.delete', { key }),
+  delete: createArgumentCheck('TextKeys.delete', { key: keySchema }),
   deleteRange: createArgumentCheck('TextKeys.deleteRange', {
     range: optionsSchema(selectorFields)
       .superRefine(toRefinement(findSelectorProblem))
       .superRefine(toRefinement(findDeleteProblem)),
   }),
-  compact: createArgumentCheck('TextKeys.compact', { revision }),
-  add: createArgumentCheck('TextKeys.add', { key, by: integerSchema(Number.MIN_SAFE_INTEGER) }),
+  compact: createArgumentCheck('TextKeys.compact', { revision: revisionSchema }),
+  add: createArgumentCheck('TextKeys.add', {
+    key: keySchema,
+    by: integerSchema(Number.MIN_SAFE_INTEGER),
+  }),
   list: createArgumentCheck('TextKeys.list', {
     prefix: z.string("expected a string; '' lists all keys"),
   }),

@@ -37,7 +37,7 @@ export type BackupStream = {
   readonly parts: AsyncIterable<BackupItem>;
 };
 
-type Replies = AsyncIterator<Reply>;
+type ReplyIterator = AsyncIterator<Reply>;
 
 /** Starts streaming a backup from the leader. Rejects with a ClusterError. */
 export async function openBackup(
@@ -47,7 +47,7 @@ export async function openBackup(
 ): Promise<BackupStream> {
   let stream: ClientReadableStream<Reply> | undefined;
   let leader: ServerConnection | undefined;
-  let replies: Replies | undefined;
+  let replies: ReplyIterator | undefined;
   const { header } = await calls.callLeader(timeoutMs, (connection, attemptMs) => {
     stream?.cancel();
     leader = connection;
@@ -73,16 +73,16 @@ export async function openBackup(
   return { header: metadata, parts: streamParts(metadata, replies, leader, directory) };
 }
 
-function iterateReplies(stream: ClientReadableStream<Reply>): Replies {
+function iterateReplies(stream: ClientReadableStream<Reply>): ReplyIterator {
   // The iterator reports errors. This listener keeps a cancelled stream from crashing the process.
   stream.on('error', () => undefined);
-  return stream[Symbol.asyncIterator]() as Replies;
+  return stream[Symbol.asyncIterator]() as ReplyIterator;
 }
 
 /** Streams the state from the leader, then the journal entries, which any server can supply. */
 async function* streamParts(
   metadata: BackupStreamHeader,
-  replies: Replies,
+  replies: ReplyIterator,
   leader: ServerConnection,
   directory: ServerDirectory,
 ): AsyncGenerator<BackupItem> {
@@ -98,7 +98,7 @@ async function* streamParts(
 
 async function* streamJournal(
   { firstSeq, lastSeq, position }: BackupStreamHeader,
-  leader: { readonly id: string; readonly replies: Replies },
+  leader: { readonly id: string; readonly replies: ReplyIterator },
   directory: ServerDirectory,
 ): AsyncGenerator<BackupItem> {
   /** The error of each server that has failed since the last progress. */
@@ -118,16 +118,16 @@ async function* streamJournal(
       errors.set(source.id, (error as Error).message);
     }
     if (nextSeq > lastSeq) return;
-    const fallback = directory.connections.find(({ id }) => !errors.has(id));
-    if (fallback === undefined) throw unreadableError(nextSeq, lastSeq, errors);
+    const fallbackServer = directory.connections.find(({ id }) => !errors.has(id));
+    if (fallbackServer === undefined) throw unreadableError(nextSeq, lastSeq, errors);
     const range = { fromSeq: nextSeq, throughSeq: lastSeq, appliedIndex: position.index };
-    source = { id: fallback.id, replies: iterateReplies(fallback.backup(range)) };
+    source = { id: fallbackServer.id, replies: iterateReplies(fallbackServer.backup(range)) };
   }
 }
 
 function throwIfDenied(error: unknown): void {
-  const refused = readAccessStatus(error);
-  if (refused !== undefined && isDenial(refused)) throw refusalError(refused);
+  const refusal = readAccessStatus(error);
+  if (refusal !== undefined && isDenial(refusal)) throw refusalError(refusal);
 }
 
 function unreadableError(
@@ -146,7 +146,7 @@ function unreadableError(
  * Yields backup items until the server ends the section. Throws if they do not match the totals
  * that the server reports at the end.
  */
-async function* readSection(replies: Replies): AsyncGenerator<BackupItem> {
+async function* readSection(replies: ReplyIterator): AsyncGenerator<BackupItem> {
   const assembler = new ChunkAssembler();
   const counter = new BackupCounter();
   for (;;) {
@@ -166,7 +166,7 @@ async function* readSection(replies: Replies): AsyncGenerator<BackupItem> {
   }
 }
 
-async function nextReply(replies: Replies, timeoutMs: number): Promise<Reply> {
+async function nextReply(replies: ReplyIterator, timeoutMs: number): Promise<Reply> {
   const cancelTimer = new AbortController();
   const result = await Promise.race([
     replies.next(),

@@ -41,13 +41,13 @@ export async function fetchClusterView(
   options: { readonly wantsQueues?: boolean } = {},
 ): Promise<ClusterView> {
   const legacyServers: string[] = [];
-  const causes: string[] = [];
+  const unreachableCauses: string[] = [];
   const describeAll = (servers: readonly ServerAddress[]) =>
     Promise.all(
       servers.map(({ id }) =>
         client.describe(id, describeTimeoutMs, options).catch((error: unknown) => {
           if (isLegacyRejection(error)) legacyServers.push(id);
-          if (hasKnownCause(error, id)) causes.push(error.message);
+          if (hasKnownCause(error, id)) unreachableCauses.push(error.message);
           return undefined;
         }),
       ),
@@ -60,10 +60,13 @@ export async function fetchClusterView(
   );
   responses.push(...(await describeAll(newServers)));
   const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
-  const merged = mergeViews(client.servers, descriptions);
+  const mergedView = mergeViews(client.servers, descriptions);
   const view = {
-    ...merged,
-    reason: [merged.reason, ...causes.sort((a, b) => a.localeCompare(b)).slice(0, 1)].join('; '),
+    ...mergedView,
+    reason: [
+      mergedView.reason,
+      ...unreachableCauses.sort((a, b) => a.localeCompare(b)).slice(0, 1),
+    ].join('; '),
   };
   if (view.leader !== undefined || legacyServers.length === 0) return view;
   const names = legacyServers.sort((a, b) => a.localeCompare(b)).join(', ');
@@ -89,16 +92,16 @@ export function mergeViews(
   servers: readonly ServerAddress[],
   descriptions: readonly ServerDescription[],
 ): ClusterView {
-  const config = newestConfig(descriptions);
+  const config = findNewestConfig(descriptions);
   const leader = findLeader(descriptions);
   const members = servers.map(server => buildMemberView(server, config, descriptions, leader));
   const freshestServer =
-    leader ?? descriptions.toSorted((a, b) => appliedIndex(b) - appliedIndex(a))[0];
-  const outage = freshestServer?.upgradeOutage;
+    leader ?? descriptions.toSorted((a, b) => getAppliedIndex(b) - getAppliedIndex(a))[0];
+  const upgradeOutage = freshestServer?.upgradeOutage;
   return {
     ...assessHealth(members, leader?.server),
-    ...(outage === undefined ? {} : { health: 'RED', reason: outage, survives: 0 }),
-    hasUpgradeOutage: outage !== undefined,
+    ...(upgradeOutage === undefined ? {} : { health: 'RED', reason: upgradeOutage, survives: 0 }),
+    hasUpgradeOutage: upgradeOutage !== undefined,
     term: Math.max(0, ...members.map(({ fact }) => fact?.term ?? 0)),
     leader: leader?.server,
     commitIndex: Math.max(0, ...members.map(({ fact }) => fact?.commit.index ?? 0)),
@@ -115,9 +118,9 @@ export function mergeViews(
   };
 }
 
-const appliedIndex = ({ facts }: ServerDescription): number => facts[0]?.fact.applied ?? 0;
+const getAppliedIndex = ({ facts }: ServerDescription): number => facts[0]?.fact.applied ?? 0;
 
-const newestConfig = (descriptions: readonly ServerDescription[]): Config | undefined =>
+const findNewestConfig = (descriptions: readonly ServerDescription[]): Config | undefined =>
   descriptions
     .flatMap(({ config }) => (config === undefined ? [] : [config]))
     .sort((a, b) => compareConfigIds(b.id, a.id))[0];
@@ -185,9 +188,12 @@ const getTerm = ({ facts }: ServerDescription): number => facts[0]?.fact.term ??
 
 /** Lists pending changes from the configuration files, merging identical reports. */
 function listPendingChanges(descriptions: readonly ServerDescription[]): string[] {
-  const reporters = new Map<string, string[]>();
+  const serversByChange = new Map<string, string[]>();
   for (const { server, openChanges } of descriptions) {
-    for (const text of openChanges) reporters.set(text, [...(reporters.get(text) ?? []), server]);
+    for (const text of openChanges)
+      serversByChange.set(text, [...(serversByChange.get(text) ?? []), server]);
   }
-  return [...reporters].map(([text, servers]) => `${text} (reported by ${servers.join(', ')})`);
+  return [...serversByChange].map(
+    ([text, servers]) => `${text} (reported by ${servers.join(', ')})`,
+  );
 }

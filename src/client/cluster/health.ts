@@ -1,6 +1,6 @@
 import { quorumSize } from '../../consensus/state/quorum.ts';
 import type { MemberView } from './member-view.ts';
-import { quotaWarnings } from './memory-status.ts';
+import { listQuotaWarnings } from './memory-status.ts';
 
 /** GREEN: healthy. YELLOW: available but degraded. RED: unavailable. */
 export type Health = 'GREEN' | 'YELLOW' | 'RED';
@@ -38,10 +38,10 @@ export function assessHealth(
     return { health: 'RED', reason: joinReasons(text, reason), survives: 0 };
   }
   const healthyVoters = followingVoters.filter(canVoteAndStore);
-  const survives = Math.max(0, healthyVoters.length - quorumSize(voters.length));
-  if (problems.length > 0) return { health: 'YELLOW', reason, survives };
-  const servers = voters.length === 1 ? 'the server is' : `all ${voters.length} servers are`;
-  return { health: 'GREEN', reason: `${servers} healthy`, survives };
+  const tolerableFailures = Math.max(0, healthyVoters.length - quorumSize(voters.length));
+  if (problems.length > 0) return { health: 'YELLOW', reason, survives: tolerableFailures };
+  const serversPhrase = voters.length === 1 ? 'the server is' : `all ${voters.length} servers are`;
+  return { health: 'GREEN', reason: `${serversPhrase} healthy`, survives: tolerableFailures };
 }
 
 /** A voter adds fault tolerance only if it can both vote and persist entries. */
@@ -51,13 +51,13 @@ const canVoteAndStore = ({ isRecovering, isDiskFull, fact }: MemberView): boolea
 /** Formats the cluster's health as a one-line summary. */
 export function formatHealth({ health, reason, survives }: HealthReport): string {
   if (health === 'RED') return `RED: ${reason}`;
-  const more = health === 'YELLOW' ? 'more ' : '';
-  if (survives === 0) return `${health}: ${reason}; no ${more}server may fail`;
-  return `${health}: ${reason}; ${survives} ${more}may fail`;
+  const moreQualifier = health === 'YELLOW' ? 'more ' : '';
+  if (survives === 0) return `${health}: ${reason}; no ${moreQualifier}server may fail`;
+  return `${health}: ${reason}; ${survives} ${moreQualifier}may fail`;
 }
 
-const joinReasons = (first: string, more: string): string =>
-  more === '' ? first : `${first}; ${more}`;
+const joinReasons = (first: string, extraReason: string): string =>
+  extraReason === '' ? first : `${first}; ${extraReason}`;
 
 function describeMissingLeader(members: readonly MemberView[]): string {
   const follower = members.find(({ reachable, fact }) => reachable && fact?.leader !== undefined);
@@ -82,7 +82,7 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
     ...(fact?.isDiskStalled === true ? ['has a stalled disk'] : []),
     ...(member.isDiskFull ? ['has a full disk and cannot accept writes as leader'] : []),
     ...describeCorruption(member),
-    ...quotaWarnings(member.figures),
+    ...listQuotaWarnings(member.figures),
     ...(member.machineProblems ?? []),
     ...(member.timingProblem === undefined ? [] : [member.timingProblem]),
   ];
@@ -97,8 +97,8 @@ function describeCorruption({ damagedFiles }: MemberView): string[] {
   if (damagedFiles.length === 0) return [];
   const listedFiles = damagedFiles.slice(0, listedFilesMax).join(', ');
   const omittedCount = damagedFiles.length - listedFilesMax;
-  const rest = omittedCount > 0 ? ` and ${omittedCount} more` : '';
-  return [`has corrupt files (${listedFiles}${rest})`];
+  const omittedSuffix = omittedCount > 0 ? ` and ${omittedCount} more` : '';
+  return [`has corrupt files (${listedFiles}${omittedSuffix})`];
 }
 
 /** Reports a member that is unreachable, partitioned or not participating. */
@@ -125,10 +125,10 @@ function formatProblems(
     .join('; ');
 }
 
-const plurals: Readonly<Record<string, string>> = {
+const pluralVerbs: Readonly<Record<string, string>> = {
   has: 'have',
   is: 'are',
 };
 
 /** Pluralizes the verb at the start of a problem description. */
-const pluralize = (text: string): string => text.replace(/^\w+/, verb => plurals[verb] ?? verb);
+const pluralize = (text: string): string => text.replace(/^\w+/, verb => pluralVerbs[verb] ?? verb);

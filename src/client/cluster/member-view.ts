@@ -104,8 +104,8 @@ function isFollowing(id: string, leader: ServerDescription | undefined): boolean
   const { fact, ageMs } = entry;
   if (fact.term !== leaderEntry.fact.term) return false;
   // A server that has just voted has not seen a heartbeat round of the new term yet.
-  const seenAgeMs = fact.seen.term === leaderEntry.fact.term ? fact.seenAgeMs : 0;
-  return ageMs + seenAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;
+  const lastRoundAgeMs = fact.seen.term === leaderEntry.fact.term ? fact.seenAgeMs : 0;
+  return ageMs + lastRoundAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;
 }
 
 const findNewestGossip = (
@@ -124,10 +124,10 @@ function describeTimingMismatch(
   if (timing === undefined || leaderTiming === undefined) return undefined;
   const differingSettings = timingNames.filter(name => timing[name] !== leaderTiming[name]);
   if (differingSettings.length === 0) return undefined;
-  const parts = differingSettings.map(
+  const mismatches = differingSettings.map(
     name => `${name} ${timing[name]} instead of ${leaderTiming[name]}`,
   );
-  return `has different timing settings from the leader (${parts.join(', ')})`;
+  return `has different timing settings from the leader (${mismatches.join(', ')})`;
 }
 
 const timingNames = ['heartbeatIntervalMs', 'electionTimeoutMs', 'leaseMs'] as const;

@@ -1,7 +1,7 @@
 import { mebibyte } from '../../common/types.ts';
 import { findMetric, type MachineMetric } from '../../machines/runtime/metrics.ts';
 
-const warningFraction = 0.8;
+const quotaWarningFraction = 0.8;
 
 export type MemoryStatus = {
   readonly usedBytes: number;
@@ -15,17 +15,17 @@ export function readMemoryStatus(metrics: readonly MachineMetric[]): MemoryStatu
   const quotaBytes = findMetric(metrics, 'memory', 'quotaBytes');
   if (quotaBytes === 0) return undefined;
   const usedBytes = findMetric(metrics, 'memory', 'usedBytes');
-  return { usedBytes, quotaBytes, isNearQuota: usedBytes >= warningFraction * quotaBytes };
+  return { usedBytes, quotaBytes, isNearQuota: usedBytes >= quotaWarningFraction * quotaBytes };
 }
 
 /**
  * Returns health warnings about the memory quota, as phrases to which the caller prepends the
  * server's name.
  */
-export function quotaWarnings(metrics: readonly MachineMetric[]): string[] {
+export function listQuotaWarnings(metrics: readonly MachineMetric[]): string[] {
   const status = readMemoryStatus(metrics);
   if (!status?.isNearQuota) return [];
   const percent = Math.floor((100 * status.usedBytes) / status.quotaBytes);
-  const quota = `the memory quota of ${Math.round(status.quotaBytes / mebibyte)} MiB`;
-  return [`has used ${percent} % of ${quota} (writes that would exceed it are rejected)`];
+  const quotaText = `the memory quota of ${Math.round(status.quotaBytes / mebibyte)} MiB`;
+  return [`has used ${percent} % of ${quotaText} (writes that would exceed it are rejected)`];
 }

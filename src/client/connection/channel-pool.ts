@@ -2,16 +2,16 @@ import type { EventEmitter } from 'node:events';
 import { type CallProperties, type StatusObject, status } from '@grpc/grpc-js';
 import type { Endpoint } from '../../common/addresses.ts';
 import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
-import { streamsMax, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import { concurrentStreamsMax, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import {
-  type Dial,
+  type DialCredentials,
   describeTlsFailure,
   onDialChange,
   prepareChannel,
 } from '../../transport/grpc/dialer.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 
-type Target = Endpoint & { readonly id: string };
+type ServerEndpoint = Endpoint & { readonly id: string };
 type Call = CallProperties<unknown, unknown>['call'];
 type Channel = { readonly client: ClientToServerClient; streamCount: number };
 
@@ -19,13 +19,15 @@ type Channel = { readonly client: ClientToServerClient; streamCount: number };
  * Maximum number of long-lived streams per gRPC channel. The other half of the channel's HTTP/2
  * streams is reserved for reads and writes.
  */
-const longStreamsMax = streamsMax / 2;
+const longLivedStreamsMax = concurrentStreamsMax / 2;
 
-/** The channels to one server. They are replaced when the security mode or a certificate changes. */
+/**
+ * The channels to one server. They are replaced when the security mode or a certificate changes.
+ */
 export class ChannelPool {
-  readonly #target: Target;
-  readonly #dial: Dial | undefined;
-  readonly #calls = new Set<Call>();
+  readonly #target: ServerEndpoint;
+  readonly #dialOptions: DialCredentials | undefined;
+  readonly #activeCalls = new Set<Call>();
   readonly #unsubscribe: (() => void) | undefined;
   /**
    * The gRPC channels for job claim streams and backup streams. The first also carries ordinary
@@ -35,9 +37,9 @@ export class ChannelPool {
   #watchChannels: Channel[] = [];
   #tlsFailure: string | undefined;
 
-  constructor(target: Target, dial: Dial | undefined) {
+  constructor(target: ServerEndpoint, dial: DialCredentials | undefined) {
     this.#target = target;
-    this.#dial = dial;
+    this.#dialOptions = dial;
     this.#channels = [{ client: this.#connect(), streamCount: 0 }];
     this.#unsubscribe = onDialChange(dial, () => this.#replaceChannels());
   }
@@ -67,7 +69,7 @@ export class ChannelPool {
     open: (client: ClientToServerClient) => Stream,
     channels: Channel[] = this.#channels,
   ): Stream {
-    const availableChannel = channels.find(({ streamCount }) => streamCount < longStreamsMax);
+    const availableChannel = channels.find(({ streamCount }) => streamCount < longLivedStreamsMax);
     const channel = availableChannel ?? { client: this.#connect(), streamCount: 0 };
     if (availableChannel === undefined) channels.push(channel);
     const stream = open(channel.client);
@@ -87,7 +89,7 @@ export class ChannelPool {
   }
 
   #replaceChannels(): void {
-    const calls = [...this.#calls];
+    const calls = [...this.#activeCalls];
     this.#closeChannels();
     this.#channels = [{ client: this.#connect(), streamCount: 0 }];
     this.#watchChannels = [];
@@ -98,20 +100,20 @@ export class ChannelPool {
   }
 
   #connect(): ClientToServerClient {
-    const [credentials, options] = prepareChannel(this.#target.id, this.#dial);
+    const [credentials, options] = prepareChannel(this.#target.id, this.#dialOptions);
     return new ClientToServer(toGrpcAddress(this.#target), credentials, {
       ...options,
       callInvocationTransformer: (properties: CallProperties<unknown, unknown>) => {
-        this.#track(properties.call);
+        this.#trackCall(properties.call);
         return properties;
       },
     });
   }
 
-  #track(call: Call): void {
-    this.#calls.add(call);
+  #trackCall(call: Call): void {
+    this.#activeCalls.add(call);
     call.once('status', (result: StatusObject) => {
-      this.#calls.delete(call);
+      this.#activeCalls.delete(call);
       const clearsTlsFailure = result.code === status.OK || result.details.includes('ECONNREFUSED');
       this.#tlsFailure = clearsTlsFailure
         ? undefined

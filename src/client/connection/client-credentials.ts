@@ -24,8 +24,9 @@ export type ClientAccess = {
  */
 export type ClientSecurity = ClientAccess & CredentialSource;
 
-const malformedMessage = 'the token is malformed: expected grt_ID_SECRET, 64 characters in total';
-const plaintextMessage =
+const malformedTokenMessage =
+  'the token is malformed: expected grt_ID_SECRET, 64 characters in total';
+const tokenNeedsTlsMessage =
   'a token is sent only over TLS, but security is off in the configuration; ' +
   'use the configuration or the CA of the secured cluster, or omit the token';
 
@@ -42,12 +43,13 @@ export class ClientCredentials {
    */
   constructor(security: ClientSecurity, forwardingStore?: CredentialStore) {
     const { token, ca, identity, isGateway } = security;
-    if (token !== undefined && !isTokenWellFormed(token)) throw new StartupError(malformedMessage);
+    if (token !== undefined && !isTokenWellFormed(token))
+      throw new StartupError(malformedTokenMessage);
     this.store = forwardingStore ?? new CredentialStore(security, { ca, identity });
     this.hasToken = token !== undefined || forwardingStore !== undefined;
     if (this.hasToken && this.store.current.tls === undefined) {
       this.store.close();
-      throw new StartupError(plaintextMessage);
+      throw new StartupError(tokenNeedsTlsMessage);
     }
     if (token !== undefined) this.#metadata.set('authorization', `Bearer ${token}`);
     if (isGateway === true) this.#metadata.set(gatewayMetadataKey, '1');
@@ -60,7 +62,7 @@ export class ClientCredentials {
 
 /** Throws a ClusterError unless a client with these credentials can forward the token. */
 export function assertForwardable(token: string, credentials: ClientCredentials | undefined): void {
-  if (!isTokenWellFormed(token)) throw new ClusterError('unauthenticated', malformedMessage);
+  if (!isTokenWellFormed(token)) throw new ClusterError('unauthenticated', malformedTokenMessage);
   if (credentials?.store.current.tls === undefined)
-    throw new ClusterError('unauthenticated', plaintextMessage);
+    throw new ClusterError('unauthenticated', tokenNeedsTlsMessage);
 }

@@ -34,13 +34,13 @@ export class ClusterIdentity {
     for (const server of this.#reportedIds.keys()) {
       if (!servers.includes(server)) this.#reportedIds.delete(server);
     }
-    const [topVote] = [...this.#countVotes()].sort(([, a], [, b]) => b - a);
-    if (topVote === undefined || topVote[0] === this.#clusterId) return false;
-    const isMajority = topVote[1] > servers.length / 2;
+    const [mostReportedId] = [...this.#countVotes()].sort(([, a], [, b]) => b - a);
+    if (mostReportedId === undefined || mostReportedId[0] === this.#clusterId) return false;
+    const isMajority = mostReportedId[1] > servers.length / 2;
     // If no cluster ID is known and all requests have finished, the most common ID wins. Replacing
     // a known ID takes a majority of the servers.
     const hasEnoughVotes = isMajority || (isFinal && !this.isKnown);
-    if (hasEnoughVotes) [this.#clusterId] = topVote;
+    if (hasEnoughVotes) [this.#clusterId] = mostReportedId;
     return hasEnoughVotes;
   }
 

@@ -26,7 +26,7 @@ const responseMarginMs = 100;
  * Exponential backoff between searches. Without it, probes from thousands of clients could keep the
  * servers too busy to elect a leader.
  */
-const backoffMs = { first: 50, growth: 1.25, max: 1000 };
+const searchBackoff = { first: 50, growth: 1.25, max: 1000 };
 /** The backoff resets after this long without a search. */
 const backoffResetMs = 5000;
 
@@ -44,7 +44,7 @@ type ProbeResult = {
  */
 export class LeaderFinder {
   readonly #directory: ServerDirectory;
-  #search: Promise<ServerConnection | undefined> | undefined;
+  #pendingSearch: Promise<ServerConnection | undefined> | undefined;
   /** Number of searches since the backoff was reset. */
   #searchCount = 0;
   #searchedAtMs = Number.NEGATIVE_INFINITY;
@@ -66,30 +66,37 @@ export class LeaderFinder {
   }
 
   /**
-   * Returns the connection to `successor` if it is known, or else to the leader with the highest
+   * Returns the connection to `leaderHint` if it is known, or else to the leader with the highest
    * term. Without a leader, returns another server, whose refusal will give the reason. Returns
    * undefined only if there are no servers or the search exceeds `remainingMs`.
    */
-  find(successor?: string, remainingMs?: number): Promise<ServerConnection | undefined> {
-    const hintedConnection = this.#directory.connections.find(({ id }) => id === successor);
+  find(leaderHint?: string, remainingMs?: number): Promise<ServerConnection | undefined> {
+    const hintedConnection = this.#directory.connections.find(({ id }) => id === leaderHint);
     if (hintedConnection !== undefined) return Promise.resolve(hintedConnection);
-    this.#search ??= this.#searchForLeader().finally(() => {
-      this.#search = undefined;
+    this.#pendingSearch ??= this.#searchForLeader().finally(() => {
+      this.#pendingSearch = undefined;
     });
-    if (remainingMs === undefined) return this.#search;
-    return Promise.race([this.#search, wait(remainingMs, undefined, { ref: false })]);
+    if (remainingMs === undefined) return this.#pendingSearch;
+    return Promise.race([this.#pendingSearch, wait(remainingMs, undefined, { ref: false })]);
   }
 
   async #searchForLeader(): Promise<ServerConnection | undefined> {
     const { connections } = this.#directory;
     const results = await probeAll(connections, this.#nextBackoffMs());
     const [leader] = results
-      .filter(({ leadsTerm }) => leadsTerm !== undefined)
+      .filter(({ leadsTerm: leaderTerm }) => leaderTerm !== undefined)
       .sort((a, b) => (b.leadsTerm ?? 0) - (a.leadsTerm ?? 0));
-    const responded = results.map(({ connection }) => connection.id);
-    const silent = connections.map(({ id }) => id).filter(id => !responded.includes(id));
+    const respondingIds = results.map(({ connection }) => connection.id);
+    const unresponsiveIds = connections
+      .map(({ id }) => id)
+      .filter(id => !respondingIds.includes(id));
     const isBootstrapped = results.some(result => result.isBootstrapped);
-    this.#lastSearch = { leader: leader?.connection.id, responded, silent, isBootstrapped };
+    this.#lastSearch = {
+      leader: leader?.connection.id,
+      responded: respondingIds,
+      silent: unresponsiveIds,
+      isBootstrapped,
+    };
     if (leader !== undefined) {
       this.#searchCount = 0;
       return leader.connection;
@@ -107,7 +114,7 @@ export class LeaderFinder {
     this.#searchCount += 1;
     this.#searchedAtMs = nowMs;
     if (this.#searchCount === 1) return 0;
-    const { first, growth, max } = backoffMs;
+    const { first, growth, max } = searchBackoff;
     // Jitter spreads out clients that lost the same leader.
     return Math.min(max, first * growth ** (this.#searchCount - 2)) * (0.5 + Math.random() / 2);
   }
@@ -121,19 +128,19 @@ function probeAll(
   connections: readonly ServerConnection[],
   minDurationMs: number,
 ): Promise<readonly ProbeResult[]> {
-  const leadsWithinMs = minDurationMs === 0 ? 0 : Math.max(electionWaitMs, minDurationMs);
-  const timeoutMs = leadsWithinMs === 0 ? probeTimeoutMs : leadsWithinMs + responseMarginMs;
+  const longPollMs = minDurationMs === 0 ? 0 : Math.max(electionWaitMs, minDurationMs);
+  const timeoutMs = longPollMs === 0 ? probeTimeoutMs : longPollMs + responseMarginMs;
   return new Promise(resolve => {
     const results: ProbeResult[] = [];
     const finish = (): void => resolve(results);
     const timers = [setTimeout(finish, timeoutMs)];
-    const options = { isBrief: true, leadsWithinMs };
+    const options = { isBrief: true, leadsWithinMs: longPollMs };
     const probes = connections.map(async connection => {
       const reply = await connection.describe(timeoutMs, options);
-      const leadsTerm = getLeaderTerm(reply);
+      const leaderTerm = getLeaderTerm(reply);
       const isBootstrapped = Boolean(reply.description?.config);
-      results.push({ connection, leadsTerm, isBootstrapped });
-      if (leadsTerm !== undefined) timers.push(setTimeout(finish, successorWaitMs));
+      results.push({ connection, leadsTerm: leaderTerm, isBootstrapped });
+      if (leaderTerm !== undefined) timers.push(setTimeout(finish, successorWaitMs));
     });
     Promise.allSettled([...probes, wait(minDurationMs)])
       .finally(() => {

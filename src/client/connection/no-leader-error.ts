@@ -21,24 +21,25 @@ export function createNoLeaderError(
   tlsFailure?: string,
 ): ClusterError {
   if (search?.leader === undefined)
-    return new ClusterError('noLeader', withCause(explainNoLeader(search), tlsFailure));
+    return new ClusterError('noLeader', appendCause(explainNoLeader(search), tlsFailure));
   return new ClusterError('overloaded', `the leader ${search.leader} did not respond in time`);
 }
 
-export const withCause = (message: string, cause: string | undefined): string =>
+export const appendCause = (message: string, cause: string | undefined): string =>
   cause === undefined ? message : `${message} (${cause})`;
 
 function explainNoLeader(search: LeaderSearch | undefined): string {
   if (search === undefined) return 'no server has responded yet';
   const { responded, silent, isBootstrapped } = search;
-  const missing = silent.join(', ');
-  if (responded.length === 0) return `no leader was found in time: none of ${missing} responded`;
+  const unresponsiveNames = silent.join(', ');
+  if (responded.length === 0)
+    return `no leader was found in time: none of ${unresponsiveNames} responded`;
   if (!isBootstrapped) {
-    const suffix = silent.length === 0 ? '' : `: waiting for ${missing}`;
+    const suffix = silent.length === 0 ? '' : `: waiting for ${unresponsiveNames}`;
     return `the cluster is not bootstrapped yet${suffix}`;
   }
   if (responded.length < quorumSize(responded.length + silent.length)) {
-    return `no leader was found in time: no quorum, cannot reach ${missing}`;
+    return `no leader was found in time: no quorum, cannot reach ${unresponsiveNames}`;
   }
   return `no leader was found in time: ${responded.join(', ')} responded but have not elected one`;
 }

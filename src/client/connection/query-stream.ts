@@ -23,17 +23,17 @@ type PendingQuery = {
  * stream is opened on demand, and reopened by the next query after a failure.
  */
 export class QueryStream {
-  readonly #open: () => Call;
-  readonly #cluster: () => NamedCluster;
-  #pending = new Map<number, PendingQuery>();
+  readonly #openCall: () => Call;
+  readonly #getCluster: () => NamedCluster;
+  #pendingQueries = new Map<number, PendingQuery>();
   #unsentIds: number[] = [];
   #lastId = 0;
   #call: Call | undefined;
   #isClosed = false;
 
   constructor(open: () => Call, cluster: () => NamedCluster) {
-    this.#open = open;
-    this.#cluster = cluster;
+    this.#openCall = open;
+    this.#getCluster = cluster;
   }
 
   /** Rejects with a ServiceError when the stream is lost; with an Error when time runs out. */
@@ -45,7 +45,7 @@ export class QueryStream {
       const expire = (): void => this.#takePending(id)?.reject(new Error('the query timed out'));
       const timer = setTimeout(expire, timeoutMs);
       const deadlineMs = Date.now() + timeoutMs;
-      this.#pending.set(id, { query, deadlineMs, timer, resolve, reject });
+      this.#pendingQueries.set(id, { query, deadlineMs, timer, resolve, reject });
       if (this.#unsentIds.push(id) === 1) setImmediate(() => this.#send());
     });
   }
@@ -54,46 +54,46 @@ export class QueryStream {
     this.#isClosed = true;
     const call = this.#call;
     this.#call = undefined;
-    for (const id of [...this.#pending.keys()]) this.#takePending(id)?.reject(closedError());
+    for (const id of [...this.#pendingQueries.keys()]) this.#takePending(id)?.reject(closedError());
     call?.cancel();
   }
 
   #send(): void {
     const nowMs = Date.now();
     const queries = this.#unsentIds.flatMap(id => {
-      const pending = this.#pending.get(id);
-      return pending === undefined
+      const pendingQuery = this.#pendingQueries.get(id);
+      return pendingQuery === undefined
         ? []
-        : [{ id, leftMs: pending.deadlineMs - nowMs, query: pending.query }];
+        : [{ id, leftMs: pendingQuery.deadlineMs - nowMs, query: pendingQuery.query }];
     });
     this.#unsentIds = [];
     if (queries.length === 0) return;
     this.#call ??= this.#connect();
-    this.#call.write({ queries, ...this.#cluster() });
+    this.#call.write({ queries, ...this.#getCluster() });
   }
 
   #connect(): Call {
-    const call = this.#open();
+    const call = this.#openCall();
     call.on('data', ({ replies }: QueriesReply) => {
-      for (const reply of replies) this.#settle(reply);
+      for (const reply of replies) this.#resolveQuery(reply);
     });
     call.on('error', error => this.#onStreamFailure(call, error));
     call.on('end', () => this.#onStreamFailure(call, new Error('the server has ended the stream')));
     return call;
   }
 
-  #settle({ id, reply, failure }: NumberedReply): void {
-    const pending = this.#takePending(id);
-    if (reply !== null) pending?.resolve(reply);
-    else pending?.reject(new Error(failure ?? 'the server sent an empty reply to the query'));
+  #resolveQuery({ id, reply, failure }: NumberedReply): void {
+    const pendingQuery = this.#takePending(id);
+    if (reply !== null) pendingQuery?.resolve(reply);
+    else pendingQuery?.reject(new Error(failure ?? 'the server sent an empty reply to the query'));
   }
 
   #takePending(id: number): PendingQuery | undefined {
-    const pending = this.#pending.get(id);
-    clearTimeout(pending?.timer);
-    this.#pending.delete(id);
-    if (this.#pending.size === 0) this.#pending = copyMap(this.#pending);
-    return pending;
+    const pendingQuery = this.#pendingQueries.get(id);
+    clearTimeout(pendingQuery?.timer);
+    this.#pendingQueries.delete(id);
+    if (this.#pendingQueries.size === 0) this.#pendingQueries = copyMap(this.#pendingQueries);
+    return pendingQuery;
   }
 
   /** Rejects the queries that were sent on a failed stream. Unsent queries use the next stream. */
@@ -101,7 +101,7 @@ export class QueryStream {
     if (this.#call !== call) return;
     this.#call = undefined;
     const unsentIds = new Set(this.#unsentIds);
-    for (const id of [...this.#pending.keys()])
+    for (const id of [...this.#pendingQueries.keys()])
       if (!unsentIds.has(id)) this.#takePending(id)?.reject(error);
   }
 }

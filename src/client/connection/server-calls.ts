@@ -5,23 +5,23 @@ import type { Refused__Output as Refused } from '../../transport/generated/gossi
 import { tlsRequiredMessage } from '../../transport/grpc/tls-required.ts';
 import { isDenial } from '../../transport/wire/access.ts';
 import { LeaderFinder } from './leader-finder.ts';
-import { closedError, withCause } from './no-leader-error.ts';
+import { appendCause, closedError } from './no-leader-error.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
 const attemptTimeoutMs = 1000;
 const retryDelayMs = 50;
 /** How long a server that failed to respond stays at the end of the round-robin order. */
-const deprioritizeMs = 10_000;
+const unresponsivePenaltyMs = 10_000;
 
 /** Sends a request to one server, or with retries to any server or to the leader. */
 export class ServerCalls {
   readonly #directory: ServerDirectory;
-  readonly #finder: LeaderFinder;
+  readonly #leaderFinder: LeaderFinder;
   /** The server that most recently responded as leader. */
   #leader: string | undefined;
   readonly #getLeaderHint: () => string | undefined;
-  #nextIndex = 0;
+  #roundRobinIndex = 0;
   /** For each unresponsive server, the time until which it is tried last. */
   readonly #unresponsiveUntil = new Map<string, number>();
 
@@ -32,7 +32,7 @@ export class ServerCalls {
     hint: () => string | undefined = () => undefined,
   ) {
     this.#directory = directory;
-    this.#finder = finder;
+    this.#leaderFinder = finder;
     this.#getLeaderHint = hint;
   }
 
@@ -55,7 +55,7 @@ export class ServerCalls {
   /** Tries each server in turn until one serves the request. */
   async callAny<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
-    send: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
+    send: (connection: ServerConnection, attemptLimitMs: number) => Promise<Reply>,
   ): Promise<Reply> {
     const deadline = Date.now() + timeoutMs;
     await this.#directory.identify();
@@ -66,10 +66,10 @@ export class ServerCalls {
       if (remainingMs <= 0) break;
       // Leave time for the remaining servers.
       const isLast = index === servers.length - 1;
-      const attemptMs = Math.min(attemptTimeoutMs, isLast ? remainingMs : remainingMs / 2);
-      const reply = await send(connection, attemptMs).catch(() => undefined);
+      const attemptLimitMs = Math.min(attemptTimeoutMs, isLast ? remainingMs : remainingMs / 2);
+      const reply = await send(connection, attemptLimitMs).catch(() => undefined);
       if (reply === undefined)
-        this.#unresponsiveUntil.set(connection.id, performance.now() + deprioritizeMs);
+        this.#unresponsiveUntil.set(connection.id, performance.now() + unresponsivePenaltyMs);
       else this.#unresponsiveUntil.delete(connection.id);
       if (reply !== undefined && !reply.refused) return reply;
       refusal = reply?.refused ?? refusal;
@@ -78,17 +78,17 @@ export class ServerCalls {
     if (refusal !== undefined) throw refusalError(refusal);
     throw new ClusterError(
       'serverUnreachable',
-      withCause('no server can be reached', this.#directory.tlsFailure),
+      appendCause('no server can be reached', this.#directory.tlsFailure),
     );
   }
 
   /** Orders the servers round-robin to spread load, with unresponsive servers last. */
   #rotateServers(): readonly ServerConnection[] {
     const { connections } = this.#directory;
-    this.#nextIndex = (this.#nextIndex + 1) % connections.length;
+    this.#roundRobinIndex = (this.#roundRobinIndex + 1) % connections.length;
     const rotatedServers = [
-      ...connections.slice(this.#nextIndex),
-      ...connections.slice(0, this.#nextIndex),
+      ...connections.slice(this.#roundRobinIndex),
+      ...connections.slice(0, this.#roundRobinIndex),
     ];
     if (this.#unresponsiveUntil.size === 0) return rotatedServers;
     const nowMs = performance.now();
@@ -111,11 +111,11 @@ export class ServerCalls {
   ): Promise<Reply> {
     let mayHaveEffect = false;
     let lastRefusal: Refused | undefined;
-    let hint = this.#getLeaderHint() ?? this.#leader;
+    let leaderHint = this.#getLeaderHint() ?? this.#leader;
     const deadline = Date.now() + timeoutMs;
     await this.#directory.identify();
     for (let remainingMs = timeoutMs; remainingMs > 0; remainingMs = deadline - Date.now()) {
-      const connection = await this.#finder.find(hint, remainingMs);
+      const connection = await this.#leaderFinder.find(leaderHint, remainingMs);
       if (this.#directory.isClosed) break;
       const attemptMs = Math.min(attemptTimeoutMs, deadline - Date.now());
       if (connection === undefined || attemptMs <= 0) break;
@@ -124,12 +124,14 @@ export class ServerCalls {
         return undefined;
       });
       this.#leader = reply !== undefined && isFromLeader(reply) ? connection.id : undefined;
-      hint = this.#leader;
+      leaderHint = this.#leader;
       if (reply !== undefined && !reply.refused) return reply;
       lastRefusal = requireRetryable(reply, mayHaveEffect) ?? lastRefusal;
       await wait(Math.min(retryDelayMs, remainingMs));
     }
-    const fallbackError = this.#directory.isClosed ? closedError() : this.#finder.noLeaderError;
+    const fallbackError = this.#directory.isClosed
+      ? closedError()
+      : this.#leaderFinder.noLeaderError;
     throw timeoutError(mayHaveEffect, lastRefusal, fallbackError);
   }
 }
@@ -172,7 +174,10 @@ function wasSent(error: unknown): boolean {
 }
 
 export const unreachableError = (server: string, cause?: string): ClusterError =>
-  new ClusterError('serverUnreachable', withCause(`the server ${server} cannot be reached`, cause));
+  new ClusterError(
+    'serverUnreachable',
+    appendCause(`the server ${server} cannot be reached`, cause),
+  );
 
 /**
  * Whether a retry may succeed. For example, a lagging leader will soon apply the required index.

@@ -54,17 +54,24 @@ export class ServerConnection {
   readonly id: string;
   readonly #pool: ChannelPool;
   readonly #credentials: ClientCredentials | undefined;
-  readonly #cluster: () => NamedCluster;
-  readonly #queries: QueryStream;
+  readonly #getCluster: () => NamedCluster;
+  readonly #queryStream: QueryStream;
   /** Until this time, queries use unary calls, because servers before 0.3 have no query stream. */
   #unaryUntilMs = 0;
 
-  constructor(address: ServerAddress, cluster: () => NamedCluster, dial?: ClientCredentials) {
-    this.#credentials = dial;
+  constructor(
+    address: ServerAddress,
+    cluster: () => NamedCluster,
+    credentials?: ClientCredentials,
+  ) {
+    this.#credentials = credentials;
     this.id = address.id;
-    this.#cluster = cluster;
-    this.#pool = new ChannelPool(address, dial);
-    this.#queries = new QueryStream(() => this.#client.queries(this.#metadata()), cluster);
+    this.#getCluster = cluster;
+    this.#pool = new ChannelPool(address, credentials);
+    this.#queryStream = new QueryStream(
+      () => this.#client.queries(this.#createMetadata()),
+      cluster,
+    );
   }
 
   /** Why TLS to this server currently fails, if it does. */
@@ -73,9 +80,9 @@ export class ServerConnection {
   }
 
   openSession(nonce: string, timeoutMs: number): Promise<SessionReply> {
-    const request = { ...this.#cluster(), nonce };
-    return this.#call(timeoutMs, (options, done) =>
-      this.#client.openSession(request, this.#metadata(), options, done),
+    const request = { ...this.#getCluster(), nonce };
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.openSession(request, this.#createMetadata(), options, done),
     );
   }
 
@@ -83,7 +90,7 @@ export class ServerConnection {
     // A joining server has no credentials yet, so it cannot open the query stream.
     if (performance.now() >= this.#unaryUntilMs && query.name !== 'auth.invitation') {
       try {
-        return await this.#queries.query(query, timeoutMs);
+        return await this.#queryStream.query(query, timeoutMs);
       } catch (error) {
         const refused = readAccessStatus(error);
         if (refused !== undefined) return { refused };
@@ -91,9 +98,9 @@ export class ServerConnection {
         this.#unaryUntilMs = performance.now() + unaryFallbackMs;
       }
     }
-    const request = { ...this.#cluster(), ...query };
-    return this.#call(timeoutMs, (options, done) =>
-      this.#client.query(request, this.#metadata(), options, done),
+    const request = { ...this.#getCluster(), ...query };
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.query(request, this.#createMetadata(), options, done),
     );
   }
 
@@ -104,11 +111,11 @@ export class ServerConnection {
   ): Promise<TransferReply> {
     const request = {
       ...writeToken(token),
-      ...this.#cluster(),
+      ...this.#getCluster(),
       ...(to === undefined ? {} : { to }),
     };
-    return this.#call(timeoutMs, (options, done) =>
-      this.#client.transferLeadership(request, this.#metadata(), options, done),
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.transferLeadership(request, this.#createMetadata(), options, done),
     );
   }
 
@@ -119,11 +126,11 @@ export class ServerConnection {
   ): Promise<MembersReply> {
     const request = {
       ...writeToken(token),
-      ...this.#cluster(),
+      ...this.#getCluster(),
       changes: changes.map(writeMemberChange),
     };
-    return this.#call(timeoutMs, (options, done) =>
-      this.#client.changeMembers(request, this.#metadata(), options, done),
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.changeMembers(request, this.#createMetadata(), options, done),
     );
   }
 
@@ -133,9 +140,9 @@ export class ServerConnection {
     after?: number,
     token?: ForwardedToken,
   ): ClientReadableStream<WatchReply> {
-    const start = after === undefined ? {} : { after };
-    const request = { ...this.#cluster(), machine, filter, ...start, ...writeToken(token) };
-    return this.#pool.openWatch(client => client.watch(request, this.#metadata()));
+    const startField = after === undefined ? {} : { after };
+    const request = { ...this.#getCluster(), machine, filter, ...startField, ...writeToken(token) };
+    return this.#pool.openWatch(client => client.watch(request, this.#createMetadata()));
   }
 
   authorize(
@@ -143,9 +150,9 @@ export class ServerConnection {
     timeoutMs: number,
     token: ForwardedToken,
   ): Promise<AuthorizeReply> {
-    const request = { ...this.#cluster(), permission, ...writeToken(token) };
-    return this.#call(timeoutMs, (options, done) =>
-      this.#client.authorize(request, this.#metadata(), options, done),
+    const request = { ...this.#getCluster(), permission, ...writeToken(token) };
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.authorize(request, this.#createMetadata(), options, done),
     );
   }
 
@@ -155,42 +162,42 @@ export class ServerConnection {
     token?: ForwardedToken,
   ): Promise<DescribeReply> {
     const request = {
-      ...this.#cluster(),
+      ...this.#getCluster(),
       wantsQueues,
       isBrief,
       leadsWithinMs,
       ...writeToken(token),
     };
-    return this.#call(timeoutMs, (options, done) =>
-      this.#client.describeServer(request, this.#metadata(), options, done),
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.describeServer(request, this.#createMetadata(), options, done),
     );
   }
 
   /** Opens the session's acknowledgement stream and advertises the gateway, if there is one. */
   openAcks(sessionId: number, gateway?: Door): ClientReadableStream<AckReply> {
     return this.#client.ackEntries(
-      { ...this.#cluster(), sessionId, door: gateway ?? null },
-      this.#metadata(),
+      { ...this.#getCluster(), sessionId, door: gateway ?? null },
+      this.#createMetadata(),
     );
   }
 
   /** Streams a full backup from the leader or, with `range`, only those journal entries. */
   backup(range?: BackupRange): ClientReadableStream<BackupReply> {
     return this.#pool.openLongStream(client =>
-      client.backup({ ...this.#cluster(), range: range ?? null }, this.#metadata()),
+      client.backup({ ...this.#getCluster(), range: range ?? null }, this.#createMetadata()),
     );
   }
 
   openPuts(): ClientDuplexStream<PutEntriesRequest, PutReply> {
-    return this.#client.putEntries(this.#metadata());
+    return this.#client.putEntries(this.#createMetadata());
   }
 
   openWork(): ClientDuplexStream<WorkRequest, WorkReply> {
-    return this.#pool.openLongStream(client => client.work(this.#metadata()));
+    return this.#pool.openLongStream(client => client.work(this.#createMetadata()));
   }
 
   close(): void {
-    this.#queries.close();
+    this.#queryStream.close();
     this.#pool.close();
   }
 
@@ -198,7 +205,7 @@ export class ServerConnection {
     return this.#pool.main;
   }
 
-  #metadata(): Metadata {
+  #createMetadata(): Metadata {
     return this.#credentials?.createMetadata() ?? new Metadata();
   }
 
@@ -206,7 +213,7 @@ export class ServerConnection {
    * Makes a unary gRPC call. If the server denies access, the promise resolves with a reply whose
    * `refused` field is set.
    */
-  #call<Reply>(
+  #callUnary<Reply>(
     timeoutMs: number,
     start: (options: { deadline: number }, done: Callback<Reply>) => void,
   ): Promise<Reply> {

@@ -26,13 +26,13 @@ type DirectoryEntry = {
  */
 export class ServerDirectory {
   readonly credentials: ClientCredentials | undefined;
-  readonly #identity: ClusterIdentity;
-  #seeds: readonly ServerAddress[];
+  readonly #clusterIdentity: ClusterIdentity;
+  #seedServers: readonly ServerAddress[];
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
   #pollIndex = 0;
   #clusterIdLookup: Promise<void> | undefined;
-  #timer: NodeJS.Timeout | undefined;
+  #pollTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
   readonly #streams = new Set<{ close(): void }>();
 
@@ -43,8 +43,8 @@ export class ServerDirectory {
     forwardingStore?: CredentialStore,
   ) {
     this.credentials = security && new ClientCredentials(security, forwardingStore);
-    this.#identity = new ClusterIdentity(clusterName);
-    this.#seeds = seeds;
+    this.#clusterIdentity = new ClusterIdentity(clusterName);
+    this.#seedServers = seeds;
     this.#entries = seeds.map(address => this.#connect(address));
   }
 
@@ -58,7 +58,7 @@ export class ServerDirectory {
 
   /** The cluster name and ID to send with requests. */
   get cluster(): NamedCluster {
-    return this.#identity.cluster;
+    return this.#clusterIdentity.cluster;
   }
 
   /** Names a server to which TLS currently fails, and the cause. */
@@ -87,7 +87,7 @@ export class ServerDirectory {
    */
   async identify(): Promise<void> {
     if (this.#isClosed) throw closedError();
-    if (this.#identity.isKnown) return;
+    if (this.#clusterIdentity.isKnown) return;
     this.#clusterIdLookup ??= this.#pollAll().finally(() => {
       this.#clusterIdLookup = undefined;
     });
@@ -102,16 +102,16 @@ export class ServerDirectory {
   /** Starts polling the membership until `close` is called. */
   start(): void {
     this.identify().catch(() => undefined);
-    this.#timer = setInterval(() => {
+    this.#pollTimer = setInterval(() => {
       this.#pollNext().catch(() => undefined);
     }, pollIntervalMs);
-    this.#timer.unref();
+    this.#pollTimer.unref();
   }
 
   close(): void {
     this.#isClosed = true;
     for (const stream of this.#streams) stream.close();
-    clearInterval(this.#timer);
+    clearInterval(this.#pollTimer);
     this.credentials?.store.close();
     for (const { connection } of this.#entries) connection.close();
   }
@@ -126,31 +126,31 @@ export class ServerDirectory {
 
   /** Replaces the seed servers and updates the connections. */
   setSeeds(seeds: readonly ServerAddress[]): void {
-    this.#seeds = seeds;
+    this.#seedServers = seeds;
     this.#reconnect();
   }
 
   #reconnect(): void {
-    const previous = this.#entries;
+    const previousEntries = this.#entries;
     this.#entries = this.#resolveAddresses().map(address => {
-      const existingEntry = previous.find(entry => isSameServer(entry.address, address));
+      const existingEntry = previousEntries.find(entry => isSameServer(entry.address, address));
       return existingEntry ?? this.#connect(address);
     });
-    for (const entry of previous) {
+    for (const entry of previousEntries) {
       if (this.#entries.includes(entry)) continue;
       setTimeout(() => entry.connection.close(), closeGraceMs).unref();
     }
   }
 
   #resolveAddresses(): readonly ServerAddress[] {
-    if (this.#config === undefined) return this.#seeds;
+    if (this.#config === undefined) return this.#seedServers;
     return this.#config.members.map(member => {
       const { id } = member;
       return {
         id,
         ...resolveMemberAddress(
           member,
-          this.#seeds.find(server => server.id === id),
+          this.#seedServers.find(server => server.id === id),
         ),
       };
     });
@@ -168,7 +168,7 @@ export class ServerDirectory {
     return new Promise(resolve => {
       const polls = this.connections.map(connection =>
         this.#poll(connection).then(
-          () => this.#identity.isKnown && resolve(),
+          () => this.#clusterIdentity.isKnown && resolve(),
           () => undefined,
         ),
       );
@@ -182,18 +182,18 @@ export class ServerDirectory {
   async #poll(connection: ServerConnection): Promise<void> {
     // If a server refuses a request that carried no cluster ID, its cluster name differs from ours.
     // Its cluster ID must then not count towards the majority.
-    const hasIdentity = this.#identity.isKnown;
+    const hasIdentity = this.#clusterIdentity.isKnown;
     const { description, refused } = await connection.describe(pollTimeoutMs, { isBrief: true });
     const config = description?.config ? readConfig(description.config) : undefined;
     const clusterId = config?.clusterId ?? (hasIdentity ? refused?.clusterId : undefined);
-    if (clusterId !== undefined) this.#identity.record(connection.id, clusterId);
+    if (clusterId !== undefined) this.#clusterIdentity.record(connection.id, clusterId);
     this.#updateClusterId(false);
     if (config !== undefined) this.updateConfig(config);
   }
 
   #updateClusterId(isFinal: boolean): void {
     const servers = this.connections.map(({ id }) => id);
-    if (!this.#identity.decide(servers, isFinal)) return;
+    if (!this.#clusterIdentity.decide(servers, isFinal)) return;
     // The cluster ID changed, so the previous membership no longer applies.
     this.#config = undefined;
     this.#reconnect();

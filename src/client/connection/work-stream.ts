@@ -24,7 +24,7 @@ export type WorkListener = {
   denied?(error: ClusterError, id: string | undefined): void;
 };
 
-const retryMs = 50;
+const reconnectDelayMs = 50;
 /**
  * The stream counts as dead after this long without a message. The leader sends a keep-alive every
  * second.
@@ -36,11 +36,11 @@ type Call = ClientDuplexStream<WorkRequest, WorkReply>;
 /** The stream on which workers claim jobs. It reconnects to the current leader until closed. */
 export class WorkStream {
   readonly #directory: ServerDirectory;
-  readonly #finder: LeaderFinder;
+  readonly #leaderFinder: LeaderFinder;
   readonly #listener: WorkListener;
   readonly #token: ForwardedToken;
   /** Leader hint for the next connection attempt only. */
-  #successor: string | undefined;
+  #leaderHint: string | undefined;
   #call: Call | undefined;
   #isOpen = false;
   #isClosed = false;
@@ -62,12 +62,12 @@ export class WorkStream {
     listener: WorkListener,
   ) {
     this.#directory = directory;
-    this.#finder = finder;
-    this.#successor = leader;
+    this.#leaderFinder = finder;
+    this.#leaderHint = leader;
     this.#listener = listener;
     this.#token = token;
     directory.register(this);
-    this.#connect().catch(() => this.#retry());
+    this.#connect().catch(() => this.#scheduleReconnect());
   }
 
   /** Sends a message, or drops it if no leader is connected. */
@@ -84,14 +84,14 @@ export class WorkStream {
 
   async #connect(): Promise<void> {
     await this.#directory.identify();
-    const successor = this.#successor;
-    this.#successor = undefined;
-    const connection = await this.#finder.find(successor);
+    const leaderHint = this.#leaderHint;
+    this.#leaderHint = undefined;
+    const connection = await this.#leaderFinder.find(leaderHint);
     if (connection === undefined || this.#isClosed) return;
     const call = connection.openWork();
     this.#call = call;
     const onDisconnect = (): void => {
-      if (this.#call === call) this.#retry();
+      if (this.#call === call) this.#scheduleReconnect();
     };
     call.on('data', (reply: WorkReply) => {
       if (this.#call === call) this.#onReply(reply);
@@ -110,8 +110,8 @@ export class WorkStream {
 
   #onReply({ id, jobs, ended, refused }: WorkReply): void {
     if (ended !== null) {
-      this.#successor = ended.leader;
-      this.#retry();
+      this.#leaderHint = ended.leader;
+      this.#scheduleReconnect();
       return;
     }
     this.#resetIdleTimer();
@@ -125,7 +125,7 @@ export class WorkStream {
 
   #resetIdleTimer(): void {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#retry(), idleTimeoutMs);
+    this.#timer = setTimeout(() => this.#scheduleReconnect(), idleTimeoutMs);
   }
 
   #disconnect(): void {
@@ -137,11 +137,11 @@ export class WorkStream {
     call?.cancel();
   }
 
-  #retry(): void {
+  #scheduleReconnect(): void {
     this.#disconnect();
     if (this.#isClosed) return;
     this.#timer = setTimeout(() => {
-      this.#connect().catch(() => this.#retry());
-    }, retryMs);
+      this.#connect().catch(() => this.#scheduleReconnect());
+    }, reconnectDelayMs);
   }
 }

@@ -18,10 +18,10 @@ import type { WorkStream } from '../connection/work-stream.ts';
 export type Claim = readonly ClaimedJob[];
 
 /** Time that the leader has to report the result of a cancelled claim request. */
-const settleTimeoutMs = 3000;
+const cancelTimeoutMs = 3000;
 const releaseTimeoutMs = 10_000;
-const retryMs = 100;
-const abandonedMax = 10_000;
+const retryDelayMs = 100;
+const abandonedRequestsMax = 10_000;
 
 type ClaimAction =
   | { readonly type: 'release' }
@@ -53,8 +53,8 @@ type PendingClaim = {
  * The client that claimed each job. Releasing the job or renewing its lease goes through the same
  * client, so that it uses the claiming caller's token.
  */
-const claimants = new WeakMap<ClaimedJob, ClusterClient>();
-const findClaimant = ([job]: Claim): ClusterClient | undefined => job && claimants.get(job);
+const clientByJob = new WeakMap<ClaimedJob, ClusterClient>();
+const findClaimingClient = ([job]: Claim): ClusterClient | undefined => job && clientByJob.get(job);
 
 /** Claims jobs for workers, using either the client's own credentials or a forwarded token. */
 export class JobClaims {
@@ -62,9 +62,9 @@ export class JobClaims {
   readonly #streams: Readonly<Record<'own' | 'anonymous' | 'forwarded', ClaimStream>>;
 
   constructor(client: ClusterClient) {
-    const create = () => new ClaimStream(client);
+    const createStream = () => new ClaimStream(client);
     this.#client = client;
-    this.#streams = { own: create(), anonymous: create(), forwarded: create() };
+    this.#streams = { own: createStream(), anonymous: createStream(), forwarded: createStream() };
   }
 
   /** Number of pending claim requests. */
@@ -110,13 +110,13 @@ export class JobClaims {
 /** Multiplexes claim requests over one stream to the leader, which opens on first use. */
 class ClaimStream {
   readonly #client: ClusterClient;
-  readonly #pending = new Map<string, PendingClaim>();
+  readonly #pendingClaims = new Map<string, PendingClaim>();
   /** Requests whose callers have stopped waiting. Jobs granted to them are released. */
   readonly #abandonedRequests = new Map<string, CallerRequest>();
   /** Emits `answered` after each response from the leader. */
   readonly #events = new EventEmitter();
   #stream: WorkStream | undefined;
-  #wasOpen = false;
+  #hasConnectedBefore = false;
   #isClosing = false;
   #inFlightCount = 0;
 
@@ -126,7 +126,7 @@ class ClaimStream {
 
   /** Number of pending claim requests. */
   get waitingCount(): number {
-    return this.#pending.size;
+    return this.#pendingClaims.size;
   }
 
   claim(
@@ -138,7 +138,7 @@ class ClaimStream {
     const cancel = (): void => this.#cancelClaim(request.id);
     const claimPromise = new Promise<Claim>((resolve, reject) => {
       const timer = setTimeout(cancel, waitMs);
-      this.#pending.set(request.id, {
+      this.#pendingClaims.set(request.id, {
         request,
         resolve,
         reject,
@@ -161,7 +161,7 @@ class ClaimStream {
 
   release(claim: Claim): void {
     // If the release fails, the jobs are recovered when their leases expire.
-    this.#track(this.#applyAction({ type: 'release' }, claim, releaseTimeoutMs)).catch(
+    this.#trackInFlight(this.#applyAction({ type: 'release' }, claim, releaseTimeoutMs)).catch(
       () => undefined,
     );
   }
@@ -182,9 +182,9 @@ class ClaimStream {
 
   rejectAll(): void {
     this.#isClosing = true;
-    for (const pending of this.#pending.values()) {
-      this.#abandon(pending, closedError());
-      this.#stream?.send({ settle: pending.request.id });
+    for (const pendingClaim of this.#pendingClaims.values()) {
+      this.#abandon(pendingClaim, closedError());
+      this.#stream?.send({ settle: pendingClaim.request.id });
     }
   }
 
@@ -196,12 +196,12 @@ class ClaimStream {
   }
 
   #resendAll(): void {
-    for (const pending of this.#pending.values()) {
-      pending.wasResent = this.#wasOpen;
-      this.#sendClaim(pending.request);
-      if (pending.isSettling) this.#stream?.send({ settle: pending.request.id });
+    for (const pendingClaim of this.#pendingClaims.values()) {
+      pendingClaim.wasResent = this.#hasConnectedBefore;
+      this.#sendClaim(pendingClaim.request);
+      if (pendingClaim.isSettling) this.#stream?.send({ settle: pendingClaim.request.id });
     }
-    this.#wasOpen = true;
+    this.#hasConnectedBefore = true;
     for (const request of this.#abandonedRequests.values()) {
       this.#sendClaim(request);
       this.#stream?.send({ settle: request.id });
@@ -209,20 +209,23 @@ class ClaimStream {
   }
 
   #cancelClaim(id: string): void {
-    const pending = this.#pending.get(id);
-    if (pending === undefined || pending.isSettling) return;
-    pending.isSettling = true;
-    clearTimeout(pending.timer);
-    pending.timer = setTimeout(() => this.#abandon(pending, claimTimeoutError()), settleTimeoutMs);
+    const pendingClaim = this.#pendingClaims.get(id);
+    if (pendingClaim === undefined || pendingClaim.isSettling) return;
+    pendingClaim.isSettling = true;
+    clearTimeout(pendingClaim.timer);
+    pendingClaim.timer = setTimeout(
+      () => this.#abandon(pendingClaim, claimTimeoutError()),
+      cancelTimeoutMs,
+    );
     this.#stream?.send({ settle: id });
   }
 
   #abandon({ request, timer, reject }: PendingClaim, error: ClusterError): void {
     clearTimeout(timer);
-    this.#pending.delete(request.id);
-    // Remember the request, so that jobs granted to it later can be released. Beyond `abandonedMax`
-    // requests, such jobs wait for their leases to expire.
-    if (this.#abandonedRequests.size < abandonedMax)
+    this.#pendingClaims.delete(request.id);
+    // Remember the request, so that jobs granted to it later can be released. Beyond
+    // `abandonedRequestsMax` requests, such jobs wait for their leases to expire.
+    if (this.#abandonedRequests.size < abandonedRequestsMax)
       this.#abandonedRequests.set(request.id, request);
     reject(error);
   }
@@ -232,30 +235,33 @@ class ClaimStream {
     if (deniedId === undefined) this.#stream = undefined;
     for (const id of deniedId
       ? [deniedId]
-      : [...this.#pending.keys(), ...this.#abandonedRequests.keys()]) {
-      const pending = this.#pending.get(id);
-      if (pending !== undefined) this.#abandon(pending, error);
+      : [...this.#pendingClaims.keys(), ...this.#abandonedRequests.keys()]) {
+      const pendingClaim = this.#pendingClaims.get(id);
+      if (pendingClaim !== undefined) this.#abandon(pendingClaim, error);
       this.#abandonedRequests.delete(id);
     }
     this.#events.emit('answered');
   }
 
   #onReply(id: string, bytes: Uint8Array | undefined): void {
-    const pending = this.#pending.get(id);
-    this.#pending.delete(id);
-    clearTimeout(pending?.timer);
+    const pendingClaim = this.#pendingClaims.get(id);
+    this.#pendingClaims.delete(id);
+    clearTimeout(pendingClaim?.timer);
     try {
-      const read = (): QueryResult<'jobs.claimed'> =>
+      const decodeClaim = (): QueryResult<'jobs.claimed'> =>
         decodeQueryResult('jobs.claimed', bytes ?? emptyBytes);
-      const claim = bytes === undefined ? [] : decodeOrThrow(read).jobs;
-      const { client = this.#client } = pending?.request ?? this.#abandonedRequests.get(id) ?? {};
-      for (const job of claim) claimants.set(job, client);
-      if (pending !== undefined)
-        pending.resolve(pending.wasResent ? this.#track(this.#renew(claim)) : claim);
+      const claim = bytes === undefined ? [] : decodeOrThrow(decodeClaim).jobs;
+      const { client = this.#client } =
+        pendingClaim?.request ?? this.#abandonedRequests.get(id) ?? {};
+      for (const job of claim) clientByJob.set(job, client);
+      if (pendingClaim !== undefined)
+        pendingClaim.resolve(
+          pendingClaim.wasResent ? this.#trackInFlight(this.#renewLeases(claim)) : claim,
+        );
       else if (this.#abandonedRequests.delete(id)) this.release(claim);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      pending?.reject(error);
+      pendingClaim?.reject(error);
     }
     this.#events.emit('answered');
   }
@@ -265,12 +271,12 @@ class ClaimStream {
    * worker measures a lease from the job's arrival, so after a 25 s partition it would rely on a 30
    * s lease that has only 5 s left.
    */
-  async #renew(claim: Claim): Promise<Claim> {
+  async #renewLeases(claim: Claim): Promise<Claim> {
     try {
       const heldJobs = await this.#applyAction(
         { type: 'heartbeat', progress: undefined },
         claim,
-        settleTimeoutMs,
+        cancelTimeoutMs,
       );
       if (this.#isClosing) throw closedError();
       return heldJobs;
@@ -287,7 +293,7 @@ class ClaimStream {
     const requests = claim.map(job => ({ id: getJobId(job), token: job.run.token, ...action }));
     try {
       const transaction = singleOperation({ op: 'jobs.settle', words: requests });
-      const { result } = await (findClaimant(claim) ?? this.#client).transact(transaction, {
+      const { result } = await (findClaimingClient(claim) ?? this.#client).transact(transaction, {
         timeoutMs,
       });
       const [answer] = result.type === 'aborted' ? [] : result.answers;
@@ -295,9 +301,9 @@ class ClaimStream {
       return claim.filter((_, index) => outcomes[index]?.type === 'accepted');
     } catch (error) {
       // Right after a partition, queued writes may still fill the client's buffer.
-      const isFull = error instanceof ClusterError && error.code === 'overloaded';
-      if (!isFull || performance.now() + retryMs >= deadlineMs) throw error;
-      await wait(retryMs);
+      const isOverloaded = error instanceof ClusterError && error.code === 'overloaded';
+      if (!isOverloaded || performance.now() + retryDelayMs >= deadlineMs) throw error;
+      await wait(retryDelayMs);
       return this.#applyAction(
         action,
         claim,
@@ -307,7 +313,7 @@ class ClaimStream {
   }
 
   /** Counts the request as in flight, so that `drain` waits for it. */
-  #track(request: Promise<Claim>): Promise<Claim> {
+  #trackInFlight(request: Promise<Claim>): Promise<Claim> {
     this.#inFlightCount += 1;
     return request.finally(() => {
       this.#inFlightCount -= 1;

@@ -10,7 +10,7 @@ export type FoundJob = NonNullable<QueryResult<'jobs.get'>['found']>;
 /** `wake` makes the waiter read its job again. */
 type Waiter = { wake: () => void };
 
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 const queryTimeoutMs = 5000;
 /** Limits concurrent reads, because thousands of awaited jobs can finish at the same time. */
 const concurrentReadsMax = 50;
@@ -22,8 +22,8 @@ type WaitResult = { readonly job: FoundJob | undefined } | undefined;
 /** Waits for jobs to reach a terminal state. */
 export class CompletionWaiters {
   readonly #client: ClusterClient;
-  readonly #pool = new GroupPool<CompletionGroup>();
-  readonly #limitReads = pLimit(concurrentReadsMax);
+  readonly #groupPool = new GroupPool<CompletionGroup>();
+  readonly #readLimiter = pLimit(concurrentReadsMax);
 
   constructor(client: ClusterClient) {
     this.#client = client;
@@ -37,17 +37,17 @@ export class CompletionWaiters {
     let queue: string | undefined;
     // Watch only the job's own queue, because the user may have no permission for other queues.
     if (client.hasUser) {
-      const job = await this.#limitReads(() => readJob(client, id));
+      const job = await this.#readLimiter(() => readJob(client, id));
       if (job === undefined || isTerminal(job)) return { job };
       queue = job.queue;
     }
-    const create = () => new CompletionGroup(client, queue);
-    return this.#pool.use([client.token, queue], create, group => group.wait(id, signal));
+    const createGroup = () => new CompletionGroup(client, queue);
+    return this.#groupPool.use([client.token, queue], createGroup, group => group.wait(id, signal));
   }
 }
 
 async function readJob(client: ClusterClient, id: string): Promise<FoundJob | undefined> {
-  const { answer } = await client.query('jobs.get', { id }, leaseRead, queryTimeoutMs);
+  const { answer } = await client.query('jobs.get', { id }, leaseReadOptions, queryTimeoutMs);
   return answer.found;
 }
 
@@ -60,7 +60,7 @@ class CompletionGroup {
   readonly #client: ClusterClient;
   /** Keyed by job ID. */
   readonly #waiters = new Map<string, Set<Waiter>>();
-  readonly #limitReads = pLimit(concurrentReadsMax);
+  readonly #readLimiter = pLimit(concurrentReadsMax);
   #watch: ClusterWatch<'jobs'> | undefined;
   /** Resolves once the watch covers all future changes. */
   #watchReady: Promise<void> | undefined;
@@ -72,30 +72,35 @@ class CompletionGroup {
 
   async wait(id: string, signal: AbortSignal): Promise<WaitResult> {
     const waiter: Waiter = { wake: () => undefined };
-    const stop = (): void => waiter.wake();
-    signal.addEventListener('abort', stop);
+    const wakeOnAbort = (): void => waiter.wake();
+    signal.addEventListener('abort', wakeOnAbort);
     this.#addWaiter(id, waiter);
     try {
       while (!signal.aborted) {
         const wakeUpPromise = new Promise<void>(resolve => {
           waiter.wake = resolve;
         });
-        this.#watchReady ??= this.#open();
+        this.#watchReady ??= this.#openWatch();
         await this.#watchReady;
-        const job = await this.#limitReads(() => readJob(this.#client, id));
+        const job = await this.#readLimiter(() => readJob(this.#client, id));
         if (job === undefined || isTerminal(job)) return { job };
         await wakeUpPromise;
       }
       return undefined;
     } finally {
-      signal.removeEventListener('abort', stop);
+      signal.removeEventListener('abort', wakeOnAbort);
       this.#removeWaiter(id, waiter);
     }
   }
 
-  async #open(): Promise<void> {
+  async #openWatch(): Promise<void> {
     try {
-      const { answer } = await this.#client.query('jobs.newest', {}, leaseRead, queryTimeoutMs);
+      const { answer } = await this.#client.query(
+        'jobs.newest',
+        {},
+        leaseReadOptions,
+        queryTimeoutMs,
+      );
       this.#watch = this.#client.watch({
         machine: 'jobs',
         filter: { queue: this.#queue, id: undefined },
@@ -103,10 +108,10 @@ class CompletionGroup {
         onChanges: changes => {
           for (const change of changes) this.#onChange(change);
         },
-        onEnd: () => setTimeout(() => this.#restart(), reopenDelayMs),
+        onEnd: () => setTimeout(() => this.#restartWatch(), reopenDelayMs),
       });
       // All waiters may have left during the query.
-      if (this.#waiters.size === 0) this.#close();
+      if (this.#waiters.size === 0) this.#closeWatch();
     } catch (error) {
       this.#watchReady = undefined;
       throw error;
@@ -114,12 +119,12 @@ class CompletionGroup {
   }
 
   /** Changes may have been missed while the watch was down, so every waiter reads its job again. */
-  #restart(): void {
-    this.#close();
+  #restartWatch(): void {
+    this.#closeWatch();
     for (const id of [...this.#waiters.keys()]) this.#wake(id);
   }
 
-  #close(): void {
+  #closeWatch(): void {
     this.#watch?.close();
     this.#watch = undefined;
     this.#watchReady = undefined;
@@ -143,8 +148,8 @@ class CompletionGroup {
     const waiters = this.#waiters.get(id);
     waiters?.delete(waiter);
     if (waiters?.size === 0) this.#waiters.delete(id);
-    // Close the watch after the last waiter has left. If the watch is still opening, `#open` closes
-    // it instead.
-    if (this.#waiters.size === 0 && this.#watch !== undefined) this.#close();
+    // Close the watch after the last waiter has left. If the watch is still opening, `#openWatch`
+    // closes it instead.
+    if (this.#waiters.size === 0 && this.#watch !== undefined) this.#closeWatch();
   }
 }

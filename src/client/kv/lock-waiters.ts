@@ -2,7 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { type ByteString, encodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
-import { allLocks, type KeyRange, lockKey, lockName } from '../../machines/kv/reserved.ts';
+import { type KeyRange, lockKey, lockKeyRange, parseLockName } from '../../machines/kv/reserved.ts';
 import type { WatchChange } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import type { ClusterClient } from '../cluster-client.ts';
@@ -10,7 +10,7 @@ import type { ClusterWatch } from '../watch/cluster-watch.ts';
 import { GroupPool } from '../watch/group-pool.ts';
 
 /** An entry in a lock's wait queue, as returned by `keys.acquire`. */
-export type LockTicket = {
+export type LockQueueEntry = {
   readonly lock: string;
   readonly holder: string;
   readonly ticket: number;
@@ -37,14 +37,14 @@ export type HeldLock = {
 export type LockWaitResult = HeldLock | { readonly type: 'late' } | { readonly type: 'lost' };
 
 type Waiter = {
-  readonly entry: LockTicket;
+  readonly entry: LockQueueEntry;
   readonly granted: (heldLock: HeldLock) => void;
   readonly failed: (error: ClusterError) => void;
 };
 
 const requestTimeoutMs = 5000;
-const tickMaxMs = 10_000;
-const tickMinMs = 100;
+const pollIntervalMaxMs = 10_000;
+const pollIntervalMinMs = 100;
 /** Delay before reopening a failed watch, to avoid a tight retry loop. */
 const reopenDelayMs = 300;
 
@@ -61,26 +61,28 @@ type WaitOptions = {
 /** Waits for locks to be granted. */
 export class LockWaiters {
   readonly #client: ClusterClient;
-  readonly #pool = new GroupPool<LockWaitGroup>();
+  readonly #groupPool = new GroupPool<LockWaitGroup>();
 
   constructor(client: ClusterClient) {
     this.#client = client;
   }
 
   get waiterCount(): number {
-    return this.#pool.groups.reduce((sum, { waiterCount }) => sum + waiterCount, 0);
+    return this.#groupPool.groups.reduce((sum, { waiterCount }) => sum + waiterCount, 0);
   }
 
   /**
    * Waits until the lock is granted to `entry`, and leaves the wait queue if it is not. A lock that
    * is granted after `signal` aborted is released. Rejects with a ClusterError.
    */
-  wait(entry: LockTicket, options: WaitOptions): Promise<LockWaitResult> {
+  wait(entry: LockQueueEntry, options: WaitOptions): Promise<LockWaitResult> {
     const { client = this.#client } = options;
     // Watch only this lock, because the user may have no permission for other locks.
     const lock = client.hasUser ? entry.lock : undefined;
-    const create = () => new LockWaitGroup(client, lock);
-    return this.#pool.use([client.token, lock], create, group => group.wait(entry, options));
+    const createGroup = () => new LockWaitGroup(client, lock);
+    return this.#groupPool.use([client.token, lock], createGroup, group =>
+      group.wait(entry, options),
+    );
   }
 }
 
@@ -96,7 +98,7 @@ class LockWaitGroup {
 
   constructor(client: ClusterClient, lock: string | undefined) {
     this.#range =
-      lock === undefined ? allLocks : { start: lockKey(lock), end: endOfKey(lockKey(lock)) };
+      lock === undefined ? lockKeyRange : { start: lockKey(lock), end: endOfKey(lockKey(lock)) };
     this.#client = client;
   }
 
@@ -104,10 +106,10 @@ class LockWaitGroup {
     return this.#waiters.size;
   }
 
-  async wait(entry: LockTicket, { waitMs, signal }: WaitOptions): Promise<LockWaitResult> {
+  async wait(entry: LockQueueEntry, { waitMs, signal }: WaitOptions): Promise<LockWaitResult> {
     const waiter = this.#addWaiter(entry);
-    const finished = new AbortController();
-    const signals = [signal, AbortSignal.timeout(waitMs), finished.signal];
+    const finishController = new AbortController();
+    const signals = [signal, AbortSignal.timeout(waitMs), finishController.signal];
     let failure: unknown;
     let result: LockWaitResult = { type: 'late' };
     try {
@@ -118,7 +120,7 @@ class LockWaitGroup {
     } catch (error) {
       failure = error;
     } finally {
-      finished.abort();
+      finishController.abort();
       waiter.end();
     }
     // A caller that lost its permissions cannot leave the wait queue. Its entry is removed when the
@@ -133,19 +135,19 @@ class LockWaitGroup {
     return result;
   }
 
-  #addWaiter(entry: LockTicket) {
+  #addWaiter(entry: LockQueueEntry) {
     let waiter: Waiter | undefined;
-    const granted = new Promise<HeldLock>((resolve, reject) => {
+    const grantPromise = new Promise<HeldLock>((resolve, reject) => {
       waiter = { entry, granted: resolve, failed: reject };
       this.#waiters.add(waiter);
     });
     // Avoids an unhandled rejection if the caller never awaits this promise.
-    granted.catch(() => undefined);
-    this.#watch ??= this.#open(entry.revision);
-    return { granted, end: () => this.#removeWaiter(waiter) };
+    grantPromise.catch(() => undefined);
+    this.#watch ??= this.#openWatch(entry.revision);
+    return { granted: grantPromise, end: () => this.#removeWaiter(waiter) };
   }
 
-  #open(after: number): ClusterWatch<'keys'> {
+  #openWatch(after: number): ClusterWatch<'keys'> {
     const { start, end = '' as ByteString } = this.#range;
     return this.#client.watch({
       machine: 'keys',
@@ -156,7 +158,7 @@ class LockWaitGroup {
       },
       onEnd: error => {
         this.#watch = undefined;
-        if (error.code === 'forgotten') this.#restart().catch(() => undefined);
+        if (error.code === 'forgotten') this.#restartWatch().catch(() => undefined);
         else for (const { failed } of this.#waiters) failed(error);
       },
     });
@@ -166,20 +168,20 @@ class LockWaitGroup {
    * Reopens the watch after its revision was compacted. A lock may have been granted in the gap, so
    * each waiter reads its lock again.
    */
-  async #restart(): Promise<void> {
+  async #restartWatch(): Promise<void> {
     await wait(reopenDelayMs);
     while (this.#waiters.size > 0) {
-      const newestRevision = await this.#newestRevision().catch(() => undefined);
+      const newestRevision = await this.#readNewestRevision().catch(() => undefined);
       if (newestRevision !== undefined && this.#waiters.size > 0) {
-        this.#watch ??= this.#open(newestRevision);
+        this.#watch ??= this.#openWatch(newestRevision);
         await Promise.all([...this.#waiters].map(waiter => this.#checkGranted(waiter)));
         return;
       }
-      await wait(tickMinMs);
+      await wait(pollIntervalMinMs);
     }
   }
 
-  async #newestRevision(): Promise<number> {
+  async #readNewestRevision(): Promise<number> {
     const options = { consistency: 'lease' } as const;
     const { answer } = await this.#client.query(
       'keys.range',
@@ -197,7 +199,7 @@ class LockWaitGroup {
         if (heldLock !== undefined) waiter.granted(heldLock);
         return;
       } catch {
-        await wait(tickMinMs);
+        await wait(pollIntervalMinMs);
       }
     }
   }
@@ -205,7 +207,7 @@ class LockWaitGroup {
   #onChange({ key, revision, item }: WatchChange<'keys'>): void {
     const { value, token, lease } = item ?? {};
     if (token === undefined || lease === undefined) return;
-    const lock = lockName(key);
+    const lock = parseLockName(key);
     for (const { entry, granted } of this.#waiters) {
       const matchesWaiter = entry.lock === lock && encodeUtf8(entry.holder) === value;
       if (matchesWaiter && revision > entry.revision)
@@ -224,8 +226,11 @@ class LockWaitGroup {
    * Polls the lease of a wait queue entry. Returns `lost` if the lease expires, or `late` if
    * `signal` aborts.
    */
-  async #monitorLease(entry: LockTicket, signal: AbortSignal): Promise<LockWaitResult> {
-    const pollIntervalMs = Math.min(tickMaxMs, Math.max(tickMinMs, entry.ttlMs / 3));
+  async #monitorLease(entry: LockQueueEntry, signal: AbortSignal): Promise<LockWaitResult> {
+    const pollIntervalMs = Math.min(
+      pollIntervalMaxMs,
+      Math.max(pollIntervalMinMs, entry.ttlMs / 3),
+    );
     while (!signal.aborted) {
       await wait(pollIntervalMs, undefined, { signal }).catch(() => undefined);
       if (signal.aborted) break;
@@ -235,7 +240,7 @@ class LockWaitGroup {
     return { type: 'late' };
   }
 
-  async #isLeaseAlive({ lease, isPrivate }: LockTicket): Promise<boolean> {
+  async #isLeaseAlive({ lease, isPrivate }: LockQueueEntry): Promise<boolean> {
     const options = { consistency: 'lease' } as const;
     if (!isPrivate) {
       const { answer } = await this.#client.query(
@@ -253,11 +258,13 @@ class LockWaitGroup {
       options,
       requestTimeoutMs,
     );
-    return answer.leases.some(renewed => renewed.lease === lease && renewed.ttlMs > 0);
+    return answer.leases.some(
+      renewedLease => renewedLease.lease === lease && renewedLease.ttlMs > 0,
+    );
   }
 
   /** Returns the lock if `holder` has acquired it, using a linearizable read. */
-  async #readHeldLock({ lock, holder }: LockTicket): Promise<HeldLock | undefined> {
+  async #readHeldLock({ lock, holder }: LockQueueEntry): Promise<HeldLock | undefined> {
     const options = { consistency: 'lease' } as const;
     const query = { lock, limit: 1 };
     const { answer } = await this.#client.query('keys.lock', query, options, requestTimeoutMs);
@@ -268,7 +275,7 @@ class LockWaitGroup {
   }
 
   /** Leaves the wait queue. Returns the lock if it was granted in the meantime. */
-  async #leaveQueue(entry: LockTicket): Promise<HeldLock | undefined> {
+  async #leaveQueue(entry: LockQueueEntry): Promise<HeldLock | undefined> {
     const { lock, holder, ticket } = entry;
     // Concurrent requests of the same holder share one queue entry.
     const isShared = [...this.#waiters].some(
@@ -285,7 +292,7 @@ class LockWaitGroup {
     }
   }
 
-  async #release({ lock }: LockTicket, { token }: HeldLock): Promise<void> {
+  async #release({ lock }: LockQueueEntry, { token }: HeldLock): Promise<void> {
     await this.#transact({ op: 'keys.release', lock, token });
   }
 

@@ -10,10 +10,10 @@ import { type KeyRangeQuery, keyRange } from '../../machines/kv/key-range.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
 import type { Operation, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
-import { keyChecks } from '../arguments/key-arguments.ts';
+import { keyArgumentChecks } from '../arguments/key-arguments.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 
-type Page = QueryResult<'keys.range'>;
+type KeyRangePage = QueryResult<'keys.range'>;
 const pageLimit = 10_000;
 
 /** Selects keys by `prefix`, or from `start` up to `end`. `{ start: '', end: '' }` is all keys. */
@@ -36,7 +36,7 @@ export class TextKeys {
   readonly #timeoutMs: number;
 
   constructor(client: ClusterClient, options: { readonly timeoutMs: number }) {
-    keyChecks.create(client, options);
+    keyArgumentChecks.create(client, options);
     this.#client = client;
     this.#timeoutMs = options.timeoutMs;
   }
@@ -46,10 +46,10 @@ export class TextKeys {
     key: string,
     options: { readonly revision?: number | undefined } = {},
   ): Promise<string | undefined> {
-    keyChecks.get(key, options);
+    keyArgumentChecks.get(key, options);
     const { revision = 0 } = options;
     const start = parseStoredKey(key);
-    const page = await this.#read({ start, end: endOfStoredKey(start), limit: 1, revision });
+    const page = await this.#readRange({ start, end: endOfStoredKey(start), limit: 1, revision });
     return decodeValue(page.items[0]?.value);
   }
 
@@ -66,7 +66,7 @@ export class TextKeys {
       readonly prev?: boolean;
     } = {},
   ): Promise<string | undefined> {
-    keyChecks.set(key, value, options);
+    keyArgumentChecks.set(key, value, options);
     const { ttlMs, lease, prev: wantsPrevious = false } = options;
     const item = { key: parseKey(key), value: encodeUtf8(value), type: 'text/plain' };
     const putOptions = { ttlMs, lease, wantsPrevious };
@@ -76,7 +76,7 @@ export class TextKeys {
 
   /** Deletes a key and returns whether it existed. */
   async delete(key: string): Promise<boolean> {
-    keyChecks.delete(key);
+    keyArgumentChecks.delete(key);
     const start = parseStoredKey(key);
     const range = { start, end: endOfStoredKey(start), wantsPrevious: false };
     const result = await this.#write({ op: 'keys.delete', ...range });
@@ -88,7 +88,7 @@ export class TextKeys {
    * empty selector is an InvalidArgumentError; only `{ start: '', end: '' }` deletes all keys.
    */
   async deleteRange(range: KeySelector): Promise<number> {
-    keyChecks.deleteRange(range);
+    keyArgumentChecks.deleteRange(range);
     const result = await this.#write({
       op: 'keys.delete',
       ...toBounds(range),
@@ -99,21 +99,21 @@ export class TextKeys {
 
   /** Discards the history before `revision` and returns the oldest remaining revision. */
   async compact(revision: number): Promise<number> {
-    keyChecks.compact(revision);
+    keyArgumentChecks.compact(revision);
     const result = await this.#write({ op: 'keys.compact', revision });
     return result?.op === 'keys.compact' ? result.oldest : 0;
   }
 
   /** Atomically increments an integer value (0 if missing). Returns the sum as a decimal string. */
   async add(key: string, by: number): Promise<string> {
-    keyChecks.add(key, by);
+    keyArgumentChecks.add(key, by);
     const result = await this.#write({ op: 'keys.add', key: parseKey(key), by });
     return result?.op === 'keys.add' ? (result.item.value ?? '') : '';
   }
 
   /** Lists all keys with the prefix, in byte order. */
   async list(prefix: string): Promise<string[]> {
-    keyChecks.list(prefix);
+    keyArgumentChecks.list(prefix);
     const { items } = await this.read({ prefix, withValues: false });
     return items.map(({ key }) => key);
   }
@@ -129,13 +129,13 @@ export class TextKeys {
     /** More keys match. Only reads in ascending key order continue past the first page. */
     readonly isMore: boolean;
   }> {
-    keyChecks.read(options);
+    keyArgumentChecks.read(options);
     const { prefix, start: from, end: to, limit = Number.POSITIVE_INFINITY, ...fields } = options;
     const { start, end } = toBounds({ prefix, start: from, end: to });
     const items: TextItem[] = [];
-    const read = (cursor: ByteString, revision: number | undefined): Promise<Page> => {
+    const readPage = (cursor: ByteString, revision: number | undefined): Promise<KeyRangePage> => {
       const pageSize = Math.min(pageLimit, limit - items.length);
-      return this.#read({
+      return this.#readRange({
         ...fields,
         start: cursor,
         end,
@@ -143,7 +143,7 @@ export class TextKeys {
         revision: revision ?? 0,
       });
     };
-    let page = await read(start, fields.revision);
+    let page = await readPage(start, fields.revision);
     const { count, revision } = page;
     for (;;) {
       for (const { key, value } of page.items) {
@@ -151,11 +151,13 @@ export class TextKeys {
       }
       const { next, isMore } = page;
       if (next === undefined || items.length >= limit) return { items, count, isMore };
-      page = await read(next, revision);
+      page = await readPage(next, revision);
     }
   }
 
-  async #read(fields: Partial<KeyRangeQuery> & { readonly limit: number }): Promise<Page> {
+  async #readRange(
+    fields: Partial<KeyRangeQuery> & { readonly limit: number },
+  ): Promise<KeyRangePage> {
     const query = keyRange(fields);
     const options = { consistency: 'lease' } as const;
     return (await this.#client.query('keys.range', query, options, this.#timeoutMs)).answer;
@@ -177,8 +179,8 @@ const decodeValue = (value: ByteString | undefined): string | undefined =>
 
 function toBounds({ prefix, start = '', end = '' }: KeySelector) {
   if (prefix === undefined) return { start: encodeUtf8(start), end: encodeUtf8(end) };
-  const first = encodeUtf8(prefix);
-  return { start: first, end: prefix === '' ? first : endOfPrefix(first) };
+  const prefixBytes = encodeUtf8(prefix);
+  return { start: prefixBytes, end: prefix === '' ? prefixBytes : endOfPrefix(prefixBytes) };
 }
 
 const abortMessages: Readonly<Record<string, string>> = {

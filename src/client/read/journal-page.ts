@@ -27,11 +27,12 @@ export function findGap(
   { entries, firstKept, lastSeq }: Pick<JournalPage, 'entries' | 'firstKept' | 'lastSeq'>,
   from: number,
 ): number | undefined {
-  const [first] = entries;
-  const expected = Math.max(from, firstKept);
-  if (first === undefined) return expected <= lastSeq ? expected : undefined;
-  const hasValidStart = first.seq === from || (first.seq > from && first.seq <= firstKept);
-  if (!hasValidStart) return expected;
-  const gapIndex = entries.findIndex(({ seq }, index) => seq !== first.seq + index);
-  return gapIndex < 0 ? undefined : first.seq + gapIndex;
+  const [firstEntry] = entries;
+  const expectedSeq = Math.max(from, firstKept);
+  if (firstEntry === undefined) return expectedSeq <= lastSeq ? expectedSeq : undefined;
+  const hasValidStart =
+    firstEntry.seq === from || (firstEntry.seq > from && firstEntry.seq <= firstKept);
+  if (!hasValidStart) return expectedSeq;
+  const gapIndex = entries.findIndex(({ seq }, index) => seq !== firstEntry.seq + index);
+  return gapIndex < 0 ? undefined : firstEntry.seq + gapIndex;
 }

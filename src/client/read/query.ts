@@ -64,13 +64,15 @@ export async function sendQuery<Name extends QueryName>(
     minIndex,
     ...writeToken(options.token),
   };
-  const call = (connection: ServerConnection, attemptMs: number): Promise<QueryReply> =>
+  const sendAttempt = (connection: ServerConnection, attemptMs: number): Promise<QueryReply> =>
     connection.query(request, attemptMs);
   const allowsFollower = consistency === 'bounded' || consistency === 'local';
   const reply =
     server !== undefined
-      ? await calls.callServer(server, connection => call(connection, timeoutMs))
-      : await (allowsFollower ? calls.callAny(timeoutMs, call) : calls.callLeader(timeoutMs, call));
+      ? await calls.callServer(server, connection => sendAttempt(connection, timeoutMs))
+      : await (allowsFollower
+          ? calls.callAny(timeoutMs, sendAttempt)
+          : calls.callLeader(timeoutMs, sendAttempt));
   return decodeOrThrow(() => parseQueryReply(name, reply));
 }
 

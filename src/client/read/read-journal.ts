@@ -72,9 +72,9 @@ const readFromLeader = async (
   );
 
 function requireNoGap(page: JournalPage, from: number): JournalPage {
-  const gap = findGap(page, from);
-  if (gap === undefined) return page;
-  throw new ClusterError('unreadable', `${page.server} is missing journal entry ${gap}`);
+  const missingSeq = findGap(page, from);
+  if (missingSeq === undefined) return page;
+  throw new ClusterError('unreadable', `${page.server} is missing journal entry ${missingSeq}`);
 }
 
 function recordOrRethrow(error: unknown, errors: string[]): void {

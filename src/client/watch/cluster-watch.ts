@@ -37,8 +37,8 @@ const multiplexers = new WeakMap<ServerDirectory, WatchMultiplexer>();
 
 /** Returns the multiplexer for the directory's connections. It is closed with the directory. */
 function getMultiplexer(directory: ServerDirectory): WatchMultiplexer {
-  const existing = multiplexers.get(directory);
-  if (existing !== undefined) return existing;
+  const existingMultiplexer = multiplexers.get(directory);
+  if (existingMultiplexer !== undefined) return existingMultiplexer;
   const multiplexer = new WatchMultiplexer(spec => new GrpcWatchStream({ ...spec, directory }));
   multiplexers.set(directory, multiplexer);
   directory.register(multiplexer);

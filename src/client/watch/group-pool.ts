@@ -14,15 +14,15 @@ export class GroupPool<Group> {
     create: () => Group,
     run: (group: Group) => Promise<Result>,
   ): Promise<Result> {
-    const name = JSON.stringify(key);
-    const entry = this.#entries.get(name) ?? { group: create(), userCount: 0 };
-    this.#entries.set(name, entry);
+    const serializedKey = JSON.stringify(key);
+    const entry = this.#entries.get(serializedKey) ?? { group: create(), userCount: 0 };
+    this.#entries.set(serializedKey, entry);
     entry.userCount += 1;
     try {
       return await run(entry.group);
     } finally {
       entry.userCount -= 1;
-      if (entry.userCount === 0) this.#entries.delete(name);
+      if (entry.userCount === 0) this.#entries.delete(serializedKey);
     }
   }
 }

@@ -26,22 +26,22 @@ export class WatchFeed {
   readonly #bufferMaxBytes: number;
   /** Ordered by their last progress report, oldest first. */
   readonly #subscribers = new Set<FeedSubscriber>();
-  readonly #index = new PrefixIndex<FeedSubscriber>();
+  readonly #subscribersByPrefix = new PrefixIndex<FeedSubscriber>();
   #buffer: AnyChange[] = [];
   #bufferBytes = 0;
   /** The buffer has every change after this revision. */
-  #bufferedAfter: number;
+  #bufferStartRevision: number;
   #publishedRevision: number;
 
   constructor(routing: WatchRouting<WatchName>, after: number, bufferMaxBytes: number) {
     this.#routing = routing;
     this.#bufferMaxBytes = bufferMaxBytes;
-    this.#bufferedAfter = after;
+    this.#bufferStartRevision = after;
     this.#publishedRevision = after;
   }
 
   canJoin({ through }: FeedSubscriber): boolean {
-    return this.#bufferedAfter <= through;
+    return this.#bufferStartRevision <= through;
   }
 
   has(subscriber: FeedSubscriber): boolean {
@@ -51,28 +51,30 @@ export class WatchFeed {
   /** Adds the subscriber and delivers the buffered changes it missed. Requires `canJoin`. */
   join(subscriber: FeedSubscriber): void {
     this.#subscribers.add(subscriber);
-    this.#index.add(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
-    const lastSeenIndex = this.#buffer.findLastIndex(change => !this.#isNew(subscriber, change));
+    this.#subscribersByPrefix.add(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
+    const lastSeenIndex = this.#buffer.findLastIndex(
+      change => !this.#isUnseenChange(subscriber, change),
+    );
     const missedChanges = this.#buffer
       .slice(lastSeenIndex + 1)
       .filter(change => this.#shouldDeliver(subscriber, change));
-    deliver(subscriber, missedChanges, this.#publishedRevision);
+    deliverChanges(subscriber, missedChanges, this.#publishedRevision);
   }
 
   leave(subscriber: FeedSubscriber): void {
     if (!this.#subscribers.delete(subscriber)) return;
-    this.#index.delete(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
+    this.#subscribersByPrefix.delete(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
     // Otherwise an idle subscriber could resume at a revision that is already compacted.
     subscriber.through = Math.max(subscriber.through, this.#publishedRevision);
   }
 
-  publish(changes: readonly AnyChange[], through: number): void {
-    for (const [subscriber, batch] of this.#route(changes)) {
+  publish(changes: readonly AnyChange[], throughRevision: number): void {
+    for (const [subscriber, batch] of this.#groupBySubscriber(changes)) {
       // An earlier callback may have closed or paused this subscriber.
-      if (this.has(subscriber)) deliver(subscriber, batch, through);
+      if (this.has(subscriber)) deliverChanges(subscriber, batch, throughRevision);
     }
     // Advance only now: a subscriber that leaves during the loop has not seen these changes.
-    this.#publishedRevision = through;
+    this.#publishedRevision = throughRevision;
     this.#append(changes);
   }
 
@@ -81,14 +83,14 @@ export class WatchFeed {
     for (const subscriber of [...this.#subscribers].slice(0, progressBatchMax)) {
       if (!this.#subscribers.delete(subscriber)) continue;
       this.#subscribers.add(subscriber);
-      deliver(subscriber, [], this.#publishedRevision);
+      deliverChanges(subscriber, [], this.#publishedRevision);
     }
   }
 
-  #route(changes: readonly AnyChange[]): Map<FeedSubscriber, AnyChange[]> {
+  #groupBySubscriber(changes: readonly AnyChange[]): Map<FeedSubscriber, AnyChange[]> {
     const batches = new Map<FeedSubscriber, AnyChange[]>();
     for (const change of changes) {
-      for (const subscriber of this.#index.find(this.#routing.topics(change))) {
+      for (const subscriber of this.#subscribersByPrefix.find(this.#routing.topics(change))) {
         if (!this.#shouldDeliver(subscriber, change)) continue;
         const batch = batches.get(subscriber);
         if (batch === undefined) batches.set(subscriber, [change]);
@@ -99,10 +101,13 @@ export class WatchFeed {
   }
 
   #shouldDeliver(subscriber: FeedSubscriber, change: AnyChange): boolean {
-    return this.#isNew(subscriber, change) && this.#routing.matches(subscriber.spec.filter, change);
+    return (
+      this.#isUnseenChange(subscriber, change) &&
+      this.#routing.matches(subscriber.spec.filter, change)
+    );
   }
 
-  #isNew(subscriber: FeedSubscriber, change: AnyChange): boolean {
+  #isUnseenChange(subscriber: FeedSubscriber, change: AnyChange): boolean {
     return this.#routing.revision(change) > subscriber.through;
   }
 
@@ -118,14 +123,14 @@ export class WatchFeed {
       if (this.#bufferBytes <= this.#bufferMaxBytes / 2) break;
       droppedCount += 1;
       this.#bufferBytes -= this.#routing.sizeBytes(change);
-      this.#bufferedAfter = this.#routing.revision(change);
+      this.#bufferStartRevision = this.#routing.revision(change);
     }
     this.#buffer = this.#buffer.slice(droppedCount);
   }
 }
 
 /** Passes changes to a subscriber, unless it is already at or past `through`. */
-export function deliver(
+export function deliverChanges(
   subscriber: FeedSubscriber,
   changes: readonly AnyChange[],
   through: number,

@@ -1,6 +1,6 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
-import { deliver, type FeedSubscriber, WatchFeed } from './watch-feed.ts';
+import { deliverChanges, type FeedSubscriber, WatchFeed } from './watch-feed.ts';
 import { watchRouting } from './watch-routing.ts';
 import type { OpenWatchStream, WatchControl, WatchSpec } from './watch-stream.ts';
 
@@ -14,7 +14,7 @@ export type WatchGroupLimits = {
   readonly catchUpStallMs: number;
 };
 
-type Source = Pick<WatchSpec<WatchName>, 'machine' | 'filter' | 'token'>;
+type StreamSource = Pick<WatchSpec<WatchName>, 'machine' | 'filter' | 'token'>;
 
 const progressIntervalMs = 1000;
 
@@ -24,9 +24,9 @@ const progressIntervalMs = 1000;
  */
 export class WatchGroup {
   readonly #openStream: OpenWatchStream;
-  readonly #source: Source;
+  readonly #source: StreamSource;
   readonly #limits: WatchGroupLimits;
-  readonly #members = new Set<FeedSubscriber>();
+  readonly #subscribers = new Set<FeedSubscriber>();
   readonly #catchUpStreams = new Map<FeedSubscriber, WatchControl>();
   readonly #catchUpQueue = new Set<FeedSubscriber>();
   #stream: WatchControl | undefined;
@@ -35,24 +35,24 @@ export class WatchGroup {
   #progressTimer: NodeJS.Timeout | undefined;
   #stallTimer: NodeJS.Timeout | undefined;
 
-  constructor(openStream: OpenWatchStream, source: Source, limits: WatchGroupLimits) {
+  constructor(openStream: OpenWatchStream, source: StreamSource, limits: WatchGroupLimits) {
     this.#openStream = openStream;
     this.#source = source;
     this.#limits = limits;
   }
 
-  add(member: FeedSubscriber): void {
-    this.#members.add(member);
+  add(subscriber: FeedSubscriber): void {
+    this.#subscribers.add(subscriber);
     if (this.#stream === undefined) this.#start();
     // Callbacks must not run before the caller has its handle, or in the middle of a publish.
-    queueMicrotask(() => this.#attach(member));
+    queueMicrotask(() => this.#attachToFeed(subscriber));
   }
 
-  remove(member: FeedSubscriber): void {
-    this.#members.delete(member);
-    this.#feed?.leave(member);
-    this.#stopCatchUp(member);
-    if (this.#members.size === 0) this.#stop();
+  remove(subscriber: FeedSubscriber): void {
+    this.#subscribers.delete(subscriber);
+    this.#feed?.leave(subscriber);
+    this.#stopCatchUp(subscriber);
+    if (this.#subscribers.size === 0) this.#stop();
   }
 
   #start(): void {
@@ -63,7 +63,7 @@ export class WatchGroup {
         if (this.#feed === undefined) this.#createFeed(through);
         else this.#feed.publish(changes, through);
       },
-      onEnd: error => this.#recover(error),
+      onEnd: error => this.#onStreamFailure(error),
     });
   }
 
@@ -72,11 +72,11 @@ export class WatchGroup {
     const feed = new WatchFeed(routing, after, this.#limits.bufferMaxBytes);
     this.#feed = feed;
     this.#progressTimer = setInterval(() => feed.reportProgress(), progressIntervalMs).unref();
-    for (const member of [...this.#members]) this.#attach(member);
+    for (const subscriber of [...this.#subscribers]) this.#attachToFeed(subscriber);
   }
 
   #stop(): void {
-    for (const member of this.#members) this.#feed?.leave(member);
+    for (const subscriber of this.#subscribers) this.#feed?.leave(subscriber);
     clearInterval(this.#progressTimer);
     this.#stream?.close();
     this.#stream = undefined;
@@ -87,27 +87,27 @@ export class WatchGroup {
    * Handles a failure of the shared stream. The cause, such as a compacted or oversized revision,
    * may not affect every watch in the group.
    */
-  #recover(error: ClusterError): void {
+  #onStreamFailure(error: ClusterError): void {
     const hadStarted = this.#feed !== undefined;
     this.#stop();
     if (hadStarted) this.#start();
-    else for (const member of [...this.#members]) this.#end(member, error);
+    else for (const subscriber of [...this.#subscribers]) this.#endWatch(subscriber, error);
   }
 
-  #attach(member: FeedSubscriber): void {
+  #attachToFeed(subscriber: FeedSubscriber): void {
     const feed = this.#feed;
-    if (feed === undefined || feed.has(member) || !this.#members.has(member)) return;
-    if (feed.canJoin(member)) {
-      this.#stopCatchUp(member);
-      feed.join(member);
-    } else if (!this.#catchUpStreams.has(member)) {
-      this.#catchUpQueue.add(member);
+    if (feed === undefined || feed.has(subscriber) || !this.#subscribers.has(subscriber)) return;
+    if (feed.canJoin(subscriber)) {
+      this.#stopCatchUp(subscriber);
+      feed.join(subscriber);
+    } else if (!this.#catchUpStreams.has(subscriber)) {
+      this.#catchUpQueue.add(subscriber);
       this.#startCatchUps();
     }
   }
 
   #startCatchUps(): void {
-    for (const member of this.#catchUpQueue) {
+    for (const subscriber of this.#catchUpQueue) {
       if (this.#catchUpStreams.size >= this.#limits.catchUpsMax) {
         this.#stallTimer ??= setTimeout(
           () => this.#rejectQueuedWatches(),
@@ -115,27 +115,27 @@ export class WatchGroup {
         );
         return;
       }
-      this.#catchUpQueue.delete(member);
+      this.#catchUpQueue.delete(subscriber);
       this.#stallTimer?.refresh();
       const stream = this.#openStream({
-        ...member.spec,
-        after: member.through,
+        ...subscriber.spec,
+        after: subscriber.through,
         onChanges: (changes, through) => {
-          deliver(member, changes, through);
-          this.#attach(member);
+          deliverChanges(subscriber, changes, through);
+          this.#attachToFeed(subscriber);
         },
-        onEnd: error => this.#end(member, error),
+        onEnd: error => this.#endWatch(subscriber, error),
       });
-      this.#catchUpStreams.set(member, stream);
+      this.#catchUpStreams.set(subscriber, stream);
     }
     clearTimeout(this.#stallTimer);
     this.#stallTimer = undefined;
   }
 
-  #stopCatchUp(member: FeedSubscriber): void {
-    this.#catchUpQueue.delete(member);
-    this.#catchUpStreams.get(member)?.close();
-    this.#catchUpStreams.delete(member);
+  #stopCatchUp(subscriber: FeedSubscriber): void {
+    this.#catchUpQueue.delete(subscriber);
+    this.#catchUpStreams.get(subscriber)?.close();
+    this.#catchUpStreams.delete(subscriber);
     this.#startCatchUps();
   }
 
@@ -146,12 +146,12 @@ export class WatchGroup {
       `${catchUpsMax} other watches have been replaying history for ${catchUpStallMs} ms; ` +
         'open this watch again later',
     );
-    for (const member of [...this.#catchUpQueue]) this.#end(member, error);
+    for (const subscriber of [...this.#catchUpQueue]) this.#endWatch(subscriber, error);
   }
 
-  #end(member: FeedSubscriber, error: ClusterError): void {
-    if (!this.#members.has(member)) return;
-    this.remove(member);
-    member.spec.onEnd(error);
+  #endWatch(subscriber: FeedSubscriber, error: ClusterError): void {
+    if (!this.#subscribers.has(subscriber)) return;
+    this.remove(subscriber);
+    subscriber.spec.onEnd(error);
   }
 }

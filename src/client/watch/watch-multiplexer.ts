@@ -90,12 +90,13 @@ export class WatchMultiplexer {
     const routing: WatchRouting<WatchName> = watchRouting[spec.machine];
     // The server authorizes a stream for one token, so callers must never share one.
     const source = { machine: spec.machine, filter: routing.widen(spec.filter), token: spec.token };
-    const name = JSON.stringify(source);
-    const existing = this.#groups.get(name);
-    if (!existing && this.#groups.size >= this.#limits.groupsMax) return this.#openUnshared(spec);
-    const group = existing?.group ?? new WatchGroup(this.#openStream, source, this.#limits);
-    const members = existing?.members ?? new Set();
-    this.#groups.set(name, { group, members });
+    const groupKey = JSON.stringify(source);
+    const existingGroup = this.#groups.get(groupKey);
+    if (!existingGroup && this.#groups.size >= this.#limits.groupsMax)
+      return this.#openUnshared(spec);
+    const group = existingGroup?.group ?? new WatchGroup(this.#openStream, source, this.#limits);
+    const members = existingGroup?.members ?? new Set();
+    this.#groups.set(groupKey, { group, members });
     const onEnd = (error: ClusterError): void => {
       if (error.code !== 'permissionDenied') {
         spec.onEnd(error);
@@ -110,7 +111,7 @@ export class WatchMultiplexer {
     const member = { spec: { ...spec, filter: { ...spec.filter }, onEnd }, through: spec.after };
     const close = (): void => {
       group.remove(member);
-      if (members.delete(member) && members.size === 0) this.#groups.delete(name);
+      if (members.delete(member) && members.size === 0) this.#groups.delete(groupKey);
     };
     let control = { close, pause: () => group.remove(member), resume: () => group.add(member) };
     members.add(member);
@@ -138,7 +139,11 @@ export class WatchMultiplexer {
 }
 
 function rejectWatch(onEnd: (error: ClusterError) => void, limit: string): WatchControl {
-  const detail = `this client has reached its limit of ${limit}; close some first`;
-  const pending = setImmediate(() => onEnd(new ClusterError('overloaded', detail)));
-  return { close: () => clearImmediate(pending), pause: () => undefined, resume: () => undefined };
+  const message = `this client has reached its limit of ${limit}; close some first`;
+  const rejectionTimer = setImmediate(() => onEnd(new ClusterError('overloaded', message)));
+  return {
+    close: () => clearImmediate(rejectionTimer),
+    pause: () => undefined,
+    resume: () => undefined,
+  };
 }

@@ -2,8 +2,8 @@ import { type ByteString, endOfPrefix } from '../../common/codec/byte-string.ts'
 import { getJobId } from '../../machines/jobs/job.ts';
 import {
   firstUserKey,
-  isReserved,
-  isWithin,
+  isKeyInRange,
+  isReservedKey,
   type KeyBounds,
   toKeyRange,
 } from '../../machines/kv/reserved.ts';
@@ -48,7 +48,7 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
   keys: {
     // Only admins may read all reserved keys, so other watches share a stream without them.
     widen: ({ start, withPrevious }) => ({
-      ...(isReserved(start) ? allKeys : userKeys),
+      ...(isReservedKey(start) ? allKeys : userKeys),
       puts: true,
       deletes: true,
       withPrevious,
@@ -56,7 +56,7 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     topicPrefix: findCommonPrefix,
     topics: ({ key }) => [key],
     matches: (filter, { key, item }) =>
-      (item === undefined ? filter.deletes : filter.puts) && isWithin(toKeyRange(filter), key),
+      (item === undefined ? filter.deletes : filter.puts) && isKeyInRange(toKeyRange(filter), key),
     revision: ({ revision }) => revision,
     sizeBytes: ({ key, item, previous }) =>
       changeOverheadBytes + key.length + (item?.bytes ?? 0) + (previous?.bytes ?? 0),

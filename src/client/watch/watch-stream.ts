@@ -39,13 +39,13 @@ type StreamOptions<Name extends WatchName> = WatchStreamSpec<Name> & {
  * Refusals that end a watch. Every server would refuse in the same way, so failing over would never
  * succeed.
  */
-const finalRefusals: ReadonlySet<Refused['reason']> = new Set([
+const permanentRefusals: ReadonlySet<Refused['reason']> = new Set([
   'REFUSAL_FORGOTTEN',
   'REFUSAL_INTERNAL',
   'REFUSAL_INVALID',
   'REFUSAL_TOO_LARGE',
 ]);
-const retryMs = 100;
+const failoverDelayMs = 100;
 /** A server that sends nothing for this long may be partitioned, so the watch fails over. */
 const idleTimeoutMs = 5000;
 
@@ -143,19 +143,19 @@ export class GrpcWatchStream<Name extends WatchName> {
   #onReply({ changes, through, ended }: WatchReply): void {
     this.#resetIdleTimer();
     if (ended) {
-      if (!this.#isFinal(ended)) return;
+      if (!this.#isPermanentRefusal(ended)) return;
       this.close();
       this.#options.onEnd(refusalError(ended));
       return;
     }
     this.#wrongClusterCount = 0;
     if (changes.length > 0) this.#unreadableCount = 0;
-    const decoded = this.#decode(changes, through);
-    if (decoded === undefined) return;
+    const decodedReply = this.#decode(changes, through);
+    if (decodedReply === undefined) return;
     const previousRevision = this.#deliveredRevision ?? -1;
-    if (decoded.through <= previousRevision && decoded.changes.length === 0) return;
-    this.#deliveredRevision = Math.max(previousRevision, decoded.through);
-    this.#options.onChanges(decoded.changes, this.#deliveredRevision);
+    if (decodedReply.through <= previousRevision && decodedReply.changes.length === 0) return;
+    this.#deliveredRevision = Math.max(previousRevision, decodedReply.through);
+    this.#options.onChanges(decodedReply.changes, this.#deliveredRevision);
   }
 
   /** Decodes a reply. If it is malformed, ends the watch and returns undefined. */
@@ -178,12 +178,12 @@ export class GrpcWatchStream<Name extends WatchName> {
    * Whether a refusal ends the watch. "Wrong cluster" and "unreadable" do so only if all servers
    * report them.
    */
-  #isFinal({ reason }: Refused): boolean {
+  #isPermanentRefusal({ reason }: Refused): boolean {
     if (reason === 'REFUSAL_WRONG_CLUSTER') this.#wrongClusterCount += 1;
     if (reason === 'REFUSAL_UNREADABLE') this.#unreadableCount += 1;
     const { connections } = this.#options.directory;
     const refusalCount = Math.max(this.#wrongClusterCount, this.#unreadableCount);
-    return finalRefusals.has(reason) || refusalCount >= connections.length;
+    return permanentRefusals.has(reason) || refusalCount >= connections.length;
   }
 
   #resetIdleTimer(): void {
@@ -198,7 +198,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#stream = undefined;
     this.#serverIndex += 1;
     clearTimeout(this.#timer);
-    if (!this.#isClosed) this.#timer = setTimeout(() => this.#open(), retryMs);
+    if (!this.#isClosed) this.#timer = setTimeout(() => this.#open(), failoverDelayMs);
   }
 }
 

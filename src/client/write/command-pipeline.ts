@@ -21,7 +21,7 @@ import { closedError } from '../connection/no-leader-error.ts';
 import { isWrongServer } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
-import { countThatFit, groupIntoEntries } from './batch-entries.ts';
+import { countRequestsThatFit, groupIntoEntries } from './batch-entries.ts';
 import { GroupCommit } from './group-commit.ts';
 import { InFlightCommands } from './in-flight.ts';
 import { LeaderStreams } from './leader-streams.ts';
@@ -30,7 +30,7 @@ import {
   commandTimeoutError,
   type PendingCommand,
   rejectionError,
-  unknownOutcome,
+  unknownOutcomeError,
 } from './pending-command.ts';
 import { StallDetector } from './stall-detector.ts';
 
@@ -45,16 +45,16 @@ const retryDelayMs = 50;
  */
 export class CommandPipeline {
   readonly #directory: ServerDirectory;
-  readonly #finder: LeaderFinder;
+  readonly #leaderFinder: LeaderFinder;
   /** Backpressure limit: commands beyond this many pending bytes are rejected. */
   readonly #pendingMaxBytes: number;
   readonly #stallDetector: StallDetector;
   #gateway: Door | undefined;
-  #session: number | undefined;
+  #sessionId: number | undefined;
   /**
    * The cluster that issued the session. In another cluster, the ID may belong to another client.
    */
-  #sessionCluster = '';
+  #sessionClusterId = '';
   #lastSequence = 0;
   /** Commands waiting to be sent, in sequence order. */
   #queue: PendingCommand[] = [];
@@ -66,8 +66,8 @@ export class CommandPipeline {
   #streams: LeaderStreams | undefined;
   #isConnecting = false;
   /** The reason for which a server last refused the connection, for timeout errors. */
-  #refusal: Refused | undefined;
-  readonly #closed = new AbortController();
+  #lastConnectRefusal: Refused | undefined;
+  readonly #closeController = new AbortController();
   #isPaused = false;
   #isFlushScheduled = false;
   readonly #groupCommit = new GroupCommit(() => this.#flush());
@@ -80,7 +80,7 @@ export class CommandPipeline {
     readonly stallMs: number;
   }) {
     this.#directory = options.directory;
-    this.#finder = options.finder;
+    this.#leaderFinder = options.finder;
     this.#pendingMaxBytes = options.pendingMaxBytes;
     this.#stallDetector = new StallDetector(options, successor => this.#reconnect(successor));
   }
@@ -103,9 +103,9 @@ export class CommandPipeline {
    * given, it is advertised to each leader.
    */
   start(gateway?: Door): void {
-    const hasMoved = gateway?.url !== this.#gateway?.url;
+    const hasGatewayUrlChanged = gateway?.url !== this.#gateway?.url;
     this.#gateway = gateway;
-    if (hasMoved) this.#reconnect(this.leader);
+    if (hasGatewayUrlChanged) this.#reconnect(this.leader);
     else this.#connect().catch(() => undefined);
   }
 
@@ -115,7 +115,7 @@ export class CommandPipeline {
     timeoutMs: number,
     token?: ForwardedToken,
   ): Promise<CommandResponse> {
-    if (this.#closed.signal.aborted) return Promise.reject(closedError());
+    if (this.#closeController.signal.aborted) return Promise.reject(closedError());
     const request = encodeRequest(transaction);
     if (this.#pendingBytes + request.length > this.#pendingMaxBytes) {
       const message = 'too many uncommitted writes are pending in this client or gateway';
@@ -123,28 +123,28 @@ export class CommandPipeline {
     }
     this.#pendingBytes += request.length;
     return new Promise((resolve, reject) => {
-      const pending: PendingCommand = {
+      const command: PendingCommand = {
         request,
         token,
         resolve,
         reject,
-        timer: setTimeout(() => this.#expire(pending), timeoutMs),
+        timer: setTimeout(() => this.#failOnTimeout(command), timeoutMs),
         sequence: undefined,
         mayHaveEffect: false,
         attempt: undefined,
         blockedBy: 'noLeader',
       };
-      this.#queue.push(pending);
+      this.#queue.push(command);
       this.#scheduleFlush();
     });
   }
 
   close(): void {
-    this.#closed.abort();
+    this.#closeController.abort();
     this.#stallDetector.stop();
     this.#groupCommit.close();
     this.#streams?.close();
-    for (const pending of [...this.#inFlight.all(), ...this.#queue]) this.#expire(pending);
+    for (const command of [...this.#inFlight.all(), ...this.#queue]) this.#failOnTimeout(command);
   }
 
   /** Defers sending, so that the commands of one event-loop iteration form one batch. */
@@ -158,7 +158,7 @@ export class CommandPipeline {
   }
 
   #flush(): void {
-    if (this.#closed.signal.aborted) return;
+    if (this.#closeController.signal.aborted) return;
     if (this.#streams === undefined) {
       this.#connect().catch(() => undefined);
       return;
@@ -170,12 +170,12 @@ export class CommandPipeline {
     this.#requestCount += 1;
     this.#commandCount += batch.length;
     const requestId = this.#requestCount;
-    for (const [index, pending] of batch.entries()) {
-      pending.attempt = { requestId, index, mayHaveCommitted: pending.mayHaveEffect };
-      pending.mayHaveEffect = true;
-      this.#inFlight.add(pending);
+    for (const [index, command] of batch.entries()) {
+      command.attempt = { requestId, index, mayHaveCommitted: command.mayHaveEffect };
+      command.mayHaveEffect = true;
+      this.#inFlight.add(command);
     }
-    const commands = groupIntoEntries(batch).map(entry => this.#encode(entry));
+    const commands = groupIntoEntries(batch).map(entry => this.#encodeEntry(entry));
     const request = {
       requestId,
       refusalsOnly: true,
@@ -189,28 +189,28 @@ export class CommandPipeline {
   #takeBatch(): PendingCommand[] {
     // Send retried commands in a batch of their own. Otherwise new commands that keep getting the
     // batch rejected would starve the retries.
-    const firstNew = this.#queue.findIndex(({ sequence }) => sequence === undefined);
-    const countMax = firstNew > 0 ? firstNew : this.#queue.length;
-    const count = countThatFit(this.#queue, { bytesMax: messageMaxBytes, countMax });
+    const firstUnsentIndex = this.#queue.findIndex(({ sequence }) => sequence === undefined);
+    const countMax = firstUnsentIndex > 0 ? firstUnsentIndex : this.#queue.length;
+    const count = countRequestsThatFit(this.#queue, { bytesMax: messageMaxBytes, countMax });
     const batch = this.#queue.splice(0, count);
-    for (const pending of batch) {
-      if (pending.sequence !== undefined) continue;
+    for (const command of batch) {
+      if (command.sequence !== undefined) continue;
       this.#lastSequence += 1;
-      pending.sequence = this.#lastSequence;
+      command.sequence = this.#lastSequence;
     }
     return batch;
   }
 
-  #encode(entry: readonly PendingCommand[]): Uint8Array {
+  #encodeEntry(entry: readonly PendingCommand[]): Uint8Array {
     const items = entry.map(({ sequence = 0, request }) => ({ sequence, request }));
     const ackedBelow = this.#oldestSequence(items[0]?.sequence ?? 0);
-    return encodeTransact({ session: this.#session ?? 0, ackedBelow }, items);
+    return encodeTransact({ session: this.#sessionId ?? 0, ackedBelow }, items);
   }
 
   /** Returns the lowest sequence number that still awaits a result. */
   #oldestSequence(sequence: number): number {
-    const waiting = this.#queue[0]?.sequence ?? sequence;
-    return Math.min(sequence, waiting, this.#inFlight.oldestSequence());
+    const oldestQueuedSequence = this.#queue[0]?.sequence ?? sequence;
+    return Math.min(sequence, oldestQueuedSequence, this.#inFlight.oldestSequence());
   }
 
   /** Handles refusals. Older servers also confirm accepted messages, which needs no action. */
@@ -225,9 +225,9 @@ export class CommandPipeline {
    * Handles refused commands. This attempt had no effect, but an earlier one may have committed.
    */
   #onRefused(commands: readonly PendingCommand[], refused: Refused | null | undefined): void {
-    for (const pending of commands) {
-      pending.mayHaveEffect = pending.attempt?.mayHaveCommitted === true;
-      pending.blockedBy = refused?.reason === 'REFUSAL_OVERLOADED' ? 'overloaded' : 'noLeader';
+    for (const command of commands) {
+      command.mayHaveEffect = command.attempt?.mayHaveCommitted === true;
+      command.blockedBy = refused?.reason === 'REFUSAL_OVERLOADED' ? 'overloaded' : 'noLeader';
     }
     this.#requeue(commands);
     const isRetryable =
@@ -238,13 +238,14 @@ export class CommandPipeline {
   }
 
   #reject(commands: readonly PendingCommand[], refused: Refused | null | undefined): void {
-    const rejected = refused?.transactions ?? [];
-    for (const pending of commands) {
+    const rejectedIndexes = refused?.transactions ?? [];
+    for (const command of commands) {
       // If the refusal names specific commands, the others are resent.
-      if (rejected.length > 0 && !rejected.includes(pending.attempt?.index ?? 0)) continue;
-      this.#remove(pending);
-      const error = rejectionError(refused, pending.attempt?.index ?? 0);
-      pending.reject(pending.mayHaveEffect ? unknownOutcome(error.message) : error);
+      if (rejectedIndexes.length > 0 && !rejectedIndexes.includes(command.attempt?.index ?? 0))
+        continue;
+      this.#remove(command);
+      const error = rejectionError(refused, command.attempt?.index ?? 0);
+      command.reject(command.mayHaveEffect ? unknownOutcomeError(error.message) : error);
     }
   }
 
@@ -258,52 +259,52 @@ export class CommandPipeline {
 
   #onAck({ acks }: AckReply): void {
     for (const ack of acks) {
-      const pending = this.#inFlight.get(ack.sequence);
-      if (pending !== undefined) this.#settle(pending, ack);
+      const command = this.#inFlight.get(ack.sequence);
+      if (command !== undefined) this.#resolveCommand(command, ack);
     }
     this.#stallDetector.stop();
     this.#expectAck();
     this.#flush();
   }
 
-  #settle(pending: PendingCommand, { position, result: bytes }: Ack): void {
-    this.#remove(pending);
+  #resolveCommand(command: PendingCommand, { position, result: bytes }: Ack): void {
+    this.#remove(command);
     try {
       const result = decodeOrThrow(() => decodeResult(bytes));
       const { term, index } = position ?? { term: 0, index: 0 };
-      if (result.type === 'sessionExpired') this.#onSessionExpired(pending);
-      else pending.resolve({ result, term, index, leader: this.#streams?.server ?? '' });
+      if (result.type === 'sessionExpired') this.#onSessionExpired(command);
+      else command.resolve({ result, term, index, leader: this.#streams?.server ?? '' });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      pending.reject(unknownOutcome(error.message));
+      command.reject(unknownOutcomeError(error.message));
     }
   }
 
   /** Once the session has expired, the outcome of commands sent in it cannot be determined. */
-  #onSessionExpired(pending: PendingCommand): void {
-    pending.reject(unknownOutcome('the client session has expired'));
-    this.#session = undefined;
+  #onSessionExpired(command: PendingCommand): void {
+    command.reject(unknownOutcomeError('the client session has expired'));
+    this.#sessionId = undefined;
     this.#reconnect(this.#streams?.server);
   }
 
-  #expire(pending: PendingCommand): void {
-    this.#remove(pending);
-    const [refusal, finder] = [this.#refusal, this.#finder];
-    pending.reject(commandTimeoutError(pending, { leader: this.leader, refusal, finder }));
+  #failOnTimeout(command: PendingCommand): void {
+    this.#remove(command);
+    const [refusal, finder] = [this.#lastConnectRefusal, this.#leaderFinder];
+    command.reject(commandTimeoutError(command, { leader: this.leader, refusal, finder }));
   }
 
-  #remove(pending: PendingCommand): void {
-    clearTimeout(pending.timer);
-    this.#pendingBytes -= pending.request.length;
+  #remove(command: PendingCommand): void {
+    clearTimeout(command.timer);
+    this.#pendingBytes -= command.request.length;
     // A command is either in flight or queued, so the linear search can usually be skipped.
-    if (this.#inFlight.delete(pending)) return;
-    const index = this.#queue.indexOf(pending);
+    if (this.#inFlight.delete(command)) return;
+    const index = this.#queue.indexOf(command);
     if (index >= 0) this.#queue.splice(index, 1);
   }
 
   /** Moves unacknowledged commands back to the queue, in sequence order. */
   #requeue(commands: readonly PendingCommand[]): void {
-    for (const pending of commands) this.#inFlight.delete(pending);
+    for (const command of commands) this.#inFlight.delete(command);
     this.#queue = [...commands, ...this.#queue].sort(
       (a, b) => (a.sequence ?? Number.MAX_VALUE) - (b.sequence ?? Number.MAX_VALUE),
     );
@@ -327,28 +328,28 @@ export class CommandPipeline {
     this.#isConnecting = true;
     // Use the leader hint only once, because it may be stale.
     let hint = successor;
-    while (this.#streams === undefined && !this.#closed.signal.aborted) {
+    while (this.#streams === undefined && !this.#closeController.signal.aborted) {
       await this.#directory.identify();
-      const connection = await this.#finder.find(hint);
+      const connection = await this.#leaderFinder.find(hint);
       hint = undefined;
       // The cluster may have bootstrapped during the search, and the session must be tied to its
       // ID.
       await this.#directory.identify();
-      if (connection === undefined || this.#closed.signal.aborted) break;
-      const refusal = await this.#tryServer(connection).catch(readAccessStatus);
+      if (connection === undefined || this.#closeController.signal.aborted) break;
+      const refusal = await this.#tryConnect(connection).catch(readAccessStatus);
       this.#recordRefusal(refusal);
       if (this.#onDenied(refusal)) return;
       if (this.#streams === undefined) await wait(retryDelayMs);
     }
     this.#isConnecting = false;
-    if (this.#closed.signal.aborted) this.#streams?.close();
+    if (this.#closeController.signal.aborted) this.#streams?.close();
     else this.#flush();
   }
 
   /** Handles a denial of the client's own identity. Returns whether connecting has stopped. */
   #onDenied(refusal: Refused | undefined): boolean {
     // The session belongs to another identity, for example after a change of certificate.
-    if (refusal?.reason === 'REFUSAL_PERMISSION_DENIED') this.#session = undefined;
+    if (refusal?.reason === 'REFUSAL_PERMISSION_DENIED') this.#sessionId = undefined;
     if (refusal?.reason !== 'REFUSAL_UNAUTHENTICATED') return false;
     this.#reject([...this.#queue], refusal);
     // A gateway keeps trying, because its certificate can be replaced while it runs.
@@ -361,27 +362,28 @@ export class CommandPipeline {
    * connection succeeds; any other refusal is replaced on the next attempt.
    */
   #recordRefusal(refusal: Refused | undefined): void {
-    const isFromLeader = this.#refusal !== undefined && !isWrongServer(this.#refusal);
-    if (this.#streams !== undefined) this.#refusal = undefined;
+    const isFromLeader =
+      this.#lastConnectRefusal !== undefined && !isWrongServer(this.#lastConnectRefusal);
+    if (this.#streams !== undefined) this.#lastConnectRefusal = undefined;
     else if (refusal?.reason === 'REFUSAL_NOT_LEADER' || refusal === undefined) {
-      if (!isFromLeader) this.#refusal = undefined;
-    } else this.#refusal = refusal;
+      if (!isFromLeader) this.#lastConnectRefusal = undefined;
+    } else this.#lastConnectRefusal = refusal;
   }
 
-  async #tryServer(connection: ServerConnection): Promise<Refused | undefined> {
+  async #tryConnect(connection: ServerConnection): Promise<Refused | undefined> {
     const { clusterId } = this.#directory.cluster;
-    if (this.#session === undefined || this.#sessionCluster !== clusterId) {
+    if (this.#sessionId === undefined || this.#sessionClusterId !== clusterId) {
       const reply = await connection.openSession(randomUUID(), attemptTimeoutMs);
       if (reply.sessionId === undefined) return reply.refused ?? undefined;
       this.#beginSession(reply.sessionId);
-      this.#sessionCluster = clusterId;
+      this.#sessionClusterId = clusterId;
     }
     const gateway = this.#gateway;
     const streams = await LeaderStreams.open(connection, {
-      session: this.#session ?? 0,
+      session: this.#sessionId ?? 0,
       gateway,
       timeoutMs: attemptTimeoutMs,
-      closed: this.#closed.signal,
+      closed: this.#closeController.signal,
     });
     if (!(streams instanceof LeaderStreams)) return streams;
     this.#streams = streams;
@@ -403,14 +405,14 @@ export class CommandPipeline {
    * so they fail with an unknown outcome. The others get new sequence numbers.
    */
   #beginSession(session: number): void {
-    this.#session = session;
+    this.#sessionId = session;
     this.#lastSequence = 0;
-    for (const pending of [...this.#queue]) {
-      if (pending.mayHaveEffect) {
-        this.#remove(pending);
-        pending.reject(unknownOutcome('the client session has ended'));
+    for (const command of [...this.#queue]) {
+      if (command.mayHaveEffect) {
+        this.#remove(command);
+        command.reject(unknownOutcomeError('the client session has ended'));
       }
-      pending.sequence = undefined;
+      command.sequence = undefined;
     }
   }
 }

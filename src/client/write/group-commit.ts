@@ -8,13 +8,13 @@ const lingerMaxMs = 20;
  * messages.
  */
 export class GroupCommit {
-  readonly #onDue: () => void;
-  #sentAtMs = Number.NEGATIVE_INFINITY;
-  #timer: NodeJS.Timeout | undefined;
+  readonly #onBatchDue: () => void;
+  #lastSentAtMs = Number.NEGATIVE_INFINITY;
+  #lingerTimer: NodeJS.Timeout | undefined;
 
   /** `onDue` is called when a delayed batch may be sent. */
   constructor(onDue: () => void) {
-    this.#onDue = onDue;
+    this.#onBatchDue = onDue;
   }
 
   /** Whether to send the queued commands now, given the commands and messages in flight. */
@@ -23,20 +23,20 @@ export class GroupCommit {
     { size, messageCount }: { readonly size: number; readonly messageCount: number },
   ): boolean {
     if (messageCount < batchesInFlightMax && waitingCount >= size) return true;
-    const remainingMs = this.#sentAtMs + lingerMaxMs - performance.now();
+    const remainingMs = this.#lastSentAtMs + lingerMaxMs - performance.now();
     if (remainingMs <= 0) return true;
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined;
-      this.#onDue();
+    this.#lingerTimer ??= setTimeout(() => {
+      this.#lingerTimer = undefined;
+      this.#onBatchDue();
     }, remainingMs);
     return false;
   }
 
   markSent(): void {
-    this.#sentAtMs = performance.now();
+    this.#lastSentAtMs = performance.now();
   }
 
   close(): void {
-    clearTimeout(this.#timer);
+    clearTimeout(this.#lingerTimer);
   }
 }

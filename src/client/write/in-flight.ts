@@ -16,12 +16,12 @@ type SentCommand = {
 
 /** Tracks commands that were sent but not yet acknowledged. */
 export class InFlightCommands<Command extends SentCommand> {
-  #bySequence = new Map<number, Command>();
+  #commandsBySequence = new Map<number, Command>();
   /** Number of unacknowledged commands per request ID. */
   readonly #countByRequestId = new Map<number, number>();
 
   get size(): number {
-    return this.#bySequence.size;
+    return this.#commandsBySequence.size;
   }
 
   get messageCount(): number {
@@ -29,11 +29,11 @@ export class InFlightCommands<Command extends SentCommand> {
   }
 
   all(): readonly Command[] {
-    return [...this.#bySequence.values()];
+    return [...this.#commandsBySequence.values()];
   }
 
   get(sequence: number): Command | undefined {
-    return this.#bySequence.get(sequence);
+    return this.#commandsBySequence.get(sequence);
   }
 
   findByRequest(requestId: number): readonly Command[] {
@@ -42,15 +42,15 @@ export class InFlightCommands<Command extends SentCommand> {
 
   add(command: Command): void {
     const { sequence = 0, attempt } = command;
-    this.#bySequence.set(sequence, command);
+    this.#commandsBySequence.set(sequence, command);
     this.#adjustCount(attempt, 1);
   }
 
   /** Returns false if the command was not in flight. */
   delete({ sequence = 0, attempt }: Command): boolean {
-    if (!this.#bySequence.delete(sequence)) return false;
+    if (!this.#commandsBySequence.delete(sequence)) return false;
     this.#adjustCount(attempt, -1);
-    if (this.size === 0) this.#bySequence = copyMap(this.#bySequence);
+    if (this.size === 0) this.#commandsBySequence = copyMap(this.#commandsBySequence);
     return true;
   }
 
@@ -59,9 +59,10 @@ export class InFlightCommands<Command extends SentCommand> {
    * inserted out of order.
    */
   oldestSequence(): number {
-    let oldest = Number.POSITIVE_INFINITY;
-    for (const sequence of this.#bySequence.keys()) oldest = Math.min(oldest, sequence);
-    return oldest;
+    let lowestSequence = Number.POSITIVE_INFINITY;
+    for (const sequence of this.#commandsBySequence.keys())
+      lowestSequence = Math.min(lowestSequence, sequence);
+    return lowestSequence;
   }
 
   #adjustCount(attempt: SendAttempt | undefined, delta: number): void {

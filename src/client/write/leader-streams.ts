@@ -18,7 +18,7 @@ export type LeaderListener = {
   onDisconnect(leaderHint: string | undefined): void;
 };
 
-type OpeningOptions = {
+type OpenStreamsOptions = {
   readonly session: number;
   /** The gateway address to advertise to the leader. */
   readonly gateway: Door | undefined;
@@ -41,13 +41,13 @@ export class LeaderStreams {
 
   private constructor(
     server: string,
-    acks: ClientReadableStream<AckReply>,
-    puts: ClientDuplexStream<PutEntriesRequest, PutReply>,
+    ackStream: ClientReadableStream<AckReply>,
+    putStream: ClientDuplexStream<PutEntriesRequest, PutReply>,
   ) {
     this.server = server;
-    this.#ackStream = acks;
-    this.#putStream = puts;
-    this.#writer = new CountedWriter(puts);
+    this.#ackStream = ackStream;
+    this.#putStream = putStream;
+    this.#writer = new CountedWriter(putStream);
   }
 
   /**
@@ -56,16 +56,16 @@ export class LeaderStreams {
    */
   static async open(
     connection: ServerConnection,
-    { session, gateway, timeoutMs, closed }: OpeningOptions,
+    { session, gateway, timeoutMs, closed }: OpenStreamsOptions,
   ): Promise<LeaderStreams | Refused> {
-    const acks = connection.openAcks(session, gateway);
-    const ended = await awaitFirstReply(acks, timeoutMs, closed);
-    if (ended !== undefined) return ended;
+    const ackStream = connection.openAcks(session, gateway);
+    const refusal = await awaitFirstReply(ackStream, timeoutMs, closed);
+    if (refusal !== undefined) return refusal;
     if (closed.aborted) {
-      acks.cancel();
+      ackStream.cancel();
       throw new Error('the client was closed while connecting to the leader');
     }
-    return new LeaderStreams(connection.id, acks, connection.openPuts());
+    return new LeaderStreams(connection.id, ackStream, connection.openPuts());
   }
 
   listen(listener: LeaderListener): void {
@@ -125,7 +125,7 @@ export class LeaderStreams {
 
 /** Waits for the first reply: empty if the leader accepted the subscription, or else a refusal. */
 function awaitFirstReply(
-  acks: ClientReadableStream<AckReply>,
+  ackStream: ClientReadableStream<AckReply>,
   timeoutMs: number,
   closed: AbortSignal,
 ): Promise<Refused | undefined> {
@@ -133,21 +133,21 @@ function awaitFirstReply(
     const cleanUp = (): void => {
       clearTimeout(timer);
       closed.removeEventListener('abort', cancel);
-      acks.removeAllListeners('data');
+      ackStream.removeAllListeners('data');
     };
     const cancel = (): void => {
       cleanUp();
-      acks.cancel();
+      ackStream.cancel();
       reject(new Error('no response on the acknowledgement stream'));
     };
     const timer = setTimeout(cancel, timeoutMs);
     closed.addEventListener('abort', cancel);
-    acks.once('data', ({ ended }: AckReply) => {
+    ackStream.once('data', ({ ended }: AckReply) => {
       cleanUp();
-      acks.pause();
+      ackStream.pause();
       resolve(ended ?? undefined);
     });
-    acks.on('error', error => {
+    ackStream.on('error', error => {
       cleanUp();
       reject(error);
     });

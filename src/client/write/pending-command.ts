@@ -34,7 +34,7 @@ export type PendingCommand = {
 };
 
 /** The error for a command that may have committed, or still can. */
-export const unknownOutcome = (message: string): ClusterError =>
+export const unknownOutcomeError = (message: string): ClusterError =>
   new ClusterError('outcomeUnknown', `${message}; the write may still take effect`);
 
 /** The error for the transaction at `index` of a message that the leader refused. */
@@ -67,7 +67,7 @@ export function commandTimeoutError(
   },
 ): ClusterError {
   if (mayHaveEffect) {
-    return unknownOutcome('the cluster did not confirm the commit in time');
+    return unknownOutcomeError('the cluster did not confirm the commit in time');
   }
   if (blockedBy === 'overloaded' || leader !== undefined) {
     return new ClusterError('overloaded', 'too many uncommitted writes are pending at the leader');

@@ -7,7 +7,7 @@ import type { LeaderFinder } from '../connection/leader-finder.ts';
  * case the connection is dropped only if leader discovery finds a different leader.
  */
 export class StallDetector {
-  readonly #finder: LeaderFinder;
+  readonly #leaderFinder: LeaderFinder;
   readonly #stallMs: number;
   readonly #onStall: (successor: string | undefined) => void;
   #progressTimer: NodeJS.Timeout | undefined;
@@ -17,7 +17,7 @@ export class StallDetector {
     { finder, stallMs }: { readonly finder: LeaderFinder; readonly stallMs: number },
     onStall: (successor: string | undefined) => void,
   ) {
-    this.#finder = finder;
+    this.#leaderFinder = finder;
     this.#stallMs = stallMs;
     this.#onStall = onStall;
   }
@@ -25,7 +25,7 @@ export class StallDetector {
   /** Starts waiting for a response from `server`. Running timers are not reset. */
   expect(server: string): void {
     this.#progressTimer ??= setTimeout(() => this.#onStall(undefined), this.#stallMs);
-    this.#responseTimer ??= this.#searchAfter(this.#stallMs, server);
+    this.#responseTimer ??= this.#scheduleLeaderSearch(this.#stallMs, server);
   }
 
   /** Records that outgoing data was flushed. */
@@ -40,14 +40,15 @@ export class StallDetector {
     this.#responseTimer = undefined;
   }
 
-  #searchAfter(delayMs: number, server: string): NodeJS.Timeout {
+  #scheduleLeaderSearch(delayMs: number, server: string): NodeJS.Timeout {
     const timer = setTimeout(async () => {
-      await this.#finder.find();
+      await this.#leaderFinder.find();
       if (this.#responseTimer !== timer) return;
-      const { leader } = this.#finder;
+      const { leader } = this.#leaderFinder;
       // Without a leader, search again at once; the finder applies its own backoff.
-      if (leader === undefined) this.#responseTimer = this.#searchAfter(0, server);
-      else if (leader === server) this.#responseTimer = this.#searchAfter(this.#stallMs, server);
+      if (leader === undefined) this.#responseTimer = this.#scheduleLeaderSearch(0, server);
+      else if (leader === server)
+        this.#responseTimer = this.#scheduleLeaderSearch(this.#stallMs, server);
       else this.#onStall(leader);
     }, delayMs);
     return timer;

@@ -33,8 +33,8 @@ export function toTransactResponse({
     case 'aborted':
       return { result, leader, term, index, isReplay: false, windowMs: undefined };
     case 'remembered': {
-      const { type: _, ...stored } = result;
-      return { ...stored, leader };
+      const { type: _, ...storedResponse } = result;
+      return { ...storedResponse, leader };
     }
     case 'keyReused':
       throw new ClusterError('keyConflict', 'the Idempotency-Key was used for another request');

@@ -6,8 +6,8 @@ export class MalformedBytes extends Error {
 }
 
 /** Strings up to this size are checked for pure ASCII, which is cheaper than using TextDecoder. */
-const shortMaxBytes = 64;
-const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const asciiFastPathMaxBytes = 64;
+const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Decodes the output of a ByteWriter. Throws MalformedBytes for invalid input. */
 export class ByteReader {
@@ -28,31 +28,31 @@ export class ByteReader {
 
   byte(): number {
     const value = this.#bytes[this.#offset];
-    if (value === undefined) throw this.#malformed('unexpected end of input');
+    if (value === undefined) throw this.#malformedError('unexpected end of input');
     this.#offset += 1;
     return value;
   }
 
   count(): number {
-    const first = this.byte();
-    return first < 0x80 ? first : this.#readMultiByteVarint(first);
+    const firstByte = this.byte();
+    return firstByte < 0x80 ? firstByte : this.#readMultiByteVarint(firstByte);
   }
 
-  #readMultiByteVarint(first: number): number {
-    let value = first & 0x7f;
+  #readMultiByteVarint(firstByte: number): number {
+    let value = firstByte & 0x7f;
     let factor = 0x80;
     for (;;) {
       const byte = this.byte();
       value += (byte & 0x7f) * factor;
       if (byte < 0x80) {
         // Reject zero padding, so that each number has exactly one encoding.
-        if (byte === 0) throw this.#malformed('non-canonical varint');
+        if (byte === 0) throw this.#malformedError('non-canonical varint');
         break;
       }
       factor *= 0x80;
-      if (factor > 2 ** 49) throw this.#malformed('varint longer than 8 bytes');
+      if (factor > 2 ** 49) throw this.#malformedError('varint longer than 8 bytes');
     }
-    if (!Number.isSafeInteger(value)) throw this.#malformed('varint above 2^53 - 1');
+    if (!Number.isSafeInteger(value)) throw this.#malformedError('varint above 2^53 - 1');
     return value;
   }
 
@@ -81,20 +81,21 @@ export class ByteReader {
   utf8(maxBytes: number): string {
     const sizeBytes = this.count();
     if (sizeBytes > maxBytes)
-      throw this.#malformed(`oversized string (${sizeBytes} bytes, limit ${maxBytes})`);
+      throw this.#malformedError(`oversized string (${sizeBytes} bytes, limit ${maxBytes})`);
     this.#requireBytes(sizeBytes);
-    if (sizeBytes <= shortMaxBytes && this.#isAscii(sizeBytes)) return this.latin1(sizeBytes);
+    if (sizeBytes <= asciiFastPathMaxBytes && this.#isAscii(sizeBytes))
+      return this.latin1(sizeBytes);
     try {
-      return decoder.decode(this.raw(sizeBytes));
+      return utf8Decoder.decode(this.raw(sizeBytes));
     } catch (error) {
       if (!(error instanceof TypeError)) throw error;
-      throw this.#malformed('invalid UTF-8');
+      throw this.#malformedError('invalid UTF-8');
     }
   }
 
   /** Throws if any input is left. */
   end(): void {
-    if (!this.isAtEnd) throw this.#malformed(`${this.remainingBytes} trailing bytes`);
+    if (!this.isAtEnd) throw this.#malformedError(`${this.remainingBytes} trailing bytes`);
   }
 
   #isAscii(sizeBytes: number): boolean {
@@ -105,10 +106,10 @@ export class ByteReader {
   }
 
   #requireBytes(sizeBytes: number): void {
-    if (sizeBytes > this.remainingBytes) throw this.#malformed('unexpected end of input');
+    if (sizeBytes > this.remainingBytes) throw this.#malformedError('unexpected end of input');
   }
 
-  #malformed(problem: string): MalformedBytes {
+  #malformedError(problem: string): MalformedBytes {
     return new MalformedBytes(`${problem} at byte ${this.#offset} of ${this.#bytes.length}`);
   }
 }

@@ -57,6 +57,6 @@ export function endOfPrefix(prefix: ByteString): ByteString {
   let length = prefix.length;
   while (length > 0 && prefix.charCodeAt(length - 1) === 255) length -= 1;
   if (length === 0) return '' as ByteString;
-  const next = String.fromCharCode(prefix.charCodeAt(length - 1) + 1);
-  return `${prefix.slice(0, length - 1)}${next}` as ByteString;
+  const incrementedByte = String.fromCharCode(prefix.charCodeAt(length - 1) + 1);
+  return `${prefix.slice(0, length - 1)}${incrementedByte}` as ByteString;
 }

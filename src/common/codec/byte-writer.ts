@@ -1,9 +1,9 @@
-const initialBytes = 256;
-const noBytes = new Uint8Array();
+const initialCapacityBytes = 256;
+const emptyPrefix = new Uint8Array();
 /** A reused writer releases its buffer if it has grown beyond this size. */
-const reusedMaxBytes = 1024 * 1024;
+const retainedBufferMaxBytes = 1024 * 1024;
 /** Up to this length, a loop copies a string faster than `Buffer.write` does. */
-const shortMaxLength = 24;
+const loopCopyMaxLength = 24;
 
 /** A value cannot be encoded because it violates the codec's constraints. */
 export class EncodeError extends RangeError {
@@ -15,7 +15,7 @@ export class ByteWriter {
   #bytes: Buffer;
   #length = 0;
 
-  constructor(sizeBytes = initialBytes) {
+  constructor(sizeBytes = initialCapacityBytes) {
     this.#bytes = Buffer.allocUnsafe(sizeBytes);
   }
 
@@ -30,7 +30,7 @@ export class ByteWriter {
 
   /** Returns a copy of the written bytes and resets the writer. */
   take(): Buffer {
-    return this.takeWithPrefix(noBytes);
+    return this.takeWithPrefix(emptyPrefix);
   }
 
   /** Like `take`, but prepends `prefix`. */
@@ -39,7 +39,8 @@ export class ByteWriter {
     if (prefix.length > 0) copy.set(prefix);
     this.#bytes.copy(copy, prefix.length, 0, this.#length);
     this.#length = 0;
-    if (this.#bytes.length > reusedMaxBytes) this.#bytes = Buffer.allocUnsafe(initialBytes);
+    if (this.#bytes.length > retainedBufferMaxBytes)
+      this.#bytes = Buffer.allocUnsafe(initialCapacityBytes);
     return copy;
   }
 
@@ -60,13 +61,13 @@ export class ByteWriter {
     if (!(value >= 0 && Number.isSafeInteger(value)))
       throw new EncodeError(`cannot encode ${value}: expected a non-negative safe integer`);
     this.#reserve(8);
-    let rest = value;
-    while (rest >= 0x80) {
-      this.#bytes[this.#length] = (rest & 0x7f) | 0x80;
+    let remainingValue = value;
+    while (remainingValue >= 0x80) {
+      this.#bytes[this.#length] = (remainingValue & 0x7f) | 0x80;
       this.#length += 1;
-      rest = Math.floor(rest / 0x80);
+      remainingValue = Math.floor(remainingValue / 0x80);
     }
-    this.#bytes[this.#length] = rest;
+    this.#bytes[this.#length] = remainingValue;
     this.#length += 1;
   }
 
@@ -87,7 +88,7 @@ export class ByteWriter {
   latin1(text: string): void {
     const { length } = text;
     this.#reserve(length);
-    if (length > shortMaxLength) this.#bytes.write(text, this.#length, 'latin1');
+    if (length > loopCopyMaxLength) this.#bytes.write(text, this.#length, 'latin1');
     else {
       for (let index = 0; index < length; index += 1) {
         this.#bytes[this.#length + index] = text.charCodeAt(index);
@@ -98,7 +99,7 @@ export class ByteWriter {
 
   /** Writes a length-prefixed UTF-8 string of at most `maxBytes`. */
   utf8(text: string, maxBytes = Number.MAX_SAFE_INTEGER): void {
-    const isShortAscii = text.length <= shortMaxLength && isAscii(text);
+    const isShortAscii = text.length <= loopCopyMaxLength && isAscii(text);
     const sizeBytes = isShortAscii ? text.length : Buffer.byteLength(text);
     if (sizeBytes > maxBytes)
       throw new EncodeError(

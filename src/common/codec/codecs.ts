@@ -33,9 +33,9 @@ export const integer: Codec<number> = {
   },
   read: reader => {
     const sign = reader.byte();
-    const size = reader.count();
-    requireWellFormed(sign === 0 || (sign === 1 && size > 0), 'invalid sign byte');
-    return sign === 1 ? -size : size;
+    const magnitude = reader.count();
+    requireWellFormed(sign === 0 || (sign === 1 && magnitude > 0), 'invalid sign byte');
+    return sign === 1 ? -magnitude : magnitude;
   },
 };
 
@@ -184,13 +184,17 @@ export const list = <Value>(
  * optimise a shared, megamorphic loop. Only the quoted field names enter the generated source.
  */
 export function fields<Fields extends FieldCodecs>(codecs: Fields): Codec<ValuesOf<Fields>> {
-  const names = Object.keys(codecs).map(name => JSON.stringify(name));
-  const parameters = names.map((_, index) => `shape${index}`);
-  const writes = names.map((name, index) => `shape${index}.write(writer, value[${name}]);`);
-  const reads = names.map((name, index) => `${name}: shape${index}.read(reader),`);
+  const quotedFieldNames = Object.keys(codecs).map(name => JSON.stringify(name));
+  const parameters = quotedFieldNames.map((_, index) => `shape${index}`);
+  const writeStatements = quotedFieldNames.map(
+    (name, index) => `shape${index}.write(writer, value[${name}]);`,
+  );
+  const readExpressions = quotedFieldNames.map(
+    (name, index) => `${name}: shape${index}.read(reader),`,
+  );
   const source = `return {
-    write: (writer, value) => { ${writes.join(' ')} },
-    read: reader => ({ ${reads.join(' ')} }),
+    write: (writer, value) => { ${writeStatements.join(' ')} },
+    read: reader => ({ ${readExpressions.join(' ')} }),
   };`;
   const { write, read } = new Function(...parameters, source)(...Object.values(codecs));
   return { layout: { type: 'object', fields: codecs }, write, read };
@@ -227,23 +231,26 @@ export function oneOf<Value extends object>(
   tag: keyof Value & string,
   variants: Readonly<Record<string, Variant>>,
 ): Codec<Value> {
-  const byName = new Map(Object.entries(variants));
-  const byCode = new Map<number, { readonly name: string; readonly shape: Codec<unknown> }>();
-  for (const [name, { code, shape: codec }] of byName) {
-    if (byCode.has(code)) throw new Error(`two ${tag} variants share the code ${code}`);
-    byCode.set(code, { name, shape: codec });
+  const variantsByName = new Map(Object.entries(variants));
+  const variantsByCode = new Map<
+    number,
+    { readonly name: string; readonly shape: Codec<unknown> }
+  >();
+  for (const [name, { code, shape: codec }] of variantsByName) {
+    if (variantsByCode.has(code)) throw new Error(`two ${tag} variants share the code ${code}`);
+    variantsByCode.set(code, { name, shape: codec });
   }
   return {
-    layout: { type: 'union', tag, variants: byName },
+    layout: { type: 'union', tag, variants: variantsByName },
     write: (writer, value) => {
-      const variant = byName.get(String(value[tag]));
+      const variant = variantsByName.get(String(value[tag]));
       if (variant === undefined) throw new RangeError(`unknown ${tag} "${value[tag]}"`);
       writer.count(variant.code);
       variant.shape.write(writer, value);
     },
     read: reader => {
       const code = reader.count();
-      const variant = byCode.get(code);
+      const variant = variantsByCode.get(code);
       if (variant === undefined) throw new UnknownVariant(`unknown ${tag} code ${code}`);
       const value = variant.shape.read(reader) as Record<string, unknown>;
       value[tag] = variant.name;

@@ -7,9 +7,9 @@ import { endOfString, splitJsonArray, trimJson } from './split-json-array.ts';
 export function findJsonMember(object: Uint8Array, name: string): Uint8Array | undefined {
   // The array splitter also works for objects, because both are comma-separated.
   for (const member of splitJsonArray(object).reverse()) {
-    const end = endOfString(member, 0) + 1;
-    if (JSON.parse(Buffer.from(member.subarray(0, end)).toString('utf8')) !== name) continue;
-    return trimJson(trimJson(member.subarray(end)).subarray(1));
+    const nameEnd = endOfString(member, 0) + 1;
+    if (JSON.parse(Buffer.from(member.subarray(0, nameEnd)).toString('utf8')) !== name) continue;
+    return trimJson(trimJson(member.subarray(nameEnd)).subarray(1));
   }
   return undefined;
 }

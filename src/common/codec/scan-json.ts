@@ -16,7 +16,7 @@ export type JsonScan =
  * Validates UTF-8 JSON (RFC 8259) in one pass without building its values. `JSON.parse` needs up
  * to twenty times the size of its input on the heap, so one large request could crash a leader.
  */
-export const scanJson = (bytes: Uint8Array): JsonScan => new Scanner(bytes).scan();
+export const scanJson = (bytes: Uint8Array): JsonScan => new JsonScanner(bytes).scan();
 
 const charCode = (character: string): number => character.charCodeAt(0);
 const quote = charCode('"');
@@ -28,15 +28,15 @@ const closeBrace = charCode('}');
 const openBracket = charCode('[');
 const closeBracket = charCode(']');
 const endOfInput = -1;
-const literals = new Map(['true', 'false', 'null'].map(word => [charCode(word), word]));
-const escapes = new Set([...'"\\/bfnrt'].map(charCode));
+const literalsByFirstByte = new Map(['true', 'false', 'null'].map(word => [charCode(word), word]));
+const escapeCharCodes = new Set([...'"\\/bfnrt'].map(charCode));
 const hexDigits = new Set([...'0123456789abcdefABCDEF'].map(charCode));
 
 /**
  * A JSON syntax checker. Each parsing method consumes one grammar element, such as a string or a
  * number, and returns whether it was valid.
  */
-class Scanner {
+class JsonScanner {
   readonly #bytes: Uint8Array;
   #offset = 0;
   /**
@@ -66,33 +66,33 @@ class Scanner {
   }
 
   #scanDocument(): boolean {
-    while (this.#descend()) {
-      while (this.#depth > 0 && this.#takeToken(this.#closingBracket())) this.#depth -= 1;
+    while (this.#descendToValue()) {
+      while (this.#depth > 0 && this.#consumeToken(this.#closingBracket())) this.#depth -= 1;
       if (this.#depth === 0) return this.#skipSpace() === endOfInput;
-      if (!this.#takeToken(comma)) return false;
+      if (!this.#consumeToken(comma)) return false;
     }
     return false;
   }
 
   /** Enters nested arrays and objects until it has consumed a scalar, `[]` or `{}`. */
-  #descend(): boolean {
+  #descendToValue(): boolean {
     for (;;) {
       if (this.#closingBracket() === closeBrace && !this.#scanMemberName()) return false;
-      const first = this.#skipSpace();
-      this.#countElement(first);
-      if (first !== openBrace && first !== openBracket) return this.#scanScalar(first);
-      this.#open(first);
+      const firstByte = this.#skipSpace();
+      this.#countElement(firstByte);
+      if (firstByte !== openBrace && firstByte !== openBracket) return this.#scanScalar(firstByte);
+      this.#openContainer(firstByte);
       if (this.#skipSpace() === this.#closingBracket()) return true;
     }
   }
 
-  #countElement(first: number): void {
+  #countElement(firstByte: number): void {
     if (this.#depth !== 1) return;
-    if (first !== openBrace) this.#firstNonObject ??= this.#elementCount;
+    if (firstByte !== openBrace) this.#firstNonObject ??= this.#elementCount;
     this.#elementCount += 1;
   }
 
-  #open(opener: number): void {
+  #openContainer(openingBracket: number): void {
     this.#offset += 1;
     this.#depth += 1;
     this.#maxDepth = Math.max(this.#maxDepth, this.#depth);
@@ -101,7 +101,7 @@ class Scanner {
       largerStack.set(this.#closingBrackets);
       this.#closingBrackets = largerStack;
     }
-    this.#closingBrackets[this.#depth] = opener === openBrace ? closeBrace : closeBracket;
+    this.#closingBrackets[this.#depth] = openingBracket === openBrace ? closeBrace : closeBracket;
   }
 
   #closingBracket(): number {
@@ -109,23 +109,23 @@ class Scanner {
   }
 
   #scanMemberName(): boolean {
-    return this.#takeToken(quote) && this.#scanStringBody() && this.#takeToken(colon);
+    return this.#consumeToken(quote) && this.#scanStringBody() && this.#consumeToken(colon);
   }
 
-  #scanScalar(first: number): boolean {
-    if (this.#take(quote)) return this.#scanStringBody();
-    const literal = literals.get(first);
+  #scanScalar(firstByte: number): boolean {
+    if (this.#consumeByte(quote)) return this.#scanStringBody();
+    const literal = literalsByFirstByte.get(firstByte);
     if (literal === undefined) return this.#scanNumber();
-    for (const character of literal) if (!this.#take(charCode(character))) return false;
+    for (const character of literal) if (!this.#consumeByte(charCode(character))) return false;
     return true;
   }
 
   #scanNumber(): boolean {
-    this.#take(charCode('-'));
-    if (!this.#take(charCode('0')) && !this.#scanDigits()) return false;
-    if (this.#take(charCode('.')) && !this.#scanDigits()) return false;
-    if (!this.#take(charCode('e')) && !this.#take(charCode('E'))) return true;
-    if (!this.#take(charCode('+'))) this.#take(charCode('-'));
+    this.#consumeByte(charCode('-'));
+    if (!this.#consumeByte(charCode('0')) && !this.#scanDigits()) return false;
+    if (this.#consumeByte(charCode('.')) && !this.#scanDigits()) return false;
+    if (!this.#consumeByte(charCode('e')) && !this.#consumeByte(charCode('E'))) return true;
+    if (!this.#consumeByte(charCode('+'))) this.#consumeByte(charCode('-'));
     return this.#scanDigits();
   }
 
@@ -138,59 +138,60 @@ class Scanner {
   #scanStringBody(): boolean {
     for (;;) {
       this.#offset = skipPlainAscii(this.#bytes, this.#offset);
-      if (this.#take(quote)) return true;
-      if (!(this.#take(backslash) ? this.#scanEscape() : this.#multiByteCharacter())) return false;
+      if (this.#consumeByte(quote)) return true;
+      if (!(this.#consumeByte(backslash) ? this.#scanEscape() : this.#scanMultiByteCharacter()))
+        return false;
     }
   }
 
   #scanEscape(): boolean {
-    if (!this.#take(charCode('u'))) return this.#takeOneOf(escapes);
-    for (let digit = 0; digit < 4; digit += 1) if (!this.#takeOneOf(hexDigits)) return false;
+    if (!this.#consumeByte(charCode('u'))) return this.#consumeOneOf(escapeCharCodes);
+    for (let digit = 0; digit < 4; digit += 1) if (!this.#consumeOneOf(hexDigits)) return false;
     return true;
   }
 
   /** RFC 3629 §4: no overlong forms, no surrogates, nothing above U+10FFFF. */
-  #multiByteCharacter(): boolean {
-    const lead = this.#peek();
-    if (!this.#takeBetween(0xc2, 0xf4)) return false;
-    if (lead < 0xe0) return this.#takeContinuationByte();
-    if (lead < 0xf0) {
+  #scanMultiByteCharacter(): boolean {
+    const leadByte = this.#peek();
+    if (!this.#consumeInRange(0xc2, 0xf4)) return false;
+    if (leadByte < 0xe0) return this.#consumeContinuationByte();
+    if (leadByte < 0xf0) {
       return (
-        this.#takeBetween(lead === 0xe0 ? 0xa0 : 0x80, lead === 0xed ? 0x9f : 0xbf) &&
-        this.#takeContinuationByte()
+        this.#consumeInRange(leadByte === 0xe0 ? 0xa0 : 0x80, leadByte === 0xed ? 0x9f : 0xbf) &&
+        this.#consumeContinuationByte()
       );
     }
     return (
-      this.#takeBetween(lead === 0xf0 ? 0x90 : 0x80, lead === 0xf4 ? 0x8f : 0xbf) &&
-      this.#takeContinuationByte() &&
-      this.#takeContinuationByte()
+      this.#consumeInRange(leadByte === 0xf0 ? 0x90 : 0x80, leadByte === 0xf4 ? 0x8f : 0xbf) &&
+      this.#consumeContinuationByte() &&
+      this.#consumeContinuationByte()
     );
   }
 
-  #takeContinuationByte(): boolean {
-    return this.#takeBetween(0x80, 0xbf);
+  #consumeContinuationByte(): boolean {
+    return this.#consumeInRange(0x80, 0xbf);
   }
 
-  #takeToken(byte: number): boolean {
+  #consumeToken(byte: number): boolean {
     return this.#advanceIf(this.#skipSpace() === byte);
   }
 
-  #take(byte: number): boolean {
+  #consumeByte(byte: number): boolean {
     return this.#advanceIf(this.#peek() === byte);
   }
 
-  #takeOneOf(bytes: ReadonlySet<number>): boolean {
+  #consumeOneOf(bytes: ReadonlySet<number>): boolean {
     return this.#advanceIf(bytes.has(this.#peek()));
   }
 
-  #takeBetween(min: number, max: number): boolean {
+  #consumeInRange(min: number, max: number): boolean {
     const byte = this.#peek();
     return this.#advanceIf(byte >= min && byte <= max);
   }
 
-  #advanceIf(matches: boolean): boolean {
-    if (matches) this.#offset += 1;
-    return matches;
+  #advanceIf(isMatch: boolean): boolean {
+    if (isMatch) this.#offset += 1;
+    return isMatch;
   }
 
   /** Returns the first byte after the whitespace, without consuming it. */
@@ -207,13 +208,13 @@ class Scanner {
 }
 
 /** Lookup table by byte value: 1 for ASCII characters that need no escaping in a JSON string. */
-const plainAscii = Uint8Array.from({ length: 256 }, (_, byte) =>
+const plainAsciiTable = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(byte >= 0x20 && byte < 0x80 && byte !== quote && byte !== backslash),
 );
 
 function skipPlainAscii(bytes: Uint8Array, start: number): number {
   const { length } = bytes;
-  const table = plainAscii;
+  const table = plainAsciiTable;
   let offset = start;
   while (offset < length && table[bytes[offset] ?? 0] === 1) offset += 1;
   return offset;

@@ -3,8 +3,8 @@ import { asBuffer } from './byte-string.ts';
 const quote = 0x22;
 const backslash = 0x5c;
 const comma = 0x2c;
-const isOpening = (byte: number): boolean => byte === 0x5b || byte === 0x7b;
-const isClosing = (byte: number): boolean => byte === 0x5d || byte === 0x7d;
+const isOpeningBracket = (byte: number): boolean => byte === 0x5b || byte === 0x7b;
+const isClosingBracket = (byte: number): boolean => byte === 0x5d || byte === 0x7d;
 const isSpace = (byte: number | undefined): boolean =>
   byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
 
@@ -13,9 +13,9 @@ const isSpace = (byte: number | undefined): boolean =>
  * duplicate keys and inner whitespace.
  */
 export function splitJsonArray(bytes: Uint8Array): Uint8Array[] {
-  const bounds = findSeparators(bytes);
-  return bounds.slice(1).flatMap((end, index) => {
-    const element = trimJson(bytes.subarray((bounds[index] ?? 0) + 1, end));
+  const separatorOffsets = findSeparators(bytes);
+  return separatorOffsets.slice(1).flatMap((end, index) => {
+    const element = trimJson(bytes.subarray((separatorOffsets[index] ?? 0) + 1, end));
     return element.length > 0 ? [element] : [];
   });
 }
@@ -29,20 +29,21 @@ function findSeparators(text: Uint8Array): number[] {
   for (let offset = 0; offset < bytes.length; offset += 1) {
     const byte = bytes[offset] ?? 0;
     if (byte === quote) offset = endOfString(bytes, offset);
-    else if (isOpening(byte)) depth += 1;
-    const isSeparator = depth === 1 && (byte === comma || offsets.length === 0 || isClosing(byte));
+    else if (isOpeningBracket(byte)) depth += 1;
+    const isSeparator =
+      depth === 1 && (byte === comma || offsets.length === 0 || isClosingBracket(byte));
     if (isSeparator) offsets.push(offset);
-    if (isClosing(byte)) depth -= 1;
+    if (isClosingBracket(byte)) depth -= 1;
   }
   return offsets;
 }
 
 /** Beyond this many bytes, `indexOf` finds a quote faster than a loop does. */
-const loopMaxBytes = 32;
+const byteScanMaxBytes = 32;
 
 /** Returns the offset of the closing quote of the string that opens at `start`. */
 export function endOfString(bytes: Uint8Array, start: number): number {
-  const loopEnd = Math.min(bytes.length, start + loopMaxBytes);
+  const loopEnd = Math.min(bytes.length, start + byteScanMaxBytes);
   let offset = start + 1;
   while (offset < loopEnd && bytes[offset] !== quote) offset += bytes[offset] === backslash ? 2 : 1;
   return offset < loopEnd ? offset : endOfLongString(bytes, offset);
@@ -50,14 +51,14 @@ export function endOfString(bytes: Uint8Array, start: number): number {
 
 /** Finds the closing quote with `indexOf`. `from` must not be inside an escape sequence. */
 function endOfLongString(bytes: Uint8Array, from: number): number {
-  for (let begin = from; begin < bytes.length; ) {
-    const end = bytes.indexOf(quote, begin);
+  for (let searchStart = from; searchStart < bytes.length; ) {
+    const end = bytes.indexOf(quote, searchStart);
     if (end < 0) break;
     let offset = end;
-    while (offset > begin && bytes[offset - 1] === backslash) offset -= 1;
+    while (offset > searchStart && bytes[offset - 1] === backslash) offset -= 1;
     // The quote is escaped only if an odd number of backslashes precedes it.
     if ((end - offset) % 2 === 0) return end;
-    begin = end + 1;
+    searchStart = end + 1;
   }
   return bytes.length;
 }

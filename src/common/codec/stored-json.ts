@@ -8,9 +8,9 @@ import { splitJsonArray } from './split-json-array.ts';
  */
 
 /** A stored job payload, result or progress as valid JSON. */
-export function readStoredJson(stored: ByteString): string {
-  const bytes = toBuffer(stored);
-  return scanJson(bytes).isValid ? decodeUtf8(stored) : decodeUtf8Bytes(wrapMalformed(bytes));
+export function readStoredJson(storedBytes: ByteString): string {
+  const bytes = toBuffer(storedBytes);
+  return scanJson(bytes).isValid ? decodeUtf8(storedBytes) : decodeUtf8Bytes(wrapMalformed(bytes));
 }
 
 /**
@@ -53,8 +53,8 @@ export const joinJsonArray = (elements: readonly Uint8Array[]): string =>
  */
 export function wrapMalformed(bytes: Uint8Array): Uint8Array {
   const text = decodeIfValidUtf8(bytes);
-  const member = text === undefined ? 'malformed_base64' : 'malformed';
-  return Buffer.from(JSON.stringify({ [member]: text ?? asBuffer(bytes).toString('base64') }));
+  const memberName = text === undefined ? 'malformed_base64' : 'malformed';
+  return Buffer.from(JSON.stringify({ [memberName]: text ?? asBuffer(bytes).toString('base64') }));
 }
 
 function decodeIfValidUtf8(bytes: Uint8Array): string | undefined {

@@ -6,8 +6,8 @@ import {
   type InnerNode,
   type Leaf,
   lowerBound,
-  nodeMax,
-  nodeMin,
+  nodeEntriesMax,
+  nodeEntriesMin,
   splitEvenly,
 } from './btree-node.ts';
 import { mergeNodes } from './btree-update.ts';
@@ -41,13 +41,16 @@ function* partitionByChild<Value>(
   node: InnerNode<Value>,
   { keys, first, end }: KeySlice,
 ): Generator<{ readonly subtree: Branch<Value>; readonly slice: KeySlice }> {
-  let begin = first;
+  let sliceStart = first;
   for (const [index, child] of node.children.entries()) {
-    const next = node.keys[index + 1];
-    const last = next === undefined ? end : Math.min(end, gallopLowerBound(keys, next, begin));
+    const nextLowerBound = node.keys[index + 1];
+    const sliceEnd =
+      nextLowerBound === undefined
+        ? end
+        : Math.min(end, gallopLowerBound(keys, nextLowerBound, sliceStart));
     const subtree = { from: index === 0 ? from : (node.keys[index] ?? ''), node: child };
-    yield { subtree, slice: { keys, first: begin, end: last } };
-    begin = last;
+    yield { subtree, slice: { keys, first: sliceStart, end: sliceEnd } };
+    sliceStart = sliceEnd;
   }
 }
 
@@ -86,7 +89,7 @@ export function packLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<V
   for (const [key, value] of entries) {
     keys.push(key);
     values.push(value);
-    if (keys.length === nodeMax) flushLeaf();
+    if (keys.length === nodeEntriesMax) flushLeaf();
   }
   flushLeaf();
   return leaves;
@@ -105,20 +108,20 @@ function buildLeaves<Value>(from: string, entries: readonly TreeEntry<Value>[]):
 }
 
 /**
- * Removes sorted keys, ignoring missing ones, and appends their entries to `removed`. Returns the
- * remaining branches, if any.
+ * Removes sorted keys, ignoring missing ones, and appends their entries to `removedEntries`.
+ * Returns the remaining branches, if any.
  */
 export function removeAll<Value>(
   branch: Branch<Value>,
   removals: KeySlice,
-  removed: TreeEntry<Value>[],
+  removedEntries: TreeEntry<Value>[],
 ): Branch<Value>[] {
   if (removals.first === removals.end) return [branch];
   const { from, node } = branch;
-  if (node.children === undefined) return removeFromLeaf(from, node, removals, removed);
+  if (node.children === undefined) return removeFromLeaf(from, node, removals, removedEntries);
   const children: Branch<Value>[] = [];
   for (const { subtree, slice } of partitionByChild(from, node, removals)) {
-    for (const child of removeAll(subtree, slice, removed)) appendOrMerge(children, child);
+    for (const child of removeAll(subtree, slice, removedEntries)) appendOrMerge(children, child);
   }
   return buildParents(children);
 }
@@ -127,7 +130,7 @@ function removeFromLeaf<Value>(
   from: string,
   leaf: Leaf<Value>,
   { keys, first, end }: KeySlice,
-  removed: TreeEntry<Value>[],
+  removedEntries: TreeEntry<Value>[],
 ): Branch<Value>[] {
   const remainingKeys: string[] = [];
   const values: Value[] = [];
@@ -136,7 +139,7 @@ function removeFromLeaf<Value>(
     const key = leaf.keys[leafIndex] ?? '';
     while (index < end && keys[index] !== key && (keys[index] ?? key) < key) index += 1;
     if (index < end && keys[index] === key) {
-      removed.push([key, leaf.values[leafIndex] as Value]);
+      removedEntries.push([key, leaf.values[leafIndex] as Value]);
       index += 1;
     } else {
       remainingKeys.push(key);
@@ -165,12 +168,14 @@ export function removeRange<Value>(
   if (node.children === undefined) return trimLeaf(from, node, start, end);
   const children: Branch<Value>[] = [];
   // Trim the children at both ends of the range, and drop those in between.
-  const ends = [findChildIndex(node, start), findChildIndex(node, end)] as const;
+  const boundaryIndexes = [findChildIndex(node, start), findChildIndex(node, end)] as const;
   for (const [index, child] of node.children.entries()) {
-    if (index > ends[0] && index < ends[1]) continue;
+    if (index > boundaryIndexes[0] && index < boundaryIndexes[1]) continue;
     const subtree = { from: index === 0 ? from : (node.keys[index] ?? ''), node: child };
-    const rest = ends.includes(index) ? removeRange(subtree, start, end) : [subtree];
-    for (const child of rest) appendOrMerge(children, child);
+    const remainingBranches = boundaryIndexes.includes(index)
+      ? removeRange(subtree, start, end)
+      : [subtree];
+    for (const child of remainingBranches) appendOrMerge(children, child);
   }
   return buildParents(children);
 }
@@ -189,15 +194,15 @@ function trimLeaf<Value>(
 
 /** Appends a branch, merging it with the previous one if either is underfull and both fit. */
 function appendOrMerge<Value>(branches: Branch<Value>[], branch: Branch<Value>): void {
-  const last = branches.at(-1);
-  const lengths = [branch, last ?? branch].map(({ node }) => node.keys.length);
+  const previousBranch = branches.at(-1);
+  const lengths = [branch, previousBranch ?? branch].map(({ node }) => node.keys.length);
   const [length = 0, lastLength = 0] = lengths;
   if (
-    last !== undefined &&
-    Math.min(length, lastLength) < nodeMin &&
-    length + lastLength <= nodeMax
+    previousBranch !== undefined &&
+    Math.min(length, lastLength) < nodeEntriesMin &&
+    length + lastLength <= nodeEntriesMax
   ) {
-    const node = mergeNodes(last.node, branch.from, branch.node);
-    branches[branches.length - 1] = { from: last.from, node };
+    const node = mergeNodes(previousBranch.node, branch.from, branch.node);
+    branches[branches.length - 1] = { from: previousBranch.from, node };
   } else branches.push(branch);
 }

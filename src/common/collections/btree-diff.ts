@@ -24,11 +24,11 @@ export function* diffTrees<Value>(
 }
 
 /** Returns the entries of all leaves that are not shared with the other tree. */
-function findUnsharedEntries<Value>(root: Node<Value>, other: Node<Value>): [string, Value][] {
-  const otherHeight = getHeight(other);
+function findUnsharedEntries<Value>(root: Node<Value>, otherRoot: Node<Value>): [string, Value][] {
+  const otherHeight = getHeight(otherRoot);
   const entries: [string, Value][] = [];
   const visit = (node: Node<Value>, height: number): void => {
-    if (nodeAt(other, otherHeight - height, getFirstKey(node)) === node) return;
+    if (nodeAt(otherRoot, otherHeight - height, getFirstKey(node)) === node) return;
     if (node.children === undefined) {
       for (const [index, key] of node.keys.entries()) {
         entries.push([key, node.values[index] as Value]);
@@ -39,11 +39,11 @@ function findUnsharedEntries<Value>(root: Node<Value>, other: Node<Value>): [str
   return entries;
 }
 
-/** Returns the node at depth `steps` on the path to `key`. */
-function nodeAt<Value>(root: Node<Value>, steps: number, key: string): Node<Value> | undefined {
-  if (steps < 0) return undefined;
+/** Returns the node at depth `depth` on the path to `key`. */
+function nodeAt<Value>(root: Node<Value>, depth: number, key: string): Node<Value> | undefined {
+  if (depth < 0) return undefined;
   let node: Node<Value> | undefined = root;
-  for (let step = 0; step < steps && node?.children !== undefined; step += 1) {
+  for (let step = 0; step < depth && node?.children !== undefined; step += 1) {
     node = node.children[findChildIndex(node, key)];
   }
   return node;
@@ -57,8 +57,12 @@ function getHeight<Value>(root: Node<Value>): number {
 
 function getFirstKey<Value>(root: Node<Value>): string {
   let node = root;
-  for (let first = node.children?.[0]; first !== undefined; first = node.children?.[0]) {
-    node = first;
+  for (
+    let firstChild = node.children?.[0];
+    firstChild !== undefined;
+    firstChild = node.children?.[0]
+  ) {
+    node = firstChild;
   }
   return node.keys[0] ?? '';
 }

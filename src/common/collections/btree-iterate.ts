@@ -6,16 +6,16 @@ type PathStep<Value> = { readonly node: InnerNode<Value>; index: number };
 export function* leavesFrom<Value>(root: Node<Value>, start: string): Generator<Leaf<Value>> {
   const path: PathStep<Value>[] = [];
   let node: Node<Value> | undefined = root;
-  let isFirst = true;
+  let isFirstDescent = true;
   while (node !== undefined) {
     while (node.children !== undefined) {
-      const index: number = isFirst ? findChildIndex(node, start) : 0;
+      const index: number = isFirstDescent ? findChildIndex(node, start) : 0;
       path.push({ node, index });
       const child: Node<Value> | undefined = node.children[index];
       if (child === undefined) return;
       node = child;
     }
-    isFirst = false;
+    isFirstDescent = false;
     yield node;
     node = nextSibling(path, 1);
   }
@@ -28,10 +28,10 @@ export function* leavesBefore<Value>(
 ): Generator<Leaf<Value>> {
   const path: PathStep<Value>[] = [];
   let node: Node<Value> | undefined = root;
-  let isFirst = true;
+  let isFirstDescent = true;
   while (node !== undefined) {
     while (node.children !== undefined) {
-      const isBounded = isFirst && end !== undefined;
+      const isBounded = isFirstDescent && end !== undefined;
       const endIndex: number = isBounded ? lowerBound(node.keys, end) : node.children.length;
       const index = Math.max(0, endIndex - 1);
       path.push({ node, index });
@@ -39,16 +39,16 @@ export function* leavesBefore<Value>(
       if (child === undefined) return;
       node = child;
     }
-    isFirst = false;
+    isFirstDescent = false;
     yield node;
     node = nextSibling(path, -1);
   }
 }
 
 function nextSibling<Value>(path: PathStep<Value>[], direction: 1 | -1): Node<Value> | undefined {
-  for (let last = path.at(-1); last !== undefined; last = path.at(-1)) {
-    last.index += direction;
-    const child = last.node.children[last.index];
+  for (let lastStep = path.at(-1); lastStep !== undefined; lastStep = path.at(-1)) {
+    lastStep.index += direction;
+    const child = lastStep.node.children[lastStep.index];
     if (child !== undefined) return child;
     path.pop();
   }

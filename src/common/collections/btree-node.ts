@@ -1,6 +1,8 @@
-/** A node is split above `nodeMax` entries or children, and merged below `nodeMin`. */
-export const nodeMax = 32;
-export const nodeMin = 8;
+/**
+ * A node is split above `nodeEntriesMax` entries or children, and merged below `nodeEntriesMin`.
+ */
+export const nodeEntriesMax = 32;
+export const nodeEntriesMin = 8;
 
 export type Leaf<Value> = {
   readonly keys: readonly string[];
@@ -85,13 +87,13 @@ export function buildParents<Value>(branches: readonly Branch<Value>[]): Branch<
   return parents;
 }
 
-/** Splits items evenly into the fewest parts of at most `nodeMax` items. */
+/** Splits items evenly into the fewest parts of at most `nodeEntriesMax` items. */
 export function splitEvenly<Item>(items: readonly Item[]): (readonly Item[])[] {
-  const count = Math.ceil(items.length / nodeMax);
+  const partCount = Math.ceil(items.length / nodeEntriesMax);
   const parts: (readonly Item[])[] = [];
-  for (let part = 0; part < count; part += 1) {
-    const from = Math.floor((part * items.length) / count);
-    parts.push(items.slice(from, Math.floor(((part + 1) * items.length) / count)));
+  for (let part = 0; part < partCount; part += 1) {
+    const from = Math.floor((part * items.length) / partCount);
+    parts.push(items.slice(from, Math.floor(((part + 1) * items.length) / partCount)));
   }
   return parts;
 }
@@ -111,7 +113,8 @@ export function getRank<Value>(root: Node<Value>, key: string): number {
   let node = root;
   while (node.children !== undefined) {
     const index = findChildIndex(node, key);
-    for (let left = 0; left < index; left += 1) rank += node.children[left]?.size ?? 0;
+    for (let siblingIndex = 0; siblingIndex < index; siblingIndex += 1)
+      rank += node.children[siblingIndex]?.size ?? 0;
     const child: Node<Value> | undefined = node.children[index];
     if (child === undefined) return rank;
     node = child;

@@ -6,8 +6,8 @@ import {
   type Leaf,
   lowerBound,
   type Node,
-  nodeMax,
-  nodeMin,
+  nodeEntriesMax,
+  nodeEntriesMin,
 } from './btree-node.ts';
 
 /*
@@ -30,7 +30,7 @@ export class SplitNode<Value> {
 }
 
 /** An uneven split keeps nodes mostly full when keys are inserted in ascending order. */
-const splitIndex = nodeMax - nodeMin;
+const splitIndex = nodeEntriesMax - nodeEntriesMin;
 
 function replaceAt<T>(items: readonly T[], index: number, item: T): T[] {
   const copy = items.slice();
@@ -52,19 +52,19 @@ export function insert<Value>(
   const index = findChildIndex(node, key);
   const child = node.children[index];
   if (child === undefined) return node;
-  const updated = insert(child, key, value);
-  if (!(updated instanceof SplitNode)) {
+  const updatedChild = insert(child, key, value);
+  if (!(updatedChild instanceof SplitNode)) {
     const { keys, values, size } = node;
-    const children = replaceAt(node.children, index, updated);
-    return { keys, values, children, size: size + updated.size - child.size };
+    const children = replaceAt(node.children, index, updatedChild);
+    return { keys, values, children, size: size + updatedChild.size - child.size };
   }
-  const keys = insertAt(node.keys, index + 1, updated.from);
+  const keys = insertAt(node.keys, index + 1, updatedChild.from);
   const children = insertAt(
-    replaceAt(node.children, index, updated.left),
+    replaceAt(node.children, index, updatedChild.left),
     index + 1,
-    updated.right,
+    updatedChild.right,
   );
-  if (keys.length <= nodeMax) return createInner(keys, children);
+  if (keys.length <= nodeEntriesMax) return createInner(keys, children);
   return new SplitNode(
     createInner(keys.slice(0, splitIndex), children.slice(0, splitIndex)),
     keys[splitIndex] ?? '',
@@ -81,7 +81,7 @@ function insertInLeaf<Value>(
   if (leaf.keys[index] === key) return createLeaf(leaf.keys, replaceAt(leaf.values, index, value));
   const keys = insertAt(leaf.keys, index, key);
   const values = insertAt(leaf.values, index, value);
-  if (keys.length <= nodeMax) return createLeaf(keys, values);
+  if (keys.length <= nodeEntriesMax) return createLeaf(keys, values);
   return new SplitNode(
     createLeaf(keys.slice(0, splitIndex), values.slice(0, splitIndex)),
     keys[splitIndex] ?? '',
@@ -99,8 +99,8 @@ export function remove<Value>(node: Node<Value>, key: string): Node<Value> {
   const index = findChildIndex(node, key);
   const child = node.children[index];
   if (child === undefined) return node;
-  const updated = remove(child, key);
-  return updated === child ? node : withSmallerChild(node, index, updated);
+  const updatedChild = remove(child, key);
+  return updatedChild === child ? node : withSmallerChild(node, index, updatedChild);
 }
 
 /** Replaces a child that lost an entry, merging it with a sibling if it is underfull. */
@@ -111,20 +111,20 @@ function withSmallerChild<Value>(
 ): InnerNode<Value> {
   const length = child.keys.length;
   if (length === 0) return createInner(removeAt(keys, index), removeAt(children, index));
-  if (length < nodeMin) {
+  if (length < nodeEntriesMin) {
     const left = children[index - 1];
-    if (left !== undefined && left.keys.length + length <= nodeMax) {
-      const merged = mergeNodes(left, keys[index] ?? '', child);
+    if (left !== undefined && left.keys.length + length <= nodeEntriesMax) {
+      const mergedNode = mergeNodes(left, keys[index] ?? '', child);
       return createInner(
         removeAt(keys, index),
-        removeAt(replaceAt(children, index - 1, merged), index),
+        removeAt(replaceAt(children, index - 1, mergedNode), index),
       );
     }
     const right = children[index + 1];
-    if (right !== undefined && right.keys.length + length <= nodeMax) {
-      const merged = mergeNodes(child, keys[index + 1] ?? '', right);
-      const rest = removeAt(replaceAt(children, index, merged), index + 1);
-      return createInner(removeAt(keys, index + 1), rest);
+    if (right !== undefined && right.keys.length + length <= nodeEntriesMax) {
+      const mergedNode = mergeNodes(child, keys[index + 1] ?? '', right);
+      const remainingChildren = removeAt(replaceAt(children, index, mergedNode), index + 1);
+      return createInner(removeAt(keys, index + 1), remainingChildren);
     }
   }
   return { keys, values: undefined, children: replaceAt(children, index, child), size: size - 1 };

@@ -6,19 +6,19 @@ import type { Node } from './btree-node.ts';
  */
 export class TreeWeigher<Value> {
   readonly #weighValue: (value: Value) => number;
-  readonly #sums = new WeakMap<Node<Value>, number>();
+  readonly #weightsByNode = new WeakMap<Node<Value>, number>();
 
   constructor(weighValue: (value: Value) => number) {
     this.#weighValue = weighValue;
   }
 
   weigh(node: Node<Value>): number {
-    const cached = node.size === 0 ? 0 : this.#sums.get(node);
-    if (cached !== undefined) return cached;
+    const cachedWeight = node.size === 0 ? 0 : this.#weightsByNode.get(node);
+    if (cachedWeight !== undefined) return cachedWeight;
     let sum = 0;
     for (const child of node.children ?? []) sum += this.weigh(child);
     for (const value of node.values ?? []) sum += this.#weighValue(value);
-    this.#sums.set(node, sum);
+    this.#weightsByNode.set(node, sum);
     return sum;
   }
 }

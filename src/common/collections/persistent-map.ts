@@ -10,7 +10,7 @@ import {
   getRank,
   lowerBound,
   type Node,
-  nodeMax,
+  nodeEntriesMax,
 } from './btree-node.ts';
 import { insert, remove, SplitNode } from './btree-update.ts';
 import type { TreeWeigher } from './btree-weight.ts';
@@ -42,7 +42,8 @@ export class PersistentMap<Value extends object> {
     values: readonly Value[],
     getKey: (value: Value) => string,
   ): PersistentMap<Value> {
-    if (values.length <= nodeMax) return new PersistentMap(createLeaf(values.map(getKey), values));
+    if (values.length <= nodeEntriesMax)
+      return new PersistentMap(createLeaf(values.map(getKey), values));
     return PersistentMap.fromSorted(values.map(value => [getKey(value), value] as const));
   }
 
@@ -66,9 +67,9 @@ export class PersistentMap<Value extends object> {
   }
 
   with(key: string, value: Value): PersistentMap<Value> {
-    const updated = insert(this.#root, key, value);
-    if (!(updated instanceof SplitNode)) return new PersistentMap(updated);
-    const { left, from, right } = updated;
+    const updatedRoot = insert(this.#root, key, value);
+    if (!(updatedRoot instanceof SplitNode)) return new PersistentMap(updatedRoot);
+    const { left, from, right } = updatedRoot;
     return new PersistentMap(
       buildRoot([
         { from: '', node: left },
@@ -78,8 +79,8 @@ export class PersistentMap<Value extends object> {
   }
 
   without(key: string): PersistentMap<Value> {
-    const updated = remove(this.#root, key);
-    return updated === this.#root ? this : new PersistentMap(collapseRoot(updated));
+    const updatedRoot = remove(this.#root, key);
+    return updatedRoot === this.#root ? this : new PersistentMap(collapseRoot(updatedRoot));
   }
 
   /** Returns a map with the entries added in bulk. They must be sorted by key. */
@@ -104,9 +105,16 @@ export class PersistentMap<Value extends object> {
     readonly rest: PersistentMap<Value>;
     readonly taken: readonly TreeEntry<Value>[];
   } {
-    const taken: TreeEntry<Value>[] = [];
-    const rest = removeAll(this.#rootBranch, { keys, first: 0, end: keys.length }, taken);
-    return { rest: taken.length === 0 ? this : new PersistentMap(buildRoot(rest)), taken };
+    const removedEntries: TreeEntry<Value>[] = [];
+    const remainingBranches = removeAll(
+      this.#rootBranch,
+      { keys, first: 0, end: keys.length },
+      removedEntries,
+    );
+    return {
+      rest: removedEntries.length === 0 ? this : new PersistentMap(buildRoot(remainingBranches)),
+      taken: removedEntries,
+    };
   }
 
   /** Returns a map without the keys in `[start, end)`. */
@@ -142,11 +150,11 @@ export class PersistentMap<Value extends object> {
   valuesIn(start: string, end: string): Value[] {
     const valuesInRange: Value[] = [];
     for (const { keys, values } of leavesFrom(this.#root, start)) {
-      const last = lowerBound(keys, end);
-      for (let index = lowerBound(keys, start); index < last; index += 1) {
+      const endIndex = lowerBound(keys, end);
+      for (let index = lowerBound(keys, start); index < endIndex; index += 1) {
         valuesInRange.push(values[index] as Value);
       }
-      if (last < keys.length) break;
+      if (endIndex < keys.length) break;
     }
     return valuesInRange;
   }

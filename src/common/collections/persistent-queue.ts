@@ -15,7 +15,7 @@ export class PersistentQueue<Item> {
   readonly end: number;
   readonly #chunks: readonly Item[][];
   /** Index of the first slot of the first chunk. */
-  readonly #base: number;
+  readonly #baseIndex: number;
 
   private constructor(
     { first, end, base }: { readonly first: number; readonly end: number; readonly base: number },
@@ -23,7 +23,7 @@ export class PersistentQueue<Item> {
   ) {
     this.first = first;
     this.end = end;
-    this.#base = base;
+    this.#baseIndex = base;
     this.#chunks = chunks;
   }
 
@@ -39,13 +39,13 @@ export class PersistentQueue<Item> {
   /** Returns undefined if the item was dropped or has not been appended yet. */
   get(index: number): Item | undefined {
     if (index < this.first || index >= this.end) return undefined;
-    const offset = index - this.#base;
+    const offset = index - this.#baseIndex;
     return this.#chunks[Math.floor(offset / chunkLength)]?.[offset % chunkLength];
   }
 
   with(item: Item): PersistentQueue<Item> {
-    const usedSlots = (this.end - this.#base) % chunkLength;
-    const bounds = { first: this.first, end: this.end + 1, base: this.#base };
+    const usedSlots = (this.end - this.#baseIndex) % chunkLength;
+    const bounds = { first: this.first, end: this.end + 1, base: this.#baseIndex };
     const lastChunk = this.#chunks.at(-1);
     if (usedSlots === 0 || lastChunk === undefined)
       return new PersistentQueue(bounds, [...this.#chunks, [item]]);
@@ -53,26 +53,26 @@ export class PersistentQueue<Item> {
       lastChunk.push(item);
       return new PersistentQueue(bounds, this.#chunks);
     }
-    const copy = [...lastChunk.slice(0, usedSlots), item];
-    return new PersistentQueue(bounds, this.#chunks.with(-1, copy));
+    const copiedChunk = [...lastChunk.slice(0, usedSlots), item];
+    return new PersistentQueue(bounds, this.#chunks.with(-1, copiedChunk));
   }
 
   /** Returns a queue without the items before `index`. */
   from(index: number): PersistentQueue<Item> {
     const first = Math.min(Math.max(index, this.first), this.end);
     if (first === this.end) return PersistentQueue.emptyAt(first);
-    const droppedChunks = Math.floor((first - this.#base) / chunkLength);
-    const base = this.#base + droppedChunks * chunkLength;
-    const [head = [], ...rest] = this.#chunks.slice(droppedChunks);
+    const droppedChunks = Math.floor((first - this.#baseIndex) / chunkLength);
+    const base = this.#baseIndex + droppedChunks * chunkLength;
+    const [firstChunk = [], ...laterChunks] = this.#chunks.slice(droppedChunks);
     // Clear dropped items in a copy of the first chunk, or it would keep them in memory.
-    const clearedChunk = head.slice().fill(undefined as Item, 0, first - base);
-    return new PersistentQueue({ first, end: this.end, base }, [clearedChunk, ...rest]);
+    const clearedChunk = firstChunk.slice().fill(undefined as Item, 0, first - base);
+    return new PersistentQueue({ first, end: this.end, base }, [clearedChunk, ...laterChunks]);
   }
 
   /** Yields the items from `index` (default: the first) to the end. */
   *items(index = this.first): Generator<Item> {
-    for (let current = Math.max(index, this.first); current < this.end; current += 1) {
-      yield this.get(current) as Item;
+    for (let itemIndex = Math.max(index, this.first); itemIndex < this.end; itemIndex += 1) {
+      yield this.get(itemIndex) as Item;
     }
   }
 }

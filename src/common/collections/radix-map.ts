@@ -11,11 +11,12 @@ const keysPerSlotByHeight = Array.from(
   (_, height) => slotsPerNode ** height,
 );
 /**
- * Estimated memory use in bytes. `nodeBytes` is the size of one tree node. `mapBytes` is the fixed
- * overhead of a non-empty map, including its root and the index entries that refer to the map.
+ * Estimated memory use in bytes. `nodeBytes` is the size of one tree node. `mapOverheadBytes` is
+ * the fixed overhead of a non-empty map, including its root and the index entries that refer to the
+ * map.
  */
 const nodeBytes = 620;
-const mapBytes = 1000;
+const mapOverheadBytes = 1000;
 
 /** The slots of a leaf hold items; those of other nodes hold child nodes. */
 type Node = {
@@ -28,8 +29,8 @@ type Node = {
   first: number;
 };
 
-const createNode = (owner: object): Node => ({
-  owner,
+const createNode = (writeToken: object): Node => ({
+  owner: writeToken,
   slots: new Array<unknown>(slotsPerNode).fill(undefined),
   count: 0,
   first: 0,
@@ -48,70 +49,70 @@ export class RadixMap<Item> {
    * The current copy-on-write token. Nodes with another token are shared with a snapshot and must
    * be copied before they are changed.
    */
-  #owner: object = {};
+  #writeToken: object = {};
   readonly #memory: MemoryCounter | undefined;
 
   /** If `memory` is given, the map tracks its estimated overhead there, excluding its items. */
   constructor(memory?: MemoryCounter) {
     this.#memory = memory;
-    this.#root = createNode(this.#owner);
+    this.#root = createNode(this.#writeToken);
   }
 
   get size(): number {
     return this.#size;
   }
 
-  get(number: number): Item | undefined {
+  get(key: number): Item | undefined {
     let node = this.#root;
-    let rest = number;
+    let keyRemainder = key;
     for (let height = this.#height; height > 0; height -= 1) {
-      const span = keysPerSlotByHeight[height] ?? 1;
-      const slot = Math.floor(rest / span);
+      const keysPerSlot = keysPerSlotByHeight[height] ?? 1;
+      const slot = Math.floor(keyRemainder / keysPerSlot);
       const child = node.slots[slot];
       if (child === undefined) return undefined;
-      rest -= slot * span;
+      keyRemainder -= slot * keysPerSlot;
       node = child as Node;
     }
-    return node.slots[rest] as Item | undefined;
+    return node.slots[keyRemainder] as Item | undefined;
   }
 
-  set(number: number, item: Item): void {
-    while (number >= (keysPerSlotByHeight[this.#height] ?? 1) * slotsPerNode) this.#grow();
-    const node = this.#mutableLeaf(number);
-    const slot = number - slotsPerNode * Math.floor(number / slotsPerNode);
+  set(key: number, item: Item): void {
+    while (key >= (keysPerSlotByHeight[this.#height] ?? 1) * slotsPerNode) this.#increaseHeight();
+    const node = this.#mutableLeaf(key);
+    const slot = key - slotsPerNode * Math.floor(key / slotsPerNode);
     if (node.slots[slot] === undefined) {
       node.count += 1;
       node.first = Math.min(node.first, slot);
       this.#size += 1;
-      if (this.#size === 1) this.#trackMemory(mapBytes);
+      if (this.#size === 1) this.#trackMemory(mapOverheadBytes);
     }
     node.slots[slot] = item;
   }
 
-  delete(number: number): void {
-    if (this.get(number) === undefined) return;
+  delete(key: number): void {
+    if (this.get(key) === undefined) return;
     this.#size -= 1;
     if (this.#size === 0) {
       for (let height = this.#height; height > 0; height -= 1)
-        this.#chargeChild(number, height, -1);
-      this.#trackMemory(-mapBytes);
-      this.#root = createNode(this.#owner);
+        this.#trackChildMemory(key, height, -1);
+      this.#trackMemory(-mapOverheadBytes);
+      this.#root = createNode(this.#writeToken);
       this.#height = 0;
       return;
     }
     this.#root = this.#makeMutable(this.#root);
-    this.#remove(this.#root, this.#height, number);
+    this.#remove(this.#root, this.#height, key);
   }
 
   /** The entry with the smallest key. */
   get first(): readonly [number: number, item: Item] | undefined {
     if (this.#size === 0) return undefined;
     let node = this.#root;
-    let number = 0;
+    let key = 0;
     for (let height = this.#height; ; height -= 1) {
       const slot = findFirstSlot(node);
-      number += slot * (keysPerSlotByHeight[height] ?? 1);
-      if (height === 0) return [number, node.slots[slot] as Item];
+      key += slot * (keysPerSlotByHeight[height] ?? 1);
+      if (height === 0) return [key, node.slots[slot] as Item];
       node = node.slots[slot] as Node;
     }
   }
@@ -123,12 +124,12 @@ export class RadixMap<Item> {
 
   /** Returns the current entries in O(1). Later changes to the map do not affect them. */
   snapshot(): Iterable<readonly [number: number, item: Item]> {
-    this.#owner = {};
+    this.#writeToken = {};
     return iterateEntries<Item>(this.#root, this.#height, 0);
   }
 
-  #grow(): void {
-    const parent = createNode(this.#owner);
+  #increaseHeight(): void {
+    const parent = createNode(this.#writeToken);
     if (this.#size > 0) {
       parent.slots[0] = this.#root;
       parent.count = 1;
@@ -139,40 +140,41 @@ export class RadixMap<Item> {
   }
 
   /** Returns the mutable leaf for a key, creating or copying the nodes on its path. */
-  #mutableLeaf(number: number): Node {
+  #mutableLeaf(key: number): Node {
     let node = this.#makeMutable(this.#root);
     this.#root = node;
-    let rest = number;
+    let keyRemainder = key;
     for (let height = this.#height; height > 0; height -= 1) {
-      const span = keysPerSlotByHeight[height] ?? 1;
-      const slot = Math.floor(rest / span);
-      rest -= slot * span;
-      if (node.slots[slot] === undefined) this.#chargeChild(number, height, 1);
+      const keysPerSlot = keysPerSlotByHeight[height] ?? 1;
+      const slot = Math.floor(keyRemainder / keysPerSlot);
+      keyRemainder -= slot * keysPerSlot;
+      if (node.slots[slot] === undefined) this.#trackChildMemory(key, height, 1);
       node = this.#mutableChild(node, slot);
     }
     return node;
   }
 
   #mutableChild(node: Node, slot: number): Node {
-    const existing = node.slots[slot] as Node | undefined;
-    if (existing === undefined) {
+    const existingChild = node.slots[slot] as Node | undefined;
+    if (existingChild === undefined) {
       node.count += 1;
       node.first = Math.min(node.first, slot);
     }
-    const child = existing === undefined ? createNode(this.#owner) : this.#makeMutable(existing);
+    const child =
+      existingChild === undefined ? createNode(this.#writeToken) : this.#makeMutable(existingChild);
     node.slots[slot] = child;
     return child;
   }
 
-  #remove(node: Node, height: number, number: number): void {
-    const span = keysPerSlotByHeight[height] ?? 1;
-    const slot = Math.floor(number / span) % slotsPerNode;
+  #remove(node: Node, height: number, key: number): void {
+    const keysPerSlot = keysPerSlotByHeight[height] ?? 1;
+    const slot = Math.floor(key / keysPerSlot) % slotsPerNode;
     if (height > 0) {
       const child = this.#makeMutable(node.slots[slot] as Node);
       node.slots[slot] = child;
-      this.#remove(child, height - 1, number);
+      this.#remove(child, height - 1, key);
       if (child.count > 0) return;
-      this.#chargeChild(number, height, -1);
+      this.#trackChildMemory(key, height, -1);
     }
     node.slots[slot] = undefined;
     node.count -= 1;
@@ -180,11 +182,11 @@ export class RadixMap<Item> {
 
   /**
    * Updates the memory estimate when a node at `height` gains or loses the child that covers the
-   * key `number`. Children whose key range starts at 0 are not counted. Their number depends on
+   * key `key`. Children whose key range starts at 0 are not counted. Their number depends on
    * keys deleted earlier, so a replica restored from a snapshot would compute a different total.
    */
-  #chargeChild(number: number, height: number, sign: 1 | -1): void {
-    if (number >= (keysPerSlotByHeight[height] ?? 1)) this.#trackMemory(sign * nodeBytes);
+  #trackChildMemory(key: number, height: number, sign: 1 | -1): void {
+    if (key >= (keysPerSlotByHeight[height] ?? 1)) this.#trackMemory(sign * nodeBytes);
   }
 
   #trackMemory(bytes: number): void {
@@ -192,9 +194,9 @@ export class RadixMap<Item> {
   }
 
   #makeMutable(node: Node): Node {
-    if (node.owner === this.#owner) return node;
+    if (node.owner === this.#writeToken) return node;
     const { count, first } = node;
-    return { owner: this.#owner, slots: node.slots.slice(), count, first };
+    return { owner: this.#writeToken, slots: node.slots.slice(), count, first };
   }
 }
 
@@ -209,19 +211,19 @@ function* iterateEntries<Item>(
   height: number,
   from: number,
 ): Generator<readonly [number: number, item: Item]> {
-  const span = keysPerSlotByHeight[height] ?? 1;
-  for (let slot = Math.floor(from / span); slot < slotsPerNode; slot += 1) {
+  const keysPerSlot = keysPerSlotByHeight[height] ?? 1;
+  for (let slot = Math.floor(from / keysPerSlot); slot < slotsPerNode; slot += 1) {
     const child = node.slots[slot];
     if (child === undefined) continue;
-    const base = slot * span;
+    const firstKey = slot * keysPerSlot;
     if (height === 0) yield [slot, child as Item];
     else {
       const childEntries = iterateEntries<Item>(
         child as Node,
         height - 1,
-        Math.max(0, from - base),
+        Math.max(0, from - firstKey),
       );
-      for (const [number, item] of childEntries) yield [base + number, item];
+      for (const [key, item] of childEntries) yield [firstKey + key, item];
     }
   }
 }

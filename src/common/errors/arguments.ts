@@ -5,9 +5,12 @@ import { validateValue } from './validation-message.ts';
 
 export { InvalidArgumentError, suggestName };
 
-/** Throws an InvalidArgumentError unless `value`, the argument `name` of `call`, fits `schema`. */
+/**
+ * Throws an InvalidArgumentError unless `value`, the argument `name` of `functionName`, fits
+ * `schema`.
+ */
 export function assertArgument(
-  call: string,
+  functionName: string,
   name: string,
   schema: z.ZodType,
   value: unknown,
@@ -15,16 +18,16 @@ export function assertArgument(
   if (schema.safeParse(value).success) return;
   const describePath = (path: string): string => (path === '' ? name : `${name}.${path}`);
   const result = validateValue(schema, value, { describePath, noun: 'option' });
-  if (result.type === 'wrong') throw new InvalidArgumentError(`${call}: ${result.problem}`);
+  if (result.type === 'wrong') throw new InvalidArgumentError(`${functionName}: ${result.problem}`);
 }
 
 /**
- * Builds the schema of an options object that rejects unknown options. `advice` maps the names of
- * other libraries' options to a hint for the error message.
+ * Builds the schema of an options object that rejects unknown options. `hintsByOption` maps the
+ * names of other libraries' options to a hint for the error message.
  */
 export function optionsSchema<Fields extends z.ZodRawShape>(
   fields: Fields,
-  advice: Readonly<Record<string, string>> = {},
+  hintsByOption: Readonly<Record<string, string>> = {},
 ) {
   const knownNames = Object.keys(fields);
   return z.strictObject(fields, {
@@ -32,7 +35,9 @@ export function optionsSchema<Fields extends z.ZodRawShape>(
       if (issue.code !== 'unrecognized_keys')
         return `expected an object { ${knownNames.join(', ')} }`;
       const [name = ''] = issue.keys;
-      const hint = Object.hasOwn(advice, name) ? advice[name] : suggestName(name, knownNames);
+      const hint = Object.hasOwn(hintsByOption, name)
+        ? hintsByOption[name]
+        : suggestName(name, knownNames);
       return `unknown option ${describeValue(name)}; ${hint}`;
     },
   });

@@ -1,13 +1,15 @@
 /** Largest edit distance that still counts as a typo. */
-const editsMax = 2;
+const typoEditsMax = 2;
 
 /** Returns the known name with the smallest edit distance, or undefined if none is close. */
 export function nearestName(input: string, knownNames: readonly string[]): string | undefined {
   // Allow fewer edits for short names, which would otherwise match unrelated ones.
-  const allowedEdits = Math.min(editsMax, Math.floor(input.length / 2));
-  const name = input.toLowerCase();
+  const allowedEdits = Math.min(typoEditsMax, Math.floor(input.length / 2));
+  const lowercaseInput = input.toLowerCase();
   for (let edits = 0; edits <= allowedEdits; edits += 1) {
-    const closestName = knownNames.find(other => isWithinEdits(name, other.toLowerCase(), edits));
+    const closestName = knownNames.find(other =>
+      isWithinEdits(lowercaseInput, other.toLowerCase(), edits),
+    );
     if (closestName !== undefined) return closestName;
   }
   return undefined;

@@ -7,7 +7,7 @@ export { describeValue };
 /* Converts zod validation issues into one-line error messages. */
 
 type RawIssue = Parameters<z.core.$ZodErrorMap>[0];
-type Path = readonly PropertyKey[];
+type FieldPath = readonly PropertyKey[];
 
 export type MessageOptions = {
   /** Describes a field path, for example as `the parameter "limit"`. */
@@ -18,7 +18,7 @@ export type MessageOptions = {
 
 export type ValidationResult<Value> =
   | { readonly type: 'right'; readonly value: Value }
-  | { readonly type: 'wrong'; readonly path: Path; readonly problem: string };
+  | { readonly type: 'wrong'; readonly path: FieldPath; readonly problem: string };
 
 /** Validates `value`. Returns the parsed value, or the path and message of one issue. */
 export function validateValue<Schema extends z.ZodType>(
@@ -49,7 +49,10 @@ export function validateValue<Schema extends z.ZodType>(
  * Returns the deepest input value along `path`. The path can be longer than the input is deep,
  * because a schema may expand a shorthand string into an object.
  */
-function findValueAt(value: unknown, path: Path): { readonly path: Path; readonly found: unknown } {
+function findValueAt(
+  value: unknown,
+  path: FieldPath,
+): { readonly path: FieldPath; readonly found: unknown } {
   let currentValue = value;
   for (const [depth, name] of path.entries()) {
     const isObject = typeof currentValue === 'object' && currentValue !== null;
@@ -110,6 +113,10 @@ function listFieldNames({ inst }: RawIssue): string[] {
 
 /** Schema of an integer in a range. Every invalid value gets the same message. */
 export const boundedInteger = (description: string, min: number, max: number) => {
-  const error = `expected ${description} from ${min} to ${max}`;
-  return z.number({ error }).int({ error }).min(min, { error }).max(max, { error });
+  const errorMessage = `expected ${description} from ${min} to ${max}`;
+  return z
+    .number({ error: errorMessage })
+    .int({ error: errorMessage })
+    .min(min, { error: errorMessage })
+    .max(max, { error: errorMessage });
 };

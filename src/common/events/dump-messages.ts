@@ -8,36 +8,39 @@ import type { ClusterEvent } from './cluster-event.ts';
 /** Returns the first number in a server's name, or the whole name if it has no digits. */
 export const getNodeNumber = (server: string): string => /\d+/.exec(server)?.[0] ?? server;
 
-/** Returns the dump.txt lines for an event on server `self`. Most events have none. */
-function toDumpLines(event: ClusterEvent, self: string): readonly string[] {
-  const node = getNodeNumber(self);
+/** Returns the dump.txt lines for an event on server `serverId`. Most events have none. */
+function toDumpLines(event: ClusterEvent, serverId: string): readonly string[] {
+  const nodeNumber = getNodeNumber(serverId);
   switch (event.type) {
     case 'roundStarted':
-      return [`Leader ${node} sending heartbeat & Renewing Lease`];
+      return [`Leader ${nodeNumber} sending heartbeat & Renewing Lease`];
     case 'steppedDown':
       return event.reason === 'noQuorum'
-        ? [`Leader ${node} lease renewal failed. Stepping Down.`, `${node} Stepping down`]
-        : [`${node} Stepping down`];
+        ? [
+            `Leader ${nodeNumber} lease renewal failed. Stepping Down.`,
+            `${nodeNumber} Stepping down`,
+          ]
+        : [`${nodeNumber} Stepping down`];
     case 'waitingForOldLease':
       return ['New Leader waiting for Old Leader Lease to timeout.'];
     case 'preVoteStarted':
-      return [`Node ${node} election timer timed out, Starting election.`];
+      return [`Node ${nodeNumber} election timer timed out, Starting election.`];
     case 'electionWon':
-      return [`Node ${node} became the leader for term ${event.term}.`];
+      return [`Node ${nodeNumber} became the leader for term ${event.term}.`];
     case 'peerLost':
       return [`Error occurred while sending RPC to Node ${getNodeNumber(event.peer)}.`];
     case 'requestReceived':
-      return [`Node ${node} (leader) received an ${event.operation} request.`];
+      return [`Node ${nodeNumber} (leader) received an ${event.operation} request.`];
     case 'entryApplied': {
       const { operation, isLeader } = event;
-      const subject = `Node ${node} (${isLeader ? 'leader' : 'follower'})`;
+      const subject = `Node ${nodeNumber} (${isLeader ? 'leader' : 'follower'})`;
       return [`${subject} committed the entry ${operation} to the state machine.`];
     }
     case 'pulled':
-      return [`Node ${node} accepted AppendEntries RPC from ${getNodeNumber(event.source)}.`];
+      return [`Node ${nodeNumber} accepted AppendEntries RPC from ${getNodeNumber(event.source)}.`];
     case 'truncationRefused':
     case 'pullRefused':
-      return [`Node ${node} rejected AppendEntries RPC from ${getNodeNumber(event.source)}.`];
+      return [`Node ${nodeNumber} rejected AppendEntries RPC from ${getNodeNumber(event.source)}.`];
     case 'voteGranted':
       return [`Vote granted for Node ${getNodeNumber(event.candidate)} in term ${event.term}.`];
     case 'voteDenied':
@@ -56,10 +59,10 @@ export class DumpFormatter {
   readonly #serverId: string;
   /** The "became the leader" line, deferred until the old lease is known to have expired. */
   #deferredLines: readonly string[] = [];
-  #isWaiting = false;
+  #isAwaitingOldLease = false;
 
-  constructor(self: string) {
-    this.#serverId = self;
+  constructor(serverId: string) {
+    this.#serverId = serverId;
   }
 
   /** Returns the lines to write for this event, including deferred lines that are now due. */
@@ -70,15 +73,15 @@ export class DumpFormatter {
         this.#deferredLines = lines;
         return [];
       case 'waitingForOldLease':
-        this.#isWaiting = true;
+        this.#isAwaitingOldLease = true;
         return lines;
       case 'oldLeaseOver':
-        this.#isWaiting = false;
+        this.#isAwaitingOldLease = false;
         return this.flush();
       case 'roundStarted':
-        return this.#isWaiting ? [] : [...this.flush(), ...lines];
+        return this.#isAwaitingOldLease ? [] : [...this.flush(), ...lines];
       case 'steppedDown':
-        this.#isWaiting = false;
+        this.#isAwaitingOldLease = false;
         this.#deferredLines = [];
         return lines;
       default:
@@ -90,7 +93,7 @@ export class DumpFormatter {
    * Returns and clears the deferred lines, unless the leader is still waiting for the old lease.
    */
   flush(): readonly string[] {
-    if (this.#isWaiting) return [];
+    if (this.#isAwaitingOldLease) return [];
     const deferredLines = this.#deferredLines;
     this.#deferredLines = [];
     return deferredLines;

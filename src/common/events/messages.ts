@@ -4,7 +4,7 @@ import type { ClusterEvent, SourceReason } from './cluster-event.ts';
 export type EventLevel = 'info' | 'warn' | 'error';
 export type EventMessage = { readonly level: EventLevel; readonly text: string };
 
-const chosenReasons: Readonly<Record<SourceReason, string>> = {
+const sourceChosenReasons: Readonly<Record<SourceReason, string>> = {
   leader: 'it is the leader',
   leaderUnreachable: 'the leader cannot be reached directly',
   noLeader: 'there is no leader, and that server has newer entries',
@@ -15,7 +15,7 @@ const chosenReasons: Readonly<Record<SourceReason, string>> = {
   logCut: 'the previous sync source compacted the required entries',
   closer: 'it is the closest server with the required entries',
 };
-const droppedReasons: Readonly<Record<SourceReason, string>> = {
+const sourceDroppedReasons: Readonly<Record<SourceReason, string>> = {
   leader: 'the leader can be reached directly',
   leaderUnreachable: 'another server can reach the leader',
   noLeader: 'there is no leader',
@@ -32,13 +32,13 @@ const info = (text: string): EventMessage => ({ level: 'info', text });
 const error = (text: string): EventMessage => ({ level: 'error', text });
 const warn = (text: string): EventMessage => ({ level: 'warn', text });
 
-type Formatters = {
+type EventFormatters = {
   readonly [Type in ClusterEvent['type']]: (
     event: Extract<ClusterEvent, { type: Type }>,
   ) => EventMessage;
 };
 
-const formatters: Formatters = {
+const eventFormatters: EventFormatters = {
   clusterFounded: ({ members }) => info(`joined the cluster with members ${members.join(', ')}`),
   clusterIdentified: ({ clusterId }) => info(`the cluster had no ID and was assigned ${clusterId}`),
   configUnrelated: () =>
@@ -107,9 +107,10 @@ const formatters: Formatters = {
   transferStarted: ({ to }) => info(`transferring the leadership to ${to}`),
   transferAbandoned: ({ to }) =>
     warn(`leadership transfer to ${to} timed out; this server remains the leader`),
-  sourceChosen: ({ source, reason }) => info(`pulls from ${source}: ${chosenReasons[reason]}`),
+  sourceChosen: ({ source, reason }) =>
+    info(`pulls from ${source}: ${sourceChosenReasons[reason]}`),
   sourceDropped: ({ source, reason }) =>
-    info(`no longer pulls from ${source}: ${droppedReasons[reason]}`),
+    info(`no longer pulls from ${source}: ${sourceDroppedReasons[reason]}`),
   pulled: ({ source, count, last }) =>
     info(
       `pulled ${count} ${count === 1 ? 'entry' : 'entries'} from ${source}, ` +
@@ -231,6 +232,6 @@ const electionLostReasons = {
 export function toEventMessage<Type extends ClusterEvent['type']>(
   event: Extract<ClusterEvent, { type: Type }>,
 ): EventMessage {
-  const format = formatters[event.type] as (event: ClusterEvent) => EventMessage;
+  const format = eventFormatters[event.type] as (event: ClusterEvent) => EventMessage;
   return format(event);
 }

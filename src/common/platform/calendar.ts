@@ -10,16 +10,17 @@ export type Calendar = {
 };
 
 /** Five cron fields, six with seconds or seven with years, or a shortcut such as `@daily`. */
-const cronSyntax = /^(?:@\w+|\S+(?:\s+\S+){4,6})$/;
+const cronSyntaxPattern = /^(?:@\w+|\S+(?:\s+\S+){4,6})$/;
 
 /** A calendar based on Croner and the time zone data of Node.js. */
 export const cronCalendar: Calendar = {
   next(pattern, timezone, afterMs) {
     // `?` can mean the time of parsing, which differs between servers.
-    if (!cronSyntax.test(pattern) || pattern.includes('?')) return undefined;
+    if (!cronSyntaxPattern.test(pattern) || pattern.includes('?')) return undefined;
     try {
       return (
-        findRunInMidnightGap(pattern, timezone, afterMs) ?? findRun(pattern, timezone, afterMs)
+        findRunInMidnightGap(pattern, timezone, afterMs) ??
+        findNextRunMs(pattern, timezone, afterMs)
       );
     } catch {
       return undefined;
@@ -33,7 +34,7 @@ export const cronCalendar: Calendar = {
  */
 const dstRule = { fixedTimeRule: 'no-wildcard' } as const;
 
-const findRun = (pattern: string, timezone: string, afterMs: number): number | undefined =>
+const findNextRunMs = (pattern: string, timezone: string, afterMs: number): number | undefined =>
   new Cron(pattern, { timezone, ...dstRule }).nextRun(new Date(afterMs))?.getTime();
 
 /** Croner drops a run whose DST gap ends at midnight (America/Nuuk). Returns that midnight. */
@@ -44,11 +45,11 @@ function findRunInMidnightGap(
 ): number | undefined {
   const { isFixedTime, hour } = new CronPattern(pattern, timezone, dstRule);
   if (!isFixedTime || !hour[23]) return undefined;
-  const dueLocalMs = findRun(pattern, 'UTC', toLocalMs(afterMs, timezone));
+  const dueLocalMs = findNextRunMs(pattern, 'UTC', toLocalMs(afterMs, timezone));
   if (dueLocalMs === undefined) return undefined;
   const nextDay = new Date(new Date(dueLocalMs).setUTCHours(24));
-  const date = `${nextDay.getUTCDate()} ${nextDay.getUTCMonth() + 1} * ${nextDay.getUTCFullYear()}`;
-  const midnightMs = findRun(`0 0 0 ${date}`, timezone, afterMs);
+  const cronDateFields = `${nextDay.getUTCDate()} ${nextDay.getUTCMonth() + 1} * ${nextDay.getUTCFullYear()}`;
+  const midnightMs = findNextRunMs(`0 0 0 ${cronDateFields}`, timezone, afterMs);
   if (midnightMs === undefined) return undefined;
   return toLocalMs(midnightMs - 1000, timezone) < dueLocalMs ? midnightMs : undefined;
 }

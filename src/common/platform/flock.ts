@@ -8,12 +8,12 @@ import { StartupError } from '../errors/startup-error.ts';
 export type FileLock = { release(): void };
 
 /** LOCK_SH, LOCK_EX and LOCK_NB have the same values on Linux, macOS and the BSDs. */
-const operations = { shared: 1, exclusive: 2 } as const;
-const nonBlocking = 4;
+const flockOperations = { shared: 1, exclusive: 2 } as const;
+const nonBlockingFlag = 4;
 
 /** Returns 0, or the value of errno. */
-type Flock = (descriptor: number, operation: number) => number;
-let flock: Flock | undefined;
+type FlockFunction = (descriptor: number, operation: number) => number;
+let flock: FlockFunction | undefined;
 
 /**
  * Locks a file or directory with flock(2), or returns undefined if a conflicting lock is held.
@@ -22,12 +22,12 @@ let flock: Flock | undefined;
  */
 export function tryLock(
   path: string,
-  mode: keyof typeof operations,
+  mode: keyof typeof flockOperations,
   openFlags = 'r',
 ): FileLock | undefined {
   flock ??= loadFlock();
   let descriptor: number | undefined = openSync(path, openFlags);
-  const errno = flock(descriptor, operations[mode] | nonBlocking);
+  const errno = flock(descriptor, flockOperations[mode] | nonBlockingFlag);
   const release = (): void => {
     if (descriptor !== undefined) closeSync(descriptor);
     descriptor = undefined;
@@ -41,11 +41,12 @@ export function tryLock(
 }
 
 /** Node.js has no flock. Loaded on first use, so that clients never need the native module. */
-function loadFlock(): Flock {
+function loadFlock(): FlockFunction {
   try {
     const koffi: typeof Koffi = createRequire(import.meta.url)('koffi');
-    const call = koffi.load(null).func('int flock(int fd, int operation)');
-    return (descriptor, operation) => (call(descriptor, operation) === 0 ? 0 : koffi.errno());
+    const nativeFlock = koffi.load(null).func('int flock(int fd, int operation)');
+    return (descriptor, operation) =>
+      nativeFlock(descriptor, operation) === 0 ? 0 : koffi.errno();
   } catch (cause) {
     throw new StartupError(
       'cannot lock the data directory: the package koffi cannot provide flock on ' +

@@ -21,8 +21,8 @@ function makeDirectory(path: string): boolean {
     mkdirSync(path, { mode: 0o700 });
     return true;
   } catch (error) {
-    const exists = (error as NodeJS.ErrnoException).code === 'EEXIST';
-    if (exists && statSync(path).isDirectory()) return false;
+    const alreadyExists = (error as NodeJS.ErrnoException).code === 'EEXIST';
+    if (alreadyExists && statSync(path).isDirectory()) return false;
     throw error;
   }
 }

@@ -4,13 +4,13 @@ import { loadLevelMax, mebibyte } from '../types.ts';
 
 /* Measures the CPU and memory load of this machine. */
 
-const sampleEveryMs = 250;
+const sampleIntervalMs = 250;
 /**
  * Weight of the previous value in the moving average of CPU usage. A sample's influence falls to a
  * third after two seconds.
  */
 const smoothingFactor = 0.87;
-const milli = 1000;
+const perMille = 1000;
 
 export type MachineLoad = {
   readonly level: number;
@@ -25,16 +25,16 @@ type CpuTimes = { readonly busy: number; readonly all: number };
 export function parseCpuTimes(stat: string): CpuTimes {
   const [, ...ticks] = stat.split('\n')[0]?.split(/\s+/).map(Number) ?? [];
   const [, , , idle = 0, ioWait = 0] = ticks;
-  const all = ticks.slice(0, 8).reduce((sum, count) => sum + count, 0);
-  return { busy: all - idle - ioWait, all };
+  const totalTicks = ticks.slice(0, 8).reduce((sum, count) => sum + count, 0);
+  return { busy: totalTicks - idle - ioWait, all: totalTicks };
 }
 
 /** Parses /proc/meminfo into the share of memory that is not available, in thousandths. */
 export function parseMemoryMille(meminfo: string): number {
   const readField = (name: string): number =>
     Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(meminfo)?.[1] ?? 0);
-  const total = readField('MemTotal');
-  return total === 0 ? 0 : Math.round(milli * (1 - readField('MemAvailable') / total));
+  const totalKib = readField('MemTotal');
+  return totalKib === 0 ? 0 : Math.round(perMille * (1 - readField('MemAvailable') / totalKib));
 }
 
 /** Maps the average of CPU and memory usage to a load level from 1 to 10. */
@@ -51,7 +51,7 @@ export class LoadSampler {
   /** A number in `levelFile` overrides the measured load level, for tests and demonstrations. */
   constructor(levelFile: string | undefined) {
     this.#levelFile = levelFile;
-    this.#timer = setInterval(() => this.#sample(), sampleEveryMs).unref();
+    this.#timer = setInterval(() => this.#sample(), sampleIntervalMs).unref();
   }
 
   stop(): void {
@@ -62,13 +62,14 @@ export class LoadSampler {
     const cpuMille = Math.round(this.#cpuMille);
     const memoryMille = readAndParse(parseMemoryMille, '/proc/meminfo') ?? 0;
     const forcedLevel = readAndParse(Number, this.#levelFile);
-    const isForced = forcedLevel !== undefined && forcedLevel >= 1 && forcedLevel <= loadLevelMax;
+    const hasForcedLevel =
+      forcedLevel !== undefined && forcedLevel >= 1 && forcedLevel <= loadLevelMax;
     return {
-      level: isForced ? Math.floor(forcedLevel) : toLoadLevel(cpuMille, memoryMille),
+      level: hasForcedLevel ? Math.floor(forcedLevel) : toLoadLevel(cpuMille, memoryMille),
       cpuMille,
       memoryMille,
       capacity: {
-        cpuMille: milli * availableParallelism(),
+        cpuMille: perMille * availableParallelism(),
         memoryMib: Math.floor(totalmem() / mebibyte),
       },
     };
@@ -79,7 +80,7 @@ export class LoadSampler {
     if (times === undefined || times.all <= this.#cpuTimes.all) return;
     const busyFraction = (times.busy - this.#cpuTimes.busy) / (times.all - this.#cpuTimes.all);
     this.#cpuMille =
-      smoothingFactor * this.#cpuMille + (1 - smoothingFactor) * milli * busyFraction;
+      smoothingFactor * this.#cpuMille + (1 - smoothingFactor) * perMille * busyFraction;
     this.#cpuTimes = times;
   }
 }

@@ -1,6 +1,6 @@
 import { setReachable } from '../gossip/heartbeat.ts';
 import { dropSource } from '../replication/sync-source.ts';
-import { never, type Replica } from '../state/replica.ts';
+import { distantPast, type Replica } from '../state/replica.ts';
 import type { StepContext } from '../state/step-context.ts';
 import type { NodeId } from '../state/types.ts';
 import { suspectLeader } from './rounds.ts';
@@ -13,7 +13,7 @@ import { suspectLeader } from './rounds.ts';
 export function onConnectionRefused(replica: Replica, step: StepContext, id: NodeId): void {
   const peer = replica.peers.get(id);
   if (peer === undefined) return;
-  peer.confirmedAt = never;
+  peer.confirmedAt = distantPast;
   setReachable(step, peer, false);
   if (replica.pulling.stream?.source === id) dropSource(replica, step, 'sourceSilent');
   if (replica.leader !== id || replica.role !== 'follower') return;

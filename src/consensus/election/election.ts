@@ -1,16 +1,21 @@
 import { assert } from '../../common/assert.ts';
 import { installConfig } from '../membership/configuration.ts';
-import { deferCommit, olderLeaseMs, recordOldLeaseEnd } from '../reads/leader-lease.ts';
+import { deferCommit, oldLeaseRemainingMs, recordOldLeaseEnd } from '../reads/leader-lease.ts';
 import { appendAsLeader } from '../replication/append.ts';
 import { deriveClusterId } from '../state/cluster-identity.ts';
 import { lastPosition } from '../state/log.ts';
 import { findMember, isQuorum } from '../state/quorum.ts';
-import { nextBetween } from '../state/random.ts';
+import { nextRandomBetween } from '../state/random.ts';
 import { mayVote, type Replica } from '../state/replica.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import { addMs, restartElectionTimer } from '../state/time.ts';
 import type { Fact, KnownFact, MonotonicMs, WallMs } from '../state/types.ts';
-import { considerPreVote, isEligibleCandidate, isYielding, preVoteForSelf } from './pre-vote.ts';
+import {
+  considerPreVote,
+  isEligibleCandidate,
+  isYieldingToCandidate,
+  preVoteForSelf,
+} from './pre-vote.ts';
 import { startRound } from './rounds.ts';
 
 /*
@@ -74,12 +79,15 @@ function campaign(replica: Replica, step: StepContext, isTransferee = false): vo
   replica.election.tally.add(replica.identity.id);
   // If elected, we must not commit until the previous leader's lease ends. Start with our own
   // estimate of that lease; voters report theirs with their votes.
-  deferCommit(replica, step.now, olderLeaseMs(replica, step.now));
+  deferCommit(replica, step.now, oldLeaseRemainingMs(replica, step.now));
   // Back off after each lost election: votes relayed over slow links can take longer than one
   // timeout.
   const waitMs =
     replica.timings.electionTimeoutMs * Math.min(backoffFactorMax, 2 ** replica.election.lostCount);
-  replica.election.deadline = addMs(step.now, nextBetween(replica.random, waitMs / 2, waitMs));
+  replica.election.deadline = addMs(
+    step.now,
+    nextRandomBetween(replica.random, waitMs / 2, waitMs),
+  );
   requestVotes(replica, step);
   countVotes(replica, step);
 }
@@ -96,15 +104,15 @@ export function campaignIfTransferee(
 ): void {
   const isTransferTarget =
     fact.role === 'leader' && fact.term === replica.term && fact.transferee === replica.identity.id;
-  const isReady = replica.role === 'follower' || replica.role === 'preCandidate';
-  if (isTransferTarget && isReady && mayVote(replica)) campaign(replica, step, true);
+  const canCampaign = replica.role === 'follower' || replica.role === 'preCandidate';
+  if (isTransferTarget && canCampaign && mayVote(replica)) campaign(replica, step, true);
 }
 
 /**
  * Whether a peer's gossiped state is too old to count as a vote request or a pre-vote. Real votes
  * do not expire.
  */
-const isStale = ({ timings }: Replica, now: MonotonicMs, { writtenAt }: KnownFact): boolean =>
+const isGossipStale = ({ timings }: Replica, now: MonotonicMs, { writtenAt }: KnownFact): boolean =>
   now - writtenAt >= timings.electionTimeoutMs;
 
 /** Grants or denies a vote or pre-vote if a peer's gossiped state shows that it is campaigning. */
@@ -114,7 +122,7 @@ export function considerCandidacy(
   peerGossip: KnownFact,
 ): void {
   const { fact } = peerGossip;
-  if (!mayVote(replica) || isStale(replica, step.now, peerGossip)) return;
+  if (!mayVote(replica) || isGossipStale(replica, step.now, peerGossip)) return;
   if (fact.role === 'preCandidate') considerPreVote(replica, step, fact);
   if (fact.role === 'candidate') considerVote(replica, step, fact);
 }
@@ -155,7 +163,7 @@ export function recordVote(replica: Replica, step: StepContext, peerGossip: Know
     replica.role === 'preCandidate' &&
     voter.support === selfId &&
     voter.term <= replica.term &&
-    !isStale(replica, step.now, peerGossip);
+    !isGossipStale(replica, step.now, peerGossip);
   const isVote =
     replica.role === 'candidate' && voter.term === replica.term && voter.vote === selfId;
   if (!isPreVote && !isVote) return;
@@ -166,7 +174,7 @@ export function recordVote(replica: Replica, step: StepContext, peerGossip: Know
 
 function countVotes(replica: Replica, step: StepContext): void {
   if (!isQuorum(replica.config, replica.election.tally)) return;
-  if (replica.role === 'preCandidate' && isYielding(replica, step.now)) return;
+  if (replica.role === 'preCandidate' && isYieldingToCandidate(replica, step.now)) return;
   if (replica.role === 'preCandidate') campaign(replica, step);
   else if (replica.role === 'candidate') becomeLeader(replica, step);
 }

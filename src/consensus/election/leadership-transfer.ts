@@ -3,7 +3,7 @@ import { lastPosition } from '../state/log.ts';
 import { comparePositions, isSamePosition } from '../state/position.ts';
 import { getVoters } from '../state/quorum.ts';
 import { isLinkUp, type Replica } from '../state/replica.ts';
-import type { Leadership } from '../state/replica-state.ts';
+import type { LeaderState } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import type { Event, Fact, MonotonicMs, NodeId } from '../state/types.ts';
@@ -13,9 +13,9 @@ import { startRound } from './rounds.ts';
  * The delay between automatic leadership transfer attempts, in election timeouts. Attempts are
  * spaced out because each one blocks writes.
  */
-const transferRetryTimeouts = 4;
+const transferRetryElectionTimeouts = 4;
 
-type TransferLeadership = Extract<Event, { type: 'transferLeadership' }>;
+type TransferLeadershipEvent = Extract<Event, { type: 'transferLeadership' }>;
 
 /*
  * Leadership transfer (Raft dissertation §3.10). The leader stops accepting writes, waits until its
@@ -26,10 +26,10 @@ type TransferLeadership = Extract<Event, { type: 'transferLeadership' }>;
 export function onTransferLeadership(
   replica: Replica,
   step: StepContext,
-  { id, to }: TransferLeadership,
+  { id, to }: TransferLeadershipEvent,
 ): void {
   const transferee = to ?? chooseTransferee(replica, step.now);
-  const problem = checkTransfer(replica, step.now, transferee);
+  const problem = findTransferProblem(replica, step.now, transferee);
   if (problem !== undefined) respond(step, id, { type: 'refused', reason: 'noTransfer', problem });
   else if (transferee !== undefined && replica.leadership !== undefined) {
     startTransfer(replica.leadership, step, transferee, id);
@@ -37,12 +37,12 @@ export function onTransferLeadership(
 }
 
 function startTransfer(
-  leadership: Leadership,
+  leadership: LeaderState,
   step: StepContext,
   to: NodeId,
-  id: number | undefined,
+  requestId: number | undefined,
 ): void {
-  leadership.transfer = { id, to, startedAt: step.now, isAnnounced: false };
+  leadership.transfer = { id: requestId, to, startedAt: step.now, isAnnounced: false };
   emit(step, { type: 'transferStarted', to });
 }
 
@@ -52,11 +52,14 @@ export function transferBeforeRemoval(replica: Replica, step: StepContext): void
   if (leadership === undefined || leadership.transfer !== undefined) return;
   const transferee = chooseTransferee(replica, step.now);
   if (transferee === undefined || step.now < leadership.nextTransferAt) return;
-  leadership.nextTransferAt = addMs(step.now, transferRetryTimeouts * timings.electionTimeoutMs);
+  leadership.nextTransferAt = addMs(
+    step.now,
+    transferRetryElectionTimeouts * timings.electionTimeoutMs,
+  );
   startTransfer(leadership, step, transferee, undefined);
 }
 
-function checkTransfer(
+function findTransferProblem(
   replica: Replica,
   now: MonotonicMs,
   transferee: NodeId | undefined,
@@ -78,8 +81,8 @@ function checkTransfer(
  * Picks the reachable voter with the most up-to-date log. The lowest round-trip time breaks ties.
  */
 function chooseTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined {
-  const roundTripMs = (id: NodeId): number => replica.peers.get(id)?.roundTripMs ?? 0;
-  const [best] = getVoters(replica.config)
+  const getRoundTripMs = (id: NodeId): number => replica.peers.get(id)?.roundTripMs ?? 0;
+  const [bestVoter] = getVoters(replica.config)
     .filter(({ id, isLeaving }) => id !== replica.identity.id && !isLeaving)
     .filter(({ id }) => isLinkUp(replica, id, now))
     .flatMap(({ id }) => replica.facts.get(id)?.fact ?? [])
@@ -87,9 +90,9 @@ function chooseTransferee(replica: Replica, now: MonotonicMs): NodeId | undefine
     .filter(({ isRecovering }) => !isRecovering)
     .sort(
       (a, b) =>
-        comparePositions(b.durable, a.durable) || roundTripMs(a.owner) - roundTripMs(b.owner),
+        comparePositions(b.durable, a.durable) || getRoundTripMs(a.owner) - getRoundTripMs(b.owner),
     );
-  return best?.owner;
+  return bestVoter?.owner;
 }
 
 /** Asks the transferee to campaign once the entire log is committed and durable on it. */
@@ -97,13 +100,13 @@ export function advanceTransfer(replica: Replica, step: StepContext): void {
   const { leadership, log, commit } = replica;
   const transfer = leadership?.transfer;
   if (leadership === undefined || transfer === undefined || transfer.isAnnounced) return;
-  const last = lastPosition(log);
+  const lastLogPosition = lastPosition(log);
   const transferee: Fact | undefined = replica.facts.get(transfer.to)?.fact;
   const isCaughtUp =
     transferee?.term === replica.term &&
-    isSamePosition(transferee.durable, last) &&
+    isSamePosition(transferee.durable, lastLogPosition) &&
     transferee.role === 'follower';
-  if (!isCaughtUp || !isSamePosition(commit, last)) return;
+  if (!isCaughtUp || !isSamePosition(commit, lastLogPosition)) return;
   // Give up the lease for the rest of the term: the transfer target can now be elected at any time,
   // even after we abandon the transfer.
   leadership.isLeaseReleased = true;

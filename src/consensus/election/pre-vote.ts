@@ -2,10 +2,10 @@ import { getLiveVoters } from '../state/live-voters.ts';
 import { lastPosition } from '../state/log.ts';
 import { compareConfigIds, comparePositions } from '../state/position.ts';
 import { findMember, isQuorum } from '../state/quorum.ts';
-import { never, type Replica } from '../state/replica.ts';
+import { distantPast, type Replica } from '../state/replica.ts';
 import type { StepContext } from '../state/step-context.ts';
 import type { Fact, MonotonicMs } from '../state/types.ts';
-import { hasLeaderEvidence } from './rounds.ts';
+import { hasRecentLeaderContact } from './rounds.ts';
 
 /*
  * Pre-vote. Each server gossips a non-binding pre-vote for one pre-candidate at a time (the
@@ -35,26 +35,26 @@ export function considerPreVote(replica: Replica, step: StepContext, candidate: 
   const wouldVote =
     candidate.term >= replica.term &&
     replica.role !== 'leader' &&
-    !hasLeaderEvidence(replica, step.now) &&
+    !hasRecentLeaderContact(replica, step.now) &&
     isEligibleCandidate(replica, candidate);
   if (wouldVote) grantPreVote(replica, step, candidate);
 }
 
 type Candidate = Pick<Fact, 'owner' | 'last'>;
 
-const ownCandidacy = ({ identity, log }: Replica): Candidate => ({
+const getOwnCandidacy = ({ identity, log }: Replica): Candidate => ({
   owner: identity.id,
   last: lastPosition(log),
 });
 
 /** Pre-votes for this server, unless we have already pre-voted for a higher-ranked candidate. */
 export const preVoteForSelf = (replica: Replica, step: StepContext): void =>
-  grantPreVote(replica, step, ownCandidacy(replica));
+  grantPreVote(replica, step, getOwnCandidacy(replica));
 
 function grantPreVote(replica: Replica, step: StepContext, candidate: Candidate): void {
   const { election } = replica;
-  const holder = getPreVoteHolder(replica, step.now);
-  if (holder !== undefined && ranksBefore(replica, holder, candidate)) return;
+  const preVoteHolder = getPreVoteHolder(replica, step.now);
+  if (preVoteHolder !== undefined && ranksBefore(replica, preVoteHolder, candidate)) return;
   if (election.preVote !== candidate.owner) election.preVotedAt = step.now;
   election.preVote = candidate.owner;
   // Gossip our pre-vote again even if it is unchanged. The candidate restarts its count on each
@@ -67,7 +67,7 @@ function getPreVoteHolder(replica: Replica, now: MonotonicMs): Candidate | undef
   const { election, facts, identity, role, disk, timings } = replica;
   if (election.preVote === undefined) return undefined;
   if (election.preVote === identity.id) {
-    return role === 'preCandidate' && !disk.isStalled ? ownCandidacy(replica) : undefined;
+    return role === 'preCandidate' && !disk.isStalled ? getOwnCandidacy(replica) : undefined;
   }
   const holderGossip = facts.get(election.preVote);
   const isPreCandidate =
@@ -82,18 +82,21 @@ function getPreVoteHolder(replica: Replica, now: MonotonicMs): Candidate | undef
  * up-to-date log, then to the lowest server ID.
  */
 function ranksBefore({ election }: Replica, a: Candidate, b: Candidate): boolean {
-  const aFailedAt = election.preVoteFailedAt.get(a.owner) ?? never;
-  const bFailedAt = election.preVoteFailedAt.get(b.owner) ?? never;
+  const aFailedAt = election.preVoteFailedAt.get(a.owner) ?? distantPast;
+  const bFailedAt = election.preVoteFailedAt.get(b.owner) ?? distantPast;
   if (aFailedAt !== bFailedAt) return aFailedAt < bFailedAt;
-  const order = comparePositions(a.last, b.last);
-  return order === 0 ? a.owner < b.owner : order > 0;
+  const logOrder = comparePositions(a.last, b.last);
+  return logOrder === 0 ? a.owner < b.owner : logOrder > 0;
 }
 
 /**
  * Whether we are delaying our own campaign, for one heartbeat interval, so that the server holding
  * our pre-vote can win.
  */
-export const isYielding = ({ election, identity, timings }: Replica, now: MonotonicMs): boolean =>
+export const isYieldingToCandidate = (
+  { election, identity, timings }: Replica,
+  now: MonotonicMs,
+): boolean =>
   election.preVote !== undefined &&
   election.preVote !== identity.id &&
   now - election.preVotedAt < timings.heartbeatIntervalMs;

@@ -3,7 +3,7 @@ import { recordLeaderLease } from '../reads/leader-lease.ts';
 import { compareRounds } from '../state/position.ts';
 import { reachedByQuorum } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
-import type { Leadership } from '../state/replica-state.ts';
+import type { LeaderState } from '../state/replica-state.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import type { Fact, KnownFact, Member, MonotonicMs } from '../state/types.ts';
@@ -73,7 +73,7 @@ const isLeaderSuspected = ({ evidence }: Replica): boolean =>
  * refuses connections or has stepped down. It is not zero, because a firewall may refuse on behalf
  * of a healthy leader whose next round is about to arrive.
  */
-const leaderTimeoutMs = (replica: Replica): number =>
+const getLeaderTimeoutMs = (replica: Replica): number =>
   isLeaderSuspected(replica)
     ? suspectTimeoutHeartbeats * replica.timings.heartbeatIntervalMs
     : replica.timings.electionTimeoutMs;
@@ -83,7 +83,7 @@ const leaderTimeoutMs = (replica: Replica): number =>
  * §5.2, this timeout is not randomized: pre-vote ranking prevents split votes.
  */
 function resetLeaderTimeout(replica: Replica): void {
-  replica.election.deadline = addMs(replica.evidence.seenAt, leaderTimeoutMs(replica));
+  replica.election.deadline = addMs(replica.evidence.seenAt, getLeaderTimeoutMs(replica));
 }
 
 /** Marks the leader as probably down. The election timeout is shorter until its next heartbeat. */
@@ -100,10 +100,10 @@ export function detectLeaderStepDown(replica: Replica, step: StepContext, fact: 
 }
 
 /** Whether this server has recently seen a direct or relayed heartbeat from the current leader. */
-export const hasLeaderEvidence = (replica: Replica, now: MonotonicMs): boolean =>
+export const hasRecentLeaderContact = (replica: Replica, now: MonotonicMs): boolean =>
   replica.evidence.seen.term === replica.term &&
   replica.leader !== undefined &&
-  now - replica.evidence.seenAt < leaderTimeoutMs(replica);
+  now - replica.evidence.seenAt < getLeaderTimeoutMs(replica);
 
 /** Returns the latest heartbeat round that the voter acknowledged in the current term, or 0. */
 function getAckedRound(replica: Replica, voter: Member): number {
@@ -131,7 +131,7 @@ export function confirmRounds(replica: Replica): void {
   pruneConfirmedRounds(leadership);
 }
 
-function pruneConfirmedRounds(leadership: Leadership): void {
+function pruneConfirmedRounds(leadership: LeaderState): void {
   const index = leadership.rounds.findIndex(({ round }) => round === leadership.confirmedRound);
   const confirmedRound = leadership.rounds[index];
   if (confirmedRound === undefined) return;
@@ -146,8 +146,8 @@ function pruneConfirmedRounds(leadership: Leadership): void {
 export function checkQuorum(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;
   assert(leadership !== undefined, 'a server must be the leader to run the quorum check');
-  const silentMs = step.now - leadership.confirmedAt;
-  if (silentMs > Math.max(timings.leaseMs, timings.electionTimeoutMs)) {
+  const unconfirmedForMs = step.now - leadership.confirmedAt;
+  if (unconfirmedForMs > Math.max(timings.leaseMs, timings.electionTimeoutMs)) {
     becomeFollower(replica, step, 'noQuorum');
   }
 }

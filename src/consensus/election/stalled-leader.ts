@@ -15,7 +15,7 @@ const slowestBytesPerMs = 100;
  * The number of round trips a follower needs to resume replication: open a stream, find the last
  * matching entry, receive a batch and acknowledge it.
  */
-const roundTripsPerPull = 4;
+const roundTripsToResume = 4;
 
 /**
  * Steps down if followers receive heartbeats but replication makes no progress, for example on a
@@ -31,8 +31,8 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   // A voter that is catching up counts as progress, even though new entries cannot commit yet.
   const durableIndexSum = otherVoters.reduce((sum, { durable }) => sum + durable.index, 0);
   const [oldestBatch] = leadership.uncommitted;
-  const isWaiting = oldestBatch !== undefined && leases.deferCommitUntil === undefined;
-  if (!isWaiting || durableIndexSum !== leadership.durableIndexSum) {
+  const isAwaitingCommit = oldestBatch !== undefined && leases.deferCommitUntil === undefined;
+  if (!isAwaitingCommit || durableIndexSum !== leadership.durableIndexSum) {
     leadership.durableIndexSum = durableIndexSum;
     leadership.progressAt = step.now;
     return;
@@ -41,7 +41,7 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   const batchBytes = Math.min(leadership.uncommittedBytes, replica.limits.batchMaxBytes);
   const timeoutMs =
     timings.electionTimeoutMs +
-    estimatePullMs(replica, otherVoters, step.now) +
+    estimateResumeMs(replica, otherVoters, step.now) +
     Math.max(oldestBatch.bytes, batchBytes) / slowestBytesPerMs;
   const isNeededForQuorum = !isQuorum(
     replica.config,
@@ -56,9 +56,9 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
  * Estimates how long the voter with the highest latency needs to resume replication, capped at half
  * an election timeout. Returns the cap if any voter has no direct link to this leader.
  */
-function estimatePullMs(replica: Replica, voters: readonly Fact[], now: MonotonicMs): number {
+function estimateResumeMs(replica: Replica, voters: readonly Fact[], now: MonotonicMs): number {
   const maxMs = replica.timings.electionTimeoutMs / 2;
   if (voters.some(({ owner }) => !isLinkUp(replica, owner, now))) return maxMs;
   const roundTripsMs = voters.map(({ owner }) => replica.peers.get(owner)?.roundTripMs ?? 0);
-  return Math.min(maxMs, roundTripsPerPull * Math.max(0, ...roundTripsMs));
+  return Math.min(maxMs, roundTripsToResume * Math.max(0, ...roundTripsMs));
 }

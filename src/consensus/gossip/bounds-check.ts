@@ -1,5 +1,5 @@
 import { unreachable } from '../../common/assert.ts';
-import { countMax, leaseMaxMs } from '../../common/types.ts';
+import { counterMax, leaseMaxMs } from '../../common/types.ts';
 import type { Replica } from '../state/replica.ts';
 import type {
   Entry,
@@ -38,25 +38,25 @@ export function checkMessageBounds(
 
 type BoundsViolation = { readonly field: string; readonly value: number };
 
-const termMax = ({ term }: Replica): number => Math.min(countMax, term + counterJumpMax);
+const getTermLimit = ({ term }: Replica): number => Math.min(counterMax, term + counterJumpMax);
 
 /** Whether `value` is between 0 and `limit`, inclusive. Returns false for NaN. */
-const isWithin = (value: number, limit: number): boolean => value >= 0 && value <= limit;
+const isWithinLimit = (value: number, limit: number): boolean => value >= 0 && value <= limit;
 
 /* Hot path: runs for every number in every message, so it allocates only on failure. */
 
 const checkLimit = (limit: number, field: string, value: number): BoundsViolation | undefined =>
-  isWithin(value, limit) ? undefined : { field, value };
+  isWithinLimit(value, limit) ? undefined : { field, value };
 
-const checkCount = (field: string, value: number): BoundsViolation | undefined =>
-  checkLimit(countMax, field, value);
+const checkCounter = (field: string, value: number): BoundsViolation | undefined =>
+  checkLimit(counterMax, field, value);
 
 function checkEnvelope(replica: Replica, envelope: Envelope): BoundsViolation | undefined {
   const { config, facts, term, digest } = envelope;
-  let violation = checkLimit(termMax(replica), 'term', term);
+  let violation = checkLimit(getTermLimit(replica), 'term', term);
   if (config !== undefined) {
     const { id } = config;
-    violation ??= checkLimit(termMax(replica), 'config.term', id.term);
+    violation ??= checkLimit(getTermLimit(replica), 'config.term', id.term);
     violation ??= checkLimit(
       (replica.config?.id.version ?? 0) + counterJumpMax,
       'config.version',
@@ -64,18 +64,18 @@ function checkEnvelope(replica: Replica, envelope: Envelope): BoundsViolation | 
     );
   }
   for (const { fact, ageMs } of facts) {
-    violation ??= checkCount('ageMs', ageMs) ?? checkFact(replica, fact);
+    violation ??= checkCounter('ageMs', ageMs) ?? checkFact(replica, fact);
   }
   for (const { incarnation, sequence } of digest ?? []) {
     violation ??=
-      checkCount('digest.incarnation', incarnation) ?? checkCount('digest.sequence', sequence);
+      checkCounter('digest.incarnation', incarnation) ?? checkCounter('digest.sequence', sequence);
   }
   return violation;
 }
 
 function checkFact(replica: Replica, fact: Fact): BoundsViolation | undefined {
   const knownIncarnation = replica.facts.get(fact.owner)?.fact.incarnation ?? 0;
-  const termLimit = termMax(replica);
+  const termLimit = getTermLimit(replica);
   // Allow 1 ms of slack: rounding can put a peer's remaining lease time just above the maximum.
   const leaseLimitMs = leaseMaxMs + 1;
   return (
@@ -88,33 +88,33 @@ function checkFact(replica: Replica, fact: Fact): BoundsViolation | undefined {
     checkLimit(knownIncarnation + counterJumpMax, 'incarnation', fact.incarnation) ??
     checkLimit(leaseLimitMs, 'seenLeaseMs', fact.seenLeaseMs) ??
     checkLimit(leaseLimitMs, 'olderLeaseMs', fact.olderLeaseMs) ??
-    checkFactCounts(fact)
+    checkFactCounters(fact)
   );
 }
 
-const checkFactCounts = (fact: Fact): BoundsViolation | undefined =>
-  checkCount('sequence', fact.sequence) ??
-  checkCount('round', fact.seen.round) ??
-  checkCount('seenAgeMs', fact.seenAgeMs) ??
-  checkCount('applied', fact.applied) ??
-  checkCount('firstIndex', fact.firstIndex) ??
-  checkCount('logGeneration', fact.logGeneration) ??
-  checkCount('commandLevel', fact.commandLevel) ??
-  checkCount('memoryBudgetBytes', fact.memoryBudgetBytes) ??
-  checkCount('configId.version', fact.configId.version) ??
-  checkCount('depth', fact.depth) ??
-  checkCount('pullerCount', fact.pullerCount) ??
-  checkCount('heartbeatIntervalMs', fact.timing.heartbeatIntervalMs) ??
-  checkCount('electionTimeoutMs', fact.timing.electionTimeoutMs) ??
-  checkCount('leaseMs', fact.timing.leaseMs);
+const checkFactCounters = (fact: Fact): BoundsViolation | undefined =>
+  checkCounter('sequence', fact.sequence) ??
+  checkCounter('round', fact.seen.round) ??
+  checkCounter('seenAgeMs', fact.seenAgeMs) ??
+  checkCounter('applied', fact.applied) ??
+  checkCounter('firstIndex', fact.firstIndex) ??
+  checkCounter('logGeneration', fact.logGeneration) ??
+  checkCounter('commandLevel', fact.commandLevel) ??
+  checkCounter('memoryBudgetBytes', fact.memoryBudgetBytes) ??
+  checkCounter('configId.version', fact.configId.version) ??
+  checkCounter('depth', fact.depth) ??
+  checkCounter('pullerCount', fact.pullerCount) ??
+  checkCounter('heartbeatIntervalMs', fact.timing.heartbeatIntervalMs) ??
+  checkCounter('electionTimeoutMs', fact.timing.electionTimeoutMs) ??
+  checkCounter('leaseMs', fact.timing.leaseMs);
 
 function checkPosition(
   replica: Replica,
   field: string,
   { term, index }: Position,
 ): BoundsViolation | undefined {
-  if (!isWithin(term, termMax(replica))) return { field: `${field}.term`, value: term };
-  return isWithin(index, countMax) ? undefined : { field: `${field}.index`, value: index };
+  if (!isWithinLimit(term, getTermLimit(replica))) return { field: `${field}.term`, value: term };
+  return isWithinLimit(index, counterMax) ? undefined : { field: `${field}.index`, value: index };
 }
 
 function checkBody(
@@ -124,33 +124,33 @@ function checkBody(
 ): BoundsViolation | undefined {
   switch (body.type) {
     case 'heartbeat':
-      return checkCount('probeMs', body.probeMs);
+      return checkCounter('probeMs', body.probeMs);
     case 'heartbeatReply':
       return (
         // `probeMs` echoes our own send time. A future value would make stale data look fresh.
         checkLimit(now, 'probeMs', body.probeMs) ??
-        checkCount('staleMs', body.staleMs ?? 0) ??
+        checkCounter('staleMs', body.staleMs ?? 0) ??
         checkPosition(replica, 'upTo', body.upTo)
       );
     case 'pullEntries':
       return (
-        checkCount('pullId', body.pullId) ??
-        checkCount('logGeneration', body.logGeneration) ??
-        checkCount('consumedBytes', body.consumedBytes) ??
-        checkCount('windowBytes', body.windowBytes) ??
+        checkCounter('pullId', body.pullId) ??
+        checkCounter('logGeneration', body.logGeneration) ??
+        checkCounter('consumedBytes', body.consumedBytes) ??
+        checkCounter('windowBytes', body.windowBytes) ??
         checkPosition(replica, 'prev', body.prev)
       );
     case 'pullBatch':
       return (
-        checkCount('pullId', body.pullId) ??
+        checkCounter('pullId', body.pullId) ??
         checkPosition(replica, 'prev', body.prev) ??
         checkPosition(replica, 'sourceLast', body.sourceLast) ??
         checkEntries(replica, body.entries)
       );
     case 'pullRefused':
       return (
-        checkCount('pullId', body.pullId) ??
-        checkCount('logGeneration', body.logGeneration) ??
+        checkCounter('pullId', body.pullId) ??
+        checkCounter('logGeneration', body.logGeneration) ??
         checkPosition(replica, 'prev', body.prev) ??
         checkPosition(replica, 'sourceLast', body.sourceLast) ??
         checkPosition(replica, 'hint', body.hint)
@@ -166,11 +166,11 @@ function checkBody(
 }
 
 function checkEntries(replica: Replica, entries: readonly Entry[]): BoundsViolation | undefined {
-  const limit = termMax(replica);
+  const termLimit = getTermLimit(replica);
   for (const { term, index, wallMs } of entries) {
-    if (!isWithin(term, limit)) return { field: 'entry.term', value: term };
-    if (!isWithin(index, countMax)) return { field: 'entry.index', value: index };
-    if (!isWithin(wallMs, countMax)) return { field: 'entry.wallMs', value: wallMs };
+    if (!isWithinLimit(term, termLimit)) return { field: 'entry.term', value: term };
+    if (!isWithinLimit(index, counterMax)) return { field: 'entry.index', value: index };
+    if (!isWithinLimit(wallMs, counterMax)) return { field: 'entry.wallMs', value: wallMs };
   }
   return undefined;
 }

@@ -22,17 +22,17 @@ export type ReplicaDescription = {
 };
 
 /** Returns the replica's status, using its current state rather than the state it last gossiped. */
-export function describe(replica: Replica, now: MonotonicMs): ReplicaDescription {
-  const others = [...replica.facts.values()].filter(
+export function describeReplica(replica: Replica, now: MonotonicMs): ReplicaDescription {
+  const peerFacts = [...replica.facts.values()].filter(
     ({ fact }) => fact.owner !== replica.identity.id,
   );
-  const facts = [{ fact: buildOwnFact(replica, now), writtenAt: now }, ...others];
+  const facts = [{ fact: buildOwnFact(replica, now), writtenAt: now }, ...peerFacts];
   return {
     role: replica.role,
     term: replica.term,
     leader: replica.leader,
     config: replica.config,
     commit: replica.commit,
-    facts: facts.map(known => toGossipEntry(known, now)),
+    facts: facts.map(knownFact => toGossipEntry(knownFact, now)),
   };
 }

@@ -23,12 +23,12 @@ import type {
 } from '../state/types.ts';
 import { checkMessageBounds } from './bounds-check.ts';
 import {
-  allFacts,
   applyDigest,
   buildDigest,
+  getAllFacts,
   isFromMemberOrJoiner,
   isKnownServer,
-  isNewer,
+  isNewerFact,
   mergeFact,
   takeUnsentFacts,
 } from './gossip.ts';
@@ -62,24 +62,24 @@ export function onEnvelope(replica: Replica, step: StepContext, message: Message
     adoptConfig(replica, step, envelope.config, sender);
   }
 
-  const isKnown = isKnownServer(replica, envelope.from, envelope.fromDirectoryId);
+  const isKnownSender = isKnownServer(replica, envelope.from, envelope.fromDirectoryId);
   const peer = replica.peers.get(envelope.from);
-  if (peer !== undefined) peer.isOutsider = !isKnown;
-  if (!isKnown) {
+  if (peer !== undefined) peer.isOutsider = !isKnownSender;
+  if (!isKnownSender) {
     receiveJoinerFact(replica, step, envelope);
     return 'outsider';
   }
   // First check whether our data directory was restored from an older copy. If so, we may have
   // forgotten a vote and must not vote again.
   if (!verifyOwnFact(replica, step, envelope)) return 'stranger';
-  const trust = replica.role === 'fresh' ? 'outsider' : 'member';
-  if (trust === 'member') observeTerm(replica, step, envelope.term);
+  const senderTrust = replica.role === 'fresh' ? 'outsider' : 'member';
+  if (senderTrust === 'member') observeTerm(replica, step, envelope.term);
   for (const entry of envelope.facts) receiveFact(replica, step, entry, envelope.from);
   if (envelope.digest !== undefined && peer !== undefined) {
     applyDigest(replica, peer, envelope.digest);
   }
   if (peer !== undefined) updateRollbackCheck(replica, peer, envelope.facts);
-  return trust;
+  return senderTrust;
 }
 
 /** Reports a dropped message from another cluster. Processing it could merge the two clusters. */
@@ -127,7 +127,7 @@ function receiveFact(replica: Replica, step: StepContext, entry: GossipEntry, fr
 
 function processFact(replica: Replica, step: StepContext, peerGossip: KnownFact): void {
   const { fact } = peerGossip;
-  compareTiming(replica, step, fact);
+  warnIfTimingDiffers(replica, step, fact);
   observeTerm(replica, step, fact.term);
   observeRound(replica, step, peerGossip);
   detectLeaderStepDown(replica, step, fact);
@@ -138,7 +138,7 @@ function processFact(replica: Replica, step: StepContext, peerGossip: KnownFact)
 }
 
 /** Warns once if a peer's timing settings differ from ours. That is safe, but usually a mistake. */
-function compareTiming(
+function warnIfTimingDiffers(
   { peers, timings }: Replica,
   step: StepContext,
   { owner, timing }: Fact,
@@ -159,7 +159,7 @@ function compareTiming(
  * Rechecks a peer's gossiped candidacy or vote when a RequestVote or its reply arrives. We may have
  * seen the same gossip earlier through another server, but our state may have changed since.
  */
-export function reconsiderVotes(replica: Replica, step: StepContext, peer: Peer): void {
+export function recheckVoteGossip(replica: Replica, step: StepContext, peer: Peer): void {
   const peerGossip = replica.facts.get(peer.id);
   if (peerGossip === undefined) return;
   considerCandidacy(replica, step, peerGossip);
@@ -196,7 +196,7 @@ function updateRollbackCheck(
   // Comparing versions is not enough: a restored copy of the data directory can repeat a boot count
   // and still look newer, because each boot's ID ends in a random number.
   peer.isRollbackChecked =
-    !isNewer(storedFact, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact);
+    !isNewerFact(storedFact, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact);
 }
 
 /**
@@ -213,7 +213,7 @@ export function buildEnvelope(
   const { identity } = replica;
   const { clusterId, clusterName } = getCluster(replica);
   const peer = replica.peers.get(to);
-  const isOutsider = peer === undefined || peer.isOutsider;
+  const isNonMember = peer === undefined || peer.isOutsider;
   // Hot path: list the fields instead of spreading, so that V8 keeps one hidden class.
   return {
     clusterId,
@@ -222,7 +222,7 @@ export function buildEnvelope(
     fromDirectoryId: identity.directoryId,
     to,
     term: replica.term,
-    facts: isOutsider ? allFacts(replica, step.now) : takeUnsentFacts(replica, peer, step.now),
+    facts: isNonMember ? getAllFacts(replica, step.now) : takeUnsentFacts(replica, peer, step.now),
     digest: body.type === 'heartbeat' ? buildDigest(replica) : undefined,
     config: getConfigToSend(replica, to),
   };

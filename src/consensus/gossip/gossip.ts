@@ -1,4 +1,4 @@
-import { olderLeaseMs } from '../reads/leader-lease.ts';
+import { oldLeaseRemainingMs } from '../reads/leader-lease.ts';
 import { lastPosition, positionAt } from '../state/log.ts';
 import { noPosition } from '../state/position.ts';
 import { findMember, isMember } from '../state/quorum.ts';
@@ -20,13 +20,14 @@ import { buildIncarnationFact } from './peer-incarnations.ts';
 type FactVersion = Pick<Fact, 'incarnation' | 'sequence'>;
 
 /**
- * Whether `fact` is a newer version of a server's gossiped state than `known`. Versions are ordered
- * by incarnation (which increases at each restart), then by sequence number.
+ * Whether `fact` is a newer version of a server's gossiped state than `knownVersion`. Versions are
+ * ordered by incarnation (which increases at each restart), then by sequence number.
  */
-export function isNewer(fact: FactVersion, known: FactVersion | undefined): boolean {
-  if (known === undefined) return true;
-  if (fact.incarnation !== known.incarnation) return fact.incarnation > known.incarnation;
-  return fact.sequence > known.sequence;
+export function isNewerFact(fact: FactVersion, knownVersion: FactVersion | undefined): boolean {
+  if (knownVersion === undefined) return true;
+  if (fact.incarnation !== knownVersion.incarnation)
+    return fact.incarnation > knownVersion.incarnation;
+  return fact.sequence > knownVersion.sequence;
 }
 
 /**
@@ -41,15 +42,16 @@ export function mergeFact(
   replica: Replica,
   { fact, ageMs }: GossipEntry,
   now: MonotonicMs,
-  isFromOwner = false,
+  isFirstHand = false,
 ): boolean {
   const storedFact = replica.facts.get(fact.owner)?.fact;
   // A server that is not yet a member can return with a new data directory. Incarnations of
   // different directories are not comparable, so accept the change only from the server itself.
   const isOtherDirectory = storedFact !== undefined && storedFact.directoryId !== fact.directoryId;
-  const isNew = isOtherDirectory ? isFromOwner : isNewer(fact, storedFact);
-  if (isNew) replica.facts.set(fact.owner, { fact, writtenAt: (now - ageMs) as MonotonicMs });
-  return isNew;
+  const shouldReplace = isOtherDirectory ? isFirstHand : isNewerFact(fact, storedFact);
+  if (shouldReplace)
+    replica.facts.set(fact.owner, { fact, writtenAt: (now - ageMs) as MonotonicMs });
+  return shouldReplace;
 }
 
 /**
@@ -58,16 +60,16 @@ export function mergeFact(
  */
 export function isKnownServer(
   { config, identity }: Replica,
-  owner: NodeId,
+  serverId: NodeId,
   directoryId: DirectoryId,
 ): boolean {
-  if (config === undefined) return identity.listedServers.some(({ id }) => id === owner);
-  return isMember(config, { id: owner, directoryId });
+  if (config === undefined) return identity.listedServers.some(({ id }) => id === serverId);
+  return isMember(config, { id: serverId, directoryId });
 }
 
 /** Whether the gossip is from a member, or from a new server that was added but has yet to join. */
-export function isFromMemberOrJoiner(config: Config, owner: NodeId, fact: Fact): boolean {
-  const member = findMember(config, owner);
+export function isFromMemberOrJoiner(config: Config, serverId: NodeId, fact: Fact): boolean {
+  const member = findMember(config, serverId);
   if (member?.directoryId === undefined) return member !== undefined && fact.role === 'fresh';
   return member.directoryId === fact.directoryId;
 }
@@ -79,8 +81,8 @@ export function isFromMemberOrJoiner(config: Config, owner: NodeId, fact: Fact):
 export function expireJoinerFacts({ config, facts, timings }: Replica, now: MonotonicMs): void {
   if (config === undefined) return;
   for (const { fact, writtenAt } of facts.values()) {
-    const isSilent = fact.role === 'fresh' && now - writtenAt >= timings.electionTimeoutMs;
-    if (isSilent) facts.delete(fact.owner);
+    const isSilentJoiner = fact.role === 'fresh' && now - writtenAt >= timings.electionTimeoutMs;
+    if (isSilentJoiner) facts.delete(fact.owner);
   }
 }
 
@@ -91,11 +93,11 @@ export function expireJoinerFacts({ config, facts, timings }: Replica, now: Mono
 export function publishOwnFact(replica: Replica, now: MonotonicMs): void {
   const { facts, identity } = replica;
   const fact = buildOwnFact(replica, now, replica.ownFact.sequence + 1);
-  const lastPublished = facts.get(identity.id)?.fact;
+  const lastPublishedFact = facts.get(identity.id)?.fact;
   if (
-    lastPublished !== undefined &&
+    lastPublishedFact !== undefined &&
     !replica.ownFact.mustRepublish &&
-    hasSameContent(fact, lastPublished)
+    hasSameContent(fact, lastPublishedFact)
   )
     return;
   replica.ownFact.mustRepublish = false;
@@ -110,8 +112,8 @@ export function buildOwnFact(
   sequence = replica.ownFact.sequence,
 ): Fact {
   const { identity, log } = replica;
-  const pull = replica.pulling.stream;
-  const isFresh = replica.role === 'fresh';
+  const pullStream = replica.pulling.stream;
+  const isWaitingToJoin = replica.role === 'fresh';
   return {
     owner: identity.id,
     directoryId: identity.directoryId,
@@ -134,20 +136,20 @@ export function buildOwnFact(
     commandLevel: identity.commandLevel,
     memoryBudgetBytes: identity.memoryBudgetBytes ?? 0,
     configId: replica.config?.id ?? replica.newcomer.pendingConfigId,
-    source: pull?.source,
-    depth: pull?.path.length ?? 0,
+    source: pullStream?.source,
+    depth: pullStream?.path.length ?? 0,
     pullerCount: replica.pullers.size,
     isDiskStalled: replica.disk.isStalled,
     isRecovering: replica.recovery.isRecovering,
     timing: replica.timings,
-    olderLeaseMs: olderLeaseMs(replica, now),
+    olderLeaseMs: oldLeaseRemainingMs(replica, now),
     transferee: getAnnouncedTransferee(replica),
     isTransferee: replica.role === 'candidate' && replica.leases.isOlderReleased,
     note: replica.ownFact.note,
     machines: replica.ownFact.machines?.loaded,
     machineNote: replica.ownFact.machines?.note,
-    sponsor: isFresh ? replica.newcomer.sponsor : undefined,
-    membersHash: isFresh ? identity.membersHash : undefined,
+    sponsor: isWaitingToJoin ? replica.newcomer.sponsor : undefined,
+    membersHash: isWaitingToJoin ? identity.membersHash : undefined,
   };
 }
 
@@ -165,11 +167,11 @@ export const toGossipEntry = ({ fact, writtenAt }: KnownFact, now: MonotonicMs):
  * Returns the gossiped state of all servers, ours first. Non-members get this full list, because we
  * do not track what they have already received.
  */
-export function allFacts({ facts, identity }: Replica, now: MonotonicMs): GossipEntry[] {
+export function getAllFacts({ facts, identity }: Replica, now: MonotonicMs): GossipEntry[] {
   const ownFact = facts.get(identity.id);
-  const peerFacts = [...facts.values()].filter(known => known !== ownFact);
-  return [...(ownFact === undefined ? [] : [ownFact]), ...peerFacts].map(known =>
-    toGossipEntry(known, now),
+  const peerFacts = [...facts.values()].filter(knownFact => knownFact !== ownFact);
+  return [...(ownFact === undefined ? [] : [ownFact]), ...peerFacts].map(knownFact =>
+    toGossipEntry(knownFact, now),
   );
 }
 
@@ -218,7 +220,7 @@ export function buildDigest(replica: Replica): DigestEntry[] {
 export function applyDigest(replica: Replica, peer: Peer, digest: readonly DigestEntry[]): void {
   const peerVersions = new Map(digest.map(entry => [entry.owner, entry]));
   for (const { fact } of replica.facts.values()) {
-    if (isNewer(fact, peerVersions.get(fact.owner))) peer.sentFacts.delete(fact.owner);
+    if (isNewerFact(fact, peerVersions.get(fact.owner))) peer.sentFacts.delete(fact.owner);
     else peer.sentFacts.set(fact.owner, fact);
   }
 }

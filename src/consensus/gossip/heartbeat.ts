@@ -1,4 +1,4 @@
-import { getHorizon, getStalenessMs } from '../reads/bounded-staleness.ts';
+import { getFreshnessBound, getStalenessMs } from '../reads/bounded-staleness.ts';
 import { noPosition } from '../state/position.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
@@ -24,7 +24,7 @@ export function onHeartbeat(
   from: NodeId,
   { probeMs }: Heartbeat,
 ): void {
-  const horizon = getHorizon(replica);
+  const horizon = getFreshnessBound(replica);
   const staleMs = horizon === undefined ? undefined : getStalenessMs(replica, horizon, step.now);
   const upTo = horizon?.upTo ?? noPosition;
   send(step, from, { type: 'heartbeatReply', probeMs, staleMs, upTo });

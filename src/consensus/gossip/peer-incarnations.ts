@@ -25,8 +25,9 @@ export function recordIncarnation(replica: Replica, step: StepContext, fact: Fac
   const { knownBoots, config } = replica;
   const { owner: id, directoryId, incarnation } = fact;
   const knownBoot = knownBoots.get(id);
-  const isKnown = knownBoot?.directoryId === directoryId && knownBoot.incarnation === incarnation;
-  if (isKnown || !isMember(config, { id, directoryId })) return;
+  const isAlreadyRecorded =
+    knownBoot?.directoryId === directoryId && knownBoot.incarnation === incarnation;
+  if (isAlreadyRecorded || !isMember(config, { id, directoryId })) return;
   knownBoots.set(id, { id, directoryId, incarnation });
   for (const serverId of knownBoots.keys()) {
     if (findMember(config, serverId) === undefined) knownBoots.delete(serverId);

@@ -28,7 +28,7 @@ export function tryBootstrap(replica: Replica, step: StepContext): void {
     id,
     address,
     hasMoved: false,
-    directoryId: directoryIfReady(replica, id),
+    directoryId: getReadyDirectoryId(replica, id),
     isVoter: true,
     isLeaving: false,
   }));
@@ -45,32 +45,37 @@ export function tryBootstrap(replica: Replica, step: StepContext): void {
 function acceptBootstrapServer(replica: Replica, bootstrapServer: NodeId): void {
   const { identity } = replica;
   const fact = replica.facts.get(bootstrapServer)?.fact;
-  const isFresh = fact !== undefined && fact.role === 'fresh';
-  const sponsor =
-    bootstrapServer === identity.id ? identity.directoryId : isFresh ? fact.directoryId : undefined;
-  if (sponsor === undefined || sponsor === replica.newcomer.sponsor) return;
-  replica.newcomer.sponsor = sponsor;
+  const isWaitingToJoin = fact !== undefined && fact.role === 'fresh';
+  const bootstrapDirectoryId =
+    bootstrapServer === identity.id
+      ? identity.directoryId
+      : isWaitingToJoin
+        ? fact.directoryId
+        : undefined;
+  if (bootstrapDirectoryId === undefined || bootstrapDirectoryId === replica.newcomer.sponsor)
+    return;
+  replica.newcomer.sponsor = bootstrapDirectoryId;
 }
 
-function directoryIfReady(replica: Replica, id: NodeId): DirectoryId | undefined {
+function getReadyDirectoryId(replica: Replica, id: NodeId): DirectoryId | undefined {
   const { identity } = replica;
   if (id === identity.id) return identity.directoryId;
   const fact: Fact | undefined = replica.facts.get(id)?.fact;
-  const isReady =
+  const isReadyToBootstrap =
     fact !== undefined &&
     fact.role === 'fresh' &&
     fact.sponsor === identity.directoryId &&
     fact.membersHash === identity.membersHash;
-  return isReady ? fact.directoryId : undefined;
+  return isReadyToBootstrap ? fact.directoryId : undefined;
 }
 
 function reportMissingServers(replica: Replica, step: StepContext): void {
   const { identity } = replica;
-  const missing = identity.listedServers
+  const missingIds = identity.listedServers
     .map(({ id }) => id)
     .filter(id => id !== identity.id && !replica.facts.has(id));
-  const missingList = missing.join(' ');
+  const missingList = missingIds.join(' ');
   if (missingList === replica.newcomer.reportedMissing) return;
   replica.newcomer.reportedMissing = missingList;
-  if (missing.length > 0) emit(step, { type: 'waitingForServers', missing });
+  if (missingIds.length > 0) emit(step, { type: 'waitingForServers', missing: missingIds });
 }

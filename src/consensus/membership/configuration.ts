@@ -19,31 +19,31 @@ export function adoptConfig(
   config: Config,
   sender: Sender = replica.identity,
 ): void {
-  const { config: current } = replica;
-  if (current !== undefined && compareConfigIds(config.id, current.id) <= 0) return;
+  const { config: currentConfig } = replica;
+  if (currentConfig !== undefined && compareConfigIds(config.id, currentConfig.id) <= 0) return;
   if (!verifyConfig(replica, step, config, sender)) return;
-  if (current === undefined && !mayJoin(replica, step, config, sender.id)) return;
+  if (currentConfig === undefined && !mayJoin(replica, step, config, sender.id)) return;
 
   // Adopt the configuration's term (safety rule 3). Otherwise we could use the new voter set in an
   // election for an older term, where its quorum might not overlap with another candidate's.
   observeTerm(replica, step, config.id.term);
   // End any campaign: its votes were cast under the old configuration, whose quorum may differ.
-  const isCandidacy = replica.role === 'candidate' || replica.role === 'preCandidate';
+  const isCampaigning = replica.role === 'candidate' || replica.role === 'preCandidate';
   // A configuration of the current term proves that the term already has a leader.
   const termHasLeader = config.id.term === replica.term;
-  if (isCandidacy) becomeFollower(replica, step, termHasLeader ? 'anotherLeader' : 'newerConfig');
-  const isNew = replica.role === 'fresh';
-  if (isNew) {
+  if (isCampaigning) becomeFollower(replica, step, termHasLeader ? 'anotherLeader' : 'newerConfig');
+  const isJoining = replica.role === 'fresh';
+  if (isJoining) {
     clearRemoval(replica, step);
     replica.role = 'follower';
     restartElectionTimer(replica, step.now);
   }
   // Keep our cluster ID if the sender does not have one yet.
-  const clusterId = current?.clusterId;
+  const clusterId = currentConfig?.clusterId;
   const lacksClusterId = config.clusterId === undefined && clusterId !== undefined;
   installConfig(replica, step, lacksClusterId ? { ...config, clusterId } : config);
-  const members = config.members.map(({ id }) => id);
-  if (isNew) emit(step, { type: 'clusterFounded', members });
+  const memberIds = config.members.map(({ id }) => id);
+  if (isJoining) emit(step, { type: 'clusterFounded', members: memberIds });
   replica.heartbeatDeadline = step.now;
 }
 
@@ -76,9 +76,9 @@ export function installConfig(replica: Replica, step: StepContext, config: Confi
  * Drops the state of peers whose data directory changed. Their incarnations and pull IDs start
  * over.
  */
-function dropReplacedPeers(replica: Replica, next: Config): void {
+function dropReplacedPeers(replica: Replica, nextConfig: Config): void {
   for (const { id, directoryId } of replica.config?.members ?? []) {
-    if (findMember(next, id)?.directoryId === directoryId) continue;
+    if (findMember(nextConfig, id)?.directoryId === directoryId) continue;
     replica.peers.delete(id);
     replica.pullers.delete(id);
     replica.earlyPullers.delete(id);

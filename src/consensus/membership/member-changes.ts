@@ -32,12 +32,13 @@ function checkReplacement(
   leader: NodeId,
 ): string | undefined {
   const replacements = changes.filter(({ type }) => type === 'replace');
-  const [first] = replacements;
-  if (first === undefined) return undefined;
+  const [replacement] = replacements;
+  if (replacement === undefined) return undefined;
   if (changes.length > 1)
     return 'replacing a data directory cannot be combined with other changes; request it separately';
-  if (!members.some(({ id }) => id === first.id)) return `there is no member ${first.id}`;
-  return first.id === leader
+  if (!members.some(({ id }) => id === replacement.id))
+    return `there is no member ${replacement.id}`;
+  return replacement.id === leader
     ? `cannot replace ${leader}: it is the leader, so its data directory is not lost`
     : undefined;
 }
@@ -67,13 +68,13 @@ function putMember(
   { id, address }: Extract<MemberChange, { type: 'put' }>,
 ): readonly Member[] {
   if (member === undefined) {
-    const newcomer = { directoryId: undefined, isVoter: false, isLeaving: false };
-    return [...members, { id, address, hasMoved: false, ...newcomer }];
+    const learnerDefaults = { directoryId: undefined, isVoter: false, isLeaving: false };
+    return [...members, { id, address, hasMoved: false, ...learnerDefaults }];
   }
   if (member.address === address && !member.isLeaving) return members;
   const hasMoved = member.hasMoved || member.address !== address;
-  const updated = { ...member, address, hasMoved, isLeaving: false };
-  return members.map(other => (other === member ? updated : other));
+  const updatedMember = { ...member, address, hasMoved, isLeaving: false };
+  return members.map(other => (other === member ? updatedMember : other));
 }
 
 function checkMemberList(members: readonly Member[]): string | undefined {
@@ -82,8 +83,9 @@ function checkMemberList(members: readonly Member[]): string | undefined {
     return 'cannot remove every server: no member would be left';
   const idsByAddress = new Map<string, NodeId>();
   for (const { id, address } of members) {
-    const other = idsByAddress.get(address);
-    if (other !== undefined) return `${id} cannot use ${address}: the address belongs to ${other}`;
+    const existingId = idsByAddress.get(address);
+    if (existingId !== undefined)
+      return `${id} cannot use ${address}: the address belongs to ${existingId}`;
     idsByAddress.set(address, id);
   }
   return undefined;

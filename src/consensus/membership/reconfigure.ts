@@ -14,7 +14,7 @@ import {
   reachedByQuorum,
 } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
-import type { Leadership, MemberRequest } from '../state/replica-state.ts';
+import type { LeaderState, MemberRequest } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
 import type { Config, Event, Member, MonotonicMs, NodeId, RequestResult } from '../state/types.ts';
 import { installConfig } from './configuration.ts';
@@ -28,24 +28,24 @@ import { hasConfigInTerm } from './removal.ts';
  */
 
 /** Limits queued membership requests, which would pile up on a leader that cannot make progress. */
-const requestsMax = 64;
+const pendingRequestsMax = 64;
 
-type ChangeMembers = Extract<Event, { type: 'changeMembers' }>;
+type ChangeMembersEvent = Extract<Event, { type: 'changeMembers' }>;
 
 export function onChangeMembers(
   { leadership, leader }: Replica,
   step: StepContext,
-  { id, changes }: ChangeMembers,
+  { id, changes }: ChangeMembersEvent,
 ): void {
   if (leadership === undefined) respond(step, id, { type: 'refused', reason: 'notLeader', leader });
-  else if (leadership.memberRequests.length >= requestsMax) {
+  else if (leadership.memberRequests.length >= pendingRequestsMax) {
     const problem =
       'too many membership changes are pending; check that a majority of servers is up';
-    respond(step, id, refuseUnsafe(problem));
+    respond(step, id, unsafeChangeRefusal(problem));
   } else leadership.memberRequests.push({ id, changes, configId: undefined });
 }
 
-const refuseUnsafe = (problem: string): RequestResult => ({
+const unsafeChangeRefusal = (problem: string): RequestResult => ({
   type: 'refused',
   reason: 'unsafeChange',
   problem,
@@ -56,7 +56,7 @@ export function advanceMembership(replica: Replica, step: StepContext): void {
   const { leadership, config } = replica;
   if (leadership === undefined || config === undefined) return;
   if (isMembershipStable(config) && leadership.memberRequests.length === 0) return;
-  if (!isInstalled(replica, config)) return;
+  if (!isConfigInstalled(replica, config)) return;
   completeInstalledRequests(leadership, step, config);
   const request = leadership.memberRequests.find(({ configId }) => configId === undefined);
   if (request !== undefined) processRequest(replica, step, config, leadership, request);
@@ -68,7 +68,7 @@ export function advanceMembership(replica: Replica, step: StepContext): void {
  * this one in our term, so that no older one can elect a leader. Every entry committed under older
  * configurations must also be committed under this one.
  */
-export function isInstalled(replica: Replica, config: Config): boolean {
+export function isConfigInstalled(replica: Replica, config: Config): boolean {
   const { term, commit, identity } = replica;
   if (config.id.term !== term || commit.term !== term) return false;
   const ackedBy = new Set<NodeId>([identity.id]);
@@ -80,15 +80,15 @@ export function isInstalled(replica: Replica, config: Config): boolean {
 }
 
 function completeInstalledRequests(
-  leadership: Leadership,
+  leadership: LeaderState,
   step: StepContext,
   config: Config,
 ): void {
   const pendingRequests: MemberRequest[] = [];
   for (const request of leadership.memberRequests) {
     const { configId } = request;
-    const isDone = configId !== undefined && compareConfigIds(configId, config.id) <= 0;
-    if (isDone) respond(step, request.id, { type: 'membersAccepted' });
+    const isRequestInstalled = configId !== undefined && compareConfigIds(configId, config.id) <= 0;
+    if (isRequestInstalled) respond(step, request.id, { type: 'membersAccepted' });
     else pendingRequests.push(request);
   }
   leadership.memberRequests = pendingRequests;
@@ -98,7 +98,7 @@ function processRequest(
   replica: Replica,
   step: StepContext,
   config: Config,
-  leadership: Leadership,
+  leadership: LeaderState,
   request: MemberRequest,
 ): void {
   const otherRequests = leadership.memberRequests.filter(other => other !== request);
@@ -121,10 +121,10 @@ function evaluateRequest(
   now: MonotonicMs,
 ): Extract<MemberChangeResult, { type: 'changed' }> | RequestResult {
   const result = applyMemberChanges(config, changes, replica.identity.id);
-  if (result.type === 'refused') return refuseUnsafe(result.problem);
+  if (result.type === 'refused') return unsafeChangeRefusal(result.problem);
   if (result.members === config.members) return { type: 'membersAccepted' };
   const problem = checkMajority(replica, result.members, now);
-  return problem === undefined ? result : refuseUnsafe(problem);
+  return problem === undefined ? result : unsafeChangeRefusal(problem);
 }
 
 /** Returns an error message unless a majority is alive both now and after all pending changes. */
@@ -140,19 +140,19 @@ function checkMajority(
   );
   const voters = members.filter(({ isVoter }) => isVoter);
   const liveVoters = voters.filter(member => isAlive(replica, member, now));
-  const isSafe =
+  const keepsMajority =
     liveMembers.length >= quorumSize(remainingMembers.length) &&
     liveVoters.length >= quorumSize(voters.length);
-  if (isSafe) return undefined;
+  if (keepsMajority) return undefined;
   const formatIds = (list: readonly Member[]): string =>
     list.map(({ id }) => id).join(', ') || 'none';
   return (
     `there would be no majority after this change (members: ${formatIds(remainingMembers)}; ` +
-    `reachable voters: ${formatIds(liveMembers.filter(isVoterNow))}); start the other servers first`
+    `reachable voters: ${formatIds(liveMembers.filter(isVotingMember))}); start the other servers first`
   );
 }
 
-const isVoterNow = ({ isVoter }: Member): boolean => isVoter;
+const isVotingMember = ({ isVoter }: Member): boolean => isVoter;
 
 function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs): boolean {
   if (id === replica.identity.id) return true;
@@ -163,11 +163,12 @@ function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs
 
 /** Makes at most one configuration change. Voters are removed only after all new members vote. */
 function reconcileMembers(replica: Replica, step: StepContext, config: Config): void {
-  const isDone =
+  const hasChangedConfig =
     admitLearner(replica, step, config) ||
     dropNonVoter(replica, step, config) ||
     promoteLearner(replica, step, config);
-  if (isDone || config.members.some(({ isVoter, isLeaving }) => !isVoter && !isLeaving)) return;
+  if (hasChangedConfig || config.members.some(({ isVoter, isLeaving }) => !isVoter && !isLeaving))
+    return;
   removeVoter(replica, step, config);
 }
 
@@ -271,7 +272,7 @@ function hasHealthyMajority(
   members: readonly Member[],
   now: MonotonicMs,
 ): boolean {
-  const voters = members.filter(isVoterNow);
+  const voters = members.filter(isVotingMember);
   const healthyVoters = voters.filter(
     member =>
       member.id === replica.identity.id ||

@@ -14,22 +14,22 @@ import type { Config, Fact, Position } from '../state/types.ts';
 /** Runs every heartbeat to start, cancel or complete this server's removal. */
 export function advanceRemoval(replica: Replica, step: StepContext): void {
   const { config, identity } = replica;
-  const removal = replica.departure.state;
+  const removalState = replica.departure.state;
   if (config === undefined) {
-    if (removal === 'done') reportEarlierRemoval(replica, step);
+    if (removalState === 'done') reportEarlierRemoval(replica, step);
     return;
   }
   if (isMember(config, identity)) {
-    if (removal === 'awaited') emit(step, { type: 'namedAgain' });
+    if (removalState === 'awaited') emit(step, { type: 'namedAgain' });
     replica.departure.state = 'none';
     return;
   }
   const isReplaced = findMember(config, identity.id) !== undefined;
-  if (removal === 'none') {
+  if (removalState === 'none') {
     replica.departure.state = 'awaited';
     emit(step, { type: 'notNamed', isReplaced, voters: getVoters(config).map(({ id }) => id) });
   }
-  if (removal === 'done' || !canStopSafely(replica, config)) return;
+  if (removalState === 'done' || !canStopSafely(replica, config)) return;
   replica.departure.state = 'done';
   // Persist the removal: after a restart, the servers that could confirm it may be gone.
   step.effects.push({ type: 'remember', what: { isDeparted: true } });
@@ -59,11 +59,11 @@ export function clearRemoval(replica: Replica, step: StepContext): void {
  * may have helped to commit.
  */
 function canStopSafely({ facts, log }: Replica, config: Config): boolean {
-  const last = lastPosition(log);
+  const lastLogPosition = lastPosition(log);
   const upToDateVoters = getVoters(config).filter(({ id, directoryId }) => {
     const fact = facts.get(id)?.fact;
     if (fact === undefined || fact.directoryId !== directoryId) return false;
-    return hasConfigInTerm(config, fact) && coversLog(config, fact.durable, last);
+    return hasConfigInTerm(config, fact) && coversLog(config, fact.durable, lastLogPosition);
   });
   return isQuorum(config, new Set(upToDateVoters.map(({ id }) => id)));
 }
@@ -74,8 +74,8 @@ export const hasConfigInTerm = ({ id }: Config, { term, configId }: Fact): boole
 
 /**
  * Whether a peer whose log is durable up to `durable` has every committed entry of our log, which
- * ends at `last`. The peer must hold an entry of the configuration's term: by log matching, it then
- * also holds all entries committed in earlier terms.
+ * ends at `lastLogPosition`. The peer must hold an entry of the configuration's term: by log
+ * matching, it then also holds all entries committed in earlier terms.
  */
-const coversLog = ({ id }: Config, durable: Position, last: Position): boolean =>
-  durable.term === id.term && comparePositions(durable, last) >= 0;
+const coversLog = ({ id }: Config, durable: Position, lastLogPosition: Position): boolean =>
+  durable.term === id.term && comparePositions(durable, lastLogPosition) >= 0;

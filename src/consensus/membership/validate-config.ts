@@ -24,15 +24,15 @@ export type ConfigRejection =
  * and the replacement of all other voters cannot verify the new configuration.
  */
 export function checkConfig(
-  { config: own, identity }: Pick<Replica, 'config' | 'identity'>,
+  { config: ownConfig, identity }: Pick<Replica, 'config' | 'identity'>,
   config: Config,
   sender: Sender,
 ): ConfigRejection | undefined {
-  if (own === undefined) return isMember(config, sender) ? undefined : 'stranger';
-  const haveClusterIds = own.clusterId !== undefined && config.clusterId !== undefined;
-  if (haveClusterIds && own.clusterId !== config.clusterId) return 'stranger';
-  if (!isMember(config, sender) && !isMember(own, sender)) return 'stranger';
-  return isMember(config, identity) || sharesVoter(own, config) ? undefined : 'unrelated';
+  if (ownConfig === undefined) return isMember(config, sender) ? undefined : 'stranger';
+  const haveClusterIds = ownConfig.clusterId !== undefined && config.clusterId !== undefined;
+  if (haveClusterIds && ownConfig.clusterId !== config.clusterId) return 'stranger';
+  if (!isMember(config, sender) && !isMember(ownConfig, sender)) return 'stranger';
+  return isMember(config, identity) || sharesVoter(ownConfig, config) ? undefined : 'unrelated';
 }
 
 const sharesVoter = (a: Config, b: Config): boolean => {

@@ -1,5 +1,5 @@
 import type { Replica } from '../state/replica.ts';
-import type { Horizon } from '../state/replica-state.ts';
+import type { FreshnessBound } from '../state/replica-state.ts';
 import { addMs } from '../state/time.ts';
 import type { HeartbeatReply, MonotonicMs } from '../state/types.ts';
 import { extendForDrift } from './leader-lease.ts';
@@ -16,27 +16,30 @@ import { extendForDrift } from './leader-lease.ts';
  */
 
 /** Returns the latest time for which this server knows the commit position, with that position. */
-export function getHorizon(replica: Replica): Horizon | undefined {
+export function getFreshnessBound(replica: Replica): FreshnessBound | undefined {
   const { leadership, commit, term } = replica;
-  const { horizon } = replica.freshness;
+  const { horizon: freshnessBound } = replica.freshness;
   // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (leadership === undefined || leadership.confirmedRound === 0 || commit.term !== term) {
-    return horizon;
+    return freshnessBound;
   }
-  if (leadership.confirmedAt < replica.freshness.clockTrustedSince) return horizon;
+  if (leadership.confirmedAt < replica.freshness.clockTrustedSince) return freshnessBound;
   return { asOf: leadership.confirmedAt, upTo: commit };
 }
 
 /**
  * Returns the maximum staleness of a read at the given commit position, allowing for clock drift.
  */
-export const getStalenessMs = ({ timings }: Replica, { asOf }: Horizon, now: MonotonicMs): number =>
-  extendForDrift(timings, Math.max(0, now - asOf));
+export const getStalenessMs = (
+  { timings }: Replica,
+  { asOf }: FreshnessBound,
+  now: MonotonicMs,
+): number => extendForDrift(timings, Math.max(0, now - asOf));
 
 /**
  * Discards the staleness bound after a suspend or clock jump, since the elapsed time is unknown.
  */
-export function invalidateHorizon(replica: Replica, now: MonotonicMs): void {
+export function invalidateFreshnessBound(replica: Replica, now: MonotonicMs): void {
   replica.freshness.horizon = undefined;
   replica.freshness.clockTrustedSince = now;
 }
@@ -45,7 +48,10 @@ export function invalidateHorizon(replica: Replica, now: MonotonicMs): void {
  * Updates our staleness bound from a heartbeat reply if the peer's bound is fresher. The peer's
  * commit position was current `staleMs` before we sent the heartbeat.
  */
-export function learnHorizon(replica: Replica, { probeMs, staleMs, upTo }: HeartbeatReply): void {
+export function updateFreshnessBound(
+  replica: Replica,
+  { probeMs, staleMs, upTo }: HeartbeatReply,
+): void {
   // Ignore replies to heartbeats sent before a clock jump: they may be older than they appear.
   if (staleMs === undefined || probeMs < replica.freshness.clockTrustedSince) return;
   const asOf = addMs(probeMs as MonotonicMs, -extendForDrift(replica.timings, staleMs));

@@ -32,8 +32,8 @@ export function leaseRemainingMs(replica: Replica, now: MonotonicMs): number {
   if (replica.commit.term !== replica.term) return 0;
   // The lease runs from the start of the heartbeat round, which is before any voter saw it (rule
   // 11).
-  const endsAt = addMs(leadership.confirmedAt, shortenForDrift(timings, timings.leaseMs));
-  return Math.max(0, endsAt - now);
+  const leaseEndsAt = addMs(leadership.confirmedAt, shortenForDrift(timings, timings.leaseMs));
+  return Math.max(0, leaseEndsAt - now);
 }
 
 /** A read under the lease of `term`. It can be served once the log is applied up to `index`. */
@@ -102,22 +102,22 @@ function persistLeaseDuration(replica: Replica, step: StepContext, leaseOwedMs: 
 
 /** Records when the current leader's lease ends. Call it before moving to a higher term. */
 export function recordOldLeaseEnd(replica: Replica): void {
-  const endsAt = addMs(replica.leases.seenAt, replica.leases.seenMs);
-  replica.leases.olderEndsAt = Math.max(replica.leases.olderEndsAt, endsAt) as MonotonicMs;
+  const leaseEndsAt = addMs(replica.leases.seenAt, replica.leases.seenMs);
+  replica.leases.olderEndsAt = Math.max(replica.leases.olderEndsAt, leaseEndsAt) as MonotonicMs;
   replica.leases.isOlderReleased = false;
 }
 
 /** Returns how much longer a leader of an earlier term may hold a lease, as far as we know. */
-export const olderLeaseMs = (replica: Replica, now: MonotonicMs): number =>
+export const oldLeaseRemainingMs = (replica: Replica, now: MonotonicMs): number =>
   replica.leases.isOlderReleased ? 0 : Math.max(0, replica.leases.olderEndsAt - now);
 
 /** Defers commits until an earlier leader's lease, as reported by a voter, has expired. */
 export function deferCommit(replica: Replica, now: MonotonicMs, leaseMs: number): void {
   if (leaseMs <= 0) return;
-  const endsAt = addMs(now, extendForDrift(replica.timings, leaseMs));
+  const leaseEndsAt = addMs(now, extendForDrift(replica.timings, leaseMs));
   replica.leases.deferCommitUntil = Math.max(
-    replica.leases.deferCommitUntil ?? endsAt,
-    endsAt,
+    replica.leases.deferCommitUntil ?? leaseEndsAt,
+    leaseEndsAt,
   ) as MonotonicMs;
 }
 

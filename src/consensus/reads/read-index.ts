@@ -28,8 +28,8 @@ export function onRead(replica: Replica, step: StepContext, id: number): void {
 export function startReadRound(replica: Replica, step: StepContext): void {
   const { leadership } = replica;
   assert(leadership !== undefined, 'a server must be the leader to confirm linearizable reads');
-  const isWaiting = leadership.reads.some(({ round }) => round > leadership.round);
-  if (!isWaiting || leadership.confirmedRound < leadership.round) return;
+  const needsNewRound = leadership.reads.some(({ round }) => round > leadership.round);
+  if (!needsNewRound || leadership.confirmedRound < leadership.round) return;
   if (!startRound(replica, step)) return;
   replica.readRounds += 1;
   broadcastHeartbeat(replica, step);
@@ -44,9 +44,10 @@ export function releaseReads(replica: Replica, step: StepContext): void {
   assert(leadership !== undefined, 'a server must be the leader to serve linearizable reads');
   // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (commit.term !== term) return;
-  const isReady = ({ round }: { round: number }): boolean => round <= leadership.confirmedRound;
-  for (const read of leadership.reads.filter(isReady)) {
+  const isReadConfirmed = ({ round }: { round: number }): boolean =>
+    round <= leadership.confirmedRound;
+  for (const read of leadership.reads.filter(isReadConfirmed)) {
     respond(step, read.id, { type: 'readable', index: commit.index });
   }
-  leadership.reads = leadership.reads.filter(read => !isReady(read));
+  leadership.reads = leadership.reads.filter(read => !isReadConfirmed(read));
 }

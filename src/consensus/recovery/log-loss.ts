@@ -18,14 +18,14 @@ import type { Fact, HeartbeatReply, LogIndex, NodeId, Position, Term } from '../
  */
 
 /** Enters recovery because a peer knows that our log was once longer, up to `heldBefore`. */
-export function beginRecovery(replica: Replica, step: StepContext, heldBefore: Position): void {
+export function beginRecovery(replica: Replica, step: StepContext, formerPosition: Position): void {
   if (replica.recovery.isRecovering) return;
   if (replica.role !== 'fresh') becomeFollower(replica, step, 'recovering');
   replica.recovery.isRecovering = true;
   replica.recovery.target = undefined;
   replica.election.preVote = undefined;
   step.effects.push({ type: 'remember', what: { isRecovering: true } });
-  emit(step, { type: 'logLost', heldBefore, last: lastPosition(replica.log) });
+  emit(step, { type: 'logLost', heldBefore: formerPosition, last: lastPosition(replica.log) });
 }
 
 /**
@@ -45,8 +45,8 @@ export function learnRecoveryTarget(
   const fact = replica.facts.get(from)?.fact;
   if (fact?.role !== 'leader' || fact.term !== replica.term) return;
   // Until an entry of its term commits, the leader's commit index may be too low.
-  const isConfirmed = fact.commit.term === fact.term;
-  if (isConfirmed && probeMs >= replica.bootedAt) replica.recovery.target = fact.commit;
+  const hasCommittedInTerm = fact.commit.term === fact.term;
+  if (hasCommittedInTerm && probeMs >= replica.bootedAt) replica.recovery.target = fact.commit;
 }
 
 /**
@@ -88,13 +88,13 @@ export function detectLogLoss(replica: Replica, step: StepContext, { durable }: 
 /** Persists a truncation before it happens, so that it is not mistaken for log loss later. */
 export function recordTruncation(replica: Replica, step: StepContext, fromIndex: LogIndex): void {
   const { term } = lastPosition(replica.log);
-  const lastRetained = positionAt(replica.log, fromIndex - 1);
+  const lastRetainedPosition = positionAt(replica.log, fromIndex - 1);
   const lastTruncation = replica.recovery.removedFrom;
   // Merge with the previous truncation record only if that truncation removed a later term than the
   // log now ends in. Peers may still remember those entries, which would look like log loss. Always
   // merging would make the recorded range grow until it hides real losses.
   replica.recovery.removedFrom =
-    lastTruncation !== undefined && lastTruncation.term > lastRetained.term
+    lastTruncation !== undefined && lastTruncation.term > lastRetainedPosition.term
       ? {
           term: Math.max(lastTruncation.term, term) as Term,
           index: Math.min(lastTruncation.index, fromIndex) as LogIndex,
@@ -108,19 +108,19 @@ export function detectMajorityLoss(replica: Replica, step: StepContext): void {
   const { config, facts, identity } = replica;
   const hasLostLog = (id: NodeId): boolean =>
     id === identity.id ? replica.recovery.isRecovering : facts.get(id)?.fact.isRecovering === true;
-  const lost = getVoters(config)
+  const votersWithLogLoss = getVoters(config)
     .map(({ id }) => id)
     .filter(hasLostLog);
   const intactVoters = getVoters(config).filter(({ id }) => !hasLostLog(id));
   const isMajorityLost =
-    lost.length > 0 && !isQuorum(config, new Set(intactVoters.map(({ id }) => id)));
+    votersWithLogLoss.length > 0 && !isQuorum(config, new Set(intactVoters.map(({ id }) => id)));
   if (isMajorityLost && !replica.recovery.isMajorityLossReported)
-    emit(step, { type: 'majorityLost', lost });
+    emit(step, { type: 'majorityLost', lost: votersWithLogLoss });
   replica.recovery.isMajorityLossReported = isMajorityLost;
 }
 
 /** The minimum interval between saves of the commit position, in election timeouts. */
-const commitSaveTimeouts = 10;
+const commitSaveElectionTimeouts = 10;
 
 /**
  * Returns the commit position if its entry is durable here and the position has not been saved yet.
@@ -140,7 +140,8 @@ export function getUnsavedCommit({
  */
 export function saveCommitIfDue(replica: Replica, step: StepContext): void {
   const { electionTimeoutMs } = replica.timings;
-  if (step.now - replica.recovery.commitSavedAt < commitSaveTimeouts * electionTimeoutMs) return;
+  if (step.now - replica.recovery.commitSavedAt < commitSaveElectionTimeouts * electionTimeoutMs)
+    return;
   const commit = getUnsavedCommit(replica);
   if (commit === undefined) return;
   replica.recovery.savedCommit = commit;

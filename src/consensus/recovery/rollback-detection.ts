@@ -1,4 +1,4 @@
-import { isNewer } from '../gossip/gossip.ts';
+import { isNewerFact } from '../gossip/gossip.ts';
 import { isDuplicateBoot } from '../state/incarnation.ts';
 import type { Replica } from '../state/replica.ts';
 import type { StepContext } from '../state/step-context.ts';
@@ -15,7 +15,10 @@ export function provesRollback(replica: Replica, fact: Fact): boolean {
   const { identity, term, vote } = replica;
   const { sequence } = replica.ownFact;
   const { incarnation } = identity;
-  if (isNewer(fact, { incarnation, sequence }) || isDuplicateBoot(fact.incarnation, incarnation))
+  if (
+    isNewerFact(fact, { incarnation, sequence }) ||
+    isDuplicateBoot(fact.incarnation, incarnation)
+  )
     return true;
   // The boot count alone can miss a rollback, because later restarts raise it again. Also compare
   // the term and vote: they are persisted before they are sent, so only a rollback can lose them.

@@ -1,7 +1,7 @@
 import { assert } from '../../common/assert.ts';
 import { recordTruncation } from '../recovery/log-loss.ts';
 import { compactPayloads } from '../state/copy-payloads.ts';
-import { appendToLog, lastPosition, sizeOfAll, truncateLog } from '../state/log.ts';
+import { appendToLog, lastPosition, totalEntryBytes, truncateLog } from '../state/log.ts';
 import type { Replica } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import type { Entry, Event, LogIndex, NodeId, WallMs } from '../state/types.ts';
@@ -12,8 +12,8 @@ type EntryContent = Pick<Entry, 'kind' | 'payload'>;
 /**
  * Appends entries and queues them for the disk. Followers can pull them before they are durable.
  */
-export function append(replica: Replica, step: StepContext, received: readonly Entry[]): void {
-  const entries = compactPayloads(received);
+export function append(replica: Replica, step: StepContext, newEntries: readonly Entry[]): void {
+  const entries = compactPayloads(newEntries);
   const lastTerm = entries.at(-1)?.term;
   if (lastTerm === undefined) return;
   // Safety rule 3: if our term were below our last entry's, we could be elected in an older term
@@ -48,7 +48,7 @@ export function appendAsLeader(
   }));
   append(replica, step, entries);
 
-  const bytes = sizeOfAll(entries);
+  const bytes = totalEntryBytes(entries);
   leadership.uncommitted.push({ lastIndex: log.lastIndex, bytes });
   leadership.uncommittedBytes += bytes;
 }

@@ -40,10 +40,10 @@ export function advanceCommit(replica: Replica, step: StepContext): void {
     'an entry committed by quorum must be from the current term',
   );
   setCommit(replica, step, positionAt(replica.log, index));
-  releaseUncommitted(replica);
+  dropCommittedBatches(replica);
 }
 
-function releaseUncommitted(replica: Replica): void {
+function dropCommittedBatches(replica: Replica): void {
   const { leadership, commit } = replica;
   if (leadership === undefined) return;
   let releasedCount = 0;
@@ -70,9 +70,9 @@ export function adoptCommit(replica: Replica, step: StepContext, peerCommit: Pos
     else setPendingCommit(replica, peerCommit);
     return;
   }
-  const last = lastPosition(log);
-  if (last.term === peerCommit.term && last.index > replica.commit.index) {
-    setCommit(replica, step, last);
+  const lastLogPosition = lastPosition(log);
+  if (lastLogPosition.term === peerCommit.term && lastLogPosition.index > replica.commit.index) {
+    setCommit(replica, step, lastLogPosition);
   }
   setPendingCommit(replica, peerCommit);
 }
@@ -90,8 +90,8 @@ function setCommit(replica: Replica, step: StepContext, position: Position): voi
 
 /** Asks the host to apply the entries that are both committed and locally durable. */
 export function advanceApply(replica: Replica, step: StepContext): void {
-  const upTo = Math.min(replica.commit.index, replica.durableIndex) as LogIndex;
-  if (upTo <= replica.applyIndex) return;
-  replica.applyIndex = upTo;
-  step.effects.push({ type: 'apply', upTo });
+  const applyThroughIndex = Math.min(replica.commit.index, replica.durableIndex) as LogIndex;
+  if (applyThroughIndex <= replica.applyIndex) return;
+  replica.applyIndex = applyThroughIndex;
+  step.effects.push({ type: 'apply', upTo: applyThroughIndex });
 }

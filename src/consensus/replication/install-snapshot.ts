@@ -1,5 +1,5 @@
 import { assert } from '../../common/assert.ts';
-import { countMax } from '../../common/types.ts';
+import { counterMax } from '../../common/types.ts';
 import { becomeFollower, observeTerm } from '../election/roles.ts';
 import { counterJumpMax } from '../gossip/bounds-check.ts';
 import { recordTruncation } from '../recovery/log-loss.ts';
@@ -8,7 +8,7 @@ import type { Replica } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import type { Event, LogIndex, NodeId, Position } from '../state/types.ts';
 import { dropPullers } from './append.ts';
-import { denySource, dropSource } from './sync-source.ts';
+import { dropSource, excludeSourceBriefly } from './sync-source.ts';
 
 /*
  * Log compaction and snapshot installation (Raft §7). A follower that needs compacted entries
@@ -27,7 +27,7 @@ export function onCompacted(replica: Replica, baseIndex: LogIndex): void {
 }
 
 /** Starts fetching a snapshot because the source has compacted the entries we need. */
-export function startFetch(replica: Replica, step: StepContext, source: NodeId): void {
+export function startSnapshotFetch(replica: Replica, step: StepContext, source: NodeId): void {
   dropSource(replica, step, 'logCut');
   replica.pulling.fetchingFrom = source;
   step.effects.push({ type: 'fetchSnapshot', source });
@@ -46,13 +46,13 @@ export function onSnapshotFetched(
   const source = replica.pulling.fetchingFrom;
   replica.pulling.fetchingFrom = undefined;
   if (position === undefined) {
-    if (source !== undefined) denySource(replica, step, source);
+    if (source !== undefined) excludeSourceBriefly(replica, step, source);
     return;
   }
   // The log may have caught up during the transfer.
   if (position.index <= replica.commit.index || replica.role === 'leader') return;
   // Sanity check: we have already adopted the source's term, which is at least the snapshot's.
-  if (position.term > replica.term + counterJumpMax || position.index > countMax) return;
+  if (position.term > replica.term + counterJumpMax || position.index > counterMax) return;
   installSnapshot(replica, step, position);
 }
 
@@ -64,8 +64,8 @@ function installSnapshot(replica: Replica, step: StepContext, position: Position
   // Safety rule 3: the snapshot contains entries of that term.
   observeTerm(replica, step, position.term);
   // End any campaign, because the log position that it advertised is about to change.
-  const isCandidacy = replica.role === 'candidate' || replica.role === 'preCandidate';
-  if (isCandidacy) becomeFollower(replica, step, 'anotherLeader');
+  const isCampaigning = replica.role === 'candidate' || replica.role === 'preCandidate';
+  if (isCampaigning) becomeFollower(replica, step, 'anotherLeader');
   if (replica.pulling.stream !== undefined) dropSource(replica, step, 'logCut');
   const hasSnapshotEntry = hasPosition(log, position) && replica.durableIndex >= position.index;
   if (!hasSnapshotEntry) {

@@ -16,15 +16,16 @@ export function onPropose(
   step: StepContext,
   { proposals, wallMs }: ProposeEvent,
 ): void {
-  const reason = checkProposals(replica, proposals);
-  if (reason !== undefined) {
+  const refusalReason = checkProposals(replica, proposals);
+  if (refusalReason !== undefined) {
     const { leader } = replica;
-    for (const { id } of proposals) respond(step, id, { type: 'refused', reason, leader });
+    for (const { id } of proposals)
+      respond(step, id, { type: 'refused', reason: refusalReason, leader });
     return;
   }
   const firstIndex = replica.log.lastIndex + 1;
-  const contents = proposals.map(({ payload }) => ({ kind: 'command' as const, payload }));
-  appendAsLeader(replica, step, contents, assignTimestamp(replica, step.now, wallMs));
+  const entryContents = proposals.map(({ payload }) => ({ kind: 'command' as const, payload }));
+  appendAsLeader(replica, step, entryContents, assignTimestamp(replica, step.now, wallMs));
   proposals.forEach(({ id }, offset) => {
     const position = positionAt(replica.log, firstIndex + offset);
     respond(step, id, { type: 'appended', position });
@@ -43,7 +44,7 @@ function checkProposals(
   if (leadership === undefined) return 'notLeader';
   if (leadership.transfer !== undefined) return 'transferring';
   if (leadership.uncommittedBytes === 0) return undefined;
-  const bytes = proposals.reduce((sum, { payload }) => sum + payload.length, 0);
-  const totalBytes = leadership.uncommittedBytes + bytes;
+  const proposedBytes = proposals.reduce((sum, { payload }) => sum + payload.length, 0);
+  const totalBytes = leadership.uncommittedBytes + proposedBytes;
   return totalBytes > limits.uncommittedMaxBytes ? 'overloaded' : undefined;
 }

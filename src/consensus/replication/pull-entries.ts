@@ -5,8 +5,8 @@ import {
   isContinuation,
   lastPosition,
   positionAt,
-  sizeOfAll,
   termAt,
+  totalEntryBytes,
 } from '../state/log.ts';
 import { isSamePosition } from '../state/position.ts';
 import type { Replica } from '../state/replica.ts';
@@ -22,7 +22,7 @@ import type {
   PullRefused,
 } from '../state/types.ts';
 import { append, truncate } from './append.ts';
-import { startFetch } from './install-snapshot.ts';
+import { startSnapshotFetch } from './install-snapshot.ts';
 import { recordBatchLatency } from './pull-timeout.ts';
 import { dropSource } from './sync-source.ts';
 
@@ -33,7 +33,7 @@ import { dropSource } from './sync-source.ts';
 const pullIdsPerIncarnation = 2 ** 22;
 
 /** Opens a pull stream that starts after `prev`, replacing the current stream. */
-export function openPull(
+export function openPullStream(
   replica: Replica,
   step: StepContext,
   source: NodeId,
@@ -60,18 +60,18 @@ export function openPull(
   sendPullRequest(replica, step, replica.pulling.stream);
 }
 
-function sendPullRequest(replica: Replica, step: StepContext, pull: PullStream): void {
+function sendPullRequest(replica: Replica, step: StepContext, pullStream: PullStream): void {
   const body: PullEntries = {
     type: 'pullEntries',
-    pullId: pull.pullId,
-    prev: pull.isMatched ? lastPosition(replica.log) : pull.requestedPrev,
+    pullId: pullStream.pullId,
+    prev: pullStream.isMatched ? lastPosition(replica.log) : pullStream.requestedPrev,
     logGeneration: replica.log.generation,
-    consumedBytes: pull.consumedBytes,
+    consumedBytes: pullStream.consumedBytes,
     windowBytes: replica.limits.pullWindowBytes,
   };
-  pull.ackedBytes = pull.consumedBytes;
-  pull.requestedAt = step.now;
-  send(step, pull.source, body);
+  pullStream.ackedBytes = pullStream.consumedBytes;
+  pullStream.requestedAt = step.now;
+  send(step, pullStream.source, body);
 }
 
 /**
@@ -80,23 +80,26 @@ function sendPullRequest(replica: Replica, step: StepContext, pull: PullStream):
  */
 export function keepPullAlive(replica: Replica, step: StepContext): void {
   const { timings } = replica;
-  const pull = replica.pulling.stream;
-  if (pull === undefined) return;
-  if (pull.hasGap) {
-    reopenAfterGap(replica, step, pull);
+  const pullStream = replica.pulling.stream;
+  if (pullStream === undefined) return;
+  if (pullStream.hasGap) {
+    reopenAfterGap(replica, step, pullStream);
     return;
   }
-  const isWindowUpdateDue = pull.ackedBytes < pull.consumedBytes;
-  const isKeepaliveDue = step.now - pull.requestedAt >= timings.electionTimeoutMs / 2;
+  const isWindowUpdateDue = pullStream.ackedBytes < pullStream.consumedBytes;
+  const isKeepaliveDue = step.now - pullStream.requestedAt >= timings.electionTimeoutMs / 2;
   const isUnanswered =
-    !pull.isMatched && step.now - pull.requestedAt >= 2 * timings.heartbeatIntervalMs;
-  if (isWindowUpdateDue || isKeepaliveDue || isUnanswered) sendPullRequest(replica, step, pull);
+    !pullStream.isMatched && step.now - pullStream.requestedAt >= 2 * timings.heartbeatIntervalMs;
+  if (isWindowUpdateDue || isKeepaliveDue || isUnanswered)
+    sendPullRequest(replica, step, pullStream);
 }
 
 /** Returns the current pull stream if the reply belongs to it. */
 function findPullStream(replica: Replica, from: NodeId, pullId: number): PullStream | undefined {
-  const pull = replica.pulling.stream;
-  return pull !== undefined && pull.source === from && pull.pullId === pullId ? pull : undefined;
+  const pullStream = replica.pulling.stream;
+  return pullStream !== undefined && pullStream.source === from && pullStream.pullId === pullId
+    ? pullStream
+    : undefined;
 }
 
 /** Handles a batch of entries from the sync source. */
@@ -112,8 +115,8 @@ export function onPullBatch(
   // link, the current stream's batches are queued behind such batches.
   const { stream } = replica.pulling;
   if (stream?.source === from) stream.heardAt = step.now;
-  const pull = findPullStream(replica, from, batch.pullId);
-  if (pull === undefined) return;
+  const pullStream = findPullStream(replica, from, batch.pullId);
+  if (pullStream === undefined) return;
   if (batch.path.includes(replica.identity.id)) {
     dropSource(replica, step, 'cycle');
     return;
@@ -125,39 +128,40 @@ export function onPullBatch(
   // Safety rule 4: appending after a different entry than the source has would break log matching
   // (I2).
   if (!hasPosition(replica.log, batch.prev)) {
-    pull.hasGap = true;
-    reopenAfterGap(replica, step, pull);
+    pullStream.hasGap = true;
+    reopenAfterGap(replica, step, pullStream);
     return;
   }
-  pull.isMatched = true;
-  pull.path = batch.path;
-  acceptBatch(replica, step, pull, batch);
+  pullStream.isMatched = true;
+  pullStream.path = batch.path;
+  acceptBatch(replica, step, pullStream, batch);
 }
 
 /**
  * Reopens the stream from our last entry after a lost batch. Does so at most once per heartbeat
  * interval, or batches of abandoned streams would congest the link.
  */
-function reopenAfterGap(replica: Replica, step: StepContext, pull: PullStream): void {
-  if (step.now - pull.openedAt < replica.timings.heartbeatIntervalMs) return;
-  openPull(replica, step, pull.source, lastPosition(replica.log));
+function reopenAfterGap(replica: Replica, step: StepContext, pullStream: PullStream): void {
+  if (step.now - pullStream.openedAt < replica.timings.heartbeatIntervalMs) return;
+  openPullStream(replica, step, pullStream.source, lastPosition(replica.log));
 }
 
 function acceptBatch(
   replica: Replica,
   step: StepContext,
-  pull: PullStream,
+  pullStream: PullStream,
   batch: PullBatch,
 ): void {
-  pull.consumedBytes += sizeOfAll(batch.entries);
+  pullStream.consumedBytes += totalEntryBytes(batch.entries);
   const offset = batch.entries.findIndex(({ index, term }) => termAt(replica.log, index) !== term);
   const firstNewEntry = batch.entries[offset];
   if (firstNewEntry !== undefined) {
     if (!truncateConflicts(replica, step, firstNewEntry, batch.sourceLast)) return;
-    appendPulled(replica, step, batch.entries.slice(offset));
+    appendPulledEntries(replica, step, batch.entries.slice(offset));
   }
-  const isWindowUsed = pull.consumedBytes - pull.ackedBytes >= replica.limits.pullWindowBytes / 4;
-  if (isWindowUsed) sendPullRequest(replica, step, pull);
+  const isWindowUpdateDue =
+    pullStream.consumedBytes - pullStream.ackedBytes >= replica.limits.pullWindowBytes / 4;
+  if (isWindowUpdateDue) sendPullRequest(replica, step, pullStream);
 }
 
 /**
@@ -175,17 +179,21 @@ function truncateConflicts(
   sourceLast: Position,
 ): boolean {
   const { log } = replica;
-  const pull = replica.pulling.stream;
-  if (pull === undefined) return false;
+  const pullStream = replica.pulling.stream;
+  if (pullStream === undefined) return false;
   if (firstNewEntry.index > log.lastIndex) return true;
-  const isNewerLog = sourceLast.term > lastPosition(log).term;
-  if (!isNewerLog || firstNewEntry.index <= replica.commit.index) {
-    if (isNewerLog) haltOnDataLoss(step, pull.source, firstNewEntry.index);
-    emit(step, { type: 'truncationRefused', fromIndex: firstNewEntry.index, source: pull.source });
+  const isSourceLogNewer = sourceLast.term > lastPosition(log).term;
+  if (!isSourceLogNewer || firstNewEntry.index <= replica.commit.index) {
+    if (isSourceLogNewer) haltOnDataLoss(step, pullStream.source, firstNewEntry.index);
+    emit(step, {
+      type: 'truncationRefused',
+      fromIndex: firstNewEntry.index,
+      source: pullStream.source,
+    });
     dropSource(replica, step, 'sourceBehind');
     return false;
   }
-  truncate(replica, step, firstNewEntry.index, pull.source);
+  truncate(replica, step, firstNewEntry.index, pullStream.source);
   return true;
 }
 
@@ -204,17 +212,17 @@ function haltOnDataLoss(step: StepContext, source: NodeId, index: number): void 
   });
 }
 
-function appendPulled(replica: Replica, step: StepContext, entries: readonly Entry[]): void {
-  const last = entries.at(-1);
-  const pull = replica.pulling.stream;
-  if (last === undefined || pull === undefined) return;
+function appendPulledEntries(replica: Replica, step: StepContext, entries: readonly Entry[]): void {
+  const lastEntry = entries.at(-1);
+  const pullStream = replica.pulling.stream;
+  if (lastEntry === undefined || pullStream === undefined) return;
   // Safety rule 3: a server that holds an entry of a term is in that term or in a later one.
-  observeTerm(replica, step, last.term);
+  observeTerm(replica, step, lastEntry.term);
   append(replica, step, entries);
-  pull.stalledAt = undefined;
+  pullStream.stalledAt = undefined;
   emit(step, {
     type: 'pulled',
-    source: pull.source,
+    source: pullStream.source,
     count: entries.length,
     last: lastPosition(replica.log),
   });
@@ -231,19 +239,19 @@ export function onPullRefused(
   from: NodeId,
   refusal: PullRefused,
 ): void {
-  const pull = findPullStream(replica, from, refusal.pullId);
-  if (pull === undefined) return;
-  pull.heardAt = step.now;
+  const pullStream = findPullStream(replica, from, refusal.pullId);
+  if (pullStream === undefined) return;
+  pullStream.heardAt = step.now;
   emit(step, { type: 'pullRefused', source: from });
   switch (refusal.reason) {
     case 'truncated':
-      openPull(replica, step, from, lastPosition(replica.log));
+      openPullStream(replica, step, from, lastPosition(replica.log));
       break;
     case 'tooOld':
-      startFetch(replica, step, from);
+      startSnapshotFetch(replica, step, from);
       break;
     case 'diverged':
-      onDiverged(replica, step, pull, refusal);
+      onDiverged(replica, step, pullStream, refusal);
       break;
     default:
       dropSource(replica, step, 'sourceBehind');
@@ -256,30 +264,30 @@ export function onPullRefused(
 function onDiverged(
   replica: Replica,
   step: StepContext,
-  pull: PullStream,
+  pullStream: PullStream,
   refusal: PullRefused,
 ): void {
   const { log, commit } = replica;
-  const last = lastPosition(log);
+  const lastLogPosition = lastPosition(log);
   const isReplyCurrent =
-    isSamePosition(refusal.prev, pull.requestedPrev) &&
-    isSamePosition(last, pull.lastAtRequest) &&
+    isSamePosition(refusal.prev, pullStream.requestedPrev) &&
+    isSamePosition(lastLogPosition, pullStream.lastAtRequest) &&
     refusal.logGeneration === log.generation;
   if (!isReplyCurrent) {
-    openPull(replica, step, pull.source, last);
+    openPullStream(replica, step, pullStream.source, lastLogPosition);
     return;
   }
   // Backtrack only if the source's log ends in a later term than ours. Otherwise the source is the
   // one that is behind or has obsolete entries.
-  const isNewerLog = refusal.sourceLast.term > last.term;
-  if (!isNewerLog || refusal.prev.index <= commit.index) {
-    if (isNewerLog) haltOnDataLoss(step, pull.source, refusal.prev.index);
+  const isSourceLogNewer = refusal.sourceLast.term > lastLogPosition.term;
+  if (!isSourceLogNewer || refusal.prev.index <= commit.index) {
+    if (isSourceLogNewer) haltOnDataLoss(step, pullStream.source, refusal.prev.index);
     dropSource(replica, step, 'sourceBehind');
     return;
   }
   // Backtracking counts as progress, however many round trips it takes.
-  pull.stalledAt = undefined;
+  pullStream.stalledAt = undefined;
   const matchHint = findMatchHint(log, refusal.hint);
   const nextIndex = Math.max(commit.index, Math.min(matchHint.index, refusal.prev.index - 1));
-  openPull(replica, step, pull.source, positionAt(log, nextIndex as LogIndex));
+  openPullStream(replica, step, pullStream.source, positionAt(log, nextIndex as LogIndex));
 }

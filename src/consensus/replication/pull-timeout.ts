@@ -16,7 +16,7 @@ const sampleLifetimeMs = 10_000;
  * Starts measuring how long the sync source takes to deliver entries, unless a measurement is
  * already running. Call it when a peer is known to have entries that we lack.
  */
-export function expectEntries(replica: Replica, source: NodeId, now: MonotonicMs): void {
+export function startLatencySample(replica: Replica, source: NodeId, now: MonotonicMs): void {
   const latency = replica.peers.get(source)?.latency;
   if (latency === undefined) return;
   if (latency.waitingSince === undefined || now - latency.waitingSince > sampleLifetimeMs)
@@ -39,18 +39,18 @@ export function recordBatchLatency(
   latency.sampledAt = now;
 }
 
-/** Returns how long to wait for entries from the source; `atLeastMs` if its link is down. */
+/** Returns how long to wait for entries from the source; `minTimeoutMs` if its link is down. */
 export function getPullTimeoutMs(
   { peers, timings }: Replica,
   source: NodeId,
-  atLeastMs: number,
+  minTimeoutMs: number,
   now: MonotonicMs,
 ): number {
   const peer = peers.get(source);
-  if (peer === undefined || now - peer.confirmedAt >= linkTimeoutMs(timings)) return atLeastMs;
+  if (peer === undefined || now - peer.confirmedAt >= linkTimeoutMs(timings)) return minTimeoutMs;
   const latencyMs = now - peer.latency.sampledAt > sampleLifetimeMs ? 0 : peer.latency.latencyMs;
   // Allow at least a round trip. A follower with a diverged log receives only refusals at first, so
   // it has no latency sample and would otherwise abandon every distant source too early.
   const expectedMs = Math.max(latencyMs, peer.roundTripMs);
-  return Math.max(atLeastMs, Math.min(sampleLifetimeMs, 2 * expectedMs));
+  return Math.max(minTimeoutMs, Math.min(sampleLifetimeMs, 2 * expectedMs));
 }

@@ -1,4 +1,10 @@
-import { findMatchHint, hasPosition, lastPosition, readTail, sizeOfAll } from '../state/log.ts';
+import {
+  findMatchHint,
+  hasPosition,
+  lastPosition,
+  readTail,
+  totalEntryBytes,
+} from '../state/log.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Puller } from '../state/replica-state.ts';
 import { type StepContext, send } from '../state/step-context.ts';
@@ -38,8 +44,8 @@ export function onPullEntries(
   if (deferredRequest !== undefined && request.pullId <= deferredRequest.pullId) return;
   replica.earlyPullers.delete(from);
   if (isPullerAhead(replica, from, request.prev)) {
-    const until = addMs(step.now, replica.timings.heartbeatIntervalMs);
-    replica.earlyPullers.set(from, { request, until });
+    const expiresAt = addMs(step.now, replica.timings.heartbeatIntervalMs);
+    replica.earlyPullers.set(from, { request, until: expiresAt });
   } else {
     openStream(replica, step, from, request);
   }
@@ -58,8 +64,8 @@ function isPullerAhead({ log, leader, pulling }: Replica, from: NodeId, prev: Po
 
 /** Serves pull requests that were waiting for our log to catch up, and refuses expired ones. */
 function serveDeferredPulls(replica: Replica, step: StepContext): void {
-  for (const [id, { request, until }] of replica.earlyPullers) {
-    if (request.prev.index > replica.log.lastIndex && step.now < until) continue;
+  for (const [id, { request, until: expiresAt }] of replica.earlyPullers) {
+    if (request.prev.index > replica.log.lastIndex && step.now < expiresAt) continue;
     replica.earlyPullers.delete(id);
     openStream(replica, step, id, request);
   }
@@ -173,13 +179,13 @@ function refuseCompacted(replica: Replica, step: StepContext, { id, pullId, sent
 
 function readFromDisk(replica: Replica, step: StepContext, puller: Puller): void {
   puller.isReading = true;
-  const first = replica.log.tail[0];
+  const firstCachedEntry = replica.log.tail[0];
   step.effects.push({
     type: 'readEntries',
     puller: puller.id,
     pullId: puller.pullId,
     fromIndex: (puller.sent.index + 1) as LogIndex,
-    throughIndex: ((first?.index ?? replica.log.lastIndex + 1) - 1) as LogIndex,
+    throughIndex: ((firstCachedEntry?.index ?? replica.log.lastIndex + 1) - 1) as LogIndex,
     maxBytes: replica.limits.batchMaxBytes,
   });
 }
@@ -189,11 +195,11 @@ export function onEntriesRead(replica: Replica, step: StepContext, event: Entrie
   const puller = replica.pullers.get(event.puller);
   if (puller === undefined || puller.pullId !== event.pullId) return;
   puller.isReading = false;
-  const first = event.entries[0];
-  const last = event.entries.at(-1);
-  if (first === undefined || last === undefined) return;
+  const firstEntry = event.entries[0];
+  const lastEntry = event.entries.at(-1);
+  if (firstEntry === undefined || lastEntry === undefined) return;
   // By log matching, if the last entry is still in our log, so are the others.
-  if (first.index !== puller.sent.index + 1 || !hasPosition(replica.log, last)) return;
+  if (firstEntry.index !== puller.sent.index + 1 || !hasPosition(replica.log, lastEntry)) return;
   sendBatch(replica, step, puller, event.entries);
 }
 
@@ -211,9 +217,9 @@ function sendBatch(
     sourceLast: lastPosition(replica.log),
     path: [replica.identity.id, ...(replica.pulling.stream?.path ?? [])],
   });
-  const last = entries.at(-1);
-  if (last !== undefined) puller.sent = { term: last.term, index: last.index };
-  puller.sentBytes += sizeOfAll(entries);
+  const lastEntry = entries.at(-1);
+  if (lastEntry !== undefined) puller.sent = { term: lastEntry.term, index: lastEntry.index };
+  puller.sentBytes += totalEntryBytes(entries);
   puller.sentCommitIndex = replica.commit.index;
   puller.sentAt = step.now;
 }

@@ -6,7 +6,7 @@ import { isLinkUp, linkTimeoutMs, type Replica } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
-import { expectEntries, getPullTimeoutMs } from './pull-timeout.ts';
+import { getPullTimeoutMs, startLatencySample } from './pull-timeout.ts';
 
 /*
  * Sync source selection. The choice affects only liveness and cost; log matching keeps any source
@@ -21,13 +21,13 @@ import { expectEntries, getPullTimeoutMs } from './pull-timeout.ts';
  */
 const hysteresisMs = 20;
 const hysteresisFraction = 0.3;
-const changeIntervalMs = 5000;
+const sourceSwitchIntervalMs = 5000;
 /** Weights for ranking sources, in milliseconds added to the round-trip time. */
 const hopCostMs = 2;
 const pullerCostMs = 1;
 const pullersWithoutPenalty = 4;
 const leaderBonusMs = 20;
-const tooDeepCostMs = 1000;
+const lastResortCostMs = 1000;
 
 export type SourceChoice = { readonly source: NodeId; readonly reason: SourceReason };
 
@@ -40,7 +40,7 @@ export const mayPull = (replica: Replica): boolean =>
 export function chooseSource(replica: Replica, now: MonotonicMs): SourceChoice | undefined {
   let bestSource: Fact | undefined;
   for (const { fact } of replica.facts.values()) {
-    if (!isEligible(replica, fact, now)) continue;
+    if (!isEligibleSource(replica, fact, now)) continue;
     if (
       bestSource === undefined ||
       getSourceCost(replica, fact) < getSourceCost(replica, bestSource)
@@ -56,7 +56,7 @@ export function chooseSource(replica: Replica, now: MonotonicMs): SourceChoice |
 const isSourceAvailable = (replica: Replica, source: NodeId, now: MonotonicMs): boolean =>
   isLinkUp(replica, source, now) && (replica.pulling.deniedSources.get(source) ?? now) <= now;
 
-function isEligible(replica: Replica, fact: Fact, now: MonotonicMs): boolean {
+function isEligibleSource(replica: Replica, fact: Fact, now: MonotonicMs): boolean {
   const { identity } = replica;
   if (fact.owner === identity.id || fact.role === 'fresh') return false;
   if (!isSourceAvailable(replica, fact.owner, now)) return false;
@@ -96,11 +96,11 @@ function getSourceCost(replica: Replica, fact: Fact): number {
   const roundTripMs = replica.peers.get(fact.owner)?.roundTripMs ?? 0;
   const loadCost = Math.max(0, fact.pullerCount - pullersWithoutPenalty) * pullerCostMs;
   const hopCost = fact.depth * hopCostMs;
-  const depthPenalty = fact.depth >= replica.limits.depthMax ? tooDeepCostMs : 0;
+  const depthPenalty = fact.depth >= replica.limits.depthMax ? lastResortCostMs : 0;
   // Prefer a source that still has the entries we need over one that would send a snapshot.
-  const snapshotCost = fact.firstIndex > replica.log.lastIndex + 1 ? tooDeepCostMs : 0;
-  const bonus = fact.owner === replica.leader ? leaderBonusMs : 0;
-  return roundTripMs + hopCost + loadCost + depthPenalty + snapshotCost - bonus;
+  const snapshotCost = fact.firstIndex > replica.log.lastIndex + 1 ? lastResortCostMs : 0;
+  const bonusMs = fact.owner === replica.leader ? leaderBonusMs : 0;
+  return roundTripMs + hopCost + loadCost + depthPenalty + snapshotCost - bonusMs;
 }
 
 function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason {
@@ -112,16 +112,16 @@ function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs): Source
 
 /** Closes the pull stream. `findSource` picks another source in the same step. */
 export function dropSource(replica: Replica, step: StepContext, reason: SourceReason): void {
-  const pull = replica.pulling.stream;
-  if (pull === undefined) return;
-  emit(step, { type: 'sourceDropped', source: pull.source, reason });
+  const pullStream = replica.pulling.stream;
+  if (pullStream === undefined) return;
+  emit(step, { type: 'sourceDropped', source: pullStream.source, reason });
   replica.pulling.stream = undefined;
   if (reason === 'closer' || reason === 'leader' || reason === 'logCut') return;
-  denySource(replica, step, pull.source);
+  excludeSourceBriefly(replica, step, pullStream.source);
 }
 
 /** Excludes a source from selection for two heartbeat intervals. */
-export function denySource(
+export function excludeSourceBriefly(
   { pulling: { deniedSources }, timings }: Replica,
   step: StepContext,
   source: NodeId,
@@ -130,29 +130,31 @@ export function denySource(
 }
 
 /** Runs every heartbeat to drop the sync source if it has failed or a better one is available. */
-export function reviewSource(replica: Replica, step: StepContext): void {
-  const pull = replica.pulling.stream;
-  if (pull === undefined) return;
+export function reevaluateSource(replica: Replica, step: StepContext): void {
+  const pullStream = replica.pulling.stream;
+  if (pullStream === undefined) return;
   const fault = detectSourceFault(replica, step.now);
   if (fault !== undefined) {
     dropSource(replica, step, fault);
     return;
   }
-  const fact = replica.facts.get(pull.source)?.fact;
-  const choice = chooseSource(replica, step.now);
-  if (choice === undefined || choice.source === pull.source || fact === undefined) return;
-  const betterSource = replica.facts.get(choice.source)?.fact;
+  const fact = replica.facts.get(pullStream.source)?.fact;
+  const sourceChoice = chooseSource(replica, step.now);
+  if (sourceChoice === undefined || sourceChoice.source === pullStream.source || fact === undefined)
+    return;
+  const betterSource = replica.facts.get(sourceChoice.source)?.fact;
   if (betterSource === undefined) return;
-  const isSourceCutOff = !receivesEntries(replica, fact) && receivesEntries(replica, betterSource);
+  const isSourceDisconnected =
+    !receivesEntries(replica, fact) && receivesEntries(replica, betterSource);
   // If we pull from a follower only because the leader was unreachable, switch back as soon as
   // possible. Otherwise both followers would depend on a single link to the leader.
-  const canReturnToLeader = replica.pulling.isDetour && choice.reason === 'leader';
+  const canReturnToLeader = replica.pulling.isDetour && sourceChoice.reason === 'leader';
   if (
-    isSourceCutOff ||
+    isSourceDisconnected ||
     canReturnToLeader ||
     isWorthSwitching(replica, fact, betterSource, step.now)
   ) {
-    dropSource(replica, step, choice.reason === 'leader' ? 'leader' : 'closer');
+    dropSource(replica, step, sourceChoice.reason === 'leader' ? 'leader' : 'closer');
   }
 }
 
@@ -162,29 +164,34 @@ export function reviewSource(replica: Replica, step: StepContext): void {
  */
 export function dropIdleSource(replica: Replica, step: StepContext): void {
   const { leader, facts, log, timings } = replica;
-  const pull = replica.pulling.stream;
-  if (pull === undefined || leader === undefined || pull.source === leader) return;
+  const pullStream = replica.pulling.stream;
+  if (pullStream === undefined || leader === undefined || pullStream.source === leader) return;
   const leaderFact = facts.get(leader)?.fact;
   if (leaderFact === undefined || comparePositions(leaderFact.last, lastPosition(log)) <= 0) return;
-  expectEntries(replica, pull.source, step.now);
-  pull.stalledAt ??= step.now;
-  const waitMs = getPullTimeoutMs(replica, pull.source, timings.heartbeatIntervalMs, step.now);
-  const isIdle = step.now - pull.stalledAt > waitMs;
+  startLatencySample(replica, pullStream.source, step.now);
+  pullStream.stalledAt ??= step.now;
+  const waitMs = getPullTimeoutMs(
+    replica,
+    pullStream.source,
+    timings.heartbeatIntervalMs,
+    step.now,
+  );
+  const isIdle = step.now - pullStream.stalledAt > waitMs;
   if (isIdle && isSourceAvailable(replica, leader, step.now))
     dropSource(replica, step, 'sourceBehind');
 }
 
 function isWorthSwitching(
   replica: Replica,
-  current: Fact,
+  currentSource: Fact,
   betterSource: Fact,
   now: MonotonicMs,
 ): boolean {
-  const waitMs = (shouldDelaySwitch(replica, betterSource) ? 2 : 1) * changeIntervalMs;
+  const waitMs = (shouldDelaySwitch(replica, betterSource) ? 2 : 1) * sourceSwitchIntervalMs;
   if (now - replica.pulling.sourceChangedAt < waitMs) return false;
-  const currentMs = getSourceCost(replica, current);
-  const gainMs = currentMs - getSourceCost(replica, betterSource);
-  return gainMs > Math.max(hysteresisMs, hysteresisFraction * Math.abs(currentMs));
+  const currentCostMs = getSourceCost(replica, currentSource);
+  const gainMs = currentCostMs - getSourceCost(replica, betterSource);
+  return gainMs > Math.max(hysteresisMs, hysteresisFraction * Math.abs(currentCostMs));
 }
 
 /**
@@ -199,22 +206,24 @@ function shouldDelaySwitch({ pulling, identity }: Replica, { depth, owner }: Fac
 
 function detectSourceFault(replica: Replica, now: MonotonicMs): SourceReason | undefined {
   const { timings } = replica;
-  const pull = replica.pulling.stream;
-  if (pull === undefined) return undefined;
+  const pullStream = replica.pulling.stream;
+  if (pullStream === undefined) return undefined;
   const expectsEntries = isAnyPeerAhead(replica);
-  if (expectsEntries) expectEntries(replica, pull.source, now);
-  const waitMs = getPullTimeoutMs(replica, pull.source, linkTimeoutMs(timings), now);
-  if (now - pull.heardAt > waitMs) return 'sourceSilent';
-  if (pull.source === replica.leader) return undefined;
+  if (expectsEntries) startLatencySample(replica, pullStream.source, now);
+  const waitMs = getPullTimeoutMs(replica, pullStream.source, linkTimeoutMs(timings), now);
+  if (now - pullStream.heardAt > waitMs) return 'sourceSilent';
+  if (pullStream.source === replica.leader) return undefined;
   if (!expectsEntries) {
-    pull.stalledAt = undefined;
+    pullStream.stalledAt = undefined;
     return undefined;
   }
-  pull.stalledAt ??= now;
-  return now - pull.stalledAt > waitMs ? 'sourceBehind' : undefined;
+  pullStream.stalledAt ??= now;
+  return now - pullStream.stalledAt > waitMs ? 'sourceBehind' : undefined;
 }
 
 const isAnyPeerAhead = (replica: Replica): boolean => {
-  const last = lastPosition(replica.log);
-  return [...replica.facts.values()].some(({ fact }) => comparePositions(fact.last, last) > 0);
+  const lastLogPosition = lastPosition(replica.log);
+  return [...replica.facts.values()].some(
+    ({ fact }) => comparePositions(fact.last, lastLogPosition) > 0,
+  );
 };

@@ -12,30 +12,31 @@ import type { MonotonicMs, NodeId, UpdatePosition } from '../state/types.ts';
  */
 export function reportPositions(replica: Replica, step: StepContext): void {
   if (!replica.isReportDue || replica.role === 'leader') return;
-  const target = reportTarget(replica, step.now);
+  const target = chooseReportTarget(replica, step.now);
   const peer = target === undefined ? undefined : replica.peers.get(target);
   if (peer === undefined) return;
-  const isWaiting =
+  const isAwaitingReply =
     peer.reportedAt !== undefined && step.now - peer.reportedAt < linkTimeoutMs(replica.timings);
-  if (isWaiting) return;
+  if (isAwaitingReply) return;
   replica.isReportDue = false;
   // Without this check, a report would circulate forever while sync sources form a cycle.
   if (!hasUnsentPositions(replica, peer)) return;
   // On a high-latency link, wait for a reply before sending the next position report, which batches
   // updates. On a fast link, request no reply: disk syncs already limit the report rate.
-  const isNear = peer.roundTripMs < replica.timings.heartbeatIntervalMs / 4;
-  const isOneWay = peer.isReachable && isNear;
+  const isLowLatency = peer.roundTripMs < replica.timings.heartbeatIntervalMs / 4;
+  const isOneWay = peer.isReachable && isLowLatency;
   peer.reportedAt = isOneWay ? undefined : step.now;
   send(step, peer.id, { type: 'updatePosition', isOneWay });
 }
 
 /** Whether we know a durable position, of any server, that has not been sent to the peer. */
 function hasUnsentPositions(replica: Replica, peer: Peer): boolean {
-  const ownSent = peer.sentFacts.get(replica.identity.id)?.durable;
-  const isOwnSent =
-    ownSent?.index === replica.durableIndex && ownSent.term === termAt(replica.log, ownSent.index);
+  const ownSentPosition = peer.sentFacts.get(replica.identity.id)?.durable;
+  const isOwnPositionSent =
+    ownSentPosition?.index === replica.durableIndex &&
+    ownSentPosition.term === termAt(replica.log, ownSentPosition.index);
   // A recovering server does not report its own position.
-  if (!isOwnSent && !replica.recovery.isRecovering) return true;
+  if (!isOwnPositionSent && !replica.recovery.isRecovering) return true;
   return [...replica.facts.values()].some(({ fact: { owner, durable } }) => {
     if (owner === peer.id || owner === replica.identity.id) return false;
     const sentPosition = peer.sentFacts.get(owner)?.durable;
@@ -43,11 +44,11 @@ function hasUnsentPositions(replica: Replica, peer: Peer): boolean {
   });
 }
 
-function reportTarget(replica: Replica, now: MonotonicMs): NodeId | undefined {
+function chooseReportTarget(replica: Replica, now: MonotonicMs): NodeId | undefined {
   const { leader } = replica;
-  const pull = replica.pulling.stream;
+  const pullStream = replica.pulling.stream;
   if (leader === undefined) return undefined;
-  return isLinkUp(replica, leader, now) ? leader : pull?.source;
+  return isLinkUp(replica, leader, now) ? leader : pullStream?.source;
 }
 
 /**

@@ -1,7 +1,7 @@
 import type { Entry } from './types.ts';
 
 /** Payloads that fill at least this fraction of their buffers are not copied. */
-const usedFractionMin = 0.8;
+const bufferUsageMin = 0.8;
 
 /**
  * Copies payloads into one exactly sized buffer if they would retain much larger ones.
@@ -17,10 +17,10 @@ export function compactPayloads(entries: readonly Entry[]): readonly Entry[] {
   );
   let offset = 0;
   return entries.map(({ index, term, wallMs, kind, payload }) => {
-    const begin = offset;
-    packedPayloads.set(payload, begin);
+    const payloadStart = offset;
+    packedPayloads.set(payload, payloadStart);
     offset += payload.length;
-    return { index, term, wallMs, kind, payload: packedPayloads.subarray(begin, offset) };
+    return { index, term, wallMs, kind, payload: packedPayloads.subarray(payloadStart, offset) };
   });
 }
 
@@ -34,5 +34,5 @@ function areTightlyPacked(entries: readonly Entry[]): boolean {
     if (payload.buffer !== lastBuffer) retainedBytes += payload.buffer.byteLength;
     lastBuffer = payload.buffer;
   }
-  return usedBytes >= usedFractionMin * retainedBytes;
+  return usedBytes >= bufferUsageMin * retainedBytes;
 }

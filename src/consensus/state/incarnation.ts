@@ -9,8 +9,8 @@
 const suffixesPerBoot = 1024;
 
 /** Returns the incarnation for the next boot. `random` must be in [0, 1). */
-export const nextIncarnation = (previous: number, random: number): number =>
-  (getBootCount(previous) + 1) * suffixesPerBoot + Math.floor(random * suffixesPerBoot);
+export const nextIncarnation = (previousIncarnation: number, random: number): number =>
+  (getBootCount(previousIncarnation) + 1) * suffixesPerBoot + Math.floor(random * suffixesPerBoot);
 
 /**
  * Extracts the boot count. It is 0 for incarnations stored in the older format without a suffix.

@@ -30,14 +30,14 @@ export type Log = {
   generation: number;
 };
 
-export const sizeOf = (entry: Entry): number => entry.payload.length + entryOverheadBytes;
-export const sizeOfAll = (entries: readonly Entry[]): number =>
-  entries.reduce((sum, entry) => sum + sizeOf(entry), 0);
+export const entrySizeBytes = (entry: Entry): number => entry.payload.length + entryOverheadBytes;
+export const totalEntryBytes = (entries: readonly Entry[]): number =>
+  entries.reduce((sum, entry) => sum + entrySizeBytes(entry), 0);
 
 export function createLog({ base, runs, lastIndex, tail }: PersistentState['log']): Log {
-  const last = tail.at(-1);
+  const lastEntry = tail.at(-1);
   assert(
-    last === undefined || last.index === lastIndex,
+    lastEntry === undefined || lastEntry.index === lastIndex,
     'the cached tail must end at the last index',
   );
   const log: Log = {
@@ -45,7 +45,7 @@ export function createLog({ base, runs, lastIndex, tail }: PersistentState['log'
     lastIndex,
     runs: runs.map(run => ({ ...run })),
     tail: [...tail],
-    tailBytes: sizeOfAll(tail),
+    tailBytes: totalEntryBytes(tail),
     generation: 0,
   };
   // The disk is compacted in whole files, so it may still hold entries before the base.
@@ -54,7 +54,7 @@ export function createLog({ base, runs, lastIndex, tail }: PersistentState['log'
 }
 
 /** Returns the index in `runs` of the run that contains `index`, or -1 before the first run. */
-function runAt(log: Log, index: number): number {
+function findRunIndex(log: Log, index: number): number {
   const { runs } = log;
   return binarySearch(0, runs.length, offset => (runs[offset]?.firstIndex ?? 0) > index) - 1;
 }
@@ -63,7 +63,7 @@ function runAt(log: Log, index: number): number {
 export function termAt(log: Log, index: number): Term | undefined {
   if (index === log.base.index) return log.base.term;
   if (index > log.lastIndex || index < log.base.index) return undefined;
-  return log.runs[runAt(log, index)]?.term;
+  return log.runs[findRunIndex(log, index)]?.term;
 }
 
 export const hasPosition = (log: Log, { term, index }: Position): boolean =>
@@ -87,17 +87,17 @@ export function positionAt(log: Log, index: number): Position {
  */
 export function findMatchHint(log: Log, { term, index }: Position): Position {
   const end = Math.max(log.base.index, Math.min(index, log.lastIndex));
-  let runIndex = runAt(log, end);
-  let candidate = end;
+  let runIndex = findRunIndex(log, end);
+  let hintIndex = end;
   for (
     let run = log.runs[runIndex];
     run !== undefined && run.term > term;
     run = log.runs[runIndex]
   ) {
-    candidate = run.firstIndex - 1;
+    hintIndex = run.firstIndex - 1;
     runIndex -= 1;
   }
-  return positionAt(log, candidate);
+  return positionAt(log, hintIndex);
 }
 
 export function appendToLog(log: Log, entries: readonly Entry[], tailMaxBytes: number): void {
@@ -110,7 +110,7 @@ export function appendToLog(log: Log, entries: readonly Entry[], tailMaxBytes: n
     }
     log.lastIndex = entry.index;
     log.tail.push(entry);
-    log.tailBytes += sizeOf(entry);
+    log.tailBytes += entrySizeBytes(entry);
   }
   trimTail(log, tailMaxBytes);
 }
@@ -118,28 +118,31 @@ export function appendToLog(log: Log, entries: readonly Entry[], tailMaxBytes: n
 /** Evicts old entries from the cache. Waits until it is twice its limit, to amortize the cost. */
 function trimTail(log: Log, tailMaxBytes: number): void {
   if (log.tailBytes <= 2 * tailMaxBytes) return;
-  let count = 0;
+  let evictedCount = 0;
   for (const entry of log.tail) {
     if (log.tailBytes <= tailMaxBytes) break;
-    log.tailBytes -= sizeOf(entry);
-    count += 1;
+    log.tailBytes -= entrySizeBytes(entry);
+    evictedCount += 1;
   }
-  log.tail.splice(0, count);
+  log.tail.splice(0, evictedCount);
 }
 
 /** Discards the entries up to and including `base`. */
 export function compactLog(log: Log, base: Position): void {
-  const first = (base.index + 1) as LogIndex;
-  const retainedRuns = log.runs.slice(Math.max(0, runAt(log, first)));
-  log.runs = first > log.lastIndex ? [] : retainedRuns.map(run => clampRun(run, first));
+  const firstRetainedIndex = (base.index + 1) as LogIndex;
+  const retainedRuns = log.runs.slice(Math.max(0, findRunIndex(log, firstRetainedIndex)));
+  log.runs =
+    firstRetainedIndex > log.lastIndex
+      ? []
+      : retainedRuns.map(run => clampRun(run, firstRetainedIndex));
   log.base = base;
-  const offset = log.tail.findIndex(({ index }) => index >= first);
-  const removed = log.tail.splice(0, offset < 0 ? log.tail.length : offset);
-  log.tailBytes -= sizeOfAll(removed);
+  const offset = log.tail.findIndex(({ index }) => index >= firstRetainedIndex);
+  const removedEntries = log.tail.splice(0, offset < 0 ? log.tail.length : offset);
+  log.tailBytes -= totalEntryBytes(removedEntries);
 }
 
-const clampRun = (run: Log['runs'][number], first: LogIndex): Log['runs'][number] =>
-  run.firstIndex < first ? { ...run, firstIndex: first } : run;
+const clampRun = (run: Log['runs'][number], firstRetainedIndex: LogIndex): Log['runs'][number] =>
+  run.firstIndex < firstRetainedIndex ? { ...run, firstIndex: firstRetainedIndex } : run;
 
 /** Discards all entries and restarts the log after `base`. */
 export function resetLog(log: Log, base: Position): void {
@@ -156,8 +159,8 @@ export function truncateLog(log: Log, fromIndex: LogIndex): void {
   while ((log.runs.at(-1)?.firstIndex ?? 0) >= fromIndex) log.runs.pop();
   log.lastIndex = (fromIndex - 1) as LogIndex;
   while ((log.tail.at(-1)?.index ?? 0) >= fromIndex) {
-    const removed = log.tail.pop();
-    if (removed !== undefined) log.tailBytes -= sizeOf(removed);
+    const removedEntry = log.tail.pop();
+    if (removedEntry !== undefined) log.tailBytes -= entrySizeBytes(removedEntry);
   }
   log.generation += 1;
 }
@@ -167,10 +170,10 @@ export function truncateLog(log: Log, fromIndex: LogIndex): void {
  * in memory.
  */
 export function readTail(log: Log, fromIndex: number, maxBytes: number): Entry[] | undefined {
-  const first = log.tail[0];
-  if (first === undefined || fromIndex < first.index) return undefined;
-  const begin = fromIndex - first.index;
-  return log.tail.slice(begin, findBatchEnd(log.tail, begin, maxBytes, sizeOf));
+  const firstCachedEntry = log.tail[0];
+  if (firstCachedEntry === undefined || fromIndex < firstCachedEntry.index) return undefined;
+  const startOffset = fromIndex - firstCachedEntry.index;
+  return log.tail.slice(startOffset, findBatchEnd(log.tail, startOffset, maxBytes, entrySizeBytes));
 }
 
 /** Whether the entries follow `prev` with consecutive indexes and non-decreasing terms. */

@@ -22,21 +22,21 @@ export const isMembershipStable = ({ members }: Config): boolean =>
 
 export function isQuorum(config: Config | undefined, supporters: ReadonlySet<NodeId>): boolean {
   const voters = getVoters(config);
-  const count = voters.filter(({ id }) => supporters.has(id)).length;
-  return voters.length > 0 && count >= quorumSize(voters.length);
+  const supporterCount = voters.filter(({ id }) => supporters.has(id)).length;
+  return voters.length > 0 && supporterCount >= quorumSize(voters.length);
 }
 
 /**
- * Returns the largest value that a quorum of voters has reached. `reachedBy` must return 0 for a
- * voter whose value is unknown.
+ * Returns the largest value that a quorum of voters has reached. `getVoterValue` must return 0 for
+ * a voter whose value is unknown.
  */
 export function reachedByQuorum(
   config: Config | undefined,
-  reachedBy: (voter: Member) => number,
+  getVoterValue: (voter: Member) => number,
 ): number {
-  const values = getVoters(config)
-    .map(reachedBy)
+  const descendingValues = getVoters(config)
+    .map(getVoterValue)
     .sort((a, b) => b - a);
-  const value = values[quorumSize(values.length) - 1];
+  const value = descendingValues[quorumSize(descendingValues.length) - 1];
   return value ?? 0;
 }

@@ -5,7 +5,7 @@
 export type RandomState = { value: number };
 
 /** Returns a pseudorandom number in [0, 1). */
-export function nextFraction(random: RandomState): number {
+export function nextRandomFraction(random: RandomState): number {
   random.value = (random.value + 0x6d2b79f5) | 0;
   let mixed = Math.imul(random.value ^ (random.value >>> 15), 1 | random.value);
   mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
@@ -13,6 +13,6 @@ export function nextFraction(random: RandomState): number {
 }
 
 /** Returns a pseudorandom duration in [lowMs, highMs). */
-export function nextBetween(random: RandomState, lowMs: number, highMs: number): number {
-  return lowMs + nextFraction(random) * (highMs - lowMs);
+export function nextRandomBetween(random: RandomState, lowMs: number, highMs: number): number {
+  return lowMs + nextRandomFraction(random) * (highMs - lowMs);
 }

@@ -100,7 +100,7 @@ export type PullStream = {
 export type WaitingRead = { readonly id: number; readonly round: number };
 
 /** State that exists only on the leader. */
-export type Leadership = {
+export type LeaderState = {
   round: number;
   /** Start times of the heartbeat rounds since the last quorum-acknowledged one, oldest first. */
   rounds: { readonly round: number; readonly startedAt: MonotonicMs }[];
@@ -118,7 +118,7 @@ export type Leadership = {
    * still win.
    */
   isLeaseReleased: boolean;
-  transfer: Transfer | undefined;
+  transfer: LeadershipTransfer | undefined;
   /** Pending membership requests, oldest first. */
   memberRequests: MemberRequest[];
   /** The commit index at the last heartbeat. A member that reaches it counts as caught up. */
@@ -142,7 +142,7 @@ export type MemberRequest = {
 };
 
 /** A leadership transfer in progress. */
-export type Transfer = {
+export type LeadershipTransfer = {
   /** The request ID, or undefined if the leader started the transfer itself. */
   readonly id: number | undefined;
   readonly to: NodeId;
@@ -152,7 +152,7 @@ export type Transfer = {
 };
 
 /** A freshness bound: every entry committed by local time `asOf` is at or below `upTo`. */
-export type Horizon = { readonly asOf: MonotonicMs; readonly upTo: Position };
+export type FreshnessBound = { readonly asOf: MonotonicMs; readonly upTo: Position };
 
 /** This server's election state, as a candidate and as a voter. */
 export type ElectionState = {
@@ -201,8 +201,8 @@ export type LeaseState = {
 };
 
 /** State for bounded-staleness reads (see bounded-staleness.ts). */
-export type Freshness = {
-  horizon: Horizon | undefined;
+export type FreshnessState = {
+  horizon: FreshnessBound | undefined;
   /** The time of the last clock jump. Durations that started earlier may be underestimated. */
   clockTrustedSince: MonotonicMs;
 };
@@ -224,7 +224,7 @@ export type PullState = {
 };
 
 /** A pull request from a follower that is slightly ahead of us. It waits for us to catch up. */
-export type EarlyPuller = { readonly request: PullEntries; readonly until: MonotonicMs };
+export type DeferredPull = { readonly request: PullEntries; readonly until: MonotonicMs };
 
 /** Tracks pending log writes to detect a stalled disk. */
 export type DiskState = {
@@ -234,7 +234,7 @@ export type DiskState = {
 };
 
 /** State for detecting and recovering from log loss (see log-loss.ts). */
-export type Recovery = {
+export type RecoveryState = {
   /**
    * Whether part of the log was lost. The server then neither votes nor acknowledges. Persisted.
    */
@@ -254,7 +254,7 @@ export type Recovery = {
 };
 
 /** Bookkeeping for publishing this server's own state by gossip (see gossip.ts). */
-export type OwnFact = {
+export type OwnGossipState = {
   /** How many versions of its state this server has gossiped since startup. */
   sequence: number;
   /** Forces the next message to carry a new version of our state, even if nothing has changed. */

@@ -4,19 +4,19 @@ import type { Log } from './log.ts';
 import { findMember, isMember } from './quorum.ts';
 import type { RandomState } from './random.ts';
 import type {
+  DeferredPull,
   DiskState,
-  EarlyPuller,
   ElectionState,
-  Freshness,
+  FreshnessState,
   JoinState,
   LeaderEvidence,
-  Leadership,
+  LeaderState,
   LeaseState,
-  OwnFact,
+  OwnGossipState,
   Peer,
   Puller,
   PullState,
-  Recovery,
+  RecoveryState,
   RemovalState,
 } from './replica-state.ts';
 import type {
@@ -58,7 +58,7 @@ export type Replica = {
   role: Role;
   /** The leader of the current term. Undefined until one of its heartbeats has been seen. */
   leader: NodeId | undefined;
-  leadership: Leadership | undefined;
+  leadership: LeaderState | undefined;
   /** When the next heartbeat and the other periodic work are due. */
   heartbeatDeadline: MonotonicMs;
 
@@ -79,7 +79,7 @@ export type Replica = {
   readonly peers: Map<NodeId, Peer>;
   readonly pullers: Map<NodeId, Puller>;
   /** Pull requests that wait for entries we are about to receive ourselves. */
-  readonly earlyPullers: Map<NodeId, EarlyPuller>;
+  readonly earlyPullers: Map<NodeId, DeferredPull>;
   /** Whether there may be durable positions, ours or relayed, to report to the leader. */
   isReportDue: boolean;
   /** The number of extra heartbeat rounds sent for ReadIndex reads since startup. */
@@ -87,20 +87,20 @@ export type Replica = {
   /** When each rate-limited event type was last emitted. */
   readonly lastEmittedAt: Map<ClusterEvent['type'], MonotonicMs>;
 
-  readonly ownFact: OwnFact;
+  readonly ownFact: OwnGossipState;
   readonly election: ElectionState;
   readonly evidence: LeaderEvidence;
   readonly leases: LeaseState;
-  readonly freshness: Freshness;
+  readonly freshness: FreshnessState;
   readonly pulling: PullState;
   readonly disk: DiskState;
-  readonly recovery: Recovery;
+  readonly recovery: RecoveryState;
   readonly newcomer: JoinState;
   readonly departure: RemovalState;
 };
 
 /** A time earlier than any clock reading. */
-export const never = Number.NEGATIVE_INFINITY as MonotonicMs;
+export const distantPast = Number.NEGATIVE_INFINITY as MonotonicMs;
 
 /**
  * Updates `peers` to match the configuration, keeping the state of existing peers. A non-member
@@ -109,29 +109,29 @@ export const never = Number.NEGATIVE_INFINITY as MonotonicMs;
 export function syncPeers(replica: Replica): void {
   const { identity } = replica;
   const config = replica.config ?? replica.departure.leftConfig;
-  const others = isMember(config, identity) ? [] : identity.listedServers;
-  const ids = new Set([...(config?.members ?? []), ...others].map(({ id }) => id));
+  const configuredServers = isMember(config, identity) ? [] : identity.listedServers;
+  const serverIds = new Set([...(config?.members ?? []), ...configuredServers].map(({ id }) => id));
   for (const id of replica.peers.keys()) {
-    if (ids.has(id)) continue;
+    if (serverIds.has(id)) continue;
     replica.peers.delete(id);
     replica.pullers.delete(id);
     replica.earlyPullers.delete(id);
     replica.election.tally.delete(id);
   }
-  for (const id of ids) {
+  for (const id of serverIds) {
     if (id === replica.identity.id || replica.peers.has(id)) continue;
     replica.peers.set(id, {
       id,
       sentFacts: new Map(),
       isOutsider: false,
-      confirmedAt: never,
+      confirmedAt: distantPast,
       isReachable: false,
       roundTripMs: 0,
       reportedAt: undefined,
       deniedTerm: 0 as Term,
       isRollbackChecked: false,
       hasOtherTiming: false,
-      latency: { waitingSince: undefined, latencyMs: 0, sampledAt: never },
+      latency: { waitingSince: undefined, latencyMs: 0, sampledAt: distantPast },
     });
   }
 }

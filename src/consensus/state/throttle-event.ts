@@ -5,7 +5,7 @@ import { emit, type StepContext } from './step-context.ts';
 /**
  * Minimum time between two events of one type. A faulty peer can trigger one with every message.
  */
-const intervalMs = 60_000;
+const throttleIntervalMs = 60_000;
 
 /** Emits the event unless one of the same type was emitted within the last minute. */
 export function emitThrottled(
@@ -14,7 +14,7 @@ export function emitThrottled(
   event: ClusterEvent,
 ): void {
   const emittedAt = lastEmittedAt.get(event.type);
-  if (emittedAt !== undefined && step.now - emittedAt < intervalMs) return;
+  if (emittedAt !== undefined && step.now - emittedAt < throttleIntervalMs) return;
   lastEmittedAt.set(event.type, step.now);
   emit(step, event);
 }

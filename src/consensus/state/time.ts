@@ -1,4 +1,4 @@
-import { nextBetween } from './random.ts';
+import { nextRandomBetween } from './random.ts';
 import type { Replica } from './replica.ts';
 import type { MonotonicMs } from './types.ts';
 
@@ -9,6 +9,6 @@ export const addMs = (time: MonotonicMs, durationMs: number): MonotonicMs =>
 /** Sets a randomized election deadline, which makes split votes unlikely (Raft §5.2). */
 export function restartElectionTimer(replica: Replica, from: MonotonicMs): void {
   const { electionTimeoutMs } = replica.timings;
-  const timeoutMs = nextBetween(replica.random, electionTimeoutMs, 2 * electionTimeoutMs);
+  const timeoutMs = nextRandomBetween(replica.random, electionTimeoutMs, 2 * electionTimeoutMs);
   replica.election.deadline = addMs(from, timeoutMs);
 }

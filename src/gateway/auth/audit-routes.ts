@@ -3,9 +3,9 @@ import { integerParam } from '../../api/core/fields.ts';
 import { authLimits } from '../../machines/auth/state.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
-import { formatTime, leaseRead } from './fields.ts';
+import { formatTime, leaseReadOptions } from './fields.ts';
 
-const listRoute = route({
+const listAuditRoute = route({
   method: 'get',
   path: '/v1/auth/audit',
   permission: 'cluster:admin',
@@ -14,7 +14,7 @@ const listRoute = route({
     limit: integerParam({ min: 1, max: authLimits.auditRecords }).default(authLimits.auditRecords),
   }),
   async handle(ctx, { client }, { query, deadlineMs }) {
-    const { answer, view } = await client.query('auth.audit', query, leaseRead, deadlineMs);
+    const { answer, view } = await client.query('auth.audit', query, leaseReadOptions, deadlineMs);
     setReadHeaders(ctx, view);
     ctx.body = {
       records: answer.records.map(({ atMs, ...record }) => ({ ...record, at: formatTime(atMs) })),
@@ -23,4 +23,4 @@ const listRoute = route({
 });
 
 /** The route that lists recent admin actions and their authors, oldest first. */
-export const auditRoutes: readonly Route[] = [listRoute];
+export const auditRoutes: readonly Route[] = [listAuditRoute];

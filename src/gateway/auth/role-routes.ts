@@ -4,17 +4,17 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { changeSchema, grants, leaseRead, nameParams } from './fields.ts';
+import { grantsSchema, leaseReadOptions, listChangeSchema, nameParamsSchema } from './fields.ts';
 
-const path = '/v1/auth/roles';
+const rolesPath = '/v1/auth/roles';
 const retryHint = 'Check GET /v1/auth/roles before retrying.';
 
-const listRoute = route({
+const listRolesRoute = route({
   method: 'get',
-  path,
+  path: rolesPath,
   permission: 'cluster:admin',
   async handle(ctx, { client }, { deadlineMs }) {
-    const { answer, view } = await client.query('auth.roles', {}, leaseRead, deadlineMs);
+    const { answer, view } = await client.query('auth.roles', {}, leaseReadOptions, deadlineMs);
     setReadHeaders(ctx, view);
     ctx.body = {
       roles: answer.roles.map(role => ({
@@ -26,12 +26,14 @@ const listRoute = route({
   },
 });
 
-const putRoute = route({
+const putRoleRoute = route({
   method: 'put',
-  path: `${path}/:name`,
+  path: `${rolesPath}/:name`,
   permission: 'cluster:admin',
-  params: nameParams,
-  body: jsonBody(z.strictObject({ grants }), '{"grants":["keys:read:app/"]}', { isLarge: true }),
+  params: nameParamsSchema,
+  body: jsonBody(z.strictObject({ grants: grantsSchema }), '{"grants":["keys:read:app/"]}', {
+    isLarge: true,
+  }),
   isWrite: true,
   retryHint,
   async handle(ctx, context, { params: { name }, body, ...options }) {
@@ -42,12 +44,12 @@ const putRoute = route({
   },
 });
 
-const updateRoute = route({
+const updateRoleRoute = route({
   method: 'patch',
-  path: `${path}/:name`,
+  path: `${rolesPath}/:name`,
   permission: 'cluster:admin',
-  params: nameParams,
-  body: jsonBody(changeSchema(grants), '{"add":["keys:write:app/"]}', { isLarge: true }),
+  params: nameParamsSchema,
+  body: jsonBody(listChangeSchema(grantsSchema), '{"add":["keys:write:app/"]}', { isLarge: true }),
   isWrite: true,
   retryHint,
   async handle(ctx, context, { params: { name }, body, ...options }) {
@@ -57,11 +59,11 @@ const updateRoute = route({
   },
 });
 
-const removeRoute = route({
+const removeRoleRoute = route({
   method: 'delete',
-  path: `${path}/:name`,
+  path: `${rolesPath}/:name`,
   permission: 'cluster:admin',
-  params: nameParams,
+  params: nameParamsSchema,
   isWrite: true,
   retryHint,
   async handle(ctx, context, { params: { name }, ...options }) {
@@ -72,4 +74,9 @@ const removeRoute = route({
 });
 
 /** Routes for roles, which are named lists of grants. */
-export const roleRoutes: readonly Route[] = [listRoute, putRoute, updateRoute, removeRoute];
+export const roleRoutes: readonly Route[] = [
+  listRolesRoute,
+  putRoleRoute,
+  updateRoleRoute,
+  removeRoleRoute,
+];

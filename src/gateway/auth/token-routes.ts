@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { milliseconds } from '../../api/jobs/job-fields.ts';
+import { millisecondsSchema } from '../../api/jobs/job-fields.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { formatGrant } from '../../machines/auth/grant.ts';
 import { authLimits } from '../../machines/auth/state.ts';
@@ -9,20 +9,20 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { authName, formatTime, leaseRead } from './fields.ts';
+import { authNameSchema, formatTime, leaseReadOptions } from './fields.ts';
 
-const path = '/v1/auth/tokens';
+const tokensPath = '/v1/auth/tokens';
 
-const listRoute = route({
+const listTokensRoute = route({
   method: 'get',
-  path,
+  path: tokensPath,
   permission: 'cluster:admin',
-  query: z.strictObject({ user: authName.optional() }),
+  query: z.strictObject({ user: authNameSchema.optional() }),
   async handle(ctx, { client }, { query, deadlineMs }) {
     const { answer, view } = await client.query(
       'auth.tokens',
       { user: query.user },
-      leaseRead,
+      leaseReadOptions,
       deadlineMs,
     );
     setReadHeaders(ctx, view);
@@ -40,23 +40,23 @@ const listRoute = route({
 });
 
 const newTokenSchema = z.strictObject({
-  user: authName,
+  user: authNameSchema,
   label: z
     .string()
     .refine(label => label.isWellFormed() && Buffer.byteLength(label) <= authLimits.labelBytes, {
       error: `expected at most ${authLimits.labelBytes} bytes of text`,
     })
     .default(''),
-  ttlMs: milliseconds(1, authLimits.tokenTtlMs).optional(),
+  ttlMs: millisecondsSchema(1, authLimits.tokenTtlMs).optional(),
 });
 
 /**
  * Creates a token. The route accepts no Idempotency-Key, because the secret is not stored and the
  * response cannot be replayed.
  */
-const createRoute = route({
+const createTokenRoute = route({
   method: 'post',
-  path,
+  path: tokensPath,
   permission: 'cluster:admin',
   body: jsonBody(newTokenSchema, '{"user":"ada","label":"laptop"}'),
   retryHint: 'Create another token. If GET /v1/auth/tokens lists the lost one, revoke it.',
@@ -70,9 +70,9 @@ const createRoute = route({
   },
 });
 
-const revokeRoute = route({
+const revokeTokenRoute = route({
   method: 'delete',
-  path: `${path}/:id`,
+  path: `${tokensPath}/:id`,
   permission: 'cluster:admin',
   params: z.strictObject({ id: z.string() }),
   isWrite: true,
@@ -88,7 +88,7 @@ const revokeRoute = route({
   },
 });
 
-const whoami = route({
+const whoamiRoute = route({
   method: 'get',
   path: '/v1/auth/whoami',
   permission: 'authenticated',
@@ -97,7 +97,12 @@ const whoami = route({
     if (id === undefined) {
       throw new ClusterError('unauthenticated', 'the request has no token, or security is off');
     }
-    const { answer, view } = await client.query('auth.whoami', { id }, leaseRead, deadlineMs);
+    const { answer, view } = await client.query(
+      'auth.whoami',
+      { id },
+      leaseReadOptions,
+      deadlineMs,
+    );
     if (answer.found === undefined) {
       throw new ClusterError('unauthenticated', `token ${id} has been revoked`);
     }
@@ -114,4 +119,9 @@ const whoami = route({
 });
 
 /** Routes to list, create and revoke tokens, and to inspect the caller's own. */
-export const tokenRoutes: readonly Route[] = [listRoute, createRoute, revokeRoute, whoami];
+export const tokenRoutes: readonly Route[] = [
+  listTokensRoute,
+  createTokenRoute,
+  revokeTokenRoute,
+  whoamiRoute,
+];

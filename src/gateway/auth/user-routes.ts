@@ -3,17 +3,24 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { authName, changeSchema, formatTime, leaseRead, nameParams, roleNames } from './fields.ts';
+import {
+  authNameSchema,
+  formatTime,
+  leaseReadOptions,
+  listChangeSchema,
+  nameParamsSchema,
+  roleNamesSchema,
+} from './fields.ts';
 
-const path = '/v1/auth/users';
+const usersPath = '/v1/auth/users';
 const retryHint = 'Check GET /v1/auth/users before retrying.';
 
-const listRoute = route({
+const listUsersRoute = route({
   method: 'get',
-  path,
+  path: usersPath,
   permission: 'cluster:admin',
   async handle(ctx, { client }, { deadlineMs }) {
-    const { answer, view } = await client.query('auth.users', {}, leaseRead, deadlineMs);
+    const { answer, view } = await client.query('auth.users', {}, leaseReadOptions, deadlineMs);
     setReadHeaders(ctx, view);
     ctx.body = {
       users: answer.users.map(({ name, roles, createdAtMs }) => ({
@@ -25,12 +32,12 @@ const listRoute = route({
   },
 });
 
-const addRoute = route({
+const addUserRoute = route({
   method: 'post',
-  path,
+  path: usersPath,
   permission: 'cluster:admin',
   body: jsonBody(
-    z.strictObject({ name: authName, roles: roleNames.default([]) }),
+    z.strictObject({ name: authNameSchema, roles: roleNamesSchema.default([]) }),
     '{"name":"ada","roles":["reader"]}',
     { isLarge: true },
   ),
@@ -43,12 +50,12 @@ const addRoute = route({
   },
 });
 
-const updateRoute = route({
+const updateUserRoute = route({
   method: 'patch',
-  path: `${path}/:name`,
+  path: `${usersPath}/:name`,
   permission: 'cluster:admin',
-  params: nameParams,
-  body: jsonBody(changeSchema(roleNames), '{"add":["writer"],"remove":["reader"]}', {
+  params: nameParamsSchema,
+  body: jsonBody(listChangeSchema(roleNamesSchema), '{"add":["writer"],"remove":["reader"]}', {
     isLarge: true,
   }),
   isWrite: true,
@@ -60,11 +67,11 @@ const updateRoute = route({
   },
 });
 
-const removeRoute = route({
+const removeUserRoute = route({
   method: 'delete',
-  path: `${path}/:name`,
+  path: `${usersPath}/:name`,
   permission: 'cluster:admin',
-  params: nameParams,
+  params: nameParamsSchema,
   isWrite: true,
   retryHint,
   async handle(ctx, context, { params: { name }, ...options }) {
@@ -75,4 +82,9 @@ const removeRoute = route({
 });
 
 /** Routes for users. Removing a user revokes its tokens. */
-export const userRoutes: readonly Route[] = [listRoute, addRoute, updateRoute, removeRoute];
+export const userRoutes: readonly Route[] = [
+  listUsersRoute,
+  addUserRoute,
+  updateUserRoute,
+  removeUserRoute,
+];

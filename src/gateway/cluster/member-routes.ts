@@ -4,7 +4,7 @@ import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { canReplace } from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
-import { serverName, serverNameRule } from '../../common/server-name.ts';
+import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import type { DirectoryId, MemberChange, NodeId } from '../../common/types.ts';
 import type { Member } from '../../consensus/state/types.ts';
 import type { GatewayContext } from '../http/context.ts';
@@ -12,11 +12,11 @@ import type { Exchange } from '../http/exchange.ts';
 import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 
-const name = z
+const serverNameSchema = z
   .string()
-  .regex(serverName, { error: serverNameRule })
+  .regex(serverNamePattern, { error: invalidServerNameMessage })
   .transform(id => id as NodeId);
-const params = z.strictObject({ id: name });
+const memberParamsSchema = z.strictObject({ id: serverNameSchema });
 
 const addressSchema = z
   .string({ error: 'expected an address like "localhost:50054"' })
@@ -28,7 +28,7 @@ const memberSchema = z.strictObject({ address: addressSchema });
 
 const replaceSchema = z
   .strictObject({
-    with: name.optional(),
+    with: serverNameSchema.optional(),
     address: addressSchema.optional(),
     /** Replaces the member even if it is still running with its old data directory. */
     force: z.boolean().default(false),
@@ -50,7 +50,7 @@ export const memberRoutes: readonly Route[] = [
     method: 'put',
     path: '/v1/members/:id',
     permission: 'cluster:admin',
-    params,
+    params: memberParamsSchema,
     retryHint,
     body: jsonBody(memberSchema, '{"address":"localhost:50054"}'),
     handle: (ctx, context, { params: { id }, body: { address }, deadlineMs }) =>
@@ -60,7 +60,7 @@ export const memberRoutes: readonly Route[] = [
     method: 'delete',
     path: '/v1/members/:id',
     permission: 'cluster:admin',
-    params,
+    params: memberParamsSchema,
     retryHint,
     async handle(ctx, context, { params: { id }, deadlineMs }) {
       const deadline = Date.now() + deadlineMs;
@@ -72,7 +72,7 @@ export const memberRoutes: readonly Route[] = [
     method: 'post',
     path: '/v1/members/:id/replace',
     permission: 'cluster:admin',
-    params,
+    params: memberParamsSchema,
     retryHint,
     body: optionalJsonBody(replaceSchema, '{"with":"n4","address":"localhost:50055"}'),
     async handle(ctx, context, { params: { id }, body, deadlineMs }) {
@@ -96,14 +96,14 @@ export const memberRoutes: readonly Route[] = [
 async function planServerReplacement(
   context: GatewayContext,
   member: Member,
-  other: { readonly id: NodeId; readonly address: string | undefined },
+  replacement: { readonly id: NodeId; readonly address: string | undefined },
   deadlineMs: number,
 ): Promise<readonly MemberChange[]> {
   const { id } = member;
-  const put = toPutChange(context, id, other.id, other.address);
+  const putChange = toPutChange(context, id, replacement.id, replacement.address);
   const config = await context.client.currentConfig(deadlineMs);
-  if (canReplace(config, member, other.id)) return [put, { type: 'remove', id }];
-  const detail = `${other.id} is already a voting member and cannot replace ${id}`;
+  if (canReplace(config, member, replacement.id)) return [putChange, { type: 'remove', id }];
+  const detail = `${replacement.id} is already a voting member and cannot replace ${id}`;
   const hint = `Specify a new server, or remove ${id} with DELETE /v1/members/${id}.`;
   throw new RequestProblem('alreadyMember', detail, hint);
 }
@@ -111,18 +111,18 @@ async function planServerReplacement(
 function toPutChange(
   { nodes }: GatewayContext,
   id: NodeId,
-  other: NodeId,
+  replacementId: NodeId,
   address: string | undefined,
 ): MemberChange {
-  const configuredNode = nodes[other];
+  const configuredNode = nodes[replacementId];
   const resolvedAddress =
     address ?? (configuredNode === undefined ? undefined : encodeAddress(configuredNode));
-  if (resolvedAddress !== undefined && other !== id)
-    return { type: 'put', id: other, address: resolvedAddress };
+  if (resolvedAddress !== undefined && replacementId !== id)
+    return { type: 'put', id: replacementId, address: resolvedAddress };
   const detail =
-    other === id
+    replacementId === id
       ? `"with" is "${id}", but a server cannot replace itself`
-      : `"address" is missing, and server "${other}" is not in the gateway's configuration`;
+      : `"address" is missing, and server "${replacementId}" is not in the gateway's configuration`;
   const hint = 'Specify another server and its address: {"with":"n4","address":"localhost:50055"}.';
   throw new RequestProblem('wrongShape', detail, hint);
 }

@@ -13,7 +13,7 @@ const transferSchema = z.strictObject({
 });
 
 /** Transfers leadership to the given server, or to the best candidate if none is given. */
-const transferLeadership = route({
+const transferLeadershipRoute = route({
   method: 'post',
   path: '/v1/leader/transfer',
   permission: 'cluster:admin',
@@ -26,7 +26,7 @@ const transferLeadership = route({
   },
 });
 
-const showGossip = route({
+const gossipRoute = route({
   method: 'get',
   path: '/v1/gossip',
   permission: 'cluster:monitor',
@@ -51,8 +51,8 @@ const showGossip = route({
 /** Cluster status, the gossip map and leadership transfer. */
 export const clusterRoutes: readonly Route[] = [
   route({ method: 'get', path: '/v1/cluster', permission: 'cluster:monitor', handle: showCluster }),
-  showGossip,
-  transferLeadership,
+  gossipRoute,
+  transferLeadershipRoute,
 ];
 
 async function showCluster(ctx: Exchange, context: GatewayContext): Promise<void> {

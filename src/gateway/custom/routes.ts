@@ -7,7 +7,7 @@ import {
   queryParametersSchema,
   runMachineQuery,
 } from '../../api/custom/run-query.ts';
-import { anyJson } from '../../api/jobs/job-fields.ts';
+import { anyJsonSchema } from '../../api/jobs/job-fields.ts';
 import { customLimits } from '../../machines/custom/limits.ts';
 import { checkCsrf, requireJson } from '../http/guards/origin-check.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
@@ -18,7 +18,7 @@ import { runOperation } from '../http/transact.ts';
 
 /** Reads any JSON value as text. An empty body means that the call has no input. */
 const inputBody: BodyReader<string | undefined> = {
-  schema: anyJson,
+  schema: anyJsonSchema,
   async read(ctx, bodyMaxBytes) {
     checkCsrf(ctx);
     const maxBytes = Math.min(bodyMaxBytes, customLimits.inputBytes);

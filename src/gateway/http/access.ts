@@ -25,15 +25,16 @@ type RequiredPermission = Parameters<ClusterClient['authorize']>[0];
  * Permissions that a server must confirm before the handler runs, because these routes also reveal
  * the gateway's own data: its metrics, member list and configuration.
  */
-export const upfrontNeeds: Readonly<Partial<Record<RoutePermission, RequiredPermission>>> = {
-  authenticated: 'authenticated',
-  'cluster:monitor': 'monitor',
-  'cluster:admin': 'admin',
-  'services:read': 'services.read',
-  'services:deploy': 'services.deploy',
-};
+export const precheckedPermissions: Readonly<Partial<Record<RoutePermission, RequiredPermission>>> =
+  {
+    authenticated: 'authenticated',
+    'cluster:monitor': 'monitor',
+    'cluster:admin': 'admin',
+    'services:read': 'services.read',
+    'services:deploy': 'services.deploy',
+  };
 
-const bearerScheme = /^bearer(?: +|$)/i;
+const bearerSchemePattern = /^bearer(?: +|$)/i;
 
 /**
  * Returns a context whose client acts as the caller. Throws `unauthenticated` if the token is
@@ -60,7 +61,7 @@ export function identifyCaller(ctx: Exchange, context: GatewayContext): GatewayC
  */
 function readBearerToken({ req }: Exchange): string | undefined {
   const { authorization = '' } = req.headers;
-  const scheme = bearerScheme.exec(authorization)?.[0];
+  const scheme = bearerSchemePattern.exec(authorization)?.[0];
   return scheme === undefined ? undefined : authorization.slice(scheme.length);
 }
 

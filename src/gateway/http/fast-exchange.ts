@@ -3,17 +3,17 @@ import type { Exchange } from './exchange.ts';
 import type { GatewayState } from './request-state.ts';
 
 /** Caches lowercase header names, because property lookup with a newly created string is slow. */
-const headerKeys = new Map<string, string>();
+const lowercaseHeaderCache = new Map<string, string>();
 
 function toHeaderKey(name: string): string {
-  const cached = headerKeys.get(name);
-  if (cached !== undefined) return cached;
+  const cachedKey = lowercaseHeaderCache.get(name);
+  if (cachedKey !== undefined) return cachedKey;
   const key = name.toLowerCase();
-  headerKeys.set(name, key);
+  lowercaseHeaderCache.set(name, key);
   return key;
 }
 
-const ignore = (): void => undefined;
+const ignoreError = (): void => undefined;
 
 /** A minimal replacement for Koa's context, built directly on `node:http` for the fast path. */
 export class FastExchange implements Exchange {
@@ -91,7 +91,7 @@ export class FastExchange implements Exchange {
   end(): void {
     const { body } = this;
     // A write error means that the client has disconnected.
-    this.res.on('error', ignore);
+    this.res.on('error', ignoreError);
     if (body === undefined) {
       this.res.writeHead(this.status, this.#headers).end();
       return;

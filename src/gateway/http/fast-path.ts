@@ -19,7 +19,7 @@ const fastRoutes: readonly string[] = [
   'post /v1/jobs',
 ];
 /** Printable ASCII without `#`: URLs that Koa and the fast path parse identically. */
-const plainUrl = /^\/[\x21\x22\x24-\x7e]*$/;
+const plainUrlPattern = /^\/[\x21\x22\x24-\x7e]*$/;
 
 type RouteMatch = { readonly route: Route; readonly captures: readonly string[] };
 
@@ -50,10 +50,10 @@ export function createFastPath(
 export function createRouteMatcher(
   routes: readonly Route[],
 ): (request: Pick<IncomingMessage, 'method' | 'url'>) => RouteMatch | undefined {
-  const eligibleRoutes = routes.filter(({ method, path }) =>
+  const fastPathRoutes = routes.filter(({ method, path }) =>
     fastRoutes.includes(`${method} ${path}`),
   );
-  const patterns = eligibleRoutes.map(route => {
+  const patterns = fastPathRoutes.map(route => {
     const [start = '', name] = route.path.split('*');
     return { route, method: route.method.toUpperCase(), start, hasName: name !== undefined };
   });
@@ -66,8 +66,8 @@ export function createRouteMatcher(
     if (match === undefined) return undefined;
     const { route, start, hasName } = match;
     if (!hasName) return { route, captures: [] };
-    const queryAt = url.indexOf('?');
-    const name = url.slice(start.length, queryAt < 0 ? url.length : queryAt);
-    return name !== '' && plainUrl.test(url) ? { route, captures: [name] } : undefined;
+    const queryStart = url.indexOf('?');
+    const name = url.slice(start.length, queryStart < 0 ? url.length : queryStart);
+    return name !== '' && plainUrlPattern.test(url) ? { route, captures: [name] } : undefined;
   };
 }

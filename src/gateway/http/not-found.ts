@@ -4,10 +4,10 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { didYouMean } from '../../common/errors/did-you-mean.ts';
 import { formatRoutePath } from './route.ts';
 
-type Layers = Router['stack'];
+type RouterLayers = Router['stack'];
 
 /** Rejects an unmatched request: 404 for an unknown path, or 405 for an unsupported method. */
-export function rejectUnmatched(ctx: Context, layers: Layers): never {
+export function rejectUnmatched(ctx: Context, layers: RouterLayers): never {
   const matchingLayers = layers.filter(layer => layer.match(ctx.path));
   if (matchingLayers.length === 0) {
     const paths = layers.map(({ path }) => formatRoutePath(String(path)));
@@ -23,11 +23,11 @@ export function rejectUnmatched(ctx: Context, layers: Layers): never {
   );
 }
 
-const listMethods = (layers: Layers): string =>
+const listMethods = (layers: RouterLayers): string =>
   [...new Set(layers.flatMap(({ methods }) => methods))].join(', ');
 
 /** Lists the endpoints by path, omitting HEAD: `GET, PUT, DELETE /v1/kv/{key}; …`. */
-function listEndpoints(layers: Layers): string {
+function listEndpoints(layers: RouterLayers): string {
   const paths = new Set(layers.map(({ path }) => path));
   return [...paths]
     .map(path => {

@@ -1,13 +1,23 @@
 import type Router from '@koa/router';
 import { z } from 'zod';
 import type { Idempotency } from '../../machines/runtime/command.ts';
-import { confirmAccess, identifyCaller, type RoutePermission, upfrontNeeds } from './access.ts';
+import {
+  confirmAccess,
+  identifyCaller,
+  precheckedPermissions,
+  type RoutePermission,
+} from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
-import { arrivedAtMs } from './guards/request-scheduler.ts';
-import { type BodyReader, noBody } from './request/bodies.ts';
+import { getArrivalTimeMs } from './guards/request-scheduler.ts';
+import { type BodyReader, noBodyReader } from './request/bodies.ts';
 import { readIdempotency } from './request/idempotency.ts';
-import { headersReader, paramsReader, queryReader, readDeadlineMs } from './request/parameters.ts';
+import {
+  createHeadersReader,
+  createParamsReader,
+  createQueryReader,
+  readDeadlineMs,
+} from './request/parameters.ts';
 import { requireTimeLeftMs } from './request-state.ts';
 
 /** An HTTP endpoint. Every input has a schema, and input that does not match is rejected. */
@@ -34,7 +44,7 @@ export type WriteOptions = {
 };
 
 /** A validated request. */
-type Request<Params, Query, Headers, Body> = WriteOptions & {
+type ValidatedRequest<Params, Query, Headers, Body> = WriteOptions & {
   readonly params: Params;
   readonly query: Query;
   readonly headers: Headers;
@@ -67,7 +77,7 @@ export function route<
     readonly handle: (
       ctx: Exchange,
       context: GatewayContext,
-      request: Request<z.output<Params>, z.output<Query>, z.output<Headers>, Body>,
+      request: ValidatedRequest<z.output<Params>, z.output<Query>, z.output<Headers>, Body>,
     ) => Promise<void> | void;
   },
 ): Route {
@@ -75,12 +85,12 @@ export function route<
   const params = (fields.params ?? emptySchema) as Params;
   const query = (fields.query ?? emptySchema) as Query;
   const headers = (fields.headers ?? emptySchema) as Headers;
-  const body = (fields.body ?? noBody) as BodyReader<Body>;
+  const body = (fields.body ?? noBodyReader) as BodyReader<Body>;
   const headerNames = Object.keys(headers.shape);
   const readers = {
-    params: paramsReader(params),
-    query: queryReader(query),
-    headers: headersReader(headers, { takesIdempotencyKey: isWrite }),
+    params: createParamsReader(params),
+    query: createQueryReader(query),
+    headers: createHeadersReader(headers, { takesIdempotencyKey: isWrite }),
   };
   const run = async (ctx: Exchange, context: GatewayContext): Promise<void> => {
     if (retryHint !== undefined) ctx.state.retryHint = retryHint;
@@ -125,13 +135,13 @@ function withAdmission(
   { permission, isWrite }: Omit<Route, 'run'>,
   run: Route['run'],
 ): Route['run'] {
-  const requiredPermission = upfrontNeeds[permission];
+  const requiredPermission = precheckedPermissions[permission];
   const runWithLimit: Route['run'] = isWrite
     ? (ctx, context) => context.limiter.run(ctx, () => run(ctx, context))
     : run;
-  return (ctx, shared) => {
-    const context = permission === 'public' ? shared : identifyCaller(ctx, shared);
-    ctx.state.endsAtMs = arrivedAtMs(ctx.req) + readDeadlineMs(ctx);
+  return (ctx, gatewayContext) => {
+    const context = permission === 'public' ? gatewayContext : identifyCaller(ctx, gatewayContext);
+    ctx.state.endsAtMs = getArrivalTimeMs(ctx.req) + readDeadlineMs(ctx);
     if (requiredPermission === undefined) return runWithLimit(ctx, context);
     const accessCheck = confirmAccess(context, caller =>
       caller.authorize(requiredPermission, requireTimeLeftMs(ctx)),

@@ -10,7 +10,7 @@ import { formatChallenge } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkHostAndOrigin, setSecurityHeaders } from './guards/origin-check.ts';
-import { arrivedAtMs } from './guards/request-scheduler.ts';
+import { getArrivalTimeMs } from './guards/request-scheduler.ts';
 import type { GatewayState } from './request-state.ts';
 
 const retryAfterSeconds = 1;
@@ -32,7 +32,7 @@ export async function serveRequest(
   // The ID links the response to the gateway's log.
   ctx.state.requestId = randomUUID();
   ctx.set('X-Request-Id', ctx.state.requestId);
-  const recordDuration = context.metrics.begin(arrivedAtMs(ctx.req));
+  const recordDuration = context.metrics.begin(getArrivalTimeMs(ctx.req));
   try {
     // DNS rebinding gains nothing once every request needs a token.
     checkHostAndOrigin(ctx, context.securityMode === 'require' ? 'any' : context.allowedHosts);
@@ -52,8 +52,8 @@ function toProblem(error: unknown, { requestId: request, retryHint }: GatewaySta
   }
   if (error instanceof ClusterError) {
     const { code, message: detail, outcome, batchId: batch } = error;
-    const useRouteHint = outcome === 'unknown' && retryHint !== undefined;
-    const hint = useRouteHint ? retryHint : clusterErrors[code].hint;
+    const shouldUseRouteHint = outcome === 'unknown' && retryHint !== undefined;
+    const hint = shouldUseRouteHint ? retryHint : clusterErrors[code].hint;
     return {
       ...createProblem({ code, detail, hint, request, outcome, batch }),
       ...oldestRevisionField(error),

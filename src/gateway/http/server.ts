@@ -5,7 +5,7 @@ import { createProblem } from '../../api/core/problem.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import { handleFramingErrors } from './guards/framing-errors.ts';
 import { securityHeaders } from './guards/origin-check.ts';
-import { type LastResponses, orderPipelined } from './guards/pipelining.ts';
+import { type LastResponses, orderPipelinedRequests } from './guards/pipelining.ts';
 import { scheduleRequests } from './guards/request-scheduler.ts';
 
 export type HttpLimits = {
@@ -26,7 +26,7 @@ export const defaultHttpLimits: HttpLimits = {
 };
 
 /** This many connections over the limit get a 503. Further ones are dropped without a response. */
-const spareConnections = 64;
+const overflowConnectionsMax = 64;
 const closeGraceMs = 1000;
 const retryAfterSeconds = 1;
 /**
@@ -50,20 +50,20 @@ export function createHttpServer(
     connectionsCheckingInterval: Math.ceil(limits.headersTimeoutMs / checksPerTimeout),
   });
   const lastResponses: LastResponses = new WeakMap();
-  const schedule = scheduleRequests(server, (request, response) => {
+  const scheduledListener = scheduleRequests(server, (request, response) => {
     if (rejectedSockets.has(request.socket)) rejectConnection(response, limits.connectionsMax);
     else handle(request, response);
   });
-  server.on('request', orderPipelined(lastResponses, schedule));
-  server.maxConnections = limits.connectionsMax + streams.max + spareConnections;
+  server.on('request', orderPipelinedRequests(lastResponses, scheduledListener));
+  server.maxConnections = limits.connectionsMax + streams.max + overflowConnectionsMax;
   server.timeout = limits.idleTimeoutMs;
-  let openCount = 0;
+  let connectionCount = 0;
   server.on('connection', socket => {
-    openCount += 1;
+    connectionCount += 1;
     socket.once('close', () => {
-      openCount -= 1;
+      connectionCount -= 1;
     });
-    if (openCount - streams.count <= limits.connectionsMax) return;
+    if (connectionCount - streams.count <= limits.connectionsMax) return;
     rejectedSockets.add(socket);
     const timer = setTimeout(() => socket.destroy(), closeGraceMs);
     socket.once('close', () => clearTimeout(timer));

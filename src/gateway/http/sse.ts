@@ -10,13 +10,13 @@ import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { SseResponse } from './sse-response.ts';
 
-const retryMs = 1000;
+const reconnectDelayMs = 1000;
 const leaderCheckTimeoutMs = 1000;
 /**
  * Keep-alive interval of event streams. It is well below the idle timeout of common proxies (60 s
  * in nginx).
  */
-export const pingMs = 10_000;
+export const pingIntervalMs = 10_000;
 /** Without X-Accel-Buffering, nginx holds a response back until its buffer is full. */
 export const streamHeaders = { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' } as const;
 
@@ -54,13 +54,15 @@ export async function streamEvents<Name extends WatchName>(
     res.end();
     return reader;
   }
-  reader.write(`retry:${retryMs}\n\n${formatEvent('start', after, { after })}${initialEvents}`);
+  reader.write(
+    `retry:${reconnectDelayMs}\n\n${formatEvent('start', after, { after })}${initialEvents}`,
+  );
   const pingTimer = setInterval(() => {
     if (sendsProgress) reader.write(formatProgress(reader.seen));
     else reader.ping();
     // This gateway may be cut off from the cluster, and its client may know another one.
     if (gatewayClient.leader === undefined) reader.write(`:${noLeaderComment}\n\n`);
-  }, pingMs);
+  }, pingIntervalMs);
   // The client may disconnect before `join` resolves.
   let unsubscribe: (() => void) | undefined;
   res.once('close', () => {
@@ -81,7 +83,7 @@ export async function streamEventsFrom<Name extends WatchName>(
 ): Promise<void> {
   // Check the caller's permission first. The servers also authorize the watch, but by then the HTTP
   // status and buffered events would have been sent.
-  await confirmAccess(context, caller => runProbe(caller, probe, deadlineMs));
+  await confirmAccess(context, caller => runAccessProbe(caller, probe, deadlineMs));
   context.streams.admit(ctx);
   const newestRevision = context.watches.newestRevision(
     context.client,
@@ -89,17 +91,17 @@ export async function streamEventsFrom<Name extends WatchName>(
     deadlineMs,
   );
   // A resuming client does not need the current revision, so it can reconnect without a leader.
-  const newestIfKnown = newestRevision.catch(() => undefined);
-  const after = seen ?? (await newestRevision);
-  const reader = await streamEvents(ctx, context, { ...stream, after });
-  endIfFutureRevision(reader, seen, await newestIfKnown);
+  const optionalNewestRevision = newestRevision.catch(() => undefined);
+  const startRevision = seen ?? (await newestRevision);
+  const reader = await streamEvents(ctx, context, { ...stream, after: startRevision });
+  endIfFutureRevision(reader, seen, await optionalNewestRevision);
 }
 
 /**
  * Runs the read that checks a caller's permission to watch. It prefers the leader, which has the
  * latest permissions, but falls back to another server so that streams can resume without a leader.
  */
-async function runProbe(
+async function runAccessProbe(
   caller: ClusterClient,
   probe: AccessProbe,
   timeoutMs: number,
@@ -118,9 +120,17 @@ async function runProbe(
  */
 function endIfFutureRevision(
   reader: SseResponse,
-  seen: number | undefined,
+  lastSeenRevision: number | undefined,
   newestRevision: number | undefined,
 ): void {
-  if (seen === undefined || newestRevision === undefined || seen <= newestRevision) return;
-  reader.end('future', `revision ${seen} does not exist yet; the latest is ${newestRevision}`);
+  if (
+    lastSeenRevision === undefined ||
+    newestRevision === undefined ||
+    lastSeenRevision <= newestRevision
+  )
+    return;
+  reader.end(
+    'future',
+    `revision ${lastSeenRevision} does not exist yet; the latest is ${newestRevision}`,
+  );
 }

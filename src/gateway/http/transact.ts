@@ -36,9 +36,9 @@ export async function sendTransaction(
   transaction: Transaction,
   { deadlineMs, idempotency }: WriteOptions,
 ): Promise<TransactResponse> {
-  const answer = await client.transact(transaction, { timeoutMs: deadlineMs, idempotency });
-  setWriteHeaders(ctx, answer);
-  return answer;
+  const response = await client.transact(transaction, { timeoutMs: deadlineMs, idempotency });
+  setWriteHeaders(ctx, response);
+  return response;
 }
 
 /** Sets the log position and idempotency headers. Clients pass the index as a read's `minIndex`. */
@@ -61,6 +61,9 @@ export async function runOperation<Op extends Operation['op']>(
   options: WriteOptions,
 ): Promise<AppliedTransaction & { readonly answer: ResultFor<Op> }> {
   const transaction = singleOperation(operation);
-  const applied = await transact(ctx, context, transaction, options);
-  return { answer: expectResult(operation.op, applied.answers[0]), ...applied };
+  const appliedTransaction = await transact(ctx, context, transaction, options);
+  return {
+    answer: expectResult(operation.op, appliedTransaction.answers[0]),
+    ...appliedTransaction,
+  };
 }

@@ -19,8 +19,8 @@ export async function addJobs(
   const transaction = singleOperation(toAddOperation(jobs));
   const { result, leader, term, index } = await sendTransaction(ctx, context, transaction, options);
   if (result.type === 'aborted') throw toAddError(result.reason, isSingle);
-  const added = toAddedJobs(jobs, expectAddResult(result.answers[0]));
-  return { added, index, term, leader };
+  const addedJobs = toAddedJobs(jobs, expectAddResult(result.answers[0]));
+  return { added: addedJobs, index, term, leader };
 }
 
 /** Builds the error, omitting the job's index if only one job was sent. */

@@ -2,15 +2,19 @@ import { z } from 'zod';
 import { integerParam, pageLimitParam } from '../../api/core/fields.ts';
 import { serializeJob, serializeParents, toJobSummary } from '../../api/jobs/job-body.ts';
 import {
+  existingJobIdSchema,
   formatJobCursor,
-  jobCursor,
-  jobId,
-  jobType,
-  milliseconds,
-  queueName,
-  workerName,
+  jobCursorSchema,
+  jobTypeSchema,
+  millisecondsSchema,
+  queueNameSchema,
+  workerNameSchema,
 } from '../../api/jobs/job-fields.ts';
-import { formatAllowedStates, jobNotFound, wrongState } from '../../api/jobs/job-problems.ts';
+import {
+  formatAllowedStates,
+  jobNotFoundProblem,
+  wrongStateProblem,
+} from '../../api/jobs/job-problems.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
@@ -26,16 +30,16 @@ import { runOperation } from '../http/transact.ts';
 import { addJobs } from './add-jobs.ts';
 import { jobsBody } from './parse-jobs.ts';
 
-const path = '/v1/jobs';
+const jobsPath = '/v1/jobs';
 const jobPath = '/v1/jobs/:id';
-const params = z.strictObject({ id: jobId });
-const state = z.enum(jobStates);
+const jobParamsSchema = z.strictObject({ id: existingJobIdSchema });
+const jobStateSchema = z.enum(jobStates);
 const waitMaxSeconds = 600;
-const firstPosition: JobCursor = { line: 0, place: 0 };
+const firstPageCursor: JobCursor = { line: 0, place: 0 };
 
-const addRoute = route({
+const addJobsRoute = route({
   method: 'post',
-  path,
+  path: jobsPath,
   permission: 'queues:submit',
   body: jobsBody,
   isWrite: true,
@@ -48,18 +52,18 @@ const addRoute = route({
   },
 });
 
-const listRoute = route({
+const listJobsRoute = route({
   method: 'get',
-  path,
+  path: jobsPath,
   permission: 'queues:read',
   query: z
     .strictObject({
-      queue: queueName.optional(),
-      state: state.optional(),
-      type: jobType.optional(),
-      worker: workerName.optional(),
+      queue: queueNameSchema.optional(),
+      state: jobStateSchema.optional(),
+      type: jobTypeSchema.optional(),
+      worker: workerNameSchema.optional(),
       limit: pageLimitParam(),
-      cursor: jobCursor.default(firstPosition),
+      cursor: jobCursorSchema.default(firstPageCursor),
       ...readOptionFields,
     })
     .superRefine(checkReadOptions),
@@ -73,11 +77,11 @@ const listRoute = route({
   },
 });
 
-const getRoute = route({
+const getJobRoute = route({
   method: 'get',
   path: jobPath,
   permission: 'queues:read',
-  params,
+  params: jobParamsSchema,
   query: z
     .strictObject({
       wait: integerParam({ min: 0, max: waitMaxSeconds }).default(0),
@@ -92,7 +96,7 @@ const getRoute = route({
       readOptions,
       deadlineMs,
     );
-    if (answer.found === undefined) throw jobNotFound(id);
+    if (answer.found === undefined) throw jobNotFoundProblem(id);
     setReadHeaders(ctx, view);
     ctx.type = 'application/json';
     ctx.body = serializeJob(answer.found);
@@ -100,11 +104,11 @@ const getRoute = route({
 });
 
 /** Returns the results of a job's parents, paginated if they are large. */
-const parents = route({
+const jobParentsRoute = route({
   method: 'get',
   path: `${jobPath}/after`,
   permission: 'queues:read',
-  params,
+  params: jobParamsSchema,
   query: z
     .strictObject({
       from: integerParam({ min: 0, max: parentsMax }).default(0),
@@ -118,7 +122,7 @@ const parents = route({
       readOptions,
       deadlineMs,
     );
-    if (answer.found === undefined) throw jobNotFound(id);
+    if (answer.found === undefined) throw jobNotFoundProblem(id);
     setReadHeaders(ctx, view);
     ctx.type = 'application/json';
     ctx.body = serializeParents(answer.found);
@@ -141,17 +145,17 @@ const jobActionRoute = (method: 'post' | 'delete', path: string, action: AdminAc
     method,
     path,
     permission: 'queues:manage',
-    params,
+    params: jobParamsSchema,
     isWrite: true,
     retryHint: "Check the job's state with GET /v1/jobs/{id}.",
     async handle(ctx, context, { params: { id }, ...options }) {
       const operation = { op: 'jobs.steer', action, ids: [id] } as const;
       const { answer, leader } = await runOperation(ctx, context, operation, options);
       const [{ type, state } = { type: 'notFound', state: undefined }] = answer.outcomes;
-      if (type === 'notFound') throw jobNotFound(id);
+      if (type === 'notFound') throw jobNotFoundProblem(id);
       // Cancelling is idempotent.
       if (type === 'unfit' && !(action === 'cancel' && state === 'cancelled')) {
-        throw wrongState(state, action);
+        throw wrongStateProblem(state, action);
       }
       ctx.body = { id, state, leader };
     },
@@ -160,9 +164,9 @@ const jobActionRoute = (method: 'post' | 'delete', path: string, action: AdminAc
 const bulkSchema = z
   .strictObject({
     action: z.enum(['retry', 'cancel', 'remove', 'promote']),
-    queue: queueName,
-    state,
-    olderThanMs: milliseconds(0).default(0),
+    queue: queueNameSchema,
+    state: jobStateSchema,
+    olderThanMs: millisecondsSchema(0).default(0),
     dryRun: z.boolean({ error: 'expected true or false' }).default(false),
   })
   .superRefine(({ action, state }, context) => {
@@ -172,19 +176,19 @@ const bulkSchema = z
   });
 type BulkRequest = z.output<typeof bulkSchema>;
 
-const bulkAction = route({
+const bulkActionRoute = route({
   method: 'post',
   path: '/v1/jobs/bulk',
   permission: 'queues:manage',
   body: jsonBody(bulkSchema, '{"action":"retry","queue":"mail","state":"dead"}'),
   retryHint: 'The request is safe to retry: jobs already processed have left the selected state.',
   async handle(ctx, context, { body, deadlineMs }) {
-    const disconnect = disconnectSignal(ctx, 0);
+    const clientGoneSignal = disconnectSignal(ctx, 0);
     const options = { deadlineMs, idempotency: undefined };
     let count = 0;
     for (
-      let from: JobCursor | undefined = firstPosition;
-      from !== undefined && !disconnect.aborted;
+      let from: JobCursor | undefined = firstPageCursor;
+      from !== undefined && !clientGoneSignal.aborted;
     ) {
       const chunk: ChunkResult = await processChunk(ctx, context, { ...body, from }, options).catch(
         error => {
@@ -220,11 +224,11 @@ async function processChunk(
 
 /** Routes to add, inspect, cancel, retry and promote jobs. */
 export const jobRoutes: readonly Route[] = [
-  addRoute,
-  listRoute,
-  bulkAction,
-  getRoute,
-  parents,
+  addJobsRoute,
+  listJobsRoute,
+  bulkActionRoute,
+  getJobRoute,
+  jobParentsRoute,
   jobActionRoute('delete', jobPath, 'cancel'),
   jobActionRoute('post', `${jobPath}/retry`, 'retry'),
   jobActionRoute('post', `${jobPath}/promote`, 'promote'),

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { jobId } from '../../api/jobs/job-fields.ts';
+import { existingJobIdSchema } from '../../api/jobs/job-fields.ts';
 import {
   appendLogSchema,
   requireLogged,
@@ -13,7 +13,7 @@ import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
 const path = '/v1/jobs/:id/logs';
-const params = z.strictObject({ id: jobId });
+const params = z.strictObject({ id: existingJobIdSchema });
 
 const appendRoute = route({
   method: 'post',

@@ -10,7 +10,7 @@ import { readBody } from '../http/request/read-body.ts';
 
 /** Newline-delimited JSON. It needs no CSRF check because HTML forms cannot send this type. */
 const ndjsonType = 'application/x-ndjson';
-const lineBreak = 0x0a;
+const newlineByte = 0x0a;
 
 /** The parsed values of a body, with the raw bytes of each. */
 type JsonValues = {
@@ -31,8 +31,8 @@ export const jobsBody: BodyReader<ParsedJobs> = {
     const isNdjson = getMediaType(ctx) === ndjsonType;
     if (!isNdjson) requireJson(ctx, formatCurlFlags('{"payload":{"hello":"world"}}'));
     const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
-    const parsed = isNdjson ? parseNdjson(bytes) : parseJsonValues(bytes);
-    return { value: parseJobs(parsed), bytes };
+    const jsonValues = isNdjson ? parseNdjson(bytes) : parseJsonValues(bytes);
+    return { value: parseJobs(jsonValues), bytes };
   },
 };
 
@@ -45,10 +45,10 @@ function parseJsonValues(body: Uint8Array): JsonValues {
 
 function parseNdjson(body: Uint8Array): JsonValues {
   const values: unknown[] = [];
-  const texts: Uint8Array[] = [];
+  const rawValues: Uint8Array[] = [];
   let lineNumber = 0;
   for (let start = 0; start < body.length; ) {
-    const end = body.indexOf(lineBreak, start);
+    const end = body.indexOf(newlineByte, start);
     const line = trimJson(body.subarray(start, end < 0 ? body.length : end));
     start = end < 0 ? body.length : end + 1;
     lineNumber += 1;
@@ -56,9 +56,9 @@ function parseNdjson(body: Uint8Array): JsonValues {
     if (line.length === 0) continue;
     const { value, bytes } = parseLine(line, lineNumber);
     values.push(value);
-    texts.push(bytes);
+    rawValues.push(bytes);
   }
-  return { values, texts, isSingle: false };
+  return { values, texts: rawValues, isSingle: false };
 }
 
 function parseLine(line: Uint8Array, lineNumber: number) {
@@ -71,8 +71,8 @@ function parseLine(line: Uint8Array, lineNumber: number) {
 }
 
 function parseJobs({ values, texts, isSingle }: JsonValues): ParsedJobs {
-  const payloadAt = (index: number) => (limit: JsonSizeLimit) =>
-    extractRawMember(texts[index] ?? noBytes, 'payload', limit);
-  return { jobs: parseNewJobs(values, payloadAt, { isSingle }), isSingle };
+  const createPayloadReader = (index: number) => (limit: JsonSizeLimit) =>
+    extractRawMember(texts[index] ?? emptyBytes, 'payload', limit);
+  return { jobs: parseNewJobs(values, createPayloadReader, { isSingle }), isSingle };
 }
-const noBytes = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { booleanParam, integerParam } from '../../api/core/fields.ts';
 import { serializeDetailedJobEvent } from '../../api/jobs/job-events.ts';
-import { jobId, queueName } from '../../api/jobs/job-fields.ts';
+import { existingJobIdSchema, queueNameSchema } from '../../api/jobs/job-fields.ts';
 import {
   queueSettingsSchema,
   toConfigureOperation,
@@ -21,14 +21,14 @@ import type { WatchSubject } from '../watch/shared-watch.ts';
 
 type QueueActivity = ServerDescription['queues'][number];
 
-const revision = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
-const query = z.strictObject(readOptionFields).superRefine(checkReadOptions);
+const revisionSchema = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
+const readOptionsSchema = z.strictObject(readOptionFields).superRefine(checkReadOptions);
 
-const queues = route({
+const listQueuesRoute = route({
   method: 'get',
   path: '/v1/queues',
   permission: 'queues:read',
-  query,
+  query: readOptionsSchema,
   async handle(ctx, { client, gatewayClient }, { query, deadlineMs }) {
     const allQueuesQuery = { queue: undefined };
     const { answer, view } = await client.query('jobs.queues', allQueuesQuery, query, deadlineMs);
@@ -62,11 +62,11 @@ function toActivityBody(activity: QueueActivity | undefined) {
   };
 }
 
-const workers = route({
+const listWorkersRoute = route({
   method: 'get',
   path: '/v1/workers',
   permission: 'queues:read',
-  query,
+  query: readOptionsSchema,
   async handle(ctx, { client, claims }, { query, deadlineMs }) {
     const { answer, view } = await client.query('jobs.workers', {}, query, deadlineMs);
     setReadHeaders(ctx, view);
@@ -75,15 +75,15 @@ const workers = route({
   },
 });
 
-const params = z.strictObject({ queue: queueName });
+const queueParamsSchema = z.strictObject({ queue: queueNameSchema });
 
 /** Queues exist implicitly, so an unused name returns an empty queue. */
-const showQueue = route({
+const getQueueRoute = route({
   method: 'get',
   path: '/v1/queues/:queue',
   permission: 'queues:read',
-  params,
-  query,
+  params: queueParamsSchema,
+  query: readOptionsSchema,
   async handle(ctx, { client }, { params: { queue }, query, deadlineMs }) {
     const { answer, view } = await client.query('jobs.queues', { queue }, query, deadlineMs);
     setReadHeaders(ctx, view);
@@ -91,11 +91,11 @@ const showQueue = route({
   },
 });
 
-const configureRoute = route({
+const configureQueueRoute = route({
   method: 'patch',
   path: '/v1/queues/:queue',
   permission: 'queues:manage',
-  params,
+  params: queueParamsSchema,
   body: jsonBody(queueSettingsSchema, '{"paused":true}'),
   isWrite: true,
   retryHint: 'The request is safe to retry: applying the same settings twice has no effect.',
@@ -111,30 +111,30 @@ const configureRoute = route({
 });
 
 /** Streams job state changes as server-sent events. */
-const eventsRoute = route({
+const jobEventsRoute = route({
   method: 'get',
   path: '/v1/jobs/events',
   permission: 'queues:read',
   query: z.strictObject({
-    queue: queueName.optional(),
-    id: jobId.optional(),
-    after: revision.optional(),
+    queue: queueNameSchema.optional(),
+    id: existingJobIdSchema.optional(),
+    after: revisionSchema.optional(),
     details: booleanParam().default(false),
   }),
-  headers: z.strictObject({ 'Last-Event-ID': revision.optional() }),
+  headers: z.strictObject({ 'Last-Event-ID': revisionSchema.optional() }),
   async handle(ctx, context, { query: { queue, id, after, details }, headers, deadlineMs }) {
     // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
-    const lastSeen = headers['Last-Event-ID'] ?? after;
+    const lastSeenRevision = headers['Last-Event-ID'] ?? after;
     const filter = { queue, state: undefined, type: undefined, worker: undefined };
-    const firstJob = { ...filter, limit: 1, from: { line: 0, place: 0 } };
+    const firstJobQuery = { ...filter, limit: 1, from: { line: 0, place: 0 } };
     const probe: AccessProbe = (caller, ...options) =>
-      caller.query('jobs.list', firstJob, ...options);
+      caller.query('jobs.list', firstJobQuery, ...options);
     const stream = <Name extends WatchName>(subject: WatchSubject<Name>): Promise<void> =>
       streamEventsFrom(
         ctx,
         context,
         { subject, probe, sendsProgress: false },
-        { seen: lastSeen, deadlineMs },
+        { seen: lastSeenRevision, deadlineMs },
       );
     await (details
       ? stream({
@@ -151,9 +151,9 @@ const eventsRoute = route({
  * `/v1/jobs/:id` would also match `/v1/jobs/events`.
  */
 export const jobQueueRoutes: readonly Route[] = [
-  queues,
-  showQueue,
-  configureRoute,
-  workers,
-  eventsRoute,
+  listQueuesRoute,
+  getQueueRoute,
+  configureQueueRoute,
+  listWorkersRoute,
+  jobEventsRoute,
 ];

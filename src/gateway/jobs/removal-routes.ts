@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { deduplicationId } from '../../api/jobs/deduplication.ts';
-import { jobId, queueName } from '../../api/jobs/job-fields.ts';
+import { existingJobIdSchema, queueNameSchema } from '../../api/jobs/job-fields.ts';
 import {
   cleanSchema,
   requireRemoved,
@@ -15,7 +15,7 @@ const removeRoute = route({
   method: 'post',
   path: '/v1/jobs/:id/remove',
   permission: 'queues:manage',
-  params: z.strictObject({ id: jobId }),
+  params: z.strictObject({ id: existingJobIdSchema }),
   isWrite: true,
   retryHint: 'Retry the request. A 404 means that the job is already removed.',
   async handle(ctx, context, { params: { id }, ...options }) {
@@ -29,7 +29,7 @@ const cleanRoute = route({
   method: 'post',
   path: '/v1/queues/:queue/clean',
   permission: 'queues:manage',
-  params: z.strictObject({ queue: queueName }),
+  params: z.strictObject({ queue: queueNameSchema }),
   body: jsonBody(cleanSchema, '{"state":"done","olderThanMs":3600000}'),
   isWrite: true,
   retryHint: 'Without an Idempotency-Key, a retry can remove up to "limit" further jobs.',
@@ -44,7 +44,7 @@ const releaseRoute = route({
   method: 'delete',
   path: '/v1/queues/:queue/deduplication/:id',
   permission: 'queues:manage',
-  params: z.strictObject({ queue: queueName, id: deduplicationId }),
+  params: z.strictObject({ queue: queueNameSchema, id: deduplicationId }),
   isWrite: true,
   retryHint: 'The request is safe to retry.',
   async handle(ctx, context, { params, ...options }) {

@@ -1,24 +1,28 @@
 import { z } from 'zod';
 import { pageLimitParam } from '../../api/core/fields.ts';
-import { queueName } from '../../api/jobs/job-fields.ts';
+import { queueNameSchema } from '../../api/jobs/job-fields.ts';
 import { scheduleNotFound } from '../../api/jobs/job-problems.ts';
 import { serializeSchedule } from '../../api/jobs/schedule-body.ts';
-import { scheduleName, scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts';
+import {
+  scheduleNameSchema,
+  scheduleSchema,
+  toPutSchedule,
+} from '../../api/jobs/schedule-fields.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
-const path = '/v1/schedules';
-const schedulePath = `${path}/:id`;
-const params = z.strictObject({ id: scheduleName });
+const schedulesPath = '/v1/schedules';
+const schedulePath = `${schedulesPath}/:id`;
+const scheduleParamsSchema = z.strictObject({ id: scheduleNameSchema });
 
-const putRoute = route({
+const putScheduleRoute = route({
   method: 'put',
   path: schedulePath,
   permission: 'queues:manage',
-  params,
+  params: scheduleParamsSchema,
   body: jsonBody(scheduleSchema, '{"cron":"0 8 * * *","payload":{"report":"daily"}}', {
     isLarge: true,
   }),
@@ -32,11 +36,11 @@ const putRoute = route({
   },
 });
 
-const getRoute = route({
+const getScheduleRoute = route({
   method: 'get',
   path: schedulePath,
   permission: 'queues:read',
-  params,
+  params: scheduleParamsSchema,
   query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
   async handle(ctx, { client }, { params: { id }, query, deadlineMs }) {
     const { answer, view } = await client.query('schedules.get', { id }, query, deadlineMs);
@@ -47,14 +51,14 @@ const getRoute = route({
   },
 });
 
-const listRoute = route({
+const listSchedulesRoute = route({
   method: 'get',
-  path,
+  path: schedulesPath,
   permission: 'queues:read',
   query: z
     .strictObject({
-      queue: queueName.optional(),
-      start: scheduleName.optional(),
+      queue: queueNameSchema.optional(),
+      start: scheduleNameSchema.optional(),
       limit: pageLimitParam(),
       ...readOptionFields,
     })
@@ -72,11 +76,11 @@ const listRoute = route({
   },
 });
 
-const removeRoute = route({
+const removeScheduleRoute = route({
   method: 'delete',
   path: schedulePath,
   permission: 'queues:manage',
-  params,
+  params: scheduleParamsSchema,
   isWrite: true,
   retryHint: 'Retry the request. A 404 means that the schedule is already deleted.',
   async handle(ctx, context, { params: { id }, ...options }) {
@@ -88,4 +92,9 @@ const removeRoute = route({
 });
 
 /** Routes for schedules, which create recurring jobs. */
-export const scheduleRoutes: readonly Route[] = [putRoute, listRoute, getRoute, removeRoute];
+export const scheduleRoutes: readonly Route[] = [
+  putScheduleRoute,
+  listSchedulesRoute,
+  getScheduleRoute,
+  removeScheduleRoute,
+];

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { booleanParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { extractRawMember } from '../../api/core/raw-json.ts';
-import { anyJson, boundedName } from '../../api/jobs/job-fields.ts';
+import { anyJsonSchema, boundedNameSchema } from '../../api/jobs/job-fields.ts';
 import { parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
@@ -15,25 +15,31 @@ import { addJobs } from './add-jobs.ts';
 
 /* `/submit` accepts a command with an ID at any server and stores it as a job. */
 
-const submittedQueue = 'submitted';
-const id = z.union([z.int().min(0), boundedName(customIdMaxBytes)], {
+const submitQueueName = 'submitted';
+const commandIdSchema = z.union([z.int().min(0), boundedNameSchema(customIdMaxBytes)], {
   error: `expected a non-negative integer, or a string of 1 to ${customIdMaxBytes} bytes`,
 });
-const command = anyJson.refine(value => value !== undefined, { error: 'expected any JSON value' });
+const commandSchema = anyJsonSchema.refine(value => value !== undefined, {
+  error: 'expected any JSON value',
+});
 
-const submit = route({
+const submitRoute = route({
   method: 'post',
   path: '/submit',
   permission: 'queues:submit',
   headers: z.strictObject({ 'X-No-Forward': booleanParam().optional() }),
-  body: jsonBody(z.strictObject({ id, command }), '{"id":1,"command":"SET x 1"}', {
-    isLarge: true,
-  }),
+  body: jsonBody(
+    z.strictObject({ id: commandIdSchema, command: commandSchema }),
+    '{"id":1,"command":"SET x 1"}',
+    {
+      isLarge: true,
+    },
+  ),
   isWrite: true,
   retryHint: 'The request is safe to retry: commands are deduplicated by ID.',
   async handle(ctx, context, { headers, body, bytes, ...options }) {
     if (headers['X-No-Forward'] === true) await requireLeader(context, options.deadlineMs);
-    const job = { queue: submittedQueue, id: String(body.id), payload: body.command };
+    const job = { queue: submitQueueName, id: String(body.id), payload: body.command };
     const jobs = parseNewJobs(
       [job],
       () => limit => extractRawMember(bytes, 'command', { ...limit, fieldName: '"command"' }),
@@ -50,14 +56,14 @@ async function requireLeader(context: GatewayContext, timeoutMs: number): Promis
   const { gatewayClient: client, ownServer } = context;
   const leader = await findLeader(client, ownServer, timeoutMs);
   if (leader !== undefined && leader === ownServer) return;
-  const gateway =
+  const leaderUrl =
     leader === undefined ? undefined : await findGatewayUrl(client, leader, timeoutMs);
   const detail =
-    leader === undefined ? 'no leader is known' : `the leader is ${leader} at ${gateway}`;
+    leader === undefined ? 'no leader is known' : `the leader is ${leader} at ${leaderUrl}`;
   const hint = 'Send the request to the leader, or omit X-No-Forward to have it forwarded.';
   throw new RequestProblem('notLeader', `Not a leader; ${detail}`, hint, {
     ...(leader === undefined ? {} : { leader }),
-    ...(gateway === undefined ? {} : { leader_address: gateway }),
+    ...(leaderUrl === undefined ? {} : { leader_address: leaderUrl }),
   });
 }
 
@@ -87,7 +93,7 @@ async function findGatewayUrl(
 }
 
 /** Reports the responding server and the current leader. */
-const hello = route({
+const helloRoute = route({
   method: 'get',
   path: '/hello',
   permission: 'authenticated',
@@ -98,4 +104,4 @@ const hello = route({
   },
 });
 
-export const submitRoutes: readonly Route[] = [submit, hello];
+export const submitRoutes: readonly Route[] = [submitRoute, helloRoute];

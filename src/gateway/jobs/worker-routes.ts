@@ -2,14 +2,14 @@ import { z } from 'zod';
 import { extractRawMember } from '../../api/core/raw-json.ts';
 import { serializeClaimedJob } from '../../api/jobs/job-body.ts';
 import {
-  claimMax,
-  jobId,
-  milliseconds,
-  queueName,
-  jobToken as token,
-  workerName,
+  claimMaxSchema,
+  existingJobIdSchema,
+  millisecondsSchema,
+  queueNameSchema,
+  jobTokenSchema as token,
+  workerNameSchema,
 } from '../../api/jobs/job-fields.ts';
-import { jobNotFound, staleJobToken } from '../../api/jobs/job-problems.ts';
+import { jobNotFoundProblem, staleTokenProblem } from '../../api/jobs/job-problems.ts';
 import {
   type SettleRequest,
   settleRequestSchema,
@@ -33,22 +33,22 @@ import { runOperation } from '../http/transact.ts';
 
 const waitMaxMs = 60_000;
 /** Read options that send a query to the leader, because a follower may have stale job claims. */
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 
 const claimSchema = z.strictObject({
-  worker: workerName,
+  worker: workerNameSchema,
   queues: z
-    .array(queueName)
+    .array(queueNameSchema)
     .min(1, { error: 'which is empty: specify at least one queue' })
     .max(queuesPerClaimMax)
     .default(['default']),
-  max: claimMax.default(1),
-  leaseMs: milliseconds(1).optional(),
-  waitMs: milliseconds(0, waitMaxMs).default(0),
+  max: claimMaxSchema.default(1),
+  leaseMs: millisecondsSchema(1).optional(),
+  waitMs: millisecondsSchema(0, waitMaxMs).default(0),
 });
 
 /** Long-polls for jobs. Returns an empty list if none is available within `waitMs`. */
-const claim = route({
+const claimJobsRoute = route({
   method: 'post',
   path: '/v1/jobs/claim',
   permission: 'queues:work',
@@ -72,19 +72,19 @@ function releaseOnDisconnect({ res }: Exchange, claims: JobClaims, claim: Claim)
   else res.once('close', release);
 }
 
-type Outcome = Extract<OperationResult, { readonly op: 'jobs.settle' }>['outcomes'][number];
+type SettleOutcome = Extract<OperationResult, { readonly op: 'jobs.settle' }>['outcomes'][number];
 
 const rawFieldReader =
   (text: Uint8Array, prefix = '') =>
   (name: string, maxBytes: number): ByteString | undefined =>
     extractRawMember(text, name, { maxBytes, fieldName: `"${prefix}${name}"` });
 
-const settleRoute = (action: WorkerAction, retryHint: string): Route =>
+const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
   route({
     method: 'post',
     path: `/v1/jobs/:id/${action}`,
     permission: 'queues:work',
-    params: z.strictObject({ id: jobId }),
+    params: z.strictObject({ id: existingJobIdSchema }),
     body: jsonBody<z.ZodType>(settleSchemas[action], '{"token":9}', { isLarge: true }),
     isWrite: true,
     retryHint,
@@ -95,18 +95,19 @@ const settleRoute = (action: WorkerAction, retryHint: string): Route =>
         words: [toSettleInput(request, rawFieldReader(bytes))],
       } as const;
       const { answer, leader } = await runOperation(ctx, context, operation, options);
-      const [{ type, state } = unknownJob] = answer.outcomes;
-      if (type === 'notFound') throw jobNotFound(id);
+      const [{ type, state } = notFoundOutcome] = answer.outcomes;
+      if (type === 'notFound') throw jobNotFoundProblem(id);
       const isCancelled = type === 'cancelled';
       const isHeartbeat = action === 'heartbeat';
-      if (type === 'stale' || (isCancelled && !isHeartbeat)) throw staleJobToken(id, isCancelled);
+      if (type === 'stale' || (isCancelled && !isHeartbeat))
+        throw staleTokenProblem(id, isCancelled);
       ctx.body = { id, state, ...(isHeartbeat ? { cancelled: isCancelled } : {}), leader };
     },
   });
-const unknownJob: Outcome = { type: 'notFound', state: undefined };
+const notFoundOutcome: SettleOutcome = { type: 'notFound', state: undefined };
 
 /** Completes, fails, releases or heartbeats a batch of jobs, with a separate result for each. */
-const settle = route({
+const settleJobsRoute = route({
   method: 'post',
   path: '/v1/jobs/settle',
   permission: 'queues:work',
@@ -118,9 +119,9 @@ const settle = route({
   isWrite: true,
   retryHint: 'The request is safe to retry: accepted actions return their original result.',
   async handle(ctx, context, { body: { jobs }, bytes, ...options }) {
-    const texts = splitJsonArray(findJsonMember(bytes, 'jobs') ?? bytes);
+    const rawRequests = splitJsonArray(findJsonMember(bytes, 'jobs') ?? bytes);
     const requests = jobs.map((request, index) =>
-      toSettleInput(request, rawFieldReader(texts[index] ?? bytes, `jobs.${index}.`)),
+      toSettleInput(request, rawFieldReader(rawRequests[index] ?? bytes, `jobs.${index}.`)),
     );
     const { answer, leader } = await runOperation(
       ctx,
@@ -136,14 +137,14 @@ const settle = route({
 });
 
 /** Checks whether a worker still holds its jobs, without writing to the log. */
-const checkHeld = route({
+const checkHeldJobsRoute = route({
   method: 'post',
   path: '/v1/jobs/held',
   permission: 'queues:read',
   body: jsonBody(
     z.strictObject({
       jobs: z
-        .array(z.strictObject({ id: jobId, token }))
+        .array(z.strictObject({ id: existingJobIdSchema, token }))
         .min(1)
         .max(jobsPerClaimMax),
     }),
@@ -151,13 +152,18 @@ const checkHeld = route({
     { isLarge: true },
   ),
   async handle(ctx, { client }, { body: { jobs }, deadlineMs }) {
-    const { answer, view } = await client.query('jobs.held', { jobs }, leaseRead, deadlineMs);
+    const { answer, view } = await client.query(
+      'jobs.held',
+      { jobs },
+      leaseReadOptions,
+      deadlineMs,
+    );
     setReadHeaders(ctx, view);
     ctx.body = { jobs: jobs.map(({ id }, index) => ({ id, standing: answer.standings[index] })) };
   },
 });
 
-const toSettleResult = (id: string | undefined, { type, state }: Outcome) => ({
+const toSettleResult = (id: string | undefined, { type, state }: SettleOutcome) => ({
   id,
   accepted: type === 'accepted',
   cancelled: type === 'cancelled',
@@ -167,11 +173,17 @@ const toSettleResult = (id: string | undefined, { type, state }: Outcome) => ({
 
 /** Routes that workers use to claim jobs and report their results. */
 export const jobWorkRoutes: readonly Route[] = [
-  claim,
-  settle,
-  checkHeld,
-  settleRoute('heartbeat', 'The heartbeat is safe to retry.'),
-  settleRoute('complete', 'The request is safe to retry: the same result is recorded only once.'),
-  settleRoute('fail', 'The request is safe to retry: the same failure is counted only once.'),
-  settleRoute('release', 'The request is safe to retry: the job is released only once.'),
+  claimJobsRoute,
+  settleJobsRoute,
+  checkHeldJobsRoute,
+  createJobActionRoute('heartbeat', 'The heartbeat is safe to retry.'),
+  createJobActionRoute(
+    'complete',
+    'The request is safe to retry: the same result is recorded only once.',
+  ),
+  createJobActionRoute(
+    'fail',
+    'The request is safe to retry: the same failure is counted only once.',
+  ),
+  createJobActionRoute('release', 'The request is safe to retry: the job is released only once.'),
 ];

@@ -13,7 +13,7 @@ const limitMax = 10_000;
  */
 const batchIdMaxLength = 64;
 
-const readEntries = route({
+const readEntriesRoute = route({
   method: 'get',
   path: '/v1/entries',
   permission: 'journal:read',
@@ -38,9 +38,9 @@ function serializePage(page: JournalPage, from: number, isLocal: boolean): strin
   const entries = page.entries.map(
     ({ seq, term, data }) => `{"seq":${seq},"term":${term},"data":${decodeUtf8Bytes(data)}}`,
   );
-  const last = page.entries.at(-1)?.seq ?? from - 1;
-  const next = last < page.lastSeq ? last + 1 : null;
-  const view = isLocal
+  const lastPageSeq = page.entries.at(-1)?.seq ?? from - 1;
+  const nextSeq = lastPageSeq < page.lastSeq ? lastPageSeq + 1 : null;
+  const viewField = isLocal
     ? `,"view":${JSON.stringify({
         server: page.server,
         applied: page.appliedIndex,
@@ -48,11 +48,11 @@ function serializePage(page: JournalPage, from: number, isLocal: boolean): strin
         behind: Math.max(0, page.knownCommitIndex - page.appliedIndex),
       })}`
     : '';
-  const firstKept = `"first_kept":${page.firstKept}`;
-  return `{"entries":[${entries.join(',')}],"next":${next},"last":${page.lastSeq},${firstKept}${view}}`;
+  const firstKeptField = `"first_kept":${page.firstKept}`;
+  return `{"entries":[${entries.join(',')}],"next":${nextSeq},"last":${page.lastSeq},${firstKeptField}${viewField}}`;
 }
 
-const readBatch = route({
+const batchStatusRoute = route({
   method: 'get',
   path: '/v1/batches/:uuid',
   permission: 'journal:read',
@@ -83,4 +83,4 @@ const readBatch = route({
 });
 
 /** Routes to read journal entries and to check whether a batch committed. */
-export const entriesRoutes: readonly Route[] = [readEntries, readBatch];
+export const entriesRoutes: readonly Route[] = [readEntriesRoute, batchStatusRoute];

@@ -1,15 +1,15 @@
 import { randomUUID } from 'node:crypto';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import {
-  type Batch,
   type BodyReader,
+  type EntryBatch,
   objectArrayBody,
   singleObjectBody,
 } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
-const putRoute = (path: string, body: BodyReader<Batch>): Route =>
+const createPutRoute = (path: string, body: BodyReader<EntryBatch>): Route =>
   route({
     method: 'post',
     path,
@@ -23,13 +23,13 @@ const putRoute = (path: string, body: BodyReader<Batch>): Route =>
       const { count, data, wasRepaired } = request.body;
       const batchId = randomUUID();
       const operation = { op: 'journal.append', batchId, count, data } as const;
-      const applied = await runOperation(ctx, context, operation, request).catch(
+      const appliedTransaction = await runOperation(ctx, context, operation, request).catch(
         (error: unknown) => {
           throw attachBatchId(error, batchId);
         },
       );
       if (wasRepaired) ctx.set('Warning', '299 - "trailing commas were removed"');
-      const { term, index, leader, answer } = applied;
+      const { term, index, leader, answer } = appliedTransaction;
       const { first, last, batchId: batch } = answer;
       ctx.body = {
         msg: 'Data entries have been acknowledged by the server: [ack].',
@@ -47,8 +47,8 @@ const putRoute = (path: string, body: BodyReader<Batch>): Route =>
 
 /** Routes that append one JSON object or a batch of them to the journal. */
 export const putRoutes: readonly Route[] = [
-  putRoute('/put_all', objectArrayBody),
-  putRoute('/put_key', singleObjectBody),
+  createPutRoute('/put_all', objectArrayBody),
+  createPutRoute('/put_key', singleObjectBody),
 ];
 
 /**

@@ -36,16 +36,16 @@ import { binaryBody } from '../http/request/bodies.ts';
 import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { type AppliedTransaction, transact } from '../http/transact.ts';
 
-const path = '/v1/kv/*key';
+const keyPath = '/v1/kv/*key';
 /** The key may contain slashes. */
-const params = z.strictObject({ key: keyField() });
-const writeParams = z.strictObject({ key: writableKeyField() });
+const keyParamsSchema = z.strictObject({ key: keyField() });
+const writeParamsSchema = z.strictObject({ key: writableKeyField() });
 
-const getKey = route({
+const getKeyRoute = route({
   method: 'get',
-  path,
+  path: keyPath,
   permission: 'keys:read',
-  params,
+  params: keyParamsSchema,
   query: z
     .strictObject({ ...readOptionFields, revision: revisionField().optional() })
     .superRefine(checkReadOptions),
@@ -91,11 +91,11 @@ const previousField = { prev: booleanParam().default(false) };
 const toPrevField = (isRequested: boolean, previous: Item | undefined): object =>
   isRequested ? { prev: previous === undefined ? null : toItemBody(previous) } : {};
 
-const putKey = route({
+const putKeyRoute = route({
   method: 'put',
-  path,
+  path: keyPath,
   permission: 'keys:write',
-  params: writeParams,
+  params: writeParamsSchema,
   query: z
     .strictObject({
       ttl: secondsParam().optional(),
@@ -117,8 +117,21 @@ const putKey = route({
     const { ttl: ttlMs, lease, prev: wantsPrevious } = query;
     const value = toByteString(body);
     const type = readContentType(ctx);
-    const put: Operation = { op: 'keys.put', key, value, type, ttlMs, lease, wantsPrevious };
-    const { answers, leader } = await write(ctx, context, { key, headers, options: request }, put);
+    const putOperation: Operation = {
+      op: 'keys.put',
+      key,
+      value,
+      type,
+      ttlMs,
+      lease,
+      wantsPrevious,
+    };
+    const { answers, leader } = await writeConditionally(
+      ctx,
+      context,
+      { key, headers, options: request },
+      putOperation,
+    );
     const { item, revision, previous } = expectResult('keys.put', answers.at(-1));
     ctx.status = item.version === 1 ? 201 : 200;
     ctx.set('ETag', formatEtag(item.modRevision));
@@ -135,22 +148,22 @@ const putKey = route({
   },
 });
 
-const deleteKey = route({
+const deleteKeyRoute = route({
   method: 'delete',
-  path,
+  path: keyPath,
   permission: 'keys:write',
-  params,
+  params: keyParamsSchema,
   query: z.strictObject(previousField),
   headers: writeHeaders,
   isWrite: true,
   retryHint: 'Read the key to check, or retry with If-Match to protect newer writes.',
-  async handle(ctx, context, { params: { key }, query, headers, ...sending }) {
+  async handle(ctx, context, { params: { key }, query, headers, ...writeOptions }) {
     const wantsPrevious = query.prev;
     const operation = { op: 'keys.delete', ...singleKeyRange(key), wantsPrevious } as const;
-    const { answers, leader } = await write(
+    const { answers, leader } = await writeConditionally(
       ctx,
       context,
-      { key, headers, options: sending },
+      { key, headers, options: writeOptions },
       operation,
     );
     const { deleted, revision, previous } = expectResult('keys.delete', answers.at(-1));
@@ -159,23 +172,23 @@ const deleteKey = route({
   },
 });
 
-const incrementKey = route({
+const incrementKeyRoute = route({
   method: 'post',
-  path: `${path}/incr`,
+  path: `${keyPath}/incr`,
   permission: 'keys:write',
-  params: writeParams,
+  params: writeParamsSchema,
   query: z.strictObject({
     by: integerParam({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER }).default(1),
   }),
   headers: writeHeaders,
   isWrite: true,
   retryHint: 'Read the key before retrying, or use If-Match; otherwise it may increment twice.',
-  async handle(ctx, context, { params: { key }, query: { by }, headers, ...sending }) {
+  async handle(ctx, context, { params: { key }, query: { by }, headers, ...writeOptions }) {
     const operation = { op: 'keys.add', key, by } as const;
-    const { answers, leader } = await write(
+    const { answers, leader } = await writeConditionally(
       ctx,
       context,
-      { key, headers, options: sending },
+      { key, headers, options: writeOptions },
       operation,
     );
     const { item, revision } = expectResult('keys.add', answers.at(-1));
@@ -186,7 +199,12 @@ const incrementKey = route({
 });
 
 /** Routes to get, put, delete and increment a single key. */
-export const keyRoutes: readonly Route[] = [getKey, putKey, deleteKey, incrementKey];
+export const keyRoutes: readonly Route[] = [
+  getKeyRoute,
+  putKeyRoute,
+  deleteKeyRoute,
+  incrementKeyRoute,
+];
 
 /** Returns the content type to store. The form type, curl's default, is treated as plain text. */
 function readContentType(ctx: Exchange): string {
@@ -199,7 +217,7 @@ function readContentType(ctx: Exchange): string {
 }
 
 /** Runs the operation if the preconditions hold. Its result is the last in the transaction. */
-async function write(
+async function writeConditionally(
   ctx: Exchange,
   context: GatewayContext,
   { key, headers, options }: WriteRequest,
@@ -207,15 +225,15 @@ async function write(
 ): Promise<AppliedTransaction> {
   const compare = toPreconditions(headers, key);
   const success: Operation[] = [...toFencingGuard(headers), operation];
-  const lookup = { limit: 1, withValues: false };
+  const lookupOptions = { limit: 1, withValues: false };
   const failure: Operation[] =
-    compare.length === 0 ? [] : [{ op: 'keys.range', ...singleKeyRange(key), ...lookup }];
-  const applied = await transact(ctx, context, { compare, success, failure }, options);
-  if (!applied.succeeded) {
-    const [item] = expectResult('keys.range', applied.answers[0]).items;
+    compare.length === 0 ? [] : [{ op: 'keys.range', ...singleKeyRange(key), ...lookupOptions }];
+  const appliedTransaction = await transact(ctx, context, { compare, success, failure }, options);
+  if (!appliedTransaction.succeeded) {
+    const [item] = expectResult('keys.range', appliedTransaction.answers[0]).items;
     throw preconditionProblem(ctx, item);
   }
-  return applied;
+  return appliedTransaction;
 }
 
 type WriteRequest = {

@@ -16,16 +16,16 @@ import { keepLeasesAlive } from './keep-alive.ts';
 
 const defaultLimit = 100;
 const limitMax = 1000;
-const leaseId = integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER });
-const params = z.strictObject({ id: leaseId });
-const limit = integerParam({ min: 1, max: limitMax }).default(defaultLimit);
+const leaseIdParam = integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER });
+const leaseParamsSchema = z.strictObject({ id: leaseIdParam });
+const limitParam = integerParam({ min: 1, max: limitMax }).default(defaultLimit);
 /**
  * Read options that send a query to the leader, because only the leader knows a lease's remaining
  * TTL.
  */
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 
-const grantRoute = route({
+const grantLeaseRoute = route({
   method: 'post',
   path: '/v1/leases',
   permission: 'keys:write',
@@ -33,7 +33,7 @@ const grantRoute = route({
   isWrite: true,
   retryHint: 'Grant another lease. An unused lease expires on its own.',
   async handle(ctx, context, { body, ...options }) {
-    const applied = await runOperation(
+    const appliedTransaction = await runOperation(
       ctx,
       context,
       { op: 'leases.grant', ttlMs: body.ttlMs },
@@ -41,14 +41,14 @@ const grantRoute = route({
     );
     ctx.status = 201;
     ctx.body = {
-      lease: applied.answer.lease,
-      ttl_ms: applied.answer.ttlMs,
-      leader: applied.leader,
+      lease: appliedTransaction.answer.lease,
+      ttl_ms: appliedTransaction.answer.ttlMs,
+      leader: appliedTransaction.leader,
     };
   },
 });
 
-const keepAliveMany = route({
+const batchKeepAliveRoute = route({
   method: 'post',
   path: '/v1/leases/keepalive',
   permission: 'keys:write',
@@ -77,11 +77,11 @@ const keepAliveMany = route({
 const getRenewedTtls = ({ leases }: QueryResult<'leases.keepAlive'>): ReadonlyMap<number, number> =>
   new Map(leases.filter(({ ttlMs }) => ttlMs > 0).map(({ lease, ttlMs }) => [lease, ttlMs]));
 
-const keepAlive = route({
+const keepAliveRoute = route({
   method: 'post',
   path: '/v1/leases/:id/keepalive',
   permission: 'keys:write',
-  params,
+  params: leaseParamsSchema,
   retryHint: 'The keep-alive is safe to retry.',
   async handle(ctx, { client }, { params: { id: lease }, deadlineMs }) {
     const { answer, view } = await keepLeasesAlive(client, [lease], deadlineMs);
@@ -101,37 +101,42 @@ const toLeaseBody = ({ lease, ttlMs, remainingMs, isPrivate }: LeaseInfo) => ({
   private: isPrivate,
 });
 
-const listRoute = route({
+const listLeasesRoute = route({
   method: 'get',
   path: '/v1/leases',
   permission: 'keys:read',
-  query: z.strictObject({ start: leaseId.default(1), limit }),
+  query: z.strictObject({ start: leaseIdParam.default(1), limit: limitParam }),
   async handle(ctx, { client }, { query, deadlineMs }) {
-    const { answer, view } = await client.query('leases.list', query, leaseRead, deadlineMs);
+    const { answer, view } = await client.query('leases.list', query, leaseReadOptions, deadlineMs);
     setReadHeaders(ctx, view);
     const { leases, count, next = null } = answer;
     ctx.body = { leases: leases.map(toLeaseBody), count, next };
   },
 });
 
-const firstPage = '' as ByteString;
+const firstPageCursor = '' as ByteString;
 
-const getRoute = route({
+const getLeaseRoute = route({
   method: 'get',
   path: '/v1/leases/:id',
   permission: 'keys:read',
-  params,
+  params: leaseParamsSchema,
   query: z.strictObject({
     cursor: customParam(parseLeaseCursor, 'the cursor returned with the previous page').default(
-      firstPage,
+      firstPageCursor,
     ),
-    limit,
+    limit: limitParam,
   }),
   async handle(ctx, { client }, { params: { id: lease }, query, deadlineMs }) {
-    const { answer, view } = await client.query('leases.get', { lease }, leaseRead, deadlineMs);
+    const { answer, view } = await client.query(
+      'leases.get',
+      { lease },
+      leaseReadOptions,
+      deadlineMs,
+    );
     if (answer.found === undefined) throw abortProblem('leaseNotFound');
     const args = { lease, start: query.cursor, limit: query.limit };
-    const attachedKeys = await client.query('keys.attached', args, leaseRead, deadlineMs);
+    const attachedKeys = await client.query('keys.attached', args, leaseReadOptions, deadlineMs);
     setReadHeaders(ctx, pickNewerView(view, attachedKeys.view));
     const { keys, locks, next, count } = attachedKeys.answer;
     ctx.body = {
@@ -147,11 +152,11 @@ const getRoute = route({
 const pickNewerView = (first: ReadView, second: ReadView): ReadView =>
   first.appliedIndex > second.appliedIndex ? first : second;
 
-const revokeRoute = route({
+const revokeLeaseRoute = route({
   method: 'delete',
   path: '/v1/leases/:id',
   permission: 'keys:write',
-  params,
+  params: leaseParamsSchema,
   isWrite: true,
   retryHint: 'Retry the request. "revoked": false means that the lease has already ended.',
   async handle(ctx, context, { params: { id: lease }, ...options }) {
@@ -163,10 +168,10 @@ const revokeRoute = route({
 
 /** Routes for leases. When a lease expires, the keys and locks attached to it are deleted. */
 export const leaseRoutes: readonly Route[] = [
-  grantRoute,
-  keepAliveMany,
-  keepAlive,
-  listRoute,
-  getRoute,
-  revokeRoute,
+  grantLeaseRoute,
+  batchKeepAliveRoute,
+  keepAliveRoute,
+  listLeasesRoute,
+  getLeaseRoute,
+  revokeLeaseRoute,
 ];

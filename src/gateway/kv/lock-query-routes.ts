@@ -9,9 +9,9 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { streamEvents } from '../http/sse.ts';
 
-const limit = pageLimitParam();
-const params = z.strictObject({ name: lockName });
-const leaseRead = { consistency: 'lease' } as const;
+const limitParam = pageLimitParam();
+const lockParamsSchema = z.strictObject({ name: lockName });
+const leaseReadOptions = { consistency: 'lease' } as const;
 
 type HeldLock = NonNullable<QueryResult<'keys.lock'>['found']>;
 
@@ -24,32 +24,32 @@ const toLockBody = ({ holder, token, lease, remainingMs, revision, waiting }: He
   waiting,
 });
 
-const listRoute = route({
+const listLocksRoute = route({
   method: 'get',
   path: '/v1/locks',
   permission: 'locks:read',
-  query: z.strictObject({ start: lockName.optional(), limit }),
+  query: z.strictObject({ start: lockName.optional(), limit: limitParam }),
   async handle(ctx, { client }, { query: { start = '', limit }, deadlineMs }) {
     const args = { start, limit };
-    const { answer, view } = await client.query('keys.locks', args, leaseRead, deadlineMs);
+    const { answer, view } = await client.query('keys.locks', args, leaseReadOptions, deadlineMs);
     setReadHeaders(ctx, view);
     ctx.body = {
-      locks: answer.locks.map(held => ({ lock: held.name, ...toLockBody(held) })),
+      locks: answer.locks.map(heldLock => ({ lock: heldLock.name, ...toLockBody(heldLock) })),
       count: answer.count,
       next: answer.next ?? null,
     };
   },
 });
 
-const getRoute = route({
+const getLockRoute = route({
   method: 'get',
   path: '/v1/locks/:name',
   permission: 'locks:read',
-  params,
-  query: z.strictObject({ limit }),
+  params: lockParamsSchema,
+  query: z.strictObject({ limit: limitParam }),
   async handle(ctx, { client }, { params: { name: lock }, query, deadlineMs }) {
     const args = { lock, limit: query.limit };
-    const { answer, view } = await client.query('keys.lock', args, leaseRead, deadlineMs);
+    const { answer, view } = await client.query('keys.lock', args, leaseReadOptions, deadlineMs);
     const { found, waiters } = answer;
     setReadHeaders(ctx, view);
     ctx.body = {
@@ -66,11 +66,11 @@ const getRoute = route({
 });
 
 /** Streams the current holder and every change of holder, for example to observe an election. */
-const watchRoute = route({
+const watchLockRoute = route({
   method: 'get',
   path: '/v1/locks/:name/watch',
   permission: 'locks:read',
-  params,
+  params: lockParamsSchema,
   headers: z.strictObject({
     'Last-Event-ID': integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
   }),
@@ -79,7 +79,7 @@ const watchRoute = route({
     // Read the revision first, so a change between the two reads is sent twice rather than lost.
     const newestRevision = await context.watches.newestRevision(context.client, 'keys', deadlineMs);
     const args = { lock, limit: 1 };
-    const { answer } = await context.client.query('keys.lock', args, leaseRead, deadlineMs);
+    const { answer } = await context.client.query('keys.lock', args, leaseReadOptions, deadlineMs);
     const { found } = answer;
     const initialEvents =
       found === undefined
@@ -101,4 +101,4 @@ const watchRoute = route({
 });
 
 /** Routes to list, inspect and watch locks. */
-export const lockQueryRoutes: readonly Route[] = [listRoute, getRoute, watchRoute];
+export const lockQueryRoutes: readonly Route[] = [listLocksRoute, getLockRoute, watchLockRoute];

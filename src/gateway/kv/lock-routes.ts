@@ -19,7 +19,7 @@ import { runOperation } from '../http/transact.ts';
 import { keepLeasesAlive } from './keep-alive.ts';
 
 const waitMaxMs = 600_000;
-const params = z.strictObject({ name: lockName });
+const lockParamsSchema = z.strictObject({ name: lockName });
 
 const acquireSchema = z
   .strictObject({
@@ -39,11 +39,11 @@ const acquireSchema = z
   });
 
 /** Acquires the lock, waiting in its queue for up to `waitMs`. */
-const acquire = route({
+const acquireLockRoute = route({
   method: 'post',
   path: '/v1/locks/:name/acquire',
   permission: 'locks:write',
-  params,
+  params: lockParamsSchema,
   body: jsonBody(acquireSchema, '{"holder":"me","ttl":10}'),
   isWrite: true,
   retryHint: 'Retry as the same holder. If it already holds the lock, its token is returned.',
@@ -56,18 +56,18 @@ const acquire = route({
     };
     const operation = { op: 'keys.acquire', lock, holder, ...leaseOptions } as const;
     // A client that disconnects leaves the wait queue.
-    const disconnect = disconnectSignal(ctx, waitMs);
-    const untilMs = Date.now() + waitMs;
+    const clientGoneSignal = disconnectSignal(ctx, waitMs);
+    const waitEndsAtMs = Date.now() + waitMs;
     for (let attemptOptions = options; ; attemptOptions = { ...options, idempotency: undefined }) {
       const { answer, leader } = await runOperation(ctx, context, operation, attemptOptions);
       const { ticket = 0, ttlMs } = answer;
       const waiter = { ...answer, lock, holder, ticket, isPrivate: lease === undefined };
-      const remainingMs = Math.max(1, untilMs - Date.now());
+      const remainingMs = Math.max(1, waitEndsAtMs - Date.now());
       const outcome = hasToken(answer)
         ? answer
         : await context.lockWaiters.wait(waiter, {
             waitMs: remainingMs,
-            signal: disconnect,
+            signal: clientGoneSignal,
             client: context.client,
           });
       if ('token' in outcome) {
@@ -96,22 +96,25 @@ function notAcquiredError(
     outcome === 'late'
       ? `the lock was not acquired within ${waitMs} ms`
       : 'the request is no longer in the wait queue: its lease ended or the wait was cancelled';
-  const key = idempotency === undefined ? '' : ' with another Idempotency-Key';
-  const hint = `Acquire the lock again${key}. The request will join the end of the wait queue.`;
+  const idempotencyHint = idempotency === undefined ? '' : ' with another Idempotency-Key';
+  const hint = `Acquire the lock again${idempotencyHint}. The request will join the end of the wait queue.`;
   return new RequestProblem('lockHeld', detail, hint);
 }
 
-const renew = route({
+const renewLockRoute = route({
   method: 'post',
   path: '/v1/locks/:name/renew',
   permission: 'locks:write',
-  params,
+  params: lockParamsSchema,
   body: jsonBody(z.strictObject({ token, ttl: lockTtl }), '{"token":9,"ttl":10}'),
   isWrite: true,
   retryHint: 'The renewal is safe to retry.',
   async handle(ctx, context, { params: { name: lock }, body, ...options }) {
     const renewal = { lock, token: body.token, ttlMs: secondsToMs(body.ttl) };
-    if (options.idempotency === undefined && (await keepAlive(ctx, context, renewal, options)))
+    if (
+      options.idempotency === undefined &&
+      (await tryRenewByKeepAlive(ctx, context, renewal, options))
+    )
       return;
     const { answer, leader } = await runOperation(
       ctx,
@@ -130,7 +133,7 @@ type Renewal = { readonly lock: string; readonly token: number; readonly ttlMs: 
  * Tries to renew the lock with a lease keep-alive, which avoids a log write. Returns false if the
  * request's fencing token or TTL differs from the lock's.
  */
-async function keepAlive(
+async function tryRenewByKeepAlive(
   ctx: Exchange,
   { client }: GatewayContext,
   { lock, token, ttlMs }: Renewal,
@@ -149,11 +152,11 @@ async function keepAlive(
   return true;
 }
 
-const release = route({
+const releaseLockRoute = route({
   method: 'post',
   path: '/v1/locks/:name/release',
   permission: 'locks:write',
-  params,
+  params: lockParamsSchema,
   body: jsonBody(z.strictObject({ token }), '{"token":9}'),
   isWrite: true,
   retryHint: 'Retry the request. 409 staleToken means that the lock is already released.',
@@ -165,4 +168,4 @@ const release = route({
 });
 
 /** Routes to acquire, renew and release locks. Fencing tokens increase with each acquisition. */
-export const lockRoutes: readonly Route[] = [acquire, renew, release];
+export const lockRoutes: readonly Route[] = [acquireLockRoute, renewLockRoute, releaseLockRoute];

@@ -11,7 +11,7 @@ import { type Route, route } from '../http/route.ts';
 import { runOperation, transact } from '../http/transact.ts';
 
 /** Lists keys. All pages are read at the revision of the first page. */
-const listKeys = route({
+const listKeysRoute = route({
   method: 'get',
   path: '/v1/kv',
   permission: 'keys:read',
@@ -24,7 +24,7 @@ const listKeys = route({
   },
 });
 
-const deleteRange = route({
+const deleteRangeRoute = route({
   method: 'delete',
   path: '/v1/kv',
   permission: 'keys:write',
@@ -50,31 +50,44 @@ const deleteRange = route({
     const wantsPrevious = query.prev;
     const operation = { op: 'keys.delete', ...toKeyBounds(query), wantsPrevious } as const;
     const success = [...toFencingGuard(headers), operation];
-    const applied = await transact(ctx, context, { compare: [], success, failure: [] }, options);
-    const { deleted, revision, previous } = expectResult('keys.delete', applied.answers.at(-1));
-    const prev = wantsPrevious ? { prev: previous.map(toItemBody) } : {};
-    ctx.body = { deleted, revision, leader: applied.leader, ...prev };
+    const appliedTransaction = await transact(
+      ctx,
+      context,
+      { compare: [], success, failure: [] },
+      options,
+    );
+    const { deleted, revision, previous } = expectResult(
+      'keys.delete',
+      appliedTransaction.answers.at(-1),
+    );
+    const prevField = wantsPrevious ? { prev: previous.map(toItemBody) } : {};
+    ctx.body = { deleted, revision, leader: appliedTransaction.leader, ...prevField };
   },
 });
 
-const revision = z
+const revisionSchema = z
   .number({ error: 'expected a revision' })
   .int({ error: 'expected a revision' })
   .min(1);
 
-const compact = route({
+const compactRoute = route({
   method: 'post',
   path: '/v1/kv/compact',
   permission: 'cluster:admin',
-  body: jsonBody(z.strictObject({ revision }), '{"revision":17}'),
+  body: jsonBody(z.strictObject({ revision: revisionSchema }), '{"revision":17}'),
   isWrite: true,
   retryHint: 'Compaction is safe to retry.',
   async handle(ctx, context, { body, ...options }) {
-    const applied = await runOperation(ctx, context, { op: 'keys.compact', ...body }, options);
-    const { revision, oldest } = applied.answer;
-    ctx.body = { revision, oldest_revision: oldest, leader: applied.leader };
+    const appliedTransaction = await runOperation(
+      ctx,
+      context,
+      { op: 'keys.compact', ...body },
+      options,
+    );
+    const { revision, oldest } = appliedTransaction.answer;
+    ctx.body = { revision, oldest_revision: oldest, leader: appliedTransaction.leader };
   },
 });
 
 /** Routes to list and delete key ranges and to compact history. */
-export const keyRangeRoutes: readonly Route[] = [listKeys, deleteRange, compact];
+export const keyRangeRoutes: readonly Route[] = [listKeysRoute, deleteRangeRoute, compactRoute];

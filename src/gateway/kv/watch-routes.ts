@@ -7,15 +7,15 @@ import { keyRange } from '../../machines/kv/key-range.ts';
 import { type Route, route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
 
-const revision = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
-const headers = z.strictObject({ 'Last-Event-ID': revision.optional() });
+const revisionSchema = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
+const watchHeadersSchema = z.strictObject({ 'Last-Event-ID': revisionSchema.optional() });
 
 const watchSchema = z
   .strictObject({
     key: keyField().optional(),
     ...rangeFields,
-    after: revision.optional(),
-    from: revision.optional(),
+    after: revisionSchema.optional(),
+    from: revisionSchema.optional(),
     prev: booleanParam().default(false),
     filter: z.enum(['put', 'delete']).optional(),
     progress: booleanParam().default(false),
@@ -34,7 +34,7 @@ export const watchRoutes: readonly Route[] = [
     path: '/v1/watch',
     permission: 'keys:read',
     query: watchSchema,
-    headers,
+    headers: watchHeadersSchema,
     async handle(ctx, context, { query, headers, deadlineMs }) {
       const { from, filter, prev: withPrevious } = query;
       const requestedRevision =

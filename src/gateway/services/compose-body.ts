@@ -1,4 +1,4 @@
-import { jsonType, requireType } from '../http/guards/origin-check.ts';
+import { jsonTypePattern, requireContentType } from '../http/guards/origin-check.ts';
 import { type BodyReader, largeBodyLimit } from '../http/request/bodies.ts';
 import { readBody } from '../http/request/read-body.ts';
 
@@ -9,7 +9,7 @@ const curlFlags = "-H 'content-type: application/yaml' --data-binary @app.yaml";
 export const composeBody: BodyReader<Uint8Array> = {
   schema: undefined,
   async read(ctx, bodyMaxBytes) {
-    requireType(ctx, [jsonType, yamlType], 'YAML or JSON', curlFlags);
+    requireContentType(ctx, [jsonTypePattern, yamlType], 'YAML or JSON', curlFlags);
     const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
     return { value: bytes, bytes };
   },

@@ -23,17 +23,17 @@ import { runOperation, transact } from '../http/transact.ts';
 import { composeBody } from './compose-body.ts';
 import { planDeployment } from './plan-deployment.ts';
 
-const path = '/v1/deployments';
-const deploymentPath = `${path}/:name`;
-const params = z.strictObject({ name: deploymentName });
+const deploymentsPath = '/v1/deployments';
+const deploymentPath = `${deploymentsPath}/:name`;
+const deploymentParamsSchema = z.strictObject({ name: deploymentName });
 const readOptionsSchema = z.strictObject(readOptionFields).superRefine(checkReadOptions);
 const decisionsLimit = 20;
 const retryHint = 'Check GET /v1/deployments/{name}. The request is safe to retry.';
 const checkFirstHint = 'Check GET /v1/deployments/{name} before retrying.';
 
-const deploy = route({
+const deployRoute = route({
   method: 'post',
-  path,
+  path: deploymentsPath,
   permission: 'services:deploy',
   query: z.strictObject({ plan: booleanParam().default(false), name: z.string().optional() }),
   body: composeBody,
@@ -41,17 +41,17 @@ const deploy = route({
   retryHint,
   async handle(ctx, context, { query: { plan, name }, body, ...options }) {
     const { client, workloads } = context;
-    const sender = { client, workloads, nameOf: () => name, by: ctx.ip };
-    const { desired, warnings } = parseDeploymentRequest(body, sender);
+    const deploymentContext = { client, workloads, nameOf: () => name, by: ctx.ip };
+    const { desired, warnings } = parseDeploymentRequest(body, deploymentContext);
     await collectLoadReports(client, workloads, options.deadlineMs);
     if (plan) {
-      const planned = await planDeployment(client, desired, options.deadlineMs);
-      const { isChanged: changes, isWhole: whole } = planned;
-      const decisions = planned.decisions.map(toDecisionBody);
+      const deploymentPlan = await planDeployment(client, desired, options.deadlineMs);
+      const { isChanged: changes, isWhole: whole } = deploymentPlan;
+      const decisions = deploymentPlan.decisions.map(toDecisionBody);
       ctx.body = {
         changes,
         decisions,
-        ends: planned.ends.map(toStoppedInstanceBody),
+        ends: deploymentPlan.ends.map(toStoppedInstanceBody),
         whole,
         warnings,
       };
@@ -64,9 +64,9 @@ const deploy = route({
   },
 });
 
-const listRoute = route({
+const listDeploymentsRoute = route({
   method: 'get',
-  path,
+  path: deploymentsPath,
   permission: 'services:read',
   query: z
     .strictObject({
@@ -80,19 +80,19 @@ const listRoute = route({
     const { answer, view } = await client.query('services.list', args, readOptions, deadlineMs);
     setReadHeaders(ctx, view);
     const deployments = answer.deployments.map(deployment => toDeploymentBody(deployment, []));
-    const names = deployments.map(({ services, ...deployment }) => ({
+    const deploymentSummaries = deployments.map(({ services, ...deployment }) => ({
       ...deployment,
       services: services.map(({ name }) => name),
     }));
-    ctx.body = { deployments: names, next: answer.next ?? null };
+    ctx.body = { deployments: deploymentSummaries, next: answer.next ?? null };
   },
 });
 
-const getRoute = route({
+const getDeploymentRoute = route({
   method: 'get',
   path: deploymentPath,
   permission: 'services:read',
-  params,
+  params: deploymentParamsSchema,
   query: readOptionsSchema,
   async handle(ctx, { client }, { params: { name }, query, deadlineMs }) {
     const args = { deployment: name, instance: undefined, limit: decisionsLimit };
@@ -104,17 +104,17 @@ const getRoute = route({
     const { found, instances } = answer;
     if (found === undefined) throw deploymentNotFound(name);
     setReadHeaders(ctx, view);
-    const published = toPublishedPorts(found, nodesRead.answer.nodes);
+    const publishedPorts = toPublishedPorts(found, nodesRead.answer.nodes);
     const decisions = decisionsRead.answer.decisions.map(toDecisionBody);
-    ctx.body = { ...toDeploymentBody(found, instances), published, decisions };
+    ctx.body = { ...toDeploymentBody(found, instances), published: publishedPorts, decisions };
   },
 });
 
-const scale = route({
+const scaleRoute = route({
   method: 'patch',
   path: deploymentPath,
   permission: 'services:deploy',
-  params,
+  params: deploymentParamsSchema,
   body: jsonBody(
     z.strictObject({ services: z.record(serviceName, z.strictObject({ replicas })) }),
     '{"services":{"web":{"replicas":3}}}',
@@ -122,19 +122,24 @@ const scale = route({
   isWrite: true,
   retryHint,
   async handle(ctx, context, { params: { name }, body: { services }, ...options }) {
-    const success = Object.entries(services).map(([service, settings]) => ({
+    const scaleOperations = Object.entries(services).map(([service, settings]) => ({
       ...{ op: 'services.scale' as const, name, service, replicas: settings.replicas, by: ctx.ip },
     }));
-    const { leader } = await transact(ctx, context, { compare: [], success, failure: [] }, options);
+    const { leader } = await transact(
+      ctx,
+      context,
+      { compare: [], success: scaleOperations, failure: [] },
+      options,
+    );
     ctx.body = { name, services, leader };
   },
 });
 
-const removeRoute = route({
+const removeDeploymentRoute = route({
   method: 'delete',
   path: deploymentPath,
   permission: 'services:deploy',
-  params,
+  params: deploymentParamsSchema,
   isWrite: true,
   retryHint,
   async handle(ctx, context, { params: { name }, ...options }) {
@@ -144,11 +149,11 @@ const removeRoute = route({
   },
 });
 
-const restart = route({
+const restartRoute = route({
   method: 'post',
   path: `${deploymentPath}/restart`,
   permission: 'services:deploy',
-  params,
+  params: deploymentParamsSchema,
   body: optionalJsonBody(z.strictObject({ service: serviceName.optional() }), '{"service":"web"}'),
   isWrite: true,
   retryHint: checkFirstHint,
@@ -159,11 +164,11 @@ const restart = route({
   },
 });
 
-const rollBack = route({
+const rollbackRoute = route({
   method: 'post',
   path: `${deploymentPath}/rollback`,
   permission: 'services:deploy',
-  params,
+  params: deploymentParamsSchema,
   isWrite: true,
   retryHint: checkFirstHint,
   async handle(ctx, context, { params: { name }, ...options }) {
@@ -173,11 +178,11 @@ const rollBack = route({
   },
 });
 
-const migrate = route({
+const migrateRoute = route({
   method: 'post',
   path: `${deploymentPath}/migrate`,
   permission: 'services:deploy',
-  params,
+  params: deploymentParamsSchema,
   body: jsonBody(
     z.strictObject({ instance: instanceName, to: serviceName.optional() }),
     '{"instance":"brave-otter-3","to":"n2"}',
@@ -185,8 +190,8 @@ const migrate = route({
   isWrite: true,
   retryHint: checkFirstHint,
   async handle(ctx, context, { params: { name }, body: { instance, to }, ...options }) {
-    const by = ctx.ip;
-    const operation = { op: 'services.move', deployment: name, instance, to, by } as const;
+    const author = ctx.ip;
+    const operation = { op: 'services.move', deployment: name, instance, to, by: author } as const;
     const { leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { name, instance, leader };
   },
@@ -201,6 +206,6 @@ const deploymentNotFound = (name: string): RequestProblem =>
 
 /** Routes to create, inspect, change and remove deployments. */
 export const deploymentRoutes: readonly Route[] = [
-  ...[deploy, listRoute, getRoute, scale, removeRoute],
-  ...[restart, rollBack, migrate],
+  ...[deployRoute, listDeploymentsRoute, getDeploymentRoute, scaleRoute, removeDeploymentRoute],
+  ...[restartRoute, rollbackRoute, migrateRoute],
 ];

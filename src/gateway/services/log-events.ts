@@ -1,6 +1,6 @@
 import { finished, type Readable, Transform } from 'node:stream';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { pingMs } from '../http/sse.ts';
+import { pingIntervalMs } from '../http/sse.ts';
 import { formatEndEvent } from '../http/sse-response.ts';
 
 /**
@@ -8,7 +8,7 @@ import { formatEndEvent } from '../http/sse-response.ts';
  * keep-alive comments that stop a proxy from closing an idle stream, and for an `end` event
  * when the caller loses access.
  */
-export function toLogEvents(text: Readable, keepAliveMs = pingMs): Readable {
+export function toLogEvents(text: Readable, keepAliveMs = pingIntervalMs): Readable {
   let partialLine = '';
   let endEvent: string | undefined;
   const events = new Transform({

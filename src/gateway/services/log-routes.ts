@@ -4,7 +4,7 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { deploymentName, instanceName, serviceName } from '../../api/services/deployment-fields.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { type Route, route } from '../http/route.ts';
-import { pingMs, streamHeaders } from '../http/sse.ts';
+import { pingIntervalMs, streamHeaders } from '../http/sse.ts';
 import { toLogEvents } from './log-events.ts';
 
 /** The route that reads service logs from all nodes. */
@@ -25,7 +25,7 @@ export const serviceLogRoutes: readonly Route[] = [
       if (follow) {
         streams.admit(ctx);
         // A service may log nothing for hours. TCP keep-alive detects a dead client instead.
-        ctx.req.socket.setTimeout(0).setKeepAlive(true, pingMs);
+        ctx.req.socket.setTimeout(0).setKeepAlive(true, pingIntervalMs);
       }
       const request = { deployment: name, ...filter, follows: follow };
       const { text, count, silent } = await readLogs(client, request);

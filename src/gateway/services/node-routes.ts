@@ -9,18 +9,18 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
-const listRoute = route({
+const listNodesRoute = route({
   method: 'get',
   path: '/v1/nodes',
   permission: 'services:read',
   query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
   async handle(ctx, { client }, { query, deadlineMs }) {
-    const [{ answer, view }, running] = await Promise.all([
+    const [{ answer, view }, instancesRead] = await Promise.all([
       client.query('services.nodes', {}, query, deadlineMs),
       client.query('services.instances', { node: undefined }, query, deadlineMs),
     ]);
     setReadHeaders(ctx, view);
-    const { instances } = running.answer;
+    const { instances } = instancesRead.answer;
     ctx.body = { nodes: answer.nodes.map(node => toNodeBody(node, instances, answer.policy)) };
   },
 });
@@ -73,7 +73,7 @@ async function sendDecisions(
   ctx.body = { placements: answer.decisions.map(toDecisionBody) };
 }
 
-const placements = route({
+const placementsRoute = route({
   method: 'get',
   path: '/v1/placements',
   permission: 'services:read',
@@ -81,7 +81,7 @@ const placements = route({
   handle: (ctx, context, args) => sendDecisions(ctx, context, undefined, args),
 });
 
-const deploymentPlacements = route({
+const deploymentPlacementsRoute = route({
   method: 'get',
   path: '/v1/placements/:name',
   permission: 'services:read',
@@ -92,8 +92,8 @@ const deploymentPlacements = route({
 
 /** Routes to list, cordon and drain nodes and to inspect placement decisions. */
 export const nodeRoutes: readonly Route[] = [
-  listRoute,
+  listNodesRoute,
   ...nodeActionRoutes,
-  placements,
-  deploymentPlacements,
+  placementsRoute,
+  deploymentPlacementsRoute,
 ];

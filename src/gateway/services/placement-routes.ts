@@ -8,16 +8,16 @@ import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
-const path = '/v1/placement';
+const policyPath = '/v1/placement';
 const dayMs = 24 * 60 * 60 * 1000;
-const durationMs = integerBetween(100, dayMs);
-const weight = integerBetween(0, 1000);
+const durationSchema = integerBetween(100, dayMs);
+const weightSchema = integerBetween(0, 1000);
 
 const toPolicyBody = ({ settlesAtMs: _, ...settings }: Policy): object => settings;
 
-const getRoute = route({
+const getPolicyRoute = route({
   method: 'get',
-  path,
+  path: policyPath,
   permission: 'services:read',
   query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
   async handle(ctx, { client }, { query, deadlineMs }) {
@@ -27,16 +27,16 @@ const getRoute = route({
   },
 });
 
-const change = route({
+const updatePolicyRoute = route({
   method: 'patch',
-  path,
+  path: policyPath,
   permission: 'cluster:admin',
   body: jsonBody(
     z.strictObject({
-      fenceMs: durationMs.optional(),
-      graceMs: durationMs.optional(),
+      fenceMs: durationSchema.optional(),
+      graceMs: durationSchema.optional(),
       weights: z
-        .strictObject({ level: weight, recent: weight, same: weight })
+        .strictObject({ level: weightSchema, recent: weightSchema, same: weightSchema })
         .partial()
         .default({}),
       balancing: z
@@ -65,4 +65,4 @@ const change = route({
 });
 
 /** Routes for the placement policy: scoring weights, rebalancing and node failure timeouts. */
-export const placementRoutes: readonly Route[] = [getRoute, change];
+export const placementRoutes: readonly Route[] = [getPolicyRoute, updatePolicyRoute];

@@ -1,13 +1,13 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { TLSSocket } from 'node:tls';
 import { isLoopback } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { DocumentBuffer } from './document-buffer.ts';
-import { type Submission, splitTokenLine, tlsRequired } from './token-line.ts';
+import { type Submission, splitTokenLine, tlsRequiredReason } from './token-line.ts';
 
 export type DeploymentListenerOptions = {
   readonly host: string;
@@ -46,7 +46,7 @@ const receiveTimeoutMs = 10_000;
  */
 const idleTimeoutMs = 1000;
 /** How long the client has to read the response before it is disconnected. */
-const lingerMs = 2000;
+const closeLingerMs = 2000;
 
 type ReceivedDocument = Pick<DocumentSender, 'wentIdle'> & { readonly text: Uint8Array };
 
@@ -65,7 +65,7 @@ export class DeploymentListener {
       // Rejected connections are not logged, because the sender receives the reason.
       rejected: () => undefined,
       allowsPlaintext: isLocal,
-      plaintextResponse: `rejected: ${tlsRequired}\n`,
+      plaintextResponse: `rejected: ${tlsRequiredReason}\n`,
     });
     // Most clients half-close the connection and then wait for the response.
     this.#server = createServer({ allowHalfOpen: true }, socket => this.#acceptor.accept(socket));
@@ -114,22 +114,26 @@ export class DeploymentListener {
 
   async #serve(socket: Socket): Promise<readonly string[]> {
     if (this.#sockets.size > connectionsMax) return ['rejected: too many connections; try again'];
-    const received = await this.#receive(socket);
-    if (typeof received === 'string') return [`rejected: ${received}`];
-    const submission = await this.#authenticate(socket, received.text);
+    const receivedDocument = await this.#receive(socket);
+    if (typeof receivedDocument === 'string') return [`rejected: ${receivedDocument}`];
+    const submission = await this.#authenticate(socket, receivedDocument.text);
     if (typeof submission === 'string') return [`rejected: ${submission}`];
     await this.#waitToParse();
     const { document, userToken } = submission;
-    const by = socket.remoteAddress ?? 'somebody';
-    return this.#options.handle(document, { by, userToken, wentIdle: received.wentIdle });
+    const senderAddress = socket.remoteAddress ?? 'somebody';
+    return this.#options.handle(document, {
+      by: senderAddress,
+      userToken,
+      wentIdle: receivedDocument.wentIdle,
+    });
   }
 
   /** Verifies and strips the token line before anything is parsed, or returns why it is refused. */
   async #authenticate(socket: Socket, text: Uint8Array): Promise<Submission | string> {
     const { host, token: sharedToken, credentials, authorize } = this.#options;
-    const isPrivate = socket instanceof TLSSocket || isLocal(socket);
+    const isConfidential = socket instanceof TLSSocket || isLocal(socket);
     const { mode } = credentials.current;
-    const submission = splitTokenLine(text, { mode, host, sharedToken, isPrivate });
+    const submission = splitTokenLine(text, { mode, host, sharedToken, isPrivate: isConfidential });
     if (typeof submission === 'string' || submission.userToken === undefined) return submission;
     try {
       await authorize(submission.userToken);
@@ -142,14 +146,14 @@ export class DeploymentListener {
 
   /** Lets one document be parsed per event-loop iteration, because parsing a large one is slow. */
   #waitToParse(): Promise<unknown> {
-    this.#parseQueue = this.#parseQueue.then(() => nextTurn());
+    this.#parseQueue = this.#parseQueue.then(() => yieldToEventLoop());
     return this.#parseQueue;
   }
 
   /** Resolves to the document, or to the reason for rejecting it. */
   #receive(socket: Socket): Promise<ReceivedDocument | string> {
     const { receiveTimeoutMs: timeoutMs = receiveTimeoutMs, isComplete } = this.#options;
-    const received = new DocumentBuffer();
+    const documentBuffer = new DocumentBuffer();
     let idleTimer: NodeJS.Timeout | undefined;
     return new Promise(resolve => {
       const finish = (result: ReceivedDocument | string): void => {
@@ -159,19 +163,19 @@ export class DeploymentListener {
         resolve(result);
       };
       const onIdle = async (): Promise<void> => {
-        const { bytes, text } = received;
+        const { bytes, text } = documentBuffer;
         const submission = await this.#authenticate(socket, text);
         await this.#waitToParse();
-        if (received.bytes !== bytes) return;
+        if (documentBuffer.bytes !== bytes) return;
         if (typeof submission === 'string') {
           if (text.includes('\n')) finish(submission);
         } else if (isComplete(submission.document)) finish({ text, wentIdle: true });
       };
       const onData = (chunk: Buffer): void => {
-        received.add(chunk);
+        documentBuffer.add(chunk);
         clearTimeout(idleTimer);
-        if (received.isTooLong) finish('the document is longer than 1 MiB');
-        else if (received.hasEnded) finish({ text: received.text, wentIdle: false });
+        if (documentBuffer.isTooLong) finish('the document is longer than 1 MiB');
+        else if (documentBuffer.hasEnded) finish({ text: documentBuffer.text, wentIdle: false });
         else idleTimer = setTimeout(() => onIdle().catch(() => socket.destroy()), idleTimeoutMs);
       };
       const deadlineTimer = setTimeout(
@@ -182,7 +186,7 @@ export class DeploymentListener {
         timeoutMs,
       );
       socket.on('data', onData);
-      socket.once('end', () => finish({ text: received.text, wentIdle: false }));
+      socket.once('end', () => finish({ text: documentBuffer.text, wentIdle: false }));
       socket.once('close', () => finish('the client disconnected'));
     });
   }
@@ -199,6 +203,6 @@ function respondAndClose(socket: Socket, lines: readonly string[]): void {
   // Discard further input. Closing with unread data resets the connection and loses the response.
   socket.resume();
   socket.end(`${lines.join('\n')}\n`);
-  const timer = setTimeout(() => socket.destroy(), lingerMs);
+  const timer = setTimeout(() => socket.destroy(), closeLingerMs);
   socket.once('close', () => clearTimeout(timer));
 }

@@ -23,7 +23,8 @@ export type Submission = {
 };
 
 const lineMaxBytes = 1000;
-export const tlsRequired = 'this port requires TLS from other machines; use "openssl s_client"';
+export const tlsRequiredReason =
+  'this port requires TLS from other machines; use "openssl s_client"';
 
 /** Splits the `token …` line off a document sent over TCP, or returns the reason to reject it. */
 export function splitTokenLine(text: Uint8Array, policy: TokenPolicy): Submission | string {
@@ -32,17 +33,18 @@ export function splitTokenLine(text: Uint8Array, policy: TokenPolicy): Submissio
   const document = text.subarray(Buffer.byteLength(line) + 1);
   // `\s` also matches the byte order mark and the carriage return that a saved token file may
   // contain.
-  const candidate = /^\s*token\s+(\S+)\s*$/.exec(line)?.[1];
+  const presentedToken = /^\s*token\s+(\S+)\s*$/.exec(line)?.[1];
   if (mode !== 'require') {
     if (sharedToken !== undefined && isSameSecret(line.trimEnd(), `token ${sharedToken}`)) {
       return { document, userToken: undefined };
     }
-    const isOpen = sharedToken === undefined && isLoopback(host);
-    if (isOpen && candidate === undefined) return { document: text, userToken: undefined };
+    const allowsAnonymous = sharedToken === undefined && isLoopback(host);
+    if (allowsAnonymous && presentedToken === undefined)
+      return { document: text, userToken: undefined };
   }
-  if (candidate === undefined || parseToken(candidate) === undefined) {
+  if (presentedToken === undefined || parseToken(presentedToken) === undefined) {
     return `the first line must be "token …" with a ${mode === 'require' ? "user's" : 'valid'} token`;
   }
   if (mode === 'off') return "security is off on this server, so it cannot check a user's token";
-  return isPrivate ? { document, userToken: candidate } : tlsRequired;
+  return isPrivate ? { document, userToken: presentedToken } : tlsRequiredReason;
 }

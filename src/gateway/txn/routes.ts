@@ -5,7 +5,7 @@ import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { sendTransaction } from '../http/transact.ts';
 
-const example =
+const exampleBody =
   '{"compare":[{"key":"owner","exists":false}],"then":[{"op":"put","key":"owner","value":"me"}]}';
 
 /** The transaction route. It atomically runs `then` if all comparisons hold, otherwise `else`. */
@@ -14,7 +14,7 @@ export const transactionRoutes: readonly Route[] = [
     method: 'post',
     path: '/v1/txn',
     permission: 'perOperation',
-    body: jsonBody(transactionSchema, example, { isLarge: true }),
+    body: jsonBody(transactionSchema, exampleBody, { isLarge: true }),
     isWrite: true,
     retryHint:
       'Read the affected data before retrying. A transaction is safe to retry if it ' +

@@ -1,4 +1,4 @@
-import { setImmediate as turnOfTheOthers } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { oldestRevisionField } from '../../api/core/problem.ts';
 import {
   type EventSerializer,
@@ -25,10 +25,10 @@ export type WatchReader = {
 };
 
 /** A watch from the gateway to a server. */
-type Upstream = Pick<ClusterWatch<WatchName>, 'close' | 'pause' | 'resume'>;
+type UpstreamWatch = Pick<ClusterWatch<WatchName>, 'close' | 'pause' | 'resume'>;
 export type OpenWatch<Name extends WatchName> = (
   watch: Omit<WatchOptions<Name>, 'directory'>,
-) => Upstream;
+) => UpstreamWatch;
 
 /** The state machine and filter to watch, and the serializer for its changes. */
 export type WatchSubject<Name extends WatchName> = {
@@ -49,7 +49,7 @@ const backlogMaxBytes = 4 * mebibyte;
  * Maximum backlog with which a client can rejoin the shared watch. It leaves space for the whole
  * replay buffer, which is sent at once on joining.
  */
-const joinMaxBytes = backlogMaxBytes - bufferMaxBytes;
+const rejoinBacklogMaxBytes = backlogMaxBytes - bufferMaxBytes;
 /** Fan-out yields to the event loop after this many readers, so that it does not delay writes. */
 const readersPerBatch = 64;
 /** The maximum number of concurrent catch-up watches, for readers behind the replay buffer. */
@@ -65,17 +65,17 @@ const drainTimeoutMs = 10_000;
 export class SharedWatch<Name extends WatchName> {
   readonly #openWatch: OpenWatch<Name>;
   readonly #subject: WatchSubject<Name>;
-  readonly #upstream: Upstream;
+  readonly #upstream: UpstreamWatch;
   readonly #onClose: () => void;
-  readonly #bufferShare: (readerCount: number) => number;
+  readonly #getBufferShare: (readerCount: number) => number;
   #buffer: WatchMessage[] = [];
   #bufferBytes = 0;
   /** The buffer holds all events after this revision. */
-  #bufferStart: number;
+  #bufferStartRevision: number;
   #lastRevision: number;
   readonly #readers = new Set<WatchReader>();
   readonly #catchUpQueue: WatchReader[] = [];
-  readonly #catchUps = new Map<WatchReader, Upstream>();
+  readonly #catchUpWatches = new Map<WatchReader, UpstreamWatch>();
   #isBroadcasting = false;
 
   constructor(options: {
@@ -90,10 +90,10 @@ export class SharedWatch<Name extends WatchName> {
     const { open, subject, after, onClose } = options;
     this.#openWatch = open;
     this.#subject = subject;
-    this.#bufferStart = after;
+    this.#bufferStartRevision = after;
     this.#lastRevision = after;
     this.#onClose = onClose;
-    this.#bufferShare = options.bufferShare ?? (() => 1);
+    this.#getBufferShare = options.bufferShare ?? (() => 1);
     this.#upstream = open({
       machine: subject.machine,
       filter: subject.filter,
@@ -105,7 +105,7 @@ export class SharedWatch<Name extends WatchName> {
 
   /** The number of open upstream watches, including catch-up watches. */
   get upstreamCount(): number {
-    return 1 + this.#catchUps.size;
+    return 1 + this.#catchUpWatches.size;
   }
 
   join(reader: WatchReader): void {
@@ -118,7 +118,7 @@ export class SharedWatch<Name extends WatchName> {
     const index = this.#catchUpQueue.indexOf(reader);
     if (index >= 0) this.#catchUpQueue.splice(index, 1);
     this.#stopCatchUp(reader);
-    const count = this.#readers.size + this.#catchUpQueue.length + this.#catchUps.size;
+    const count = this.#readers.size + this.#catchUpQueue.length + this.#catchUpWatches.size;
     if (count > 0) return;
     this.#upstream.close();
     this.#onClose();
@@ -127,12 +127,12 @@ export class SharedWatch<Name extends WatchName> {
   #onChanges(changes: readonly WatchChange<Name>[], through: number): void {
     const message = this.#encode(changes, this.#lastRevision, through);
     this.#lastRevision = Math.max(this.#lastRevision, through);
-    const last = this.#buffer.at(-1);
+    const lastMessage = this.#buffer.at(-1);
     // Merge consecutive progress messages so that they do not fill the buffer.
-    if (message.isProgress && last?.isProgress === true) {
+    if (message.isProgress && lastMessage?.isProgress === true) {
       this.#buffer.pop();
-      this.#bufferBytes -= last.bytes.length;
-      this.#append({ ...message, before: last.before });
+      this.#bufferBytes -= lastMessage.bytes.length;
+      this.#append({ ...message, before: lastMessage.before });
     } else this.#append(message);
     this.#evictOldest();
     this.#broadcast().catch(() => undefined);
@@ -149,16 +149,19 @@ export class SharedWatch<Name extends WatchName> {
 
   /** Evicts old messages. The newest always stays, because the readers have not received it yet. */
   #evictOldest(): void {
-    const bufferFraction = Math.min(1, this.#bufferShare(this.#readers.size + this.#catchUps.size));
+    const bufferFraction = Math.min(
+      1,
+      this.#getBufferShare(this.#readers.size + this.#catchUpWatches.size),
+    );
     let count = 0;
     for (const { through, bytes } of this.#buffer.slice(0, -1)) {
-      const fits =
+      const isWithinLimits =
         this.#bufferBytes <= bufferFraction * bufferMaxBytes &&
         this.#buffer.length - count <= bufferFraction * bufferMaxMessages;
-      if (fits) break;
+      if (isWithinLimits) break;
       count += 1;
       this.#bufferBytes -= bytes.length;
-      this.#bufferStart = through;
+      this.#bufferStartRevision = through;
     }
     if (count > 0) this.#buffer = this.#buffer.slice(count);
   }
@@ -166,13 +169,13 @@ export class SharedWatch<Name extends WatchName> {
   async #broadcast(): Promise<void> {
     if (this.#isBroadcasting) return;
     this.#isBroadcasting = true;
-    for (let delivered = -1; delivered < this.#lastRevision; ) {
-      delivered = this.#lastRevision;
+    for (let deliveredRevision = -1; deliveredRevision < this.#lastRevision; ) {
+      deliveredRevision = this.#lastRevision;
       let count = 0;
       for (const reader of this.#readers) {
         this.#deliver(reader);
         count += 1;
-        if (count % readersPerBatch === 0) await turnOfTheOthers();
+        if (count % readersPerBatch === 0) await yieldToEventLoop();
       }
     }
     this.#isBroadcasting = false;
@@ -180,10 +183,10 @@ export class SharedWatch<Name extends WatchName> {
 
   /** Sends the reader the buffered events it has not seen, or queues it for catch-up. */
   #deliver(reader: WatchReader): void {
-    if (reader.seen < this.#bufferStart) {
+    if (reader.seen < this.#bufferStartRevision) {
       this.#readers.delete(reader);
       this.#catchUpQueue.push(reader);
-      this.#catchUpNext();
+      this.#startQueuedCatchUps();
       return;
     }
     if (reader.seen >= this.#lastRevision) return;
@@ -218,8 +221,8 @@ export class SharedWatch<Name extends WatchName> {
     reader.end('lagging', 'the client is reading too slowly; reconnect with Last-Event-ID');
   }
 
-  #catchUpNext(): void {
-    while (this.#catchUps.size < catchUpsMax) {
+  #startQueuedCatchUps(): void {
+    while (this.#catchUpWatches.size < catchUpsMax) {
       const reader = this.#catchUpQueue.shift();
       if (reader === undefined) return;
       this.#catchUp(reader);
@@ -236,7 +239,7 @@ export class SharedWatch<Name extends WatchName> {
       onChanges: (changes, through) => {
         reader.write(this.#encode(changes, reader.seen, through).bytes);
         reader.seen = through;
-        if (reader.backlogBytes <= joinMaxBytes) {
+        if (reader.backlogBytes <= rejoinBacklogMaxBytes) {
           this.#tryRejoin(reader);
           return;
         }
@@ -253,24 +256,24 @@ export class SharedWatch<Name extends WatchName> {
         reader.end(error.code, error.message, oldestRevisionField(error));
       },
     });
-    this.#catchUps.set(reader, watch);
+    this.#catchUpWatches.set(reader, watch);
   }
 
   /** Moves the reader to the shared watch if it has reached the current start of the buffer. */
   #tryRejoin(reader: WatchReader): boolean {
-    if (reader.seen < this.#bufferStart || !this.#catchUps.has(reader)) return false;
+    if (reader.seen < this.#bufferStartRevision || !this.#catchUpWatches.has(reader)) return false;
     this.#stopCatchUp(reader);
     this.join(reader);
     return true;
   }
 
   #stopCatchUp(reader: WatchReader): void {
-    this.#catchUps.get(reader)?.close();
-    if (this.#catchUps.delete(reader)) this.#catchUpNext();
+    this.#catchUpWatches.get(reader)?.close();
+    if (this.#catchUpWatches.delete(reader)) this.#startQueuedCatchUps();
   }
 
   #end(error: ClusterError): void {
-    const readers = [...this.#readers, ...this.#catchUpQueue, ...this.#catchUps.keys()];
+    const readers = [...this.#readers, ...this.#catchUpQueue, ...this.#catchUpWatches.keys()];
     for (const reader of readers) {
       this.leave(reader);
       reader.end(error.code, error.message, oldestRevisionField(error));

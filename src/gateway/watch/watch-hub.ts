@@ -15,14 +15,16 @@ const replayBuffersMax = 16;
 /** A shared watch on any state machine. */
 type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount'>;
 
-/** Manages the gateway's watches. Callers with the same token and filter share an upstream watch. */
+/**
+ * Manages the gateway's watches. Callers with the same token and filter share an upstream watch.
+ */
 export class WatchHub {
-  readonly #streams: StreamLimiter;
+  readonly #streamLimiter: StreamLimiter;
   /** Keyed by token, state machine and filter. */
   readonly #watches = new Map<string, AnyWatch>();
 
   constructor(streams: StreamLimiter) {
-    this.#streams = streams;
+    this.#streamLimiter = streams;
   }
 
   /** The number of open upstream watches. */
@@ -43,20 +45,20 @@ export class WatchHub {
   ): Promise<() => void> {
     // Never share a watch between tokens. The server checks only the token that opened the watch,
     // so revoking another would not end its stream.
-    const name = JSON.stringify([caller.token, subject.machine, subject.filter]);
-    if (!this.#watches.has(name)) {
-      const after = await this.#getStartRevision(caller, subject.machine, reader.seen);
+    const watchKey = JSON.stringify([caller.token, subject.machine, subject.filter]);
+    if (!this.#watches.has(watchKey)) {
+      const startRevision = await this.#getStartRevision(caller, subject.machine, reader.seen);
       // Another request may have opened the watch during the await.
-      if (!this.#watches.has(name)) this.#openShared(caller, name, subject, after);
+      if (!this.#watches.has(watchKey)) this.#openShared(caller, watchKey, subject, startRevision);
     }
-    const watch = this.#watches.get(name);
+    const watch = this.#watches.get(watchKey);
     watch?.join(reader);
     return () => watch?.leave(reader);
   }
 
   #openShared<Name extends WatchName>(
     caller: ClusterClient,
-    name: string,
+    watchKey: string,
     subject: WatchSubject<Name>,
     after: number,
   ): void {
@@ -64,12 +66,12 @@ export class WatchHub {
       open: options => caller.watch(options),
       subject,
       after,
-      bufferShare: readers => (replayBuffersMax * readers) / Math.max(1, this.#streams.count),
+      bufferShare: readers => (replayBuffersMax * readers) / Math.max(1, this.#streamLimiter.count),
       onClose: () => {
-        if (this.#watches.get(name) === watch) this.#watches.delete(name);
+        if (this.#watches.get(watchKey) === watch) this.#watches.delete(watchKey);
       },
     });
-    this.#watches.set(name, watch);
+    this.#watches.set(watchKey, watch);
   }
 
   /**

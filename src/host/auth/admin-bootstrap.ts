@@ -1,28 +1,28 @@
-import { authLevel, authState } from '../../machines/auth/state.ts';
+import { authFeatureLevel, getAuthState } from '../../machines/auth/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 
 type Context = Pick<HostContext, 'host' | 'applyLoop' | 'requests'>;
-type Digest = { readonly id: string; readonly hash: string };
+type TokenDigest = { readonly id: string; readonly hash: string };
 
 /** Installs the configured hash of the first admin token, once in the life of a cluster. */
 export class AdminBootstrap {
   readonly #context: Context;
-  readonly #getDigest: () => Digest | undefined;
-  #isProposed = false;
+  readonly #getTokenDigest: () => TokenDigest | undefined;
+  #isProposalInFlight = false;
 
-  constructor(context: Context, getDigest: () => Digest | undefined) {
+  constructor(context: Context, getDigest: () => TokenDigest | undefined) {
     this.#context = context;
-    this.#getDigest = getDigest;
+    this.#getTokenDigest = getDigest;
   }
 
   /**
    * The ID and hash of the configured first admin token. Undefined once the cluster has installed
    * such a token.
    */
-  get pending(): Digest | undefined {
-    const { isBootstrapped } = authState(this.#context.applyLoop.state.states);
-    return isBootstrapped ? undefined : this.#getDigest();
+  get pending(): TokenDigest | undefined {
+    const { isBootstrapped } = getAuthState(this.#context.applyLoop.state.states);
+    return isBootstrapped ? undefined : this.#getTokenDigest();
   }
 
   /**
@@ -32,17 +32,17 @@ export class AdminBootstrap {
   poll(): void {
     const { host, applyLoop, requests } = this.#context;
     const digest = this.pending;
-    if (digest === undefined || this.#isProposed) return;
-    if (host.view().role !== 'leader' || applyLoop.state.level < authLevel) return;
-    const finish = (): void => {
-      this.#isProposed = false;
+    if (digest === undefined || this.#isProposalInFlight) return;
+    if (host.view().role !== 'leader' || applyLoop.state.level < authFeatureLevel) return;
+    const clearInFlight = (): void => {
+      this.#isProposalInFlight = false;
     };
-    this.#isProposed = true;
+    this.#isProposalInFlight = true;
     const operations = [{ op: 'auth.bootstrap', ...digest } as const];
     const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
     requests.propose([command], result => {
-      if (result.type === 'appended') requests.appliedAt(result.position, finish);
-      else finish();
+      if (result.type === 'appended') requests.appliedAt(result.position, clearInFlight);
+      else clearInFlight();
     });
   }
 }

@@ -12,7 +12,7 @@ type Waiter = { readonly sinceMs: number; readonly done: (isCurrent: boolean) =>
  * timeout, so the client gets a response and can try another server.
  */
 const catchUpMaxMs = 700;
-const pollMs = 10;
+const pollIntervalMs = 10;
 const waitersMax = 10_000;
 
 /** Tracks the latest time at which the applied state included every committed entry. */
@@ -24,13 +24,13 @@ export class StateFreshness {
    * When the state was last known to be up to date. Initially never, because a restarted server may
    * have missed any number of entries.
    */
-  #currentAtMs = Number.NEGATIVE_INFINITY;
+  #upToDateAtMs = Number.NEGATIVE_INFINITY;
   /**
    * A commit index to catch up to, and the time at which it was current. It stays fixed until it is
    * applied, because under load the newest commit index is always ahead.
    */
-  #target: Target | undefined;
-  /** `#currentAtMs` on the wall clock. */
+  #catchUpTarget: Target | undefined;
+  /** `#upToDateAtMs` on the wall clock. */
   #currentAtWallMs = Number.NEGATIVE_INFINITY;
   #isPolling = false;
 
@@ -42,13 +42,13 @@ export class StateFreshness {
 
   /** Whether the state includes everything that was committed at monotonic time `atMs`. */
   isCurrentAt(atMs: number): boolean {
-    if (this.#currentAtMs < atMs) this.update();
-    return this.#currentAtMs >= atMs;
+    if (this.#upToDateAtMs < atMs) this.update();
+    return this.#upToDateAtMs >= atMs;
   }
 
   /**
-   * Whether the state was up to date within the last `maxAgeMs`. Both clocks must agree, because the
-   * monotonic clock can pause during a system suspend.
+   * Whether the state was up to date within the last `maxAgeMs`. Both clocks must agree, because
+   * the monotonic clock can pause during a system suspend.
    */
   isFresherThan(maxAgeMs: number): boolean {
     const { host } = this.#context;
@@ -58,9 +58,9 @@ export class StateFreshness {
   }
 
   update(): void {
-    this.#checkTarget();
-    this.#target ??= this.#readCommitted();
-    this.#checkTarget();
+    this.#completeTargetIfApplied();
+    this.#catchUpTarget ??= this.#sampleCommitIndex();
+    this.#completeTargetIfApplied();
   }
 
   /**
@@ -68,11 +68,11 @@ export class StateFreshness {
    * if that does not happen in time.
    */
   whenCurrent(done: (isCurrent: boolean) => void): void {
-    const sinceMs = this.#context.host.now();
-    if (this.#isReady() && this.isCurrentAt(sinceMs)) done(true);
+    const requestedAtMs = this.#context.host.now();
+    if (this.#isReady() && this.isCurrentAt(requestedAtMs)) done(true);
     else if (this.#waiters.size >= waitersMax) done(false);
     else {
-      this.#waiters.add({ sinceMs, done });
+      this.#waiters.add({ sinceMs: requestedAtMs, done });
       this.#schedulePoll();
     }
   }
@@ -81,7 +81,7 @@ export class StateFreshness {
     const { host, timers } = this.#context;
     if (this.#isPolling || this.#waiters.size === 0) return;
     this.#isPolling = true;
-    timers.after(pollMs, () => {
+    timers.after(pollIntervalMs, () => {
       this.#isPolling = false;
       if (host.isStopped) return;
       for (const waiter of this.#waiters) {
@@ -94,17 +94,17 @@ export class StateFreshness {
     });
   }
 
-  #checkTarget(): void {
-    const target = this.#target;
+  #completeTargetIfApplied(): void {
+    const target = this.#catchUpTarget;
     if (target === undefined || target.index > this.#context.applyLoop.state.appliedIndex) return;
-    if (target.atMs > this.#currentAtMs) {
-      this.#currentAtMs = target.atMs;
+    if (target.atMs > this.#upToDateAtMs) {
+      this.#upToDateAtMs = target.atMs;
       this.#currentAtWallMs = target.atWallMs;
     }
-    this.#target = undefined;
+    this.#catchUpTarget = undefined;
   }
 
-  #readCommitted(): Target | undefined {
+  #sampleCommitIndex(): Target | undefined {
     const { host } = this.#context;
     const atMs = host.now();
     const atWallMs = host.wallNow();

@@ -1,13 +1,13 @@
-import { ownerOf } from '../../machines/auth/caller.ts';
+import { getOwnerId } from '../../machines/auth/caller.ts';
 import type { Command } from '../../machines/runtime/command.ts';
 import {
+  dedupWindowMs,
   findIdempotencyRecord,
-  isFull,
-  windowMs,
+  isIdempotencyTableFull,
 } from '../../machines/runtime/idempotency-keys.ts';
 import { scopeIdempotency } from '../../machines/runtime/idempotency-scope.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import { requiredLevel } from '../../machines/runtime/transaction.ts';
+import { requiredFeatureLevel } from '../../machines/runtime/transaction.ts';
 import type { HostContext } from './host-context.ts';
 import { logTimeNow } from './log-time.ts';
 import { describeUpgrade } from './upgrading.ts';
@@ -52,18 +52,24 @@ export function checkAdmission(
   );
 }
 
-type Items = Extract<Command, { type: 'transact' }>['items'];
+type TransactItems = Extract<Command, { type: 'transact' }>['items'];
 
-const findIndexes = (items: Items, matches: (item: Items[number]) => boolean): number[] =>
-  items.map((item, index) => (matches(item) ? index : -1)).filter(index => index >= 0);
+const findIndexes = (
+  items: TransactItems,
+  predicate: (item: TransactItems[number]) => boolean,
+): number[] =>
+  items.map((item, index) => (predicate(item) ? index : -1)).filter(index => index >= 0);
 
 /** Rejects commands above the cluster's feature level: older servers would halt on them. */
 function checkFeatureLevel(
   { applyLoop, host }: Context,
-  items: Items,
+  items: TransactItems,
 ): AdmissionRejection | undefined {
   const { level } = applyLoop.state;
-  const indexes = findIndexes(items, ({ transaction }) => requiredLevel(transaction) > level);
+  const indexes = findIndexes(
+    items,
+    ({ transaction }) => requiredFeatureLevel(transaction) > level,
+  );
   if (indexes.length === 0) return undefined;
   const outdatedMembers = host.view().membersBelow(level + 1);
   if (outdatedMembers.length === 0) {
@@ -74,7 +80,10 @@ function checkFeatureLevel(
 }
 
 /** Rejects calls of a custom state machine whose required version is not active. */
-function checkMachines({ customMachines }: Context, items: Items): AdmissionRejection | undefined {
+function checkMachines(
+  { customMachines }: Context,
+  items: TransactItems,
+): AdmissionRejection | undefined {
   const findRefusal = (operations: readonly Operation[]): CallRefusal | undefined => {
     for (const operation of operations) {
       const refusal = operation.op === 'custom.call' && customMachines?.checkCommand(operation);
@@ -91,15 +100,18 @@ function checkMachines({ customMachines }: Context, items: Items): AdmissionReje
   return { reason: isTransient ? 'raising' : 'level', detail, indexes };
 }
 
-function checkIdempotencyCapacity(context: Context, items: Items): AdmissionRejection | undefined {
-  const keys = context.applyLoop.state.idempotency;
+function checkIdempotencyCapacity(
+  context: Context,
+  items: TransactItems,
+): AdmissionRejection | undefined {
+  const idempotencyStore = context.applyLoop.state.idempotency;
   const nowMs = logTimeNow(context);
-  if (!isFull(keys, nowMs)) return undefined;
+  if (!isIdempotencyTableFull(idempotencyStore, nowMs)) return undefined;
   const indexes = findIndexes(items, ({ idempotency, principal }) => {
     if (idempotency === undefined) return false;
-    const owner = principal && ownerOf(context.applyLoop.state.states, principal);
-    const { key, fingerprint } = scopeIdempotency(idempotency, owner);
-    return findIdempotencyRecord(keys, key, fingerprint, nowMs) === undefined;
+    const keyOwner = principal && getOwnerId(context.applyLoop.state.states, principal);
+    const { key, fingerprint } = scopeIdempotency(idempotency, keyOwner);
+    return findIdempotencyRecord(idempotencyStore, key, fingerprint, nowMs) === undefined;
   });
   if (indexes.length === 0) return undefined;
   const detail = 'the idempotency key store is full, and no key is old enough to be evicted';
@@ -112,6 +124,6 @@ export function getIdempotencyMetrics(context: Context) {
   return {
     idempotencyKeys: idempotency.uses.size,
     idempotencyBytes: idempotency.uses.sizeBytes,
-    idempotencyWindowMs: windowMs(idempotency, logTimeNow(context)),
+    idempotencyWindowMs: dedupWindowMs(idempotency, logTimeNow(context)),
   };
 }

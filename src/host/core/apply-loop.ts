@@ -11,7 +11,7 @@ import type { Timers } from './environment.ts';
 /** Maximum size of one log read. */
 const readMaxBytes = 256 * 1024;
 /** Maximum time spent applying entries before yielding, so that peer messages are handled. */
-const sliceMaxMs = 5;
+const timeSliceMaxMs = 5;
 const emptyReadsMax = 100;
 
 export type ApplyListener = {
@@ -37,7 +37,7 @@ export class ApplyLoop {
    * promise resolves, so that an `applyUpTo` call in between starts a new loop.
    */
   #isRunning = false;
-  #lastRun: Promise<void> = Promise.resolve();
+  #runPromise: Promise<void> = Promise.resolve();
   #isStopped = false;
 
   constructor(state: ReplicatedState, log: LogStore, timers: Timers, listener: ApplyListener) {
@@ -52,7 +52,7 @@ export class ApplyLoop {
     this.#targetIndex = Math.max(this.#targetIndex, index);
     if (this.#isRunning) return;
     this.#isRunning = true;
-    this.#lastRun = this.#run().catch((error: Error) => this.#listener.failed(error));
+    this.#runPromise = this.#run().catch((error: Error) => this.#listener.failed(error));
   }
 
   /** Replaces the current state with the state of an installed snapshot. */
@@ -63,12 +63,12 @@ export class ApplyLoop {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#lastRun;
+    await this.#runPromise;
   }
 
   async #run(): Promise<void> {
     try {
-      let emptyReads = 0;
+      let emptyReadCount = 0;
       while (this.state.appliedIndex < this.#targetIndex && !this.#isStopped) {
         const entries = await this.#log.read({
           fromIndex: (this.state.appliedIndex + 1) as LogIndex,
@@ -77,9 +77,9 @@ export class ApplyLoop {
         });
         // A concurrent truncation of later entries can make a read return nothing, but only
         // briefly. If reads stay empty, the log has failed and the server is about to stop.
-        emptyReads = entries.length === 0 ? emptyReads + 1 : 0;
-        if (emptyReads > emptyReadsMax) return;
-        if (emptyReads > 0) await this.#timers.yieldToEventLoop();
+        emptyReadCount = entries.length === 0 ? emptyReadCount + 1 : 0;
+        if (emptyReadCount > emptyReadsMax) return;
+        if (emptyReadCount > 0) await this.#timers.yieldToEventLoop();
         await this.#applyChunk(entries);
       }
     } finally {
@@ -98,9 +98,9 @@ export class ApplyLoop {
   }
 
   /** Applies `entries` from `startOffset` for one time slice. Returns the offset to resume at. */
-  #applySlice(entries: readonly Entry[], from: number): number {
-    const isSliceOver = this.#timers.slice(sliceMaxMs);
-    for (let offset = from; offset < entries.length; offset += 1) {
+  #applySlice(entries: readonly Entry[], startOffset: number): number {
+    const isSliceOver = this.#timers.slice(timeSliceMaxMs);
+    for (let offset = startOffset; offset < entries.length; offset += 1) {
       const entry = entries[offset];
       // A snapshot has replaced the state since these entries were read.
       if (entry?.index !== this.state.appliedIndex + 1) return entries.length;

@@ -26,7 +26,7 @@ export class Compactor {
   /** Index of the newest snapshot. The next compaction goes up to this index. */
   #snapshotIndex: number;
   /** Serializes compactions. */
-  #compaction: Promise<unknown> = Promise.resolve();
+  #compactionQueue: Promise<unknown> = Promise.resolve();
 
   constructor(options: CompactorOptions) {
     this.#options = options;
@@ -37,8 +37,8 @@ export class Compactor {
     const { sources, clock, retention } = this.#options;
     const { archive, state } = sources;
     // Skip lost journal entries, which would block compaction forever. Peers may still have them.
-    const gap = findJournalGap(sources);
-    if (gap !== undefined) await archive.skip(gap);
+    const journalGap = findJournalGap(sources);
+    if (journalGap !== undefined) await archive.skip(journalGap);
     await archive.add(readUnarchivedBatches(sources, index), index);
     await archive.drop(retention, clock.wallNow());
     getJournal(state).places.dropThrough(archive.throughIndex);
@@ -60,11 +60,11 @@ export class Compactor {
 
   #compactBefore(index: LogIndex): Promise<void> {
     const { sources, compacted } = this.#options;
-    const compaction = this.#compaction.then(async () => {
+    const compaction = this.#compactionQueue.then(async () => {
       const baseIndex = await sources.log.compact(index);
       if (baseIndex !== undefined) compacted(baseIndex);
     });
-    this.#compaction = compaction.catch(() => undefined);
+    this.#compactionQueue = compaction.catch(() => undefined);
     return compaction;
   }
 }

@@ -1,5 +1,5 @@
 import { encodeCommand } from '../../machines/runtime/command.ts';
-import { isUntouched } from '../../machines/runtime/replicated-state.ts';
+import { isInitialState } from '../../machines/runtime/replicated-state.ts';
 import type { HostContext } from './host-context.ts';
 
 /**
@@ -15,7 +15,7 @@ const pollIntervalMs = 1000;
  */
 export class FeatureLevelManager {
   readonly #context: HostContext;
-  #isProposed = false;
+  #isProposalInFlight = false;
   #cancelTimer: (() => void) | undefined;
   #unsubscribe = (): void => undefined;
 
@@ -42,39 +42,39 @@ export class FeatureLevelManager {
   #poll(): void {
     const { host, applyLoop, requests } = this.#context;
     const { role, identity } = host.view();
-    const isRaised = applyLoop.state.level >= identity.commandLevel;
-    if (isRaised || this.#isProposed || role !== 'leader') return;
-    const level = this.#commonLevel();
+    const isAtHighestLevel = applyLoop.state.level >= identity.commandLevel;
+    if (isAtHighestLevel || this.#isProposalInFlight || role !== 'leader') return;
+    const level = this.#highestCommonLevel();
     if (level <= applyLoop.state.level) {
       this.#schedulePoll();
       return;
     }
-    this.#isProposed = true;
+    this.#isProposalInFlight = true;
     const command = encodeCommand({ type: 'raiseLevel', level });
-    const finish = (): void => {
-      this.#isProposed = false;
+    const clearInFlight = (): void => {
+      this.#isProposalInFlight = false;
     };
     requests.propose([command], result => {
       // Check again after the entry is applied: the members may support a higher level by then.
-      if (result.type === 'appended') requests.appliedAt(result.position, finish);
+      if (result.type === 'appended') requests.appliedAt(result.position, clearInFlight);
       else {
-        finish();
+        clearInFlight();
         this.#schedulePoll();
       }
     });
   }
 
   /** Returns the highest level that this server and all other members are known to support. */
-  #commonLevel(): number {
+  #highestCommonLevel(): number {
     const { host, applyLoop } = this.#context;
     const view = host.view();
     // An empty state indicates a new cluster only if all committed entries are applied. After a
     // restart, the state also looks empty until the log is replayed.
-    const isCurrent =
+    const isCaughtUp =
       view.commit.term === view.term && applyLoop.state.appliedIndex >= view.commit.index;
-    const cluster = { isBeginning: isCurrent && isUntouched(applyLoop.state) };
+    const clusterState = { isBeginning: isCaughtUp && isInitialState(applyLoop.state) };
     let level = view.identity.commandLevel;
-    while (level > applyLoop.state.level && view.membersBelow(level, cluster).length > 0)
+    while (level > applyLoop.state.level && view.membersBelow(level, clusterState).length > 0)
       level -= 1;
     return level;
   }

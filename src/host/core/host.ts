@@ -7,7 +7,7 @@ import type { Clock, Timers } from './environment.ts';
 export type StepRunner = (effects: readonly Effect[]) => void;
 
 /** Maximum timer delay, after which the next deadline is recomputed. */
-const sleepMaxMs = 1000;
+const timerDelayMaxMs = 1000;
 /**
  * The offset between the wall clock and the monotonic clock may change by this much without
  * counting as a clock jump. The clocks are read at slightly different times, and one may have
@@ -30,10 +30,10 @@ export class Host {
    * before that are queued.
    */
   #stepRunner: StepRunner | undefined;
-  #isBusy = false;
+  #isDispatching = false;
   #isStopped = false;
   #cancelTimer: (() => void) | undefined;
-  #timerAtMs = Number.POSITIVE_INFINITY;
+  #timerDeadlineMs = Number.POSITIVE_INFINITY;
   #clockOffsetMs: number;
 
   constructor(replica: Replica, { clock, timers }: { clock: Clock; timers: Timers }) {
@@ -41,7 +41,7 @@ export class Host {
     this.#view = view(replica);
     this.#clock = clock;
     this.#timers = timers;
-    this.#clockOffsetMs = this.#offsetMs();
+    this.#clockOffsetMs = this.#measureClockOffsetMs();
   }
 
   get isStopped(): boolean {
@@ -81,23 +81,27 @@ export class Host {
   /** Handles the event synchronously, or queues it if another event is being handled. */
   dispatch(event: Event): void {
     this.#inbox.push(event);
-    if (this.#isBusy || this.#stepRunner === undefined) return;
-    this.#isBusy = true;
+    if (this.#isDispatching || this.#stepRunner === undefined) return;
+    this.#isDispatching = true;
     try {
       this.#drainInbox(this.#stepRunner);
     } catch (error) {
       this.#fail(error);
     }
-    this.#isBusy = false;
-    this.#schedule();
+    this.#isDispatching = false;
+    this.#scheduleTick();
   }
 
   #drainInbox(run: StepRunner): void {
-    for (let next = this.#inbox.shift(); next !== undefined; next = this.#inbox.shift()) {
+    for (
+      let nextEvent = this.#inbox.shift();
+      nextEvent !== undefined;
+      nextEvent = this.#inbox.shift()
+    ) {
       if (this.#isStopped) return;
       // Check the clock first: the event may be a response that was sent before a suspend.
       if (this.#hasClockJumped()) run(step(this.#replica, { type: 'clockJumped' }, this.now()));
-      run(step(this.#replica, next, this.now()));
+      run(step(this.#replica, nextEvent, this.now()));
     }
   }
 
@@ -121,23 +125,23 @@ export class Host {
 
   /** Returns true once per clock jump. Small adjustments accumulate until they count as a jump. */
   #hasClockJumped(): boolean {
-    const offsetMs = this.#offsetMs();
+    const offsetMs = this.#measureClockOffsetMs();
     if (Math.abs(offsetMs - this.#clockOffsetMs) <= clockToleranceMs) return false;
     this.#clockOffsetMs = offsetMs;
     return true;
   }
 
-  #offsetMs(): number {
+  #measureClockOffsetMs(): number {
     return this.#clock.wallNow() - this.#clock.monotonicNow();
   }
 
-  #schedule(): void {
+  #scheduleTick(): void {
     if (this.#isStopped) return;
     const deadline = nextDeadline(this.#replica);
-    if (this.#cancelTimer !== undefined && this.#timerAtMs <= deadline) return;
+    if (this.#cancelTimer !== undefined && this.#timerDeadlineMs <= deadline) return;
     this.#cancelTimer?.();
-    this.#timerAtMs = deadline;
-    const delayMs = Math.min(sleepMaxMs, Math.max(0, deadline - this.now()));
+    this.#timerDeadlineMs = deadline;
+    const delayMs = Math.min(timerDelayMaxMs, Math.max(0, deadline - this.now()));
     this.#cancelTimer = this.#timers.after(delayMs, () => {
       this.#cancelTimer = undefined;
       this.dispatch({ type: 'tick' });

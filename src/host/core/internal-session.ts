@@ -7,7 +7,7 @@ import type { HostContext } from './host-context.ts';
 /** Receives undefined if the proposal was rejected or its outcome is unknown. */
 type ResultCallback = (result: Result | undefined) => void;
 /** Wraps an encoded command with the verified caller of each of its transactions. */
-type Attribute = (command: Uint8Array, principals: readonly Principal[]) => Uint8Array;
+type AttachPrincipals = (command: Uint8Array, principals: readonly Principal[]) => Uint8Array;
 
 /**
  * Client session for writes that the server submits itself. The session is opened by the first
@@ -15,8 +15,8 @@ type Attribute = (command: Uint8Array, principals: readonly Principal[]) => Uint
  */
 export class InternalSession {
   readonly #context: Pick<HostContext, 'requests' | 'host'>;
-  readonly #attribute: Attribute;
-  #session: number | undefined;
+  readonly #attachPrincipals: AttachPrincipals;
+  #sessionId: number | undefined;
   #isOpening = false;
   #lastSequence = 0;
   #queuedCommands: {
@@ -24,13 +24,13 @@ export class InternalSession {
     readonly principal: Principal;
     readonly callback: ResultCallback;
   }[] = [];
-  readonly #inFlight = new Map<number, ResultCallback>();
+  readonly #callbacksBySequence = new Map<number, ResultCallback>();
 
   constructor(
     context: Pick<HostContext, 'requests' | 'host'>,
-    attribute: Attribute = command => command,
+    attachPrincipals: AttachPrincipals = command => command,
   ) {
-    this.#attribute = attribute;
+    this.#attachPrincipals = attachPrincipals;
     this.#context = context;
   }
 
@@ -40,7 +40,7 @@ export class InternalSession {
   ): Promise<Result | undefined> {
     return new Promise(resolve => {
       this.#queuedCommands.push({ transaction, principal, callback: resolve });
-      if (this.#session !== undefined) this.#send(this.#session);
+      if (this.#sessionId !== undefined) this.#sendQueuedCommands(this.#sessionId);
       else this.#openSession();
     });
   }
@@ -50,7 +50,7 @@ export class InternalSession {
     this.#isOpening = true;
     const { requests } = this.#context;
     requests.propose(
-      [this.#attribute(encodeCommand({ type: 'openSession', nonce: '' }), [])],
+      [this.#attachPrincipals(encodeCommand({ type: 'openSession', nonce: '' }), [])],
       outcome => {
         if (outcome.type !== 'appended') this.#failPending();
         else {
@@ -66,36 +66,36 @@ export class InternalSession {
 
   #onOpened(session: number): void {
     this.#isOpening = false;
-    this.#session = session;
+    this.#sessionId = session;
     this.#lastSequence = 0;
     this.#context.requests.subscribe(session, {
       acknowledged: ({ sequence, result }) => {
-        const callback = this.#inFlight.get(sequence);
-        this.#inFlight.delete(sequence);
+        const callback = this.#callbacksBySequence.get(sequence);
+        this.#callbacksBySequence.delete(sequence);
         callback?.(result);
         // The next write opens a new session.
-        if (result.type === 'sessionExpired') this.#session = undefined;
+        if (result.type === 'sessionExpired') this.#sessionId = undefined;
       },
       ended: () => this.#failPending(),
     });
-    this.#send(session);
+    this.#sendQueuedCommands(session);
   }
 
-  #send(session: number): void {
+  #sendQueuedCommands(session: number): void {
     const queuedCommands = this.#queuedCommands;
     this.#queuedCommands = [];
     for (const { transaction, principal, callback } of queuedCommands) {
       this.#lastSequence += 1;
       const sequence = this.#lastSequence;
-      this.#inFlight.set(sequence, callback);
-      const [oldestSequence = sequence] = this.#inFlight.keys();
+      this.#callbacksBySequence.set(sequence, callback);
+      const [oldestSequence = sequence] = this.#callbacksBySequence.keys();
       const request = encodeRequest({ transaction, idempotency: undefined });
       const command = encodeTransact({ session, ackedBelow: oldestSequence }, [
         { sequence, request },
       ]);
-      this.#context.requests.propose([this.#attribute(command, [principal])], outcome => {
+      this.#context.requests.propose([this.#attachPrincipals(command, [principal])], outcome => {
         if (outcome.type === 'appended') return;
-        this.#inFlight.delete(sequence);
+        this.#callbacksBySequence.delete(sequence);
         callback(undefined);
       });
     }
@@ -104,12 +104,12 @@ export class InternalSession {
   /** Drops the session and fails all pending writes. Those already proposed may still commit. */
   #failPending(): void {
     this.#isOpening = false;
-    this.#session = undefined;
+    this.#sessionId = undefined;
     const callbacks = [
-      ...this.#inFlight.values(),
+      ...this.#callbacksBySequence.values(),
       ...this.#queuedCommands.map(({ callback }) => callback),
     ];
-    this.#inFlight.clear();
+    this.#callbacksBySequence.clear();
     this.#queuedCommands = [];
     for (const callback of callbacks) callback(undefined);
   }

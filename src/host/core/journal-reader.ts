@@ -73,8 +73,8 @@ export async function readJournal(
   }: { readonly from: number; readonly limit: number; readonly throughSeq: number },
 ): Promise<readonly JournalEntry[]> {
   const page: Page = { entries: [], bytes: 0, limit };
-  const start = Math.max(from, firstRetainedSeq(sources));
-  for await (const batch of readBatches(sources, start, throughSeq)) {
+  const startSeq = Math.max(from, firstRetainedSeq(sources));
+  for await (const batch of readBatches(sources, startSeq, throughSeq)) {
     fillPage(batch, from, page);
     if (page.entries.length >= limit || page.bytes >= pageMaxBytes) break;
   }
@@ -90,60 +90,61 @@ export async function* readBatches(
   from: number,
   throughSeq = getJournal(sources.state).lastSeq,
 ): AsyncGenerator<ArchivedBatch> {
-  const release = sources.archive.hold(from);
+  const releaseHold = sources.archive.hold(from);
   try {
-    let next = from;
-    while (next <= throughSeq) {
-      const previousSeq = next;
-      for await (const batch of readArchiveOrLog(sources, next)) {
-        requireContiguous(batch, next, { from, throughSeq });
+    let nextSeq = from;
+    while (nextSeq <= throughSeq) {
+      const previousSeq = nextSeq;
+      for await (const batch of readArchiveOrLog(sources, nextSeq)) {
+        requireContiguous(batch, nextSeq, { from, throughSeq });
         yield batch;
-        next = batch.firstSeq + batch.count;
-        if (next > throughSeq) return;
+        nextSeq = batch.firstSeq + batch.count;
+        if (nextSeq > throughSeq) return;
       }
       // Reaching the end of the archive is normal. Only a pass without progress means a gap.
-      if (next === previousSeq)
-        throw new UnreadableJournalError(next, 'it is in neither the log nor the archive');
+      if (nextSeq === previousSeq)
+        throw new UnreadableJournalError(nextSeq, 'it is in neither the log nor the archive');
     }
   } finally {
-    release();
+    releaseHold();
   }
 }
 
 function requireContiguous(
   { firstSeq, count }: ArchivedBatch,
-  next: number,
+  nextSeq: number,
   { from, throughSeq }: { readonly from: number; readonly throughSeq: number },
 ): void {
-  const end = firstSeq + count;
+  const endSeq = firstSeq + count;
   // The first batch may start before the requested entry.
-  const isContiguous = next === from ? firstSeq <= next && end > next : firstSeq === next;
-  if (isContiguous && end <= throughSeq + 1) return;
-  const reason = `found entries ${firstSeq} to ${end - 1} instead`;
-  throw new UnreadableJournalError(next, reason);
+  const isContiguous =
+    nextSeq === from ? firstSeq <= nextSeq && endSeq > nextSeq : firstSeq === nextSeq;
+  if (isContiguous && endSeq <= throughSeq + 1) return;
+  const reason = `found entries ${firstSeq} to ${endSeq - 1} instead`;
+  throw new UnreadableJournalError(nextSeq, reason);
 }
 
 async function* readArchiveOrLog(
   sources: JournalSources,
-  next: number,
+  nextSeq: number,
 ): AsyncGenerator<ArchivedBatch> {
   const { archive, state } = sources;
-  let cursor = next;
+  let cursorSeq = nextSeq;
   const batches =
-    next <= archive.lastSeq
-      ? archive.read(next)
-      : readLogBatches(sources, next, state.appliedIndex);
+    nextSeq <= archive.lastSeq
+      ? archive.read(nextSeq)
+      : readLogBatches(sources, nextSeq, state.appliedIndex);
   try {
     for await (const batch of batches) {
-      const end = batch.firstSeq + batch.count;
-      if (end > cursor) yield batch;
-      cursor = Math.max(cursor, end);
+      const endSeq = batch.firstSeq + batch.count;
+      if (endSeq > cursorSeq) yield batch;
+      cursorSeq = Math.max(cursorSeq, endSeq);
     }
   } catch (error) {
     if (error instanceof UnreadableJournalError) throw error;
     if (!(error instanceof LogCompactedError))
-      throw new UnreadableJournalError(cursor, (error as Error).message);
-    yield* readArchiveOrLog(sources, cursor);
+      throw new UnreadableJournalError(cursorSeq, (error as Error).message);
+    yield* readArchiveOrLog(sources, cursorSeq);
   }
 }
 
@@ -179,10 +180,10 @@ export function findJournalGap(
   ) {
     return undefined;
   }
-  const [next] = locations.fromIndex(log.firstIndex);
-  if (next === undefined) return { firstSeq, lastSeq, throughIndex: log.firstIndex - 1 };
-  if (next.first <= firstSeq) return undefined;
-  return { firstSeq, lastSeq: next.first - 1, throughIndex: next.index - 1 };
+  const [nextLocation] = locations.fromIndex(log.firstIndex);
+  if (nextLocation === undefined) return { firstSeq, lastSeq, throughIndex: log.firstIndex - 1 };
+  if (nextLocation.first <= firstSeq) return undefined;
+  return { firstSeq, lastSeq: nextLocation.first - 1, throughIndex: nextLocation.index - 1 };
 }
 
 /** Yields batches from the log, starting at the log entry that contains sequence number `seq`. */
@@ -193,11 +194,11 @@ async function* readLogBatches(
 ): AsyncGenerator<ArchivedBatch> {
   const { state, log } = sources;
   const journal = getJournal(state);
-  const [first] = seq > journal.lastSeq ? [] : journal.places.fromSeq(seq);
-  if (first === undefined || first.index > throughIndex) return;
+  const [firstLocation] = seq > journal.lastSeq ? [] : journal.places.fromSeq(seq);
+  if (firstLocation === undefined || firstLocation.index > throughIndex) return;
   // Start at the first batch of the log entry, because the batches of one transaction can only be
   // identified by counting them.
-  const locations = journal.places.fromIndex(first.index)[Symbol.iterator]();
+  const locations = journal.places.fromIndex(firstLocation.index)[Symbol.iterator]();
   let location: JournalPosition | undefined = locations.next().value;
   if (location === undefined) return;
   if (location.index < log.firstIndex) {
@@ -205,10 +206,10 @@ async function* readLogBatches(
   }
   for await (const entry of readLogEntries(sources, location.index, throughIndex)) {
     if (location?.index !== entry.index) continue;
-    const appends = createAppendLookup(entry);
+    const findAppend = createAppendLookup(entry);
     while (location?.index === entry.index) {
       const { index, term, wallMs } = entry;
-      const append = appends(location);
+      const append = findAppend(location);
       if (append === undefined) {
         throw new UnreadableJournalError(location.first, `log entry ${index} does not contain it`);
       }
@@ -227,13 +228,15 @@ async function* readLogBatches(
   }
 }
 
-type Append = { readonly count: number; readonly data: Uint8Array };
+type JournalAppend = { readonly count: number; readonly data: Uint8Array };
 
 /**
  * Returns a function that looks up the journal appends in a log entry. It must be called with the
  * positions in log order.
  */
-function createAppendLookup({ payload }: Entry): (position: JournalPosition) => Append | undefined {
+function createAppendLookup({
+  payload,
+}: Entry): (position: JournalPosition) => JournalAppend | undefined {
   if (isLegacyCommand(payload))
     return ({ isOfFailure }) => decodeLegacyAppend(payload, isOfFailure);
   const command: Command = decodeCommand(payload);
@@ -257,7 +260,7 @@ export async function* readLogEntries(
   throughIndex: number,
 ): AsyncGenerator<Entry> {
   let index = fromIndex;
-  let emptyReads = 0;
+  let emptyReadCount = 0;
   while (index <= throughIndex) {
     if (index < log.firstIndex)
       throw new LogCompactedError(
@@ -271,8 +274,8 @@ export async function* readLogEntries(
     yield* entries;
     index += entries.length;
     // A concurrent truncation of later entries can make a read return nothing, but only briefly.
-    emptyReads = entries.length === 0 ? emptyReads + 1 : 0;
-    if (emptyReads > emptyReadsMax) throw new Error(`entry ${index} of the log cannot be read`);
+    emptyReadCount = entries.length === 0 ? emptyReadCount + 1 : 0;
+    if (emptyReadCount > emptyReadsMax) throw new Error(`entry ${index} of the log cannot be read`);
     // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer messages.
     await timers.yieldToEventLoop();
   }

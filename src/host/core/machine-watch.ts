@@ -36,8 +36,8 @@ export const defaultWatchLimits: WatchLimits = {
 export class MachineWatch<Name extends WatchName> {
   readonly #watcher: Watcher<WatchChange<Name>>;
   readonly #state: ReplicatedState;
-  readonly #view: () => QueryContext;
-  readonly #name: Name;
+  readonly #getQueryContext: () => QueryContext;
+  readonly #watchName: Name;
   readonly #filter: WatchFilter<Name>;
   readonly #limits: WatchLimits;
   /** All changes up to this cursor have been sent. */
@@ -56,9 +56,9 @@ export class MachineWatch<Name extends WatchName> {
   ) {
     this.#watcher = watcher;
     this.#state = state;
-    this.#view = view;
+    this.#getQueryContext = view;
     this.#limits = limits;
-    this.#name = watch.name;
+    this.#watchName = watch.name;
     this.#filter = watch.filter;
     this.#cursor = watch.after ?? getWatchCursor(state.states, watch.name);
   }
@@ -71,7 +71,7 @@ export class MachineWatch<Name extends WatchName> {
   /** Sends pending changes. Call it when the state advances or the stream drains. */
   advance(): void {
     const { messageMaxBytes, backlogMaxBytes } = this.#limits;
-    while (this.#cursor < getWatchCursor(this.#state.states, this.#name)) {
+    while (this.#cursor < getWatchCursor(this.#state.states, this.#watchName)) {
       if (this.#watcher.isClosed || this.#watcher.waitingBytes > backlogMaxBytes) return;
       const batch = this.#readChanges(messageMaxBytes);
       if (batch === undefined) return;
@@ -83,8 +83,14 @@ export class MachineWatch<Name extends WatchName> {
   #readChanges(maxBytes: number) {
     try {
       const { states } = this.#state;
-      const from = { cursor: this.#cursor, maxBytes };
-      return changesAfter(states, this.#name, from, this.#filter, this.#view());
+      const readRange = { cursor: this.#cursor, maxBytes };
+      return changesAfter(
+        states,
+        this.#watchName,
+        readRange,
+        this.#filter,
+        this.#getQueryContext(),
+      );
     } catch (error) {
       if (!(error instanceof QueryRefused)) throw error;
       this.#watcher.end(fromQueryError(error));

@@ -41,8 +41,8 @@ type PendingRequest = {
 export class PendingRequests {
   readonly #host: Host;
   readonly #timers: Pick<Timers, 'after'>;
-  #lastId = 0;
-  readonly #pending = new Map<number, PendingRequest>();
+  #lastRequestId = 0;
+  readonly #requestsById = new Map<number, PendingRequest>();
   readonly #advanceListeners = new Set<() => void>();
   readonly #electedListeners = new Set<() => void>();
   readonly #deposedListeners = new Set<(leader: NodeId | undefined) => void>();
@@ -78,7 +78,7 @@ export class PendingRequests {
   /** Rejects pending leadership transfers, which cannot finish once the host has stopped. */
   stopped(): void {
     const problem = 'the server is shutting down';
-    for (const [id, { isTransfer }] of [...this.#pending]) {
+    for (const [id, { isTransfer }] of [...this.#requestsById]) {
       if (isTransfer) this.#resolve(id, { type: 'refused', reason: 'noTransfer', problem });
     }
   }
@@ -111,14 +111,16 @@ export class PendingRequests {
       run(index <= appliedIndex);
       return;
     }
-    const end = (isApplied: boolean): void => {
+    const finishWait = (isApplied: boolean): void => {
       cancelTimer();
       waiters.delete(waiter);
       run(isApplied);
     };
-    const waiter = { index, end };
+    const waiter = { index, end: finishWait };
     waiters.add(waiter);
-    const cancelTimer = this.#timers.after(Math.min(waitMaxMs, applyTimeoutMs), () => end(false));
+    const cancelTimer = this.#timers.after(Math.min(waitMaxMs, applyTimeoutMs), () =>
+      finishWait(false),
+    );
   }
 
   subscribe(session: number, subscriber: AckSubscriber): () => void {
@@ -148,9 +150,9 @@ export class PendingRequests {
   }
 
   applied({ index, term }: Entry, items: readonly AppliedItem[]): void {
-    const waiting = this.#entryWaiters.get(index);
+    const entryWaiter = this.#entryWaiters.get(index);
     this.#entryWaiters.delete(index);
-    waiting?.callback(waiting.term === term);
+    entryWaiter?.callback(entryWaiter.term === term);
     const position = { term, index };
     for (const { session, sequence, result } of items) {
       for (const subscriber of this.#subscribers.get(session) ?? []) {
@@ -183,14 +185,14 @@ export class PendingRequests {
   }
 
   #register(callback: (result: RequestResult) => void, isTransfer = false): number {
-    this.#lastId += 1;
-    this.#pending.set(this.#lastId, { isTransfer, callback });
-    return this.#lastId;
+    this.#lastRequestId += 1;
+    this.#requestsById.set(this.#lastRequestId, { isTransfer, callback });
+    return this.#lastRequestId;
   }
 
   #resolve(id: number, result: RequestResult): void {
-    const waiting = this.#pending.get(id);
-    this.#pending.delete(id);
-    waiting?.callback(result);
+    const pendingRequest = this.#requestsById.get(id);
+    this.#requestsById.delete(id);
+    pendingRequest?.callback(result);
   }
 }

@@ -13,7 +13,7 @@ const pollIntervalMs = 1000;
 /** On the leader, keeps the replicated memory quota equal to the smallest member's budget. */
 export class QuotaManager {
   readonly #context: HostContext;
-  #isProposed = false;
+  #isProposalInFlight = false;
   #cancelTimer: (() => void) | undefined;
   #unsubscribe = (): void => undefined;
 
@@ -43,20 +43,20 @@ export class QuotaManager {
     if (view.role !== 'leader' || state.level < quotaLevel) return;
     this.#cancelTimer = timers.after(pollIntervalMs, () => this.#poll());
     // Until an entry of this term is applied, the log may hold a newer quota than the state.
-    if (this.#isProposed || !hasAppliedOwnTerm(view, state.appliedIndex)) return;
+    if (this.#isProposalInFlight || !hasAppliedOwnTerm(view, state.appliedIndex)) return;
     const quotaBytes = chooseQuota(view, state.quotaBytes);
     if (quotaBytes !== state.quotaBytes) this.#propose(quotaBytes);
   }
 
   #propose(quotaBytes: number): void {
     const { requests } = this.#context;
-    const finish = (): void => {
-      this.#isProposed = false;
+    const clearInFlight = (): void => {
+      this.#isProposalInFlight = false;
     };
-    this.#isProposed = true;
-    requests.propose([encodeCommand({ type: 'setQuota', quotaBytes })], answer => {
-      if (answer.type === 'appended') requests.appliedAt(answer.position, finish);
-      else finish();
+    this.#isProposalInFlight = true;
+    requests.propose([encodeCommand({ type: 'setQuota', quotaBytes })], result => {
+      if (result.type === 'appended') requests.appliedAt(result.position, clearInFlight);
+      else clearInFlight();
     });
   }
 }
@@ -70,10 +70,12 @@ const hasAppliedOwnTerm = (view: View, appliedIndex: number): boolean =>
  */
 function chooseQuota(view: View, currentBytes = Number.POSITIVE_INFINITY): number {
   const { identity, config } = view;
-  const budgets = new Map(view.memberFacts().map(fact => [fact.owner, fact.memoryBudgetBytes]));
+  const budgetsByServer = new Map(
+    view.memberFacts().map(fact => [fact.owner, fact.memoryBudgetBytes]),
+  );
   const peers = (config?.members ?? []).filter(
     ({ id, directoryId }) => id !== identity.id && directoryId !== undefined,
   );
-  const peerBudgets = peers.map(({ id }) => budgets.get(id) || currentBytes);
+  const peerBudgets = peers.map(({ id }) => budgetsByServer.get(id) || currentBytes);
   return Math.min(identity.memoryBudgetBytes ?? currentBytes, ...peerBudgets);
 }

@@ -1,6 +1,6 @@
 import { unreachable } from '../../common/assert.ts';
 import type { HostContext } from './host-context.ts';
-import { notApplied, notLeader, type ReadRejection } from './rejection.ts';
+import { notAppliedRejection, notLeaderRejection, type ReadRejection } from './rejection.ts';
 
 /** The consistency level of a read. `quorum` is Raft's ReadIndex. */
 export type Consistency = 'lease' | 'quorum' | 'bounded' | 'local';
@@ -17,7 +17,7 @@ export type ConsistencyOptions = {
   readonly maxStalenessMs: number;
 };
 
-export type Reply<T> = (
+export type ReadCallback<T> = (
   respond:
     | { readonly value: T; readonly guarantee: ReadGuarantee }
     | { readonly refused: ReadRejection },
@@ -36,7 +36,7 @@ export class ReadBarrier {
   }
 
   /** Executes `read` as soon as it is safe, and calls `reply` exactly once. */
-  read<T>(options: ConsistencyOptions, read: () => T, reply: Reply<T>): void {
+  read<T>(options: ConsistencyOptions, read: () => T, reply: ReadCallback<T>): void {
     switch (options.consistency) {
       case 'lease':
         this.#readByLease(read, reply);
@@ -62,7 +62,7 @@ export class ReadBarrier {
     return host.checkClock() ? host.view().leaseRemainingMs(host.now()) : 0;
   }
 
-  #readByLease<T>(read: () => T, reply: Reply<T>): void {
+  #readByLease<T>(read: () => T, reply: ReadCallback<T>): void {
     const { host } = this.#context;
     const leaseRead = host.checkClock() ? host.view().beginLeaseRead(host.now()) : undefined;
     if (leaseRead === undefined) {
@@ -71,8 +71,10 @@ export class ReadBarrier {
     }
     this.#whenApplied(leaseRead.index, reply, () => {
       const value = read();
-      const isTrusted = host.checkClock();
-      const remainingMs = isTrusted ? host.view().leaseReadRemainingMs(leaseRead, host.now()) : 0;
+      const isClockTrusted = host.checkClock();
+      const remainingMs = isClockTrusted
+        ? host.view().leaseReadRemainingMs(leaseRead, host.now())
+        : 0;
       if (remainingMs <= 0) {
         this.#readByQuorum(read, reply);
         return;
@@ -82,43 +84,44 @@ export class ReadBarrier {
     });
   }
 
-  #readByQuorum<T>(read: () => T, reply: Reply<T>): void {
+  #readByQuorum<T>(read: () => T, reply: ReadCallback<T>): void {
     const { requests, host, counters } = this.#context;
-    requests.confirmLeadership(respond => {
-      if (respond.type !== 'readable') {
-        this.#reject(notLeader(host.view().leader), reply);
+    requests.confirmLeadership(result => {
+      if (result.type !== 'readable') {
+        this.#reject(notLeaderRejection(host.view().leader), reply);
         return;
       }
-      this.#whenApplied(respond.index, reply, () => {
+      this.#whenApplied(result.index, reply, () => {
         counters.quorumReads += 1;
         reply({ value: read(), guarantee: { consistency: 'quorum' } });
       });
     });
   }
 
-  #readBounded<T>(maxStalenessMs: number, read: () => T, reply: Reply<T>): void {
+  #readBounded<T>(maxStalenessMs: number, read: () => T, reply: ReadCallback<T>): void {
     const { host, counters } = this.#context;
     host.checkClock();
     const { horizon, clockTrustedSince } = host.view();
-    const ageMs = (): number =>
+    const getAgeMs = (): number =>
       horizon === undefined ? Number.POSITIVE_INFINITY : host.view().staleMs(horizon, host.now());
     const reject = (): void => {
-      const age = horizon === undefined ? 'of unknown age' : `${Math.ceil(ageMs())} ms old`;
-      const detail = `the local data may be ${age}; the staleness limit is ${maxStalenessMs} ms`;
+      const ageDescription =
+        horizon === undefined ? 'of unknown age' : `${Math.ceil(getAgeMs())} ms old`;
+      const detail = `the local data may be ${ageDescription}; the staleness limit is ${maxStalenessMs} ms`;
       this.#reject({ reason: 'tooStale', detail }, reply);
     };
-    const remainingMs = maxStalenessMs - ageMs();
+    const remainingMs = maxStalenessMs - getAgeMs();
     // The comparison is negated because a bound received from a client may be NaN.
     if (horizon === undefined || !(remainingMs >= 0)) {
       reject();
       return;
     }
-    const respond = (): void => {
+    const serveRead = (): void => {
       const value = read();
       host.checkClock();
       // If the machine was suspended while the read waited, the data is older than the clock shows.
-      const isTrusted = host.view().clockTrustedSince === clockTrustedSince;
-      const staleMs = isTrusted ? ageMs() : Number.POSITIVE_INFINITY;
+      const isClockTrusted = host.view().clockTrustedSince === clockTrustedSince;
+      const staleMs = isClockTrusted ? getAgeMs() : Number.POSITIVE_INFINITY;
       if (staleMs > maxStalenessMs) {
         reject();
         return;
@@ -126,25 +129,30 @@ export class ReadBarrier {
       counters.boundedReads += 1;
       reply({ value, guarantee: { consistency: 'bounded', staleMs } });
     };
-    this.#whenApplied(horizon.upTo.index, reply, respond, remainingMs);
+    this.#whenApplied(horizon.upTo.index, reply, serveRead, remainingMs);
   }
 
-  #reject<T>(refused: ReadRejection, reply: Reply<T>): void {
+  #reject<T>(rejection: ReadRejection, reply: ReadCallback<T>): void {
     this.#context.counters.refusedReads += 1;
-    reply({ refused });
+    reply({ refused: rejection });
   }
 
   /**
    * Calls `run` once the entry at `index` is applied, or rejects the read on timeout. A
-   * bounded-staleness read uses `boundMs` as the timeout.
+   * bounded-staleness read uses `timeoutMs` as the timeout.
    */
-  #whenApplied<T>(index: number, reply: Reply<T>, run: () => void, boundMs?: number): void {
+  #whenApplied<T>(
+    index: number,
+    reply: ReadCallback<T>,
+    run: () => void,
+    timeoutMs?: number,
+  ): void {
     const { requests, applyLoop } = this.#context;
-    const reason = boundMs === undefined ? 'overloaded' : 'tooStale';
-    const end = (isApplied: boolean): void => {
+    const reason = timeoutMs === undefined ? 'overloaded' : 'tooStale';
+    const onWaitEnded = (isApplied: boolean): void => {
       if (isApplied) run();
-      else this.#reject(notApplied(index, reason), reply);
+      else this.#reject(notAppliedRejection(index, reason), reply);
     };
-    requests.whenApplied(index, applyLoop.state.appliedIndex, end, boundMs);
+    requests.whenApplied(index, applyLoop.state.appliedIndex, onWaitEnded, timeoutMs);
   }
 }

@@ -29,14 +29,14 @@ export const fromQueryError = ({
   ...(oldest === undefined ? {} : { oldest }),
 });
 
-export const notLeader = (leader: NodeId | undefined): ReadRejection => ({
+export const notLeaderRejection = (leader: NodeId | undefined): ReadRejection => ({
   reason: 'notLeader',
   detail: leader === undefined ? 'there is no leader' : `the leader is ${leader}`,
   ...(leader === undefined ? {} : { leader }),
 });
 
 /** Rejection for a read whose entry was not applied in time, or when too many reads are waiting. */
-export const notApplied = (
+export const notAppliedRejection = (
   index: number,
   reason: 'overloaded' | 'tooStale' = 'overloaded',
 ): ReadRejection => ({
@@ -45,7 +45,7 @@ export const notApplied = (
 });
 
 /** Rejection for a read whose `minIndex` this server has not applied. The index may not exist. */
-export const behindMinIndex = (minIndex: number, appliedIndex: number): ReadRejection => ({
+export const minIndexRejection = (minIndex: number, appliedIndex: number): ReadRejection => ({
   reason: 'tooStale',
   detail:
     `this server has applied entries up to ${appliedIndex}, ` + `but the read requires ${minIndex}`,

@@ -27,7 +27,7 @@ export class Snapshotter {
   readonly #options: SnapshotterOptions;
   #bytesSinceSnapshot = 0;
   /** Forces a snapshot right after an upgrade. State in the 0.1 format is never snapshotted. */
-  #isDue = false;
+  #isSnapshotForced = false;
   #lastSizeBytes: number;
   #activeSave: Promise<void> | undefined;
   #isStopped = false;
@@ -39,18 +39,18 @@ export class Snapshotter {
 
   /** Takes a snapshot at the next applied entry, regardless of the size of the log. */
   requestSnapshot(): void {
-    this.#isDue = true;
+    this.#isSnapshotForced = true;
   }
 
   /** Counts an applied entry, and starts a snapshot of the resulting `state` if one is due. */
   onApplied(state: ReplicatedState, entry: Entry): void {
     this.#bytesSinceSnapshot += entry.payload.length;
     if (state.legacy !== undefined) {
-      this.#isDue = true;
+      this.#isSnapshotForced = true;
       return;
     }
     const intervalBytes = Math.max(this.#options.intervalBytes, this.#lastSizeBytes);
-    const thresholdBytes = this.#isDue ? 0 : intervalBytes;
+    const thresholdBytes = this.#isSnapshotForced ? 0 : intervalBytes;
     if (
       this.#bytesSinceSnapshot < thresholdBytes ||
       this.#activeSave !== undefined ||
@@ -58,7 +58,7 @@ export class Snapshotter {
     )
       return;
     this.#bytesSinceSnapshot = 0;
-    this.#isDue = false;
+    this.#isSnapshotForced = false;
     const { term, index } = entry;
     this.#activeSave = this.#save(state, { term, index })
       .catch(this.#options.onFailure)

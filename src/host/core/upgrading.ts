@@ -65,14 +65,14 @@ export async function indexLegacyJournal({
 }): Promise<void> {
   if (state.legacy === undefined) return;
   const { firstIndex } = log;
-  const locations = new LegacyPositionScanner(state.legacy.journal, { archive, firstIndex });
-  if (locations.fromIndex === undefined) return;
+  const positionScanner = new LegacyPositionScanner(state.legacy.journal, { archive, firstIndex });
+  if (positionScanner.fromIndex === undefined) return;
   for await (const entry of readLogEntries(
     { log, timers },
-    locations.fromIndex,
+    positionScanner.fromIndex,
     state.appliedIndex,
   )) {
-    locations.add(entry);
+    positionScanner.add(entry);
   }
-  locations.finish();
+  positionScanner.finish();
 }

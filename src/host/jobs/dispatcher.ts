@@ -12,9 +12,9 @@ import { logTimeNow } from '../core/log-time.ts';
 import { type WaitingClaim, WaitingWorkers } from './waiting-workers.ts';
 
 /** Delay before retrying a rejected proposal. */
-const retryMs = 100;
+const retryDelayMs = 100;
 /** Maximum number of waiting claim requests. Further ones get an empty response. */
-const waitingMax = 100_000;
+const waitingClaimsMax = 100_000;
 
 /** Receives the results of the claim requests of one connection, such as a gateway's stream. */
 export type ClaimListener = {
@@ -60,9 +60,9 @@ type Waiter = WaitingClaim<ConnectionState>;
  */
 export class JobDispatcher {
   readonly #context: HostContext;
-  readonly #waiting = new WaitingWorkers<ConnectionState>();
+  readonly #waitingClaims = new WaitingWorkers<ConnectionState>();
   /** Requests whose claim is proposed but not applied yet. */
-  readonly #inFlight = new Map<string, Waiter>();
+  readonly #inFlightClaims = new Map<string, Waiter>();
   /** Requests that will stop waiting as soon as the claims in flight are applied. */
   readonly #finishingIds = new Set<string>();
   /** Requests whose jobs are being released by an entry in flight. */
@@ -70,7 +70,7 @@ export class JobDispatcher {
   readonly #connections = new Set<ConnectionState>();
   #arrivalCount = 0;
   /** The term in which this server is dispatching, or undefined if it is not. */
-  #term: number | undefined;
+  #dispatchTerm: number | undefined;
   #cancelRetry: (() => void) | undefined;
   /** Fires when the first rate-limited queue allows claims again. */
   #rateLimitTimer: { readonly atMs: number; readonly cancel: () => void } | undefined;
@@ -96,17 +96,17 @@ export class JobDispatcher {
 
   /** Number of claim requests waiting on this server. */
   get waitingCount(): number {
-    return this.#waiting.size + this.#inFlight.size;
+    return this.#waitingClaims.size + this.#inFlightClaims.size;
   }
 
   /** Returns the number of claim requests waiting for `queue`. */
   waitingFor(queue: string): number {
-    return this.#waiting.countFor(queue);
+    return this.#waitingClaims.countFor(queue);
   }
 
   /** Names of the queues that have waiting claim requests. */
   awaitedQueues(): Iterable<string> {
-    return this.#waiting.queues();
+    return this.#waitingClaims.queues();
   }
 
   open(listener: ClaimListener): CancellableConnection {
@@ -135,20 +135,20 @@ export class JobDispatcher {
       requests.propose(payloads, callback);
       return;
     }
-    let remaining = payloads.length;
+    let remainingResults = payloads.length;
     this.#markInFlight(waiters);
     requests.propose([...payloads, encodeClaim(waiters)], result => {
-      remaining -= 1;
-      if (remaining >= 0) callback(result);
+      remainingResults -= 1;
+      if (remainingResults >= 0) callback(result);
       else this.#onProposed(waiters, result);
     });
   }
 
   /** Dequeues the requests that can claim the jobs these commands add. */
   #dequeueForCommands(commands: readonly Command[]): readonly Waiter[] {
-    if (this.#waiting.size === 0 || !this.#isServing) return [];
-    const counts = countNewlyReady(commands, this.#state);
-    return this.#dequeue(counts.keys(), queue => counts.get(queue) ?? 0);
+    if (this.#waitingClaims.size === 0 || !this.#isReadyLeader) return [];
+    const readyCounts = countNewlyReady(commands, this.#jobsState);
+    return this.#dequeue(readyCounts.keys(), queue => readyCounts.get(queue) ?? 0);
   }
 
   #enqueue(request: ClaimRequest, connection: ConnectionState): void {
@@ -158,33 +158,34 @@ export class JobDispatcher {
     if (connection.isClosed) return;
     const { id } = request;
     // A request resent over another connection keeps its position in the queue.
-    const existing = this.#inFlight.get(id) ?? this.#waiting.get(id);
+    const existingWaiter = this.#inFlightClaims.get(id) ?? this.#waitingClaims.get(id);
     this.#arrivalCount += 1;
-    const waiter = { order: existing?.order ?? this.#arrivalCount, request, connection };
-    if (this.#inFlight.has(id)) {
-      this.#inFlight.set(id, waiter);
+    const waiter = { order: existingWaiter?.order ?? this.#arrivalCount, request, connection };
+    if (this.#inFlightClaims.has(id)) {
+      this.#inFlightClaims.set(id, waiter);
       return;
     }
-    if (existing !== undefined) this.#waiting.remove(existing);
-    if (this.#waiting.size >= waitingMax) {
+    if (existingWaiter !== undefined) this.#waitingClaims.remove(existingWaiter);
+    if (this.#waitingClaims.size >= waitingClaimsMax) {
       connection.listener.empty(id);
       return;
     }
-    this.#waiting.add(waiter);
-    if (!this.#isServing || !this.#deliverIfClaimed(id)) this.#dispatch();
+    this.#waitingClaims.add(waiter);
+    if (!this.#isReadyLeader || !this.#deliverIfClaimed(id)) this.#dispatch();
   }
 
   #stopWaiting(id: string): void {
-    const waiter = this.#waiting.get(id);
+    const waiter = this.#waitingClaims.get(id);
     // A previous leader may have claimed jobs for the request in an entry not yet applied here.
-    const isUndecided = this.#inFlight.has(id) || (waiter !== undefined && !this.#isServing);
-    if (isUndecided || (waiter !== undefined && this.#hasJobsFor(waiter))) {
+    const mayHaveClaimed =
+      this.#inFlightClaims.has(id) || (waiter !== undefined && !this.#isReadyLeader);
+    if (mayHaveClaimed || (waiter !== undefined && this.#hasJobsFor(waiter))) {
       this.#finishingIds.add(id);
       return;
     }
     this.#finishingIds.delete(id);
     if (waiter === undefined) return;
-    this.#waiting.remove(waiter);
+    this.#waitingClaims.remove(waiter);
     waiter.connection.listener.empty(id);
   }
 
@@ -194,47 +195,52 @@ export class JobDispatcher {
   }
 
   #cancel(id: string, connection: ConnectionState): void {
-    const waiter = this.#inFlight.get(id) ?? this.#waiting.get(id);
+    const waiter = this.#inFlightClaims.get(id) ?? this.#waitingClaims.get(id);
     if (waiter?.connection !== connection) return;
-    if (!this.#inFlight.has(id)) this.#waiting.remove(waiter);
-    else this.#inFlight.set(id, { ...waiter, connection: { ...connection, isClosed: true } });
+    if (!this.#inFlightClaims.has(id)) this.#waitingClaims.remove(waiter);
+    else this.#inFlightClaims.set(id, { ...waiter, connection: { ...connection, isClosed: true } });
   }
 
   #close(connection: ConnectionState): void {
     if (connection.isClosed) return;
     connection.isClosed = true;
     this.#connections.delete(connection);
-    for (const waiter of this.#waiting.all())
-      if (waiter.connection === connection) this.#waiting.remove(waiter);
+    for (const waiter of this.#waitingClaims.all())
+      if (waiter.connection === connection) this.#waitingClaims.remove(waiter);
   }
 
-  get #state(): JobsState {
+  get #jobsState(): JobsState {
     return this.#context.applyLoop.state.states[jobsSlot.name] as JobsState;
   }
 
   /** True if this server is the leader and has applied all claims of previous leaders. */
-  get #isServing(): boolean {
+  get #isReadyLeader(): boolean {
     const { host, applyLoop } = this.#context;
     const view = host.view();
     const { appliedIndex, level } = applyLoop.state;
     if (view.role !== 'leader' || level < jobs.since) return false;
-    return this.#term === view.term || view.positionAt(appliedIndex as LogIndex).term === view.term;
+    return (
+      this.#dispatchTerm === view.term ||
+      view.positionAt(appliedIndex as LogIndex).term === view.term
+    );
   }
 
   #dispatch(): void {
-    if (this.#waiting.size === 0 || !this.#isServing) return;
+    if (this.#waitingClaims.size === 0 || !this.#isReadyLeader) return;
     const { term } = this.#context.host.view();
-    if (this.#term !== term) {
-      this.#term = term;
-      for (const { request } of this.#waiting.all()) this.#deliverIfClaimed(request.id);
+    if (this.#dispatchTerm !== term) {
+      this.#dispatchTerm = term;
+      for (const { request } of this.#waitingClaims.all()) this.#deliverIfClaimed(request.id);
     }
     this.#proposeClaims();
     for (const id of [...this.#finishingIds]) this.#stopWaiting(id);
   }
 
   #proposeClaims(): void {
-    if (this.#inFlight.size > 0 || this.#cancelRetry !== undefined) return;
-    const waiters = this.#dequeue(this.#waiting.queues(), queue => this.#countClaimable(queue));
+    if (this.#inFlightClaims.size > 0 || this.#cancelRetry !== undefined) return;
+    const waiters = this.#dequeue(this.#waitingClaims.queues(), queue =>
+      this.#countClaimable(queue),
+    );
     if (waiters.length === 0) return;
     this.#markInFlight(waiters);
     this.#context.requests.propose([encodeClaim(waiters)], result =>
@@ -245,7 +251,7 @@ export class JobDispatcher {
   /** Counts the claimable jobs of a queue. If the queue is rate-limited, sets a timer to retry. */
   #countClaimable(queue: string): number {
     const nowMs = logTimeNow(this.#context);
-    const { count, opensAtMs } = getClaimCapacity(this.#state, queue, nowMs);
+    const { count, opensAtMs } = getClaimCapacity(this.#jobsState, queue, nowMs);
     if (count === 0 && opensAtMs !== undefined) {
       this.#rateLimitTimer?.cancel();
       const atMs = Math.min(opensAtMs, this.#rateLimitTimer?.atMs ?? opensAtMs);
@@ -262,14 +268,14 @@ export class JobDispatcher {
   #dequeue(queues: Iterable<string>, countJobs: (queue: string) => number): readonly Waiter[] {
     const waiters: Waiter[] = [];
     for (const queue of [...queues]) {
-      const remaining = jobsPerClaimMax - waiters.length;
-      waiters.push(...this.#waiting.take(queue, Math.min(countJobs(queue), remaining)));
+      const remainingSlots = jobsPerClaimMax - waiters.length;
+      waiters.push(...this.#waitingClaims.take(queue, Math.min(countJobs(queue), remainingSlots)));
     }
     return waiters;
   }
 
   #markInFlight(waiters: readonly Waiter[]): void {
-    for (const waiter of waiters) this.#inFlight.set(waiter.request.id, waiter);
+    for (const waiter of waiters) this.#inFlightClaims.set(waiter.request.id, waiter);
   }
 
   #onProposed(waiters: readonly Waiter[], result: RequestResult): void {
@@ -281,7 +287,7 @@ export class JobDispatcher {
       return;
     }
     this.#requeue(waiters);
-    this.#cancelRetry ??= this.#context.timers.after(retryMs, () => {
+    this.#cancelRetry ??= this.#context.timers.after(retryDelayMs, () => {
       this.#cancelRetry = undefined;
       this.#dispatch();
     });
@@ -296,35 +302,35 @@ export class JobDispatcher {
   /** Requeues requests that got no jobs at their original positions, unless they have ended. */
   #requeue(waiters: readonly Waiter[]): void {
     for (const { request } of waiters) {
-      const waiter = this.#inFlight.get(request.id);
-      this.#inFlight.delete(request.id);
+      const waiter = this.#inFlightClaims.get(request.id);
+      this.#inFlightClaims.delete(request.id);
       if (waiter === undefined || waiter.connection.isClosed) continue;
       if (this.#finishingIds.delete(request.id)) waiter.connection.listener.empty(request.id);
-      else this.#waiting.add(waiter);
+      else this.#waitingClaims.add(waiter);
     }
   }
 
   /** Delivers the jobs claimed under a request ID. Returns false if there are none. */
   #deliverIfClaimed(id: string): boolean {
-    const waiter = this.#inFlight.get(id) ?? this.#waiting.get(id);
-    if (waiter === undefined || this.#state.table.claimed(id).length === 0) return false;
+    const waiter = this.#inFlightClaims.get(id) ?? this.#waitingClaims.get(id);
+    if (waiter === undefined || this.#jobsState.table.claimed(id).length === 0) return false;
     // The request's jobs are being released to other workers, so a reconnecting client must not
     // receive them.
     if (this.#releasingIds.has(id)) return false;
-    this.#inFlight.delete(id);
+    this.#inFlightClaims.delete(id);
     this.#finishingIds.delete(id);
-    this.#waiting.remove(waiter);
+    this.#waitingClaims.remove(waiter);
     const { connection } = waiter;
-    if (connection.isClosed) this.#release(id);
+    if (connection.isClosed) this.#releaseJobs(id);
     else connection.listener.claimed(id);
     return true;
   }
 
   /** Releases jobs that were claimed but never sent, so another worker gets them immediately. */
-  #release(id: string): void {
+  #releaseJobs(id: string): void {
     const { requests, host } = this.#context;
     if (host.view().role !== 'leader') return;
-    const releases = this.#state.table
+    const releases = this.#jobsState.table
       .claimed(id)
       .map(job => ({ type: 'release', id: getJobId(job), token: job.run.token }) as const);
     this.#releasingIds.add(id);
@@ -341,11 +347,11 @@ export class JobDispatcher {
   }
 
   #onDeposed(leader: NodeId | undefined): void {
-    this.#term = undefined;
+    this.#dispatchTerm = undefined;
     const connections = [...this.#connections];
     this.#connections.clear();
-    this.#waiting.clear();
-    this.#inFlight.clear();
+    this.#waitingClaims.clear();
+    this.#inFlightClaims.clear();
     this.#finishingIds.clear();
     this.#releasingIds.clear();
     for (const connection of connections) {
@@ -369,15 +375,15 @@ function countNewlyReady(
   commands: readonly Command[],
   { configured }: JobsState,
 ): ReadonlyMap<string, number> {
-  const counts = new Map<string, number>();
+  const readyCounts = new Map<string, number>();
   const items = commands.flatMap(command => (command.type === 'transact' ? command.items : []));
   for (const operation of items.flatMap(({ transaction }) => transaction.success)) {
     for (const job of operation.op === 'jobs.add' ? operation.jobs : []) {
       const { queue, delayMs, startsAtMs, after } = job;
       const isReady = delayMs + startsAtMs === 0 && after === undefined;
       if (isReady && configured.get(queue) === undefined)
-        counts.set(queue, (counts.get(queue) ?? 0) + 1);
+        readyCounts.set(queue, (readyCounts.get(queue) ?? 0) + 1);
     }
   }
-  return counts;
+  return readyCounts;
 }

@@ -26,14 +26,14 @@ export type QueueActivity = {
 
 const rateTransitions = ['added', 'claimed', 'done'] as const;
 type RateTransition = (typeof rateTransitions)[number];
-const minuteSeconds = 60;
+const secondsPerMinute = 60;
 /** Events older than this are assumed to come from log replay and are not counted. */
 const replayThresholdMs = 10_000;
-const queuesMax = 1000;
+const trackedQueuesMax = 1000;
 
 /** Ring buffer of per-second counts for the last minute. */
 class RateCounter {
-  readonly #counts = new Array<number>(minuteSeconds + 1).fill(0);
+  readonly #counts = new Array<number>(secondsPerMinute + 1).fill(0);
   #currentSecond = 0;
 
   add(nowSeconds: number): void {
@@ -45,17 +45,17 @@ class RateCounter {
   /** Returns the rates over completed seconds, excluding the current one. */
   rates(nowSeconds: number): { readonly lastSecond: number; readonly lastMinute: number } {
     this.#advanceTo(nowSeconds);
-    const [current, lastAttempt] = [0, 1].map(
-      ago => this.#counts[(nowSeconds - ago) % this.#counts.length],
+    const [currentSecondCount, previousSecondCount] = [0, 1].map(
+      secondsAgo => this.#counts[(nowSeconds - secondsAgo) % this.#counts.length],
     );
-    const sum = this.#counts.reduce((all, count) => all + count, 0) - (current ?? 0);
-    return { lastSecond: lastAttempt ?? 0, lastMinute: sum / minuteSeconds };
+    const sum = this.#counts.reduce((total, count) => total + count, 0) - (currentSecondCount ?? 0);
+    return { lastSecond: previousSecondCount ?? 0, lastMinute: sum / secondsPerMinute };
   }
 
   #advanceTo(nowSeconds: number): void {
-    const from = Math.max(this.#currentSecond + 1, nowSeconds - minuteSeconds);
-    for (let passed = from; passed <= nowSeconds; passed += 1) {
-      this.#counts[passed % this.#counts.length] = 0;
+    const firstStaleSecond = Math.max(this.#currentSecond + 1, nowSeconds - secondsPerMinute);
+    for (let second = firstStaleSecond; second <= nowSeconds; second += 1) {
+      this.#counts[second % this.#counts.length] = 0;
     }
     this.#currentSecond = Math.max(this.#currentSecond, nowSeconds);
   }
@@ -98,11 +98,11 @@ class QueueMetricsRecorder {
 export class JobMeter {
   readonly #state: ReplicatedState;
   readonly #clock: Clock;
-  readonly #queues = new Map<string, QueueMetricsRecorder>();
-  #staleTokens = 0;
+  readonly #recordersByQueue = new Map<string, QueueMetricsRecorder>();
+  #staleTokenCount = 0;
   /** Index of the next job event to count. */
   #eventCursor = 0;
-  #newestJob = 0;
+  #newestJobNumber = 0;
 
   constructor(state: ReplicatedState, clock: Clock) {
     this.#state = state;
@@ -113,7 +113,7 @@ export class JobMeter {
    * Number of reports, such as completions or heartbeats, from workers that no longer held the job.
    */
   get staleTokens(): number {
-    return this.#staleTokens;
+    return this.#staleTokenCount;
   }
 
   applied({ wallMs }: Pick<Entry, 'wallMs'>, items: readonly AppliedItem[]): void {
@@ -121,14 +121,14 @@ export class JobMeter {
     for (const { result } of items) {
       for (const answer of result.type === 'done' ? result.answers : []) {
         if (answer.op !== 'jobs.settle') continue;
-        this.#staleTokens += answer.outcomes.filter(({ type }) => type === 'stale').length;
+        this.#staleTokenCount += answer.outcomes.filter(({ type }) => type === 'stale').length;
       }
     }
   }
 
   /** Counts the job events applied since the last call. */
   collect(): void {
-    const { events } = this.#jobs;
+    const { events } = this.#jobsState;
     for (let index = Math.max(this.#eventCursor, events.first); index < events.end; index += 1) {
       const event = events.get(index);
       if (event !== undefined && event.progress === undefined) this.#record(event);
@@ -138,7 +138,7 @@ export class JobMeter {
 
   activity(): readonly QueueActivity[] {
     const nowSeconds = this.#currentSecond;
-    return [...this.#queues].map(([queue, { marks, seconds, toStart, toDone }]) => ({
+    return [...this.#recordersByQueue].map(([queue, { marks, seconds, toStart, toDone }]) => ({
       queue,
       marks: { ...marks },
       rates: {
@@ -151,7 +151,7 @@ export class JobMeter {
     }));
   }
 
-  get #jobs(): JobsState {
+  get #jobsState(): JobsState {
     return this.#state.states[jobsSlot.name] as JobsState;
   }
 
@@ -164,13 +164,13 @@ export class JobMeter {
   }
 
   #record({ queue, number, state, attempt, atMs }: JobEvent): void {
-    const job = this.#jobs.table.get(number);
-    const isNew = number > this.#newestJob && job?.addedAtMs === atMs;
-    this.#newestJob = Math.max(this.#newestJob, number);
+    const job = this.#jobsState.table.get(number);
+    const isNewJob = number > this.#newestJobNumber && job?.addedAtMs === atMs;
+    this.#newestJobNumber = Math.max(this.#newestJobNumber, number);
     if (this.#isReplayed(atMs)) return;
     const recorder = this.#getRecorder(queue);
     const nowSeconds = this.#currentSecond;
-    if (isNew) recorder.record('added', nowSeconds);
+    if (isNewJob) recorder.record('added', nowSeconds);
     recorder.record(state, nowSeconds);
     if (job === undefined) return;
     if (state === 'claimed' && attempt === 1)
@@ -181,12 +181,12 @@ export class JobMeter {
   }
 
   #getRecorder(queue: string): QueueMetricsRecorder {
-    const recorder = this.#queues.get(queue) ?? new QueueMetricsRecorder();
+    const recorder = this.#recordersByQueue.get(queue) ?? new QueueMetricsRecorder();
     // Reinsert the queue to keep the map in least-recently-used order.
-    this.#queues.delete(queue);
-    this.#queues.set(queue, recorder);
-    const [oldestQueue = queue] = this.#queues.keys();
-    if (this.#queues.size > queuesMax) this.#queues.delete(oldestQueue);
+    this.#recordersByQueue.delete(queue);
+    this.#recordersByQueue.set(queue, recorder);
+    const [oldestQueue = queue] = this.#recordersByQueue.keys();
+    if (this.#recordersByQueue.size > trackedQueuesMax) this.#recordersByQueue.delete(oldestQueue);
     return recorder;
   }
 }

@@ -16,9 +16,9 @@ import type { HostContext } from '../core/host-context.ts';
  */
 const missedAfterMs = 10_000;
 /** Delay before retrying when the proposal is rejected or the queue is full. */
-const retryMs = 1000;
+const retryDelayMs = 1000;
 /** Maximum timer delay, so that changes of the wall clock are noticed. */
-const sleepMaxMs = 60_000;
+const timerDelayMaxMs = 60_000;
 
 /**
  * On the leader, proposes a schedule's job when it is due by the leader's wall clock. The time of
@@ -31,12 +31,12 @@ export class Scheduler {
    * Caches the next due time of each schedule. Changing a schedule replaces its record, which
    * invalidates the cached time.
    */
-  readonly #nextSlotCache = new WeakMap<ScheduleRecord, number>();
+  readonly #nextRunCache = new WeakMap<ScheduleRecord, number>();
   /** Schedules that were recently fired without effect, for example because the queue is full. */
-  #recentlyFired = new WeakSet<ScheduleRecord>();
+  #recentlyFiredSchedules = new WeakSet<ScheduleRecord>();
   #nextScanAtMs = Number.POSITIVE_INFINITY;
-  #lastScanned: SchedulesState['schedules'] | undefined;
-  #isProposed = false;
+  #lastScannedSchedules: SchedulesState['schedules'] | undefined;
+  #isProposalInFlight = false;
   #cancelTimer: (() => void) | undefined;
   #unsubscribe = (): void => undefined;
 
@@ -58,50 +58,56 @@ export class Scheduler {
   #scanSchedules(): void {
     const { host, applyLoop } = this.#context;
     const { states, level } = applyLoop.state;
-    const { schedules: all } = states[schedulesSlot.name] as SchedulesState;
-    const isServing = host.view().role === 'leader' && level >= schedules.since;
-    if (!isServing || all.size === 0 || this.#isProposed) {
-      this.#lastScanned = undefined;
+    const { schedules: allSchedules } = states[schedulesSlot.name] as SchedulesState;
+    const isReadyLeader = host.view().role === 'leader' && level >= schedules.since;
+    if (!isReadyLeader || allSchedules.size === 0 || this.#isProposalInFlight) {
+      this.#lastScannedSchedules = undefined;
       return;
     }
     const nowMs = host.wallNow();
-    if (all === this.#lastScanned && nowMs < this.#nextScanAtMs) return;
-    this.#lastScanned = all;
-    let nextMs = Number.POSITIVE_INFINITY;
-    for (const [, scheduled] of all.entries()) {
-      const slotMs = this.#recentlyFired.has(scheduled)
-        ? nowMs + retryMs
-        : this.#getNextSlotMs(scheduled);
-      if (slotMs <= nowMs) {
-        this.#fireSchedule(scheduled, nowMs);
+    if (allSchedules === this.#lastScannedSchedules && nowMs < this.#nextScanAtMs) return;
+    this.#lastScannedSchedules = allSchedules;
+    let nextRunAtMs = Number.POSITIVE_INFINITY;
+    for (const [, schedule] of allSchedules.entries()) {
+      const runAtMs = this.#recentlyFiredSchedules.has(schedule)
+        ? nowMs + retryDelayMs
+        : this.#getNextRunAtMs(schedule);
+      if (runAtMs <= nowMs) {
+        this.#fireSchedule(schedule, nowMs);
         return;
       }
-      nextMs = Math.min(nextMs, slotMs);
+      nextRunAtMs = Math.min(nextRunAtMs, runAtMs);
     }
-    this.#sleepUntil(nextMs, nowMs);
+    this.#sleepUntil(nextRunAtMs, nowMs);
   }
 
-  #getNextSlotMs(scheduled: ScheduleRecord): number {
-    const cachedSlot = this.#nextSlotCache.get(scheduled);
-    if (cachedSlot !== undefined) return cachedSlot;
-    const { timing, throughMs } = scheduled;
-    const nextMs = nextOccurrence(timing, throughMs, this.#calendar) ?? Number.POSITIVE_INFINITY;
-    this.#nextSlotCache.set(scheduled, nextMs);
-    return nextMs;
+  #getNextRunAtMs(schedule: ScheduleRecord): number {
+    const cachedRunAtMs = this.#nextRunCache.get(schedule);
+    if (cachedRunAtMs !== undefined) return cachedRunAtMs;
+    const { timing, throughMs } = schedule;
+    const nextRunAtMs =
+      nextOccurrence(timing, throughMs, this.#calendar) ?? Number.POSITIVE_INFINITY;
+    this.#nextRunCache.set(schedule, nextRunAtMs);
+    return nextRunAtMs;
   }
 
-  #fireSchedule(scheduled: ScheduleRecord, nowMs: number): void {
-    const { id, timing, missed, throughMs } = scheduled;
-    this.#recentlyFired.add(scheduled);
-    const max = missed === 'all' ? occurrencesPerFireMax : 1;
-    const slotsMs = occurrencesBetween(timing, { throughMs, nowMs }, max, this.#calendar);
-    const lastMs = slotsMs.at(-1) ?? nowMs;
-    const isSkipped = missed === 'skip' && nowMs - lastMs > missedAfterMs;
+  #fireSchedule(schedule: ScheduleRecord, nowMs: number): void {
+    const { id, timing, missed, throughMs } = schedule;
+    this.#recentlyFiredSchedules.add(schedule);
+    const occurrencesMax = missed === 'all' ? occurrencesPerFireMax : 1;
+    const runTimesMs = occurrencesBetween(
+      timing,
+      { throughMs, nowMs },
+      occurrencesMax,
+      this.#calendar,
+    );
+    const lastRunAtMs = runTimesMs.at(-1) ?? nowMs;
+    const isSkipped = missed === 'skip' && nowMs - lastRunAtMs > missedAfterMs;
     this.#propose({
       op: 'schedules.fire',
       id,
-      slotsMs: isSkipped ? [] : slotsMs,
-      throughMs: lastMs,
+      slotsMs: isSkipped ? [] : runTimesMs,
+      throughMs: lastRunAtMs,
     });
   }
 
@@ -113,30 +119,30 @@ export class Scheduler {
   }): void {
     const { requests } = this.#context;
     const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [operation] } as const;
-    this.#isProposed = true;
-    const finish = (): void => {
-      this.#isProposed = false;
+    this.#isProposalInFlight = true;
+    const clearInFlight = (): void => {
+      this.#isProposalInFlight = false;
     };
     requests.propose([encodeCommand(tick)], result => {
-      if (result.type === 'appended') requests.appliedAt(result.position, finish);
+      if (result.type === 'appended') requests.appliedAt(result.position, clearInFlight);
       else {
-        finish();
-        this.#setTimer(retryMs);
+        clearInFlight();
+        this.#setTimer(retryDelayMs);
       }
     });
   }
 
   #sleepUntil(atMs: number, nowMs: number): void {
     this.#nextScanAtMs = atMs;
-    this.#setTimer(Math.min(sleepMaxMs, Math.max(1, atMs - nowMs)));
+    this.#setTimer(Math.min(timerDelayMaxMs, Math.max(1, atMs - nowMs)));
   }
 
   #setTimer(delayMs: number): void {
     this.#cancelTimer?.();
     this.#cancelTimer = this.#context.timers.after(delayMs, () => {
       this.#cancelTimer = undefined;
-      this.#lastScanned = undefined;
-      this.#recentlyFired = new WeakSet();
+      this.#lastScannedSchedules = undefined;
+      this.#recentlyFiredSchedules = new WeakSet();
       this.#scanSchedules();
     });
   }

@@ -14,62 +14,62 @@ export type WaitingClaim<Connection> = {
 
 /** Waiting claim requests in arrival order, indexed by request ID and by queue. */
 export class WaitingWorkers<Connection> {
-  readonly #byId = new Map<string, WaitingClaim<Connection>>();
-  readonly #byQueue = new Map<string, RadixMap<WaitingClaim<Connection>>>();
+  readonly #claimsById = new Map<string, WaitingClaim<Connection>>();
+  readonly #claimsByQueue = new Map<string, RadixMap<WaitingClaim<Connection>>>();
 
   get size(): number {
-    return this.#byId.size;
+    return this.#claimsById.size;
   }
 
   get(id: string): WaitingClaim<Connection> | undefined {
-    return this.#byId.get(id);
+    return this.#claimsById.get(id);
   }
 
   all(): WaitingClaim<Connection>[] {
-    return [...this.#byId.values()];
+    return [...this.#claimsById.values()];
   }
 
   /** Returns the names of the queues that have waiting requests. */
   queues(): Iterable<string> {
-    return this.#byQueue.keys();
+    return this.#claimsByQueue.keys();
   }
 
   countFor(queue: string): number {
-    return this.#byQueue.get(queue)?.size ?? 0;
+    return this.#claimsByQueue.get(queue)?.size ?? 0;
   }
 
   clear(): void {
-    this.#byId.clear();
-    this.#byQueue.clear();
+    this.#claimsById.clear();
+    this.#claimsByQueue.clear();
   }
 
   add(waiter: WaitingClaim<Connection>): void {
-    this.#byId.set(waiter.request.id, waiter);
+    this.#claimsById.set(waiter.request.id, waiter);
     for (const queue of waiter.request.queues) {
-      const waiters = this.#byQueue.get(queue) ?? new RadixMap();
-      this.#byQueue.set(queue, waiters);
+      const waiters = this.#claimsByQueue.get(queue) ?? new RadixMap();
+      this.#claimsByQueue.set(queue, waiters);
       waiters.set(waiter.order, waiter);
     }
   }
 
   remove({ request, order }: WaitingClaim<Connection>): void {
-    this.#byId.delete(request.id);
+    this.#claimsById.delete(request.id);
     for (const queue of request.queues) {
-      const waiters = this.#byQueue.get(queue);
+      const waiters = this.#claimsByQueue.get(queue);
       waiters?.delete(order);
-      if (waiters?.size === 0) this.#byQueue.delete(queue);
+      if (waiters?.size === 0) this.#claimsByQueue.delete(queue);
     }
   }
 
   /** Removes and returns the oldest requests for `queue`, enough to claim `jobCount` jobs. */
   take(queue: string, jobCount: number): WaitingClaim<Connection>[] {
     const dequeuedClaims: WaitingClaim<Connection>[] = [];
-    for (let remaining = jobCount; remaining > 0; ) {
-      const [, waiter] = this.#byQueue.get(queue)?.first ?? [];
+    for (let remainingJobs = jobCount; remainingJobs > 0; ) {
+      const [, waiter] = this.#claimsByQueue.get(queue)?.first ?? [];
       if (waiter === undefined) break;
       this.remove(waiter);
       dequeuedClaims.push(waiter);
-      remaining -= waiter.request.max;
+      remainingJobs -= waiter.request.max;
     }
     return dequeuedClaims;
   }

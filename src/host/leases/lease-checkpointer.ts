@@ -1,5 +1,5 @@
 import {
-  checkpointLevel,
+  checkpointFeatureLevel,
   keepAliveMarginMs,
   type LeasesState,
   leasesSlot,
@@ -14,16 +14,19 @@ import { logTimeNow } from '../core/log-time.ts';
  * Bounds on the interval at which an idle leader writes lease checkpoints to the log. Within them,
  * the interval is a tenth of the time until the next lease expires.
  */
-const intervalMinMs = 1000;
-const intervalMaxMs = 60_000;
-const intervalShare = 0.1;
+const checkpointIntervalMinMs = 1000;
+const checkpointIntervalMaxMs = 60_000;
+const checkpointIntervalFraction = 0.1;
 /**
  * Maximum number of keep-alives that wait for one checkpoint to commit. Further keep-alives fail,
  * and their clients retry.
  */
 const waitersMax = 10_000;
 
-type Batch = { readonly leases: Set<number>; readonly waiters: ((isApplied: boolean) => void)[] };
+type CheckpointBatch = {
+  readonly leases: Set<number>;
+  readonly waiters: ((isApplied: boolean) => void)[];
+};
 
 /**
  * Records in the log how much time leases have left, so that the next leader does not restart them.
@@ -34,10 +37,10 @@ type Batch = { readonly leases: Set<number>; readonly waiters: ((isApplied: bool
  */
 export class LeaseCheckpointer {
   readonly #context: HostContext;
-  readonly #queuedBatches: Batch[] = [];
-  #inFlight: Batch | undefined;
+  readonly #queuedBatches: CheckpointBatch[] = [];
+  #inFlightBatch: CheckpointBatch | undefined;
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
-  #nextExpiryMs: number | undefined;
+  #nextExpiryAtMs: number | undefined;
   #retryAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(context: HostContext) {
@@ -49,22 +52,28 @@ export class LeaseCheckpointer {
    * `nextExpiryMs` is monotonic time, or undefined without leases.
    */
   schedule(nextExpiryMs: number | undefined): void {
-    this.#nextExpiryMs = nextExpiryMs;
-    this.#proposeFirst();
-    if (nextExpiryMs === undefined || !this.#isEnabled || this.#inFlight !== undefined) return;
+    this.#nextExpiryAtMs = nextExpiryMs;
+    this.#proposeNextBatch();
+    if (nextExpiryMs === undefined || !this.#isEnabled || this.#inFlightBatch !== undefined) return;
     const { host, timers } = this.#context;
     const now = host.now();
-    const atMs = Math.max(this.#retryAtMs, now + this.#delayMs(nextExpiryMs - now));
-    if (atMs <= now) {
+    const checkpointAtMs = Math.max(
+      this.#retryAtMs,
+      now + this.#checkpointDelayMs(nextExpiryMs - now),
+    );
+    if (checkpointAtMs <= now) {
       this.#queuedBatches.push({ leases: new Set(), waiters: [] });
-      this.#proposeFirst();
-    } else if (this.#timer === undefined || atMs + intervalMinMs / 2 < this.#timer.atMs) {
+      this.#proposeNextBatch();
+    } else if (
+      this.#timer === undefined ||
+      checkpointAtMs + checkpointIntervalMinMs / 2 < this.#timer.atMs
+    ) {
       this.#timer?.cancel();
-      const cancel = timers.after(Math.ceil(atMs - now), () => {
+      const cancel = timers.after(Math.ceil(checkpointAtMs - now), () => {
         this.#timer = undefined;
-        if (host.view().role === 'leader') this.schedule(this.#nextExpiryMs);
+        if (host.view().role === 'leader') this.schedule(this.#nextExpiryAtMs);
       });
-      this.#timer = { atMs, cancel };
+      this.#timer = { atMs: checkpointAtMs, cancel };
     }
   }
 
@@ -78,9 +87,9 @@ export class LeaseCheckpointer {
   ): Promise<boolean> | undefined {
     if (!this.#isEnabled) return undefined;
     const nowMs = this.#isClockRunning ? logTimeNow(this.#context) : Number.POSITIVE_INFINITY;
-    const awaitedBatches = new Set<Batch>();
+    const awaitedBatches = new Set<CheckpointBatch>();
     for (const { lease, ttlMs } of leases) {
-      const marginMs = (readDeadlineMs(this.#state, lease) ?? 0) - (nowMs + ttlMs);
+      const marginMs = (readDeadlineMs(this.#leasesState, lease) ?? 0) - (nowMs + ttlMs);
       // Extend the replicated deadline once half of its margin is used up, so that regular
       // keep-alives never wait for a log write.
       if (marginMs >= keepAliveMarginMs / 2) continue;
@@ -90,27 +99,27 @@ export class LeaseCheckpointer {
     const outcomes = [...awaitedBatches].map(({ waiters }) =>
       waiters.length < waitersMax ? new Promise<boolean>(resolve => waiters.push(resolve)) : false,
     );
-    this.#proposeFirst();
+    this.#proposeNextBatch();
     return outcomes.length === 0
       ? undefined
-      : Promise.all(outcomes).then(all => all.every(Boolean));
+      : Promise.all(outcomes).then(results => results.every(Boolean));
   }
 
   /** Cancels the timer and fails the keep-alives that wait. */
   reset(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const batches = [this.#inFlight, ...this.#queuedBatches.splice(0)];
-    this.#inFlight = undefined;
+    const batches = [this.#inFlightBatch, ...this.#queuedBatches.splice(0)];
+    this.#inFlightBatch = undefined;
     for (const resolve of batches.flatMap(batch => batch?.waiters ?? [])) resolve(false);
   }
 
-  get #state(): LeasesState {
+  get #leasesState(): LeasesState {
     return this.#context.applyLoop.state.states[leasesSlot.name] as LeasesState;
   }
 
   get #isEnabled(): boolean {
-    return this.#context.applyLoop.state.level >= checkpointLevel;
+    return this.#context.applyLoop.state.level >= checkpointFeatureLevel;
   }
 
   /**
@@ -122,18 +131,21 @@ export class LeaseCheckpointer {
     return applyLoop.state.clock.term === host.view().term;
   }
 
-  #delayMs(untilExpiryMs: number): number {
-    if (!this.#isClockRunning || this.#state.firstCheckpointMs === undefined) return 0;
+  #checkpointDelayMs(untilExpiryMs: number): number {
+    if (!this.#isClockRunning || this.#leasesState.firstCheckpointMs === undefined) return 0;
     const idleMs = logTimeNow(this.#context) - this.#context.applyLoop.state.clock.nowMs;
-    const intervalMs = (idleMs + untilExpiryMs) * intervalShare;
-    return Math.min(intervalMaxMs, Math.max(intervalMinMs, Math.round(intervalMs))) - idleMs;
+    const intervalMs = (idleMs + untilExpiryMs) * checkpointIntervalFraction;
+    return (
+      Math.min(checkpointIntervalMaxMs, Math.max(checkpointIntervalMinMs, Math.round(intervalMs))) -
+      idleMs
+    );
   }
 
   /**
    * Adds the lease to a queued checkpoint batch. The batch in flight is never used, because its
    * timestamp predates this keep-alive.
    */
-  #enqueue(lease: number): Batch {
+  #enqueue(lease: number): CheckpointBatch {
     const openBatch = this.#queuedBatches.find(
       ({ leases }) => leases.has(lease) || leases.size < leasesPerOperationMax,
     );
@@ -143,28 +155,28 @@ export class LeaseCheckpointer {
     return batch;
   }
 
-  #proposeFirst(): void {
-    const batch = this.#inFlight === undefined ? this.#queuedBatches.shift() : undefined;
+  #proposeNextBatch(): void {
+    const batch = this.#inFlightBatch === undefined ? this.#queuedBatches.shift() : undefined;
     if (batch === undefined) return;
-    this.#inFlight = batch;
+    this.#inFlightBatch = batch;
     const { requests } = this.#context;
     const operations = [{ op: 'leases.checkpoint', keptAlive: [...batch.leases] } as const];
     const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
-    requests.propose([command], answer => {
-      if (answer.type !== 'appended') this.#finishBatch(batch, false);
-      else requests.appliedAt(answer.position, isApplied => this.#finishBatch(batch, isApplied));
+    requests.propose([command], result => {
+      if (result.type !== 'appended') this.#finishBatch(batch, false);
+      else requests.appliedAt(result.position, isApplied => this.#finishBatch(batch, isApplied));
     });
   }
 
-  #finishBatch(batch: Batch, isApplied: boolean): void {
-    if (this.#inFlight !== batch) return;
+  #finishBatch(batch: CheckpointBatch, isApplied: boolean): void {
+    if (this.#inFlightBatch !== batch) return;
     if (!isApplied) {
       this.reset();
-      this.#retryAtMs = this.#context.host.now() + intervalMinMs;
-      this.schedule(this.#nextExpiryMs);
+      this.#retryAtMs = this.#context.host.now() + checkpointIntervalMinMs;
+      this.schedule(this.#nextExpiryAtMs);
       return;
     }
-    this.#inFlight = undefined;
+    this.#inFlightBatch = undefined;
     for (const resolve of batch.waiters) resolve(true);
   }
 }

@@ -15,9 +15,9 @@ import type { HostContext } from '../core/host-context.ts';
 import { LeaseCheckpointer } from './lease-checkpointer.ts';
 
 /** Delay before retrying a rejected proposal. */
-const retryMs = 100;
+const retryDelayMs = 100;
 /** Node.js timers overflow after about 24 days, so longer waits are split into days. */
-const sleepMaxMs = 24 * 60 * 60 * 1000;
+const timerDelayMaxMs = 24 * 60 * 60 * 1000;
 /** A timer that fires this late indicates an event-loop stall: keep-alives may be unread. */
 const stallThresholdMs = 100;
 /** After a leader change, holders have at least this long (at most their TTL) to renew. */
@@ -30,7 +30,7 @@ const electionGraceMs = 1000;
 const stallGraceMs = 60_000;
 
 /** The heap is rebuilt when its stale deadlines outnumber the live ones by more than this. */
-const heapSlack = 1000;
+const staleDeadlinesMax = 1000;
 
 type TrackedLease = {
   readonly lease: Lease;
@@ -58,7 +58,7 @@ export class LeaseManager {
   #graceMs = electionGraceMs;
   #grantedLeases: PersistentMap<Lease> | undefined;
   /** The term in which this server is tracking deadlines, or undefined if it is not the leader. */
-  #term: number | undefined;
+  #leaderTerm: number | undefined;
   #timer:
     | { readonly atMs: number; readonly wakesAtMs: number; readonly cancel: () => void }
     | undefined;
@@ -86,8 +86,10 @@ export class LeaseManager {
   /** Returns the time left on a lease, or undefined on a follower or for an unknown lease. */
   remainingMs(lease: number): number | undefined {
     this.#syncWithState();
-    const tracked = this.#trackedLeases.get(lease);
-    return tracked && Math.max(0, Math.floor(tracked.deadlineMs - this.#context.host.now()));
+    const trackedLease = this.#trackedLeases.get(lease);
+    return (
+      trackedLease && Math.max(0, Math.floor(trackedLease.deadlineMs - this.#context.host.now()))
+    );
   }
 
   /**
@@ -100,19 +102,23 @@ export class LeaseManager {
 
   /** True if the lease is not in the replicated state, so it has ended permanently. */
   hasEnded(lease: number): boolean {
-    const { granted } = this.#context.applyLoop.state.states[leasesSlot.name] as LeasesState;
-    return !granted.has(leaseKey(lease));
+    const { granted: grantedLeases } = this.#context.applyLoop.state.states[
+      leasesSlot.name
+    ] as LeasesState;
+    return !grantedLeases.has(leaseKey(lease));
   }
 
   /** Extends each live lease to its full TTL, counted from `fromMs`. */
   keepAlive(leases: readonly number[], fromMs: number): readonly KeepAliveResult[] {
     this.#syncWithState();
     return leases.map(lease => {
-      const tracked = this.#expiringLeases.has(lease) ? undefined : this.#trackedLeases.get(lease);
-      if (tracked === undefined) return { lease, ttlMs: 0 };
-      const { ttlMs } = tracked.lease;
+      const trackedLease = this.#expiringLeases.has(lease)
+        ? undefined
+        : this.#trackedLeases.get(lease);
+      if (trackedLease === undefined) return { lease, ttlMs: 0 };
+      const { ttlMs } = trackedLease.lease;
       // The heap keeps the old deadline. The lease is requeued when that deadline is popped.
-      tracked.deadlineMs = Math.max(tracked.deadlineMs, fromMs + ttlMs);
+      trackedLease.deadlineMs = Math.max(trackedLease.deadlineMs, fromMs + ttlMs);
       return { lease, ttlMs };
     });
   }
@@ -125,7 +131,7 @@ export class LeaseManager {
   #update(): void {
     if (this.#hasStalled()) this.#resetAfterStall();
     this.#syncWithState();
-    if (this.#term === undefined) return;
+    if (this.#leaderTerm === undefined) return;
     this.#expireDueLeases();
     this.#checkpointer.schedule(this.#deadlines.first?.atMs);
   }
@@ -143,27 +149,27 @@ export class LeaseManager {
   #syncWithState(): void {
     const { host, applyLoop } = this.#context;
     const { role, term } = host.view();
-    if (role !== 'leader' || (this.#term !== undefined && this.#term !== term)) {
+    if (role !== 'leader' || (this.#leaderTerm !== undefined && this.#leaderTerm !== term)) {
       this.#reset();
     }
     if (role !== 'leader') return;
     const { appliedIndex, states } = applyLoop.state;
-    if (this.#term === undefined) {
+    if (this.#leaderTerm === undefined) {
       // Wait for an entry of this term: it follows all lease changes made by previous leaders.
       if (host.view().positionAt(appliedIndex as LogIndex).term !== term) return;
-      this.#term = term;
+      this.#leaderTerm = term;
     }
-    const { granted } = states[leasesSlot.name] as LeasesState;
-    if (granted !== this.#grantedLeases) this.#trackChanges(granted);
+    const { granted: grantedLeases } = states[leasesSlot.name] as LeasesState;
+    if (grantedLeases !== this.#grantedLeases) this.#trackChanges(grantedLeases);
   }
 
-  #trackChanges(granted: PersistentMap<Lease>): void {
+  #trackChanges(grantedLeases: PersistentMap<Lease>): void {
     const now = this.#context.host.now();
     const previousLeases = this.#grantedLeases;
     const changes =
       previousLeases === undefined
-        ? Array.from(granted.entries(), ([key, after]) => ({ key, after }))
-        : granted.differences(previousLeases);
+        ? Array.from(grantedLeases.entries(), ([key, after]) => ({ key, after }))
+        : grantedLeases.differences(previousLeases);
     for (const { key, after } of changes) {
       const lease = parseLeaseKey(key);
       if (after === undefined) {
@@ -171,10 +177,10 @@ export class LeaseManager {
         this.#expiringLeases.delete(lease);
       } else {
         const elapsedMs = previousLeases === undefined ? this.#elapsedMs(lease, after) : 0;
-        this.#track(lease, after, now - elapsedMs);
+        this.#trackLease(lease, after, now - elapsedMs);
       }
     }
-    this.#grantedLeases = granted;
+    this.#grantedLeases = grantedLeases;
   }
 
   /** The part of the TTL that has certainly passed, according to the log. */
@@ -186,19 +192,21 @@ export class LeaseManager {
   }
 
   /** Starts a lease's TTL at `now`. An earlier heap deadline stays, and is requeued when popped. */
-  #track(lease: number, value: Lease, now: number): void {
-    const deadlineMs = now + value.ttlMs;
+  #trackLease(lease: number, leaseRecord: Lease, now: number): void {
+    const deadlineMs = now + leaseRecord.ttlMs;
     const { queuedAtMs } = this.#trackedLeases.get(lease) ?? {};
-    const tracked = { lease: value, deadlineMs, queuedAtMs };
-    this.#trackedLeases.set(lease, tracked);
-    if (queuedAtMs === undefined || queuedAtMs > deadlineMs) this.#queueDeadline(lease, tracked);
+    const trackedLease = { lease: leaseRecord, deadlineMs, queuedAtMs };
+    this.#trackedLeases.set(lease, trackedLease);
+    if (queuedAtMs === undefined || queuedAtMs > deadlineMs)
+      this.#queueDeadline(lease, trackedLease);
   }
 
-  #queueDeadline(lease: number, tracked: TrackedLease): void {
+  #queueDeadline(lease: number, trackedLease: TrackedLease): void {
     // Revoked leases often have distant deadlines, which would otherwise pile up in the heap.
-    if (this.#deadlines.size > 2 * this.#trackedLeases.size + heapSlack) this.#rebuildHeap();
-    tracked.queuedAtMs = tracked.deadlineMs;
-    this.#deadlines.add({ atMs: tracked.deadlineMs, lease });
+    if (this.#deadlines.size > 2 * this.#trackedLeases.size + staleDeadlinesMax)
+      this.#rebuildHeap();
+    trackedLease.queuedAtMs = trackedLease.deadlineMs;
+    this.#deadlines.add({ atMs: trackedLease.deadlineMs, lease });
   }
 
   #rebuildHeap(): void {
@@ -211,7 +219,7 @@ export class LeaseManager {
   #reset(): void {
     this.#checkpointer.reset();
     this.#graceMs = electionGraceMs;
-    this.#term = undefined;
+    this.#leaderTerm = undefined;
     this.#grantedLeases = undefined;
     this.#trackedLeases.clear();
     this.#expiringLeases.clear();
@@ -222,18 +230,22 @@ export class LeaseManager {
   #expireDueLeases(): void {
     const now = this.#context.host.now();
     const expiredLeases: { lease: number; renewals: number }[] = [];
-    for (let next = this.#deadlines.first; next !== undefined; next = this.#deadlines.first) {
-      const { lease, atMs } = next;
-      const tracked = this.#trackedLeases.get(lease);
-      const isCurrent = tracked?.queuedAtMs === atMs;
-      const isExpired = isCurrent && tracked.deadlineMs <= atMs;
+    for (
+      let nextDeadline = this.#deadlines.first;
+      nextDeadline !== undefined;
+      nextDeadline = this.#deadlines.first
+    ) {
+      const { lease, atMs } = nextDeadline;
+      const trackedLease = this.#trackedLeases.get(lease);
+      const isCurrentDeadline = trackedLease?.queuedAtMs === atMs;
+      const isExpired = isCurrentDeadline && trackedLease.deadlineMs <= atMs;
       if (isExpired && (atMs > now || expiredLeases.length >= leasesPerOperationMax)) break;
       this.#deadlines.removeFirst();
-      if (!isCurrent) continue;
-      tracked.queuedAtMs = undefined;
-      if (!isExpired) this.#queueDeadline(lease, tracked);
+      if (!isCurrentDeadline) continue;
+      trackedLease.queuedAtMs = undefined;
+      if (!isExpired) this.#queueDeadline(lease, trackedLease);
       else if (!this.#expiringLeases.has(lease))
-        expiredLeases.push({ lease, renewals: tracked.lease.renewals });
+        expiredLeases.push({ lease, renewals: trackedLease.lease.renewals });
     }
     if (expiredLeases.length > 0) this.#proposeExpiry(expiredLeases);
     else this.#sleepUntil(this.#deadlines.first?.atMs);
@@ -251,7 +263,7 @@ export class LeaseManager {
         requests.appliedAt(result.position, () => this.#finishExpiry(leases));
       } else {
         this.#finishExpiry(leases);
-        this.#sleepUntil(this.#context.host.now() + retryMs);
+        this.#sleepUntil(this.#context.host.now() + retryDelayMs);
       }
     });
   }
@@ -260,9 +272,9 @@ export class LeaseManager {
   #finishExpiry(leases: readonly { readonly lease: number }[]): void {
     for (const { lease } of leases) {
       if (!this.#expiringLeases.delete(lease)) continue;
-      const tracked = this.#trackedLeases.get(lease);
-      if (tracked !== undefined && tracked.queuedAtMs === undefined)
-        this.#queueDeadline(lease, tracked);
+      const trackedLease = this.#trackedLeases.get(lease);
+      if (trackedLease !== undefined && trackedLease.queuedAtMs === undefined)
+        this.#queueDeadline(lease, trackedLease);
     }
   }
 
@@ -271,7 +283,7 @@ export class LeaseManager {
     this.#cancelTimer();
     if (atMs === undefined) return;
     const { timers, host } = this.#context;
-    const delayMs = Math.min(sleepMaxMs, Math.max(0, atMs - host.now()));
+    const delayMs = Math.min(timerDelayMaxMs, Math.max(0, atMs - host.now()));
     const cancel = timers.after(delayMs, () => {
       if (this.#hasStalled() || !host.checkClock()) this.#resetAfterStall();
       this.#timer = undefined;

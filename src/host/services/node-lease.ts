@@ -3,7 +3,7 @@ import { type ServicesState, servicesSlot } from '../../machines/services/state.
 import type { HostContext } from '../core/host-context.ts';
 import { encodeNodeStatus } from './node-status.ts';
 
-const sampleEveryMs = 100;
+const sampleIntervalMs = 100;
 /**
  * Number of gossip sequence samples to keep, which covers one minute. A gossip update older than
  * that cannot extend the node's lease.
@@ -24,10 +24,10 @@ const agentTimeoutMs = 5000;
 export class NodeLease {
   readonly #context: HostContext;
   /** Periodic samples of the sequence number of this server's gossip updates, oldest first. */
-  readonly #samples: { readonly sequence: number; readonly atMs: number }[] = [];
+  readonly #sequenceSamples: { readonly sequence: number; readonly atMs: number }[] = [];
   #cancelTimer: (() => void) | undefined;
   /** The agent's last reported status, or undefined while no agent is running. */
-  #status: NodeStatus | undefined;
+  #agentStatus: NodeStatus | undefined;
   #reportedAtMs = 0;
 
   constructor(context: HostContext) {
@@ -41,10 +41,10 @@ export class NodeLease {
 
   /** Publishes the node status by gossip. The agent reports it periodically while it runs. */
   reportStatus(status: NodeStatus): void {
-    this.#status = status;
+    this.#agentStatus = status;
     this.#reportedAtMs = this.#context.host.now();
     this.#context.host.dispatch({ type: 'note', note: encodeNodeStatus(status) });
-    if (this.#cancelTimer === undefined) this.#sample();
+    if (this.#cancelTimer === undefined) this.#sampleSequence();
   }
 
   /**
@@ -59,29 +59,29 @@ export class NodeLease {
     if (nodeRecord?.incarnation !== incarnation || nodeRecord.isLost) return undefined;
     // Find the last sample with a lower sequence number. The recorded gossip update was produced
     // after it, so its time is a safe lower bound for the start of the lease.
-    const sample = this.#samples.findLast(({ sequence }) => sequence < nodeRecord.sequence);
-    const isTrusted = sample !== undefined && sample.atMs >= host.view().clockTrustedSince;
-    return isTrusted ? sample.atMs : undefined;
+    const sample = this.#sequenceSamples.findLast(({ sequence }) => sequence < nodeRecord.sequence);
+    const isSampleTrusted = sample !== undefined && sample.atMs >= host.view().clockTrustedSince;
+    return isSampleTrusted ? sample.atMs : undefined;
   }
 
   /** Returns the time left on the lease. At 0, no service may run on this server. */
   remainingMs(): number {
     const { host, applyLoop } = this.#context;
     const { policy } = applyLoop.state.states[servicesSlot.name] as ServicesState;
-    const startMs = this.#leaseStartMs() ?? Number.NEGATIVE_INFINITY;
-    return Math.max(0, Math.floor(startMs + policy.fenceMs - host.now()));
+    const leaseStartMs = this.#leaseStartMs() ?? Number.NEGATIVE_INFINITY;
+    return Math.max(0, Math.floor(leaseStartMs + policy.fenceMs - host.now()));
   }
 
-  #sample(): void {
+  #sampleSequence(): void {
     const { host, timers } = this.#context;
-    if (this.#status !== undefined && host.now() - this.#reportedAtMs > agentTimeoutMs) {
+    if (this.#agentStatus !== undefined && host.now() - this.#reportedAtMs > agentTimeoutMs) {
       // Advertise no drivers, so that nothing new is placed here. Running instances may continue.
-      const note = encodeNodeStatus({ ...this.#status, drivers: [] });
-      this.#status = undefined;
-      host.dispatch({ type: 'note', note });
+      const encodedStatus = encodeNodeStatus({ ...this.#agentStatus, drivers: [] });
+      this.#agentStatus = undefined;
+      host.dispatch({ type: 'note', note: encodedStatus });
     }
-    this.#samples.push({ sequence: host.view().ownSequence, atMs: host.now() });
-    if (this.#samples.length > 2 * samplesMax) this.#samples.splice(0, samplesMax);
-    this.#cancelTimer = timers.after(sampleEveryMs, () => this.#sample());
+    this.#sequenceSamples.push({ sequence: host.view().ownSequence, atMs: host.now() });
+    if (this.#sequenceSamples.length > 2 * samplesMax) this.#sequenceSamples.splice(0, samplesMax);
+    this.#cancelTimer = timers.after(sampleIntervalMs, () => this.#sampleSequence());
   }
 }

@@ -8,9 +8,9 @@ import type { HostContext } from '../core/host-context.ts';
 import { decodeNodeStatus, encodeNodeStatus } from './node-status.ts';
 
 /** Interval at which node liveness is recorded in the log while services are running. */
-const renewEveryMs = 1000;
+const renewIntervalMs = 1000;
 /** A longer gap between polls means that the leader itself stalled and received nothing. */
-const stallThresholdMs = 3 * renewEveryMs;
+const stallThresholdMs = 3 * renewIntervalMs;
 
 /**
  * On the leader, records node liveness and status in the log: every second while any instance
@@ -36,7 +36,7 @@ export class NodeMonitor {
   }
 
   #schedulePoll(): void {
-    this.#cancelTimer = this.#context.timers.after(renewEveryMs, () => {
+    this.#cancelTimer = this.#context.timers.after(renewIntervalMs, () => {
       this.#poll();
       this.#schedulePoll();
     });
@@ -55,12 +55,12 @@ export class NodeMonitor {
       const nodeRecord = nodes.get(owner);
       // A server without an agent stays marked as lost, so its heartbeats are not a change.
       const reportedStatus = decodeNodeStatus(note);
-      const isBack = reportedStatus !== undefined || nodeRecord?.standing !== undefined;
+      const hasAgent = reportedStatus !== undefined || nodeRecord?.standing !== undefined;
       if (nodeRecord?.isLost === true)
-        return isBack && isNewer({ incarnation, sequence }, nodeRecord);
+        return hasAgent && isNewerThanRecord({ incarnation, sequence }, nodeRecord);
       // Record a silent node, so that no new instances are placed on it.
       const isSilent = nodeRecord !== undefined && previousSequences.get(owner) === sequence;
-      return isSilent || hasChanged(nodeRecord?.standing, reportedStatus);
+      return isSilent || hasStatusChanged(nodeRecord?.standing, reportedStatus);
     });
     // A failed proposal is retried by the next poll.
     if (instances.size > 0 || hasChanges) this.#proposeRenewal(hasStalled, () => undefined);
@@ -90,7 +90,7 @@ export class NodeMonitor {
     return this.#context.host.now() - this.#polledAtMs > stallThresholdMs;
   }
 
-  #proposeRenewal(isFirst: boolean, onDone: () => void): void {
+  #proposeRenewal(isAfterStall: boolean, onDone: () => void): void {
     const { host, requests } = this.#context;
     const nodes = host
       .view()
@@ -100,7 +100,7 @@ export class NodeMonitor {
         standing: decodeNodeStatus(note),
       }));
     const leader = host.view().identity.id;
-    const renewal = { op: 'services.renew', nodes, leader, isFirst } as const;
+    const renewal = { op: 'services.renew', nodes, leader, isFirst: isAfterStall } as const;
     const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [renewal] } as const;
     requests.propose([encodeCommand(tick)], result => {
       if (result.type === 'appended') requests.appliedAt(result.position, onDone);
@@ -110,20 +110,20 @@ export class NodeMonitor {
 }
 
 type FactVersion = Pick<Fact, 'incarnation' | 'sequence'>;
-const isNewer = (fact: FactVersion, nodeRecord: FactVersion): boolean =>
+const isNewerThanRecord = (fact: FactVersion, nodeRecord: FactVersion): boolean =>
   fact.incarnation !== nodeRecord.incarnation || fact.sequence > nodeRecord.sequence;
 
 /** Detects status changes that affect placement or routing. Ignores small load fluctuations. */
-function hasChanged(
-  nodeRecord: NodeStatus | undefined,
+function hasStatusChanged(
+  recordedStatus: NodeStatus | undefined,
   reportedStatus: NodeStatus | undefined,
 ): boolean {
-  if (nodeRecord === undefined || reportedStatus === undefined)
-    return nodeRecord !== reportedStatus;
-  const { level, cpuMille, memoryMille, shownEpoch } = nodeRecord;
-  const ignoringLoad = { ...reportedStatus, level, cpuMille, memoryMille, shownEpoch };
+  if (recordedStatus === undefined || reportedStatus === undefined)
+    return recordedStatus !== reportedStatus;
+  const { level, cpuMille, memoryMille, shownEpoch } = recordedStatus;
+  const statusIgnoringLoad = { ...reportedStatus, level, cpuMille, memoryMille, shownEpoch };
   return (
     Math.abs(level - reportedStatus.level) > loadLevelMax / 10 ||
-    encodeNodeStatus(nodeRecord) !== encodeNodeStatus(ignoringLoad)
+    encodeNodeStatus(recordedStatus) !== encodeNodeStatus(statusIgnoringLoad)
   );
 }

@@ -7,10 +7,10 @@ export const encodeNodeStatus = (status: NodeStatus): string =>
   encode(nodeStatusCodec, status).toString('latin1');
 
 /** Returns undefined if the node runs no agent or uses the format of a newer version. */
-export function decodeNodeStatus(note: string | undefined): NodeStatus | undefined {
-  if (note === undefined) return undefined;
+export function decodeNodeStatus(encodedStatus: string | undefined): NodeStatus | undefined {
+  if (encodedStatus === undefined) return undefined;
   try {
-    return decode(nodeStatusCodec, Buffer.from(note, 'latin1'));
+    return decode(nodeStatusCodec, Buffer.from(encodedStatus, 'latin1'));
   } catch {
     return undefined;
   }

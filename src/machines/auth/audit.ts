@@ -7,21 +7,23 @@ import { needsServer } from './permissions.ts';
 import { type AuditRecord, type AuthState, authLimits, authSlot, updateAuth } from './state.ts';
 
 /** Encodes a record number as a string that sorts in numeric order. */
-export const auditKey = (number: number): string => number.toString(16).padStart(14, '0');
+export const auditKey = (recordNumber: number): string =>
+  recordNumber.toString(16).padStart(14, '0');
 
 /** Appends an audit record, and drops the oldest one beyond the limit. */
 export function appendAuditRecord(draft: Draft, author: string, action: string): void {
   const state = draft.get(authSlot);
-  const number = state.revision + 1;
-  let audit = state.audit.with(auditKey(number), {
-    number,
+  const recordNumber = state.revision + 1;
+  let auditTrail = state.audit.with(auditKey(recordNumber), {
+    number: recordNumber,
     atMs: draft.at.wallMs,
     author: truncateUtf8(author, authLimits.authorBytes),
     action: truncateUtf8(action, authLimits.actionBytes),
   });
-  const [oldestRecord] = audit.entries();
-  if (oldestRecord && audit.size > authLimits.auditRecords) audit = audit.without(oldestRecord[0]);
-  updateAuth(draft, { audit, revision: number });
+  const [oldestRecord] = auditTrail.entries();
+  if (oldestRecord && auditTrail.size > authLimits.auditRecords)
+    auditTrail = auditTrail.without(oldestRecord[0]);
+  updateAuth(draft, { audit: auditTrail, revision: recordNumber });
 }
 
 /** Returns the retained records whose number is greater than `after`, oldest first. */
@@ -31,7 +33,7 @@ export const listAuditRecords = ({ audit }: AuthState, after: number): AuditReco
 const untruncatedTextCodec = text({ max: 64 * 1024 });
 
 /** Records an admin action that is not an operation, such as a backup or a membership change. */
-export const record = operation({
+export const recordAuditAction = operation({
   code: 16,
   input: { author: untruncatedTextCodec, action: untruncatedTextCodec },
   output: {},

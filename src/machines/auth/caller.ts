@@ -2,7 +2,7 @@ import type { States } from '../contract/draft.ts';
 import { grantAll } from './grant.ts';
 import type { Denial, Principal } from './principal.ts';
 import { Rights } from './rights.ts';
-import { type AuthState, authState, isTokenValid, listGrants, type User } from './state.ts';
+import { type AuthState, getAuthState, isTokenValid, listGrants, type User } from './state.ts';
 
 /** The state and the wall-clock time at which a request is checked. */
 export type AuthContext = { readonly states: States; readonly wallMs: number };
@@ -28,53 +28,56 @@ const serverRights = new Rights([
   ...grantAll('services', 'read'),
 ]);
 
-const unauthenticated = (detail: string): Denial => ({ code: 'unauthenticated', detail });
+const unauthenticatedDenial = (detail: string): Denial => ({ code: 'unauthenticated', detail });
 
 /** Checks a token's hash, expiry and revocation. Returns undefined if the token is valid. */
 export function verifyToken(
-  at: AuthContext,
+  authContext: AuthContext,
   { id, hash }: { readonly id: string; readonly hash: string },
 ): Denial | undefined {
-  const token = authState(at.states).tokens.get(id);
+  const token = getAuthState(authContext.states).tokens.get(id);
   if (token !== undefined && !isSameHash(token.hash, hash)) {
-    return unauthenticated(`the secret of token ${id} is wrong`);
+    return unauthenticatedDenial(`the secret of token ${id} is wrong`);
   }
-  return checkToken(at, id);
+  return checkToken(authContext, id);
 }
 
 /** Compares in constant time. State machines cannot import `node:crypto`. */
-export function isSameHash(stored: string, presented: string): boolean {
-  let difference = stored.length ^ presented.length;
-  for (let index = 0; index < stored.length; index += 1) {
-    difference |= stored.charCodeAt(index) ^ presented.charCodeAt(index);
+export function isSameHash(storedHash: string, presentedHash: string): boolean {
+  let difference = storedHash.length ^ presentedHash.length;
+  for (let index = 0; index < storedHash.length; index += 1) {
+    difference |= storedHash.charCodeAt(index) ^ presentedHash.charCodeAt(index);
   }
   return difference === 0;
 }
 
 function checkToken({ states, wallMs }: AuthContext, id: string): Denial | undefined {
-  const token = authState(states).tokens.get(id);
+  const token = getAuthState(states).tokens.get(id);
   if (token === undefined) {
-    return { ...unauthenticated(`token ${id} is unknown to this cluster`), isUnknownToken: true };
+    return {
+      ...unauthenticatedDenial(`token ${id} is unknown to this cluster`),
+      isUnknownToken: true,
+    };
   }
   if (isTokenValid(token, wallMs)) return undefined;
   const cause = token.revokedAtMs === undefined ? 'has expired' : 'has been revoked';
-  return unauthenticated(`token ${id} ${cause}`);
+  return unauthenticatedDenial(`token ${id} ${cause}`);
 }
 
 /** Looks up a principal's current rights. Returns a denial if it is no longer valid. */
-export function resolveCaller(at: AuthContext, principal: Principal): Caller | Denial {
-  const { states } = at;
+export function resolveCaller(authContext: AuthContext, principal: Principal): Caller | Denial {
+  const { states } = authContext;
   if (principal.kind !== 'token' && principal.kind !== 'user') {
     const rights = principal.kind === 'server' ? serverRights : noRights;
-    return { principal, rights, owner: ownerOf(states, principal) };
+    return { principal, rights, owner: getOwnerId(states, principal) };
   }
-  const denial = principal.kind === 'token' ? checkToken(at, principal.id) : undefined;
+  const denial = principal.kind === 'token' ? checkToken(authContext, principal.id) : undefined;
   if (denial !== undefined) return denial;
   const user = findUser(states, principal);
   if (user === undefined) {
-    return unauthenticated(`${describePrincipal(states, principal)} does not exist`);
+    return unauthenticatedDenial(`${describePrincipal(states, principal)} does not exist`);
   }
-  return { principal, rights: getRights(authState(states), user), owner: formatOwner(user) };
+  return { principal, rights: getRights(getAuthState(states), user), owner: formatOwnerId(user) };
 }
 
 /**
@@ -84,38 +87,38 @@ export function resolveCaller(at: AuthContext, principal: Principal): Caller | D
 const rightsCache = new WeakMap<AuthState['roles'], WeakMap<User, Rights>>();
 
 export function getRights(state: AuthState, user: User): Rights {
-  const byUser = rightsCache.get(state.roles) ?? new WeakMap<User, Rights>();
-  const cached = byUser.get(user);
-  if (cached !== undefined) return cached;
+  const rightsByUser = rightsCache.get(state.roles) ?? new WeakMap<User, Rights>();
+  const cachedRights = rightsByUser.get(user);
+  if (cachedRights !== undefined) return cachedRights;
   const rights = new Rights(listGrants(state, user));
-  rightsCache.set(state.roles, byUser.set(user, rights));
+  rightsCache.set(state.roles, rightsByUser.set(user, rights));
   return rights;
 }
 
 function findUser(states: States, principal: Principal): User | undefined {
-  const { users, tokens } = authState(states);
+  const { users, tokens } = getAuthState(states);
   if (principal.kind === 'token') return users.get(tokens.get(principal.id)?.user ?? '');
   return principal.kind === 'user' ? users.get(principal.name) : undefined;
 }
 
-const formatOwner = ({ number }: User): string => `u${number}`;
+const formatOwnerId = ({ number }: User): string => `u${number}`;
 
 /**
  * Returns the ID recorded on a principal's leases, sessions and idempotency keys to show who owns
  * them. All tokens of a user share one ID. Undefined for an anonymous caller or an unknown user.
  */
-export function ownerOf(states: States, principal: Principal): string | undefined {
+export function getOwnerId(states: States, principal: Principal): string | undefined {
   if (principal.kind === 'server' || principal.kind === 'gateway') {
     return `${principal.kind} ${principal.name}`;
   }
   const user = findUser(states, principal);
-  return user && formatOwner(user);
+  return user && formatOwnerId(user);
 }
 
 /** Names a principal in errors and audit records, such as `user alice (token 1f…)`. */
 export function describePrincipal(states: States, principal: Principal): string {
   if (principal.kind === 'anonymous') return 'anonymous';
   if (principal.kind !== 'token') return `${principal.kind} ${principal.name}`;
-  const token = authState(states).tokens.get(principal.id);
+  const token = getAuthState(states).tokens.get(principal.id);
   return token === undefined ? `token ${principal.id}` : `user ${token.user} (token ${token.id})`;
 }

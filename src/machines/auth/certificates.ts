@@ -49,8 +49,10 @@ export const revokeCertificate = operation({
 function saveCertificate(draft: Draft, certificate: CertificateRecord): void {
   let certificates = draft.get(authSlot).certificates.with(certificate.serial, certificate);
   if (certificates.size > authLimits.certificates) {
-    const expired = listValues(certificates).filter(other => other.expiresAtMs < draft.at.wallMs);
-    certificates = certificates.withoutAll(expired.map(({ serial }) => serial));
+    const expiredCertificates = listValues(certificates).filter(
+      other => other.expiresAtMs < draft.at.wallMs,
+    );
+    certificates = certificates.withoutAll(expiredCertificates.map(({ serial }) => serial));
   }
   requireAtMost(draft, certificates.size, authLimits.certificates, 'unexpired certificates');
   updateAuth(draft, { certificates });

@@ -1,15 +1,21 @@
 import { type ByteString, decodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
 import type { States } from '../contract/draft.ts';
 import type { Action, Permission } from '../contract/permission.ts';
-import { attachedCount, listLeaseKeys } from '../kv/lease-index.ts';
-import { isLockKey, isReserved, lockName, toKeyRange, waiterLockName } from '../kv/reserved.ts';
+import { countLeaseKeys, listLeaseKeys } from '../kv/lease-index.ts';
+import {
+  isLockKey,
+  isReservedKey,
+  parseLockName,
+  parseWaiterLockName,
+  toKeyRange,
+} from '../kv/reserved.ts';
 import { type KeysState, keysSlot } from '../kv/state.ts';
 import { leaseKey } from '../leases/lease-table.ts';
 import { type Caller, describePrincipal } from './caller.ts';
-import { takesPrefix } from './grant.ts';
+import { supportsPrefix } from './grant.ts';
 import type { Denial } from './principal.ts';
 import type { Rights } from './rights.ts';
-import { authState } from './state.ts';
+import { getAuthState } from './state.ts';
 
 type PermissionOf<Type> = Extract<Permission, { readonly type: Type }>;
 
@@ -18,14 +24,16 @@ type PermissionOf<Type> = Extract<Permission, { readonly type: Type }>;
  * keys, the caller needs grants on all keys and locks.
  */
 const leaseScanMaxKeys = 100;
-const shownNameMaxLength = 60;
+const deniedNameMaxLength = 60;
 
 export const missingTokenDenial: Denial = {
   code: 'unauthenticated',
   detail: 'this request requires a token',
 };
 
-/** Returns undefined if the caller has the permission, or else a denial that names what it lacks. */
+/**
+ * Returns undefined if the caller has the permission, or else a denial that names what it lacks.
+ */
 export function checkPermission(
   states: States,
   caller: Caller,
@@ -34,9 +42,9 @@ export function checkPermission(
   const { principal } = caller;
   if (principal.kind === 'anonymous')
     return requiresIdentity(permission) ? missingTokenDenial : undefined;
-  const missing = findMissing(states, caller, permission);
-  if (missing === undefined) return undefined;
-  const detail = `${describePrincipal(states, principal)} lacks ${missing}`;
+  const missingRight = findMissingRight(states, caller, permission);
+  if (missingRight === undefined) return undefined;
+  const detail = `${describePrincipal(states, principal)} lacks ${missingRight}`;
   return { code: 'permissionDenied', detail };
 }
 
@@ -44,7 +52,11 @@ const requiresIdentity = (permission: Permission): boolean =>
   permission.type === 'identified' ||
   ('permissions' in permission && permission.permissions.some(requiresIdentity));
 
-function findMissing(states: States, caller: Caller, permission: Permission): string | undefined {
+function findMissingRight(
+  states: States,
+  caller: Caller,
+  permission: Permission,
+): string | undefined {
   const { principal, rights } = caller;
   switch (permission.type) {
     case 'public':
@@ -59,36 +71,38 @@ function findMissing(states: States, caller: Caller, permission: Permission): st
     case 'lease':
       return findMissingOwnership(states, caller, permission);
     case 'ownToken': {
-      const isOwn = principal.kind === 'token' && principal.id === permission.id;
-      return isOwn || rights.isAdmin ? undefined : 'cluster:admin';
+      const isOwnToken = principal.kind === 'token' && principal.id === permission.id;
+      return isOwnToken || rights.isAdmin ? undefined : 'cluster:admin';
     }
     case 'identified':
-      return findMissing(states, caller, permission.permission);
+      return findMissingRight(states, caller, permission.permission);
     case 'all':
-      return findFirstMissing(states, caller, permission.permissions);
+      return findFirstMissingRight(states, caller, permission.permissions);
     case 'any': {
-      const missing = permission.permissions.map(option => findMissing(states, caller, option));
-      return missing.includes(undefined) ? undefined : missing.join(' or ');
+      const missingRight = permission.permissions.map(option =>
+        findMissingRight(states, caller, option),
+      );
+      return missingRight.includes(undefined) ? undefined : missingRight.join(' or ');
     }
   }
 }
 
-function findFirstMissing(states: States, caller: Caller, permissions: readonly Permission[]) {
+function findFirstMissingRight(states: States, caller: Caller, permissions: readonly Permission[]) {
   for (const permission of permissions) {
-    const missing = findMissing(states, caller, permission);
-    if (missing !== undefined) return missing;
+    const missingRight = findMissingRight(states, caller, permission);
+    if (missingRight !== undefined) return missingRight;
   }
   return undefined;
 }
 
-const quote = (name: string): string => JSON.stringify(name.slice(0, shownNameMaxLength));
+const quoteName = (name: string): string => JSON.stringify(name.slice(0, deniedNameMaxLength));
 
 function findMissingGrant(rights: Rights, permission: PermissionOf<'grant'>) {
   const { resource, action, name, isNameHidden } = permission;
   if (rights.allows(resource, action, name)) return undefined;
   if (isNameHidden) return `${resource}:${action} for the given ID`;
-  if (name === undefined || !takesPrefix(resource)) return `${resource}:${action}`;
-  return `${resource}:${action} on ${name === '' ? `all ${resource}` : quote(name)}`;
+  if (name === undefined || !supportsPrefix(resource)) return `${resource}:${action}`;
+  return `${resource}:${action} on ${name === '' ? `all ${resource}` : quoteName(name)}`;
 }
 
 function findMissingRange(rights: Rights, permission: PermissionOf<'range'>) {
@@ -99,13 +113,13 @@ function findMissingRange(rights: Rights, permission: PermissionOf<'range'>) {
   if (rights.covers(action, range)) return undefined;
   const isSingleKey = end === endOfKey(start);
   if (action === 'read' && isLockKey(start)) {
-    return `locks:read on ${isSingleKey ? quote(lockName(start)) : 'the whole range'}`;
+    return `locks:read on ${isSingleKey ? quoteName(parseLockName(start)) : 'the whole range'}`;
   }
-  if (isReserved(start)) return 'cluster:admin, which the reserved keys require';
+  if (isReservedKey(start)) return 'cluster:admin, which the reserved keys require';
   if (start === '' && end === '') return `keys:${action} on all keys`;
-  const from = quote(decodeUtf8(start));
-  const to = end === '' ? 'the end' : quote(decodeUtf8(end));
-  return `keys:${action} on ${isSingleKey ? from : `the whole range from ${from} to ${to}`}`;
+  const quotedStart = quoteName(decodeUtf8(start));
+  const quotedEnd = end === '' ? 'the end' : quoteName(decodeUtf8(end));
+  return `keys:${action} on ${isSingleKey ? quotedStart : `the whole range from ${quotedStart} to ${quotedEnd}`}`;
 }
 
 /**
@@ -116,18 +130,22 @@ function findMissingOwnership(states: States, caller: Caller, permission: Permis
   const { action, lease } = permission;
   const { rights } = caller;
   if (rights.isAdmin) return undefined;
-  const ownership = authState(states).leaseOwners.get(leaseKey(lease));
+  const ownership = getAuthState(states).leaseOwners.get(leaseKey(lease));
   if (ownership !== undefined && ownership.owner === caller.owner) return undefined;
   if (ownership !== undefined && action === 'write') return `ownership of lease ${lease}`;
   if (rights.allows('keys', action, '') && rights.allows('locks', action, '')) return undefined;
   const { attached } = states[keysSlot.name] as KeysState;
   const isCovered =
-    attachedCount(attached, lease) <= leaseScanMaxKeys &&
-    listLeaseKeys(attached, lease).every(key => coversAttached(rights, action, key));
+    countLeaseKeys(attached, lease) <= leaseScanMaxKeys &&
+    listLeaseKeys(attached, lease).every(key => coversAttachedKey(rights, action, key));
   return isCovered ? undefined : `${action} access to everything attached to lease ${lease}`;
 }
 
-function coversAttached(rights: Rights, action: Action<'keys'>, key: ByteString): boolean {
-  if (!isReserved(key)) return rights.covers(action, { start: key, end: endOfKey(key) });
-  return rights.allows('locks', action, isLockKey(key) ? lockName(key) : waiterLockName(key));
+function coversAttachedKey(rights: Rights, action: Action<'keys'>, key: ByteString): boolean {
+  if (!isReservedKey(key)) return rights.covers(action, { start: key, end: endOfKey(key) });
+  return rights.allows(
+    'locks',
+    action,
+    isLockKey(key) ? parseLockName(key) : parseWaiterLockName(key),
+  );
 }

@@ -19,7 +19,7 @@ export const grantCodec: Codec<Grant> = fields({
   prefix: text({ max: prefixMaxBytes }),
 });
 
-export const takesPrefix = (resource: string): boolean =>
+export const supportsPrefix = (resource: string): boolean =>
   resource === 'keys' || resource === 'locks' || resource === 'queues' || resource === 'machines';
 
 /** Returns the feature level that a server needs to decode the grants. */
@@ -32,12 +32,12 @@ export const formatGrant = ({ resource, action, prefix }: Grant): string =>
 
 /** Parses `RESOURCE:ACTION[:PREFIX]`. Returns an error message if the grant is invalid. */
 export function parseGrant(source: string): Grant | string {
-  const [resource = '', action = '', ...rest] = source.split(':');
-  const grant = { resource, action, prefix: rest.join(':') };
+  const [resource = '', action = '', ...prefixParts] = source.split(':');
+  const grant = { resource, action, prefix: prefixParts.join(':') };
   // Reject an empty prefix after the colon. With an unset shell variable, `keys:read:$PREFIX` would
   // otherwise grant access to all keys.
   const problem =
-    rest.length > 0 && grant.prefix === ''
+    prefixParts.length > 0 && grant.prefix === ''
       ? 'the prefix is empty; omit the last colon to cover every name'
       : findGrantProblem(grant);
   if (problem === undefined) return grant as Grant;
@@ -54,14 +54,14 @@ export function findGrantProblem({
   }
   const actions: readonly string[] = actionsByResource[resource as Resource];
   if (!actions.includes(action)) return `the actions on ${resource} are ${actions.join(', ')}`;
-  if (prefix !== '' && !takesPrefix(resource)) return `a grant on ${resource} takes no prefix`;
+  if (prefix !== '' && !supportsPrefix(resource)) return `a grant on ${resource} takes no prefix`;
   if (prefix.startsWith('\0')) return 'names that start with byte 0 are reserved';
   if (!prefix.isWellFormed()) return 'the prefix contains an unpaired surrogate';
   if (Buffer.byteLength(prefix) <= prefixMaxBytes) return undefined;
   return `the prefix is longer than ${prefixMaxBytes} bytes`;
 }
 
-export const authNameRule =
+export const authNameRuleText =
   '1 to 64 letters, digits or the characters . _ @ -, starting with a letter or digit';
 
 /** Whether the string is a valid name for a user or role. */

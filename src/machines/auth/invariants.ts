@@ -1,6 +1,6 @@
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { getRights } from './caller.ts';
-import { authNameRule, isAuthName } from './grant.ts';
+import { authNameRuleText, isAuthName } from './grant.ts';
 import {
   type AuthState,
   authSlot,
@@ -35,7 +35,7 @@ export function requireUser(draft: Draft, name: string): User {
 }
 
 export function requireValidName(draft: Draft, name: string): void {
-  draft.require(isAuthName(name), `invalidName a name consists of ${authNameRule}`);
+  draft.require(isAuthName(name), `invalidName a name consists of ${authNameRuleText}`);
 }
 
 export function requireAtMost(draft: Draft, count: number, limit: number, items: string): void {

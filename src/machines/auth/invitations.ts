@@ -13,7 +13,7 @@ import {
 } from './state.ts';
 
 /** Stores a new server's encrypted credentials. Replaces an earlier invitation for that name. */
-export const invite = operation({
+export const createInvitation = operation({
   code: 14,
   input: { ...invitationFields, ttlMs: count({ min: 1, max: authLimits.invitationTtlMs }) },
   output: { expiresAtMs: count() },
@@ -48,15 +48,19 @@ export const removeInvitation = operation({
 export const invitationExpiry: TimerRule<AuthState> = {
   nextMs: ({ invitations }, { nowMs, wallMs }) => {
     if (invitations.size === 0) return undefined;
-    const firstMs = Math.min(...listValues(invitations).map(({ expiresAtMs }) => expiresAtMs));
-    return nowMs + firstMs - wallMs;
+    const earliestExpiryMs = Math.min(
+      ...listValues(invitations).map(({ expiresAtMs }) => expiresAtMs),
+    );
+    return nowMs + earliestExpiryMs - wallMs;
   },
   fire: (draft, limit) => {
     const { invitations } = draft.get(authSlot);
-    const expired = listValues(invitations)
+    const expiredInvitations = listValues(invitations)
       .filter(({ expiresAtMs }) => expiresAtMs <= draft.at.wallMs)
       .slice(0, limit);
-    updateAuth(draft, { invitations: invitations.withoutAll(expired.map(({ name }) => name)) });
-    return expired.length;
+    updateAuth(draft, {
+      invitations: invitations.withoutAll(expiredInvitations.map(({ name }) => name)),
+    });
+    return expiredInvitations.length;
   },
 };

@@ -3,16 +3,16 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { changeFeed, derived, machine, persisted, persistedMap } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { leaseKey } from '../leases/lease-table.ts';
-import { auditKey, record } from './audit.ts';
+import { auditKey, recordAuditAction } from './audit.ts';
 import { registerCertificate, revokeCertificate } from './certificates.ts';
-import { invitationExpiry, invite, removeInvitation } from './invitations.ts';
+import { createInvitation, invitationExpiry, removeInvitation } from './invitations.ts';
 import { authMemoryBytes } from './memory.ts';
 import { authQueries } from './queries.ts';
 import { changeRole, putRole, removeRole } from './roles.ts';
 import {
   type AuthState,
   auditRecordCodec,
-  authLevel,
+  authFeatureLevel,
   authSlot,
   certificateCodec,
   invitationCodec,
@@ -23,13 +23,13 @@ import {
   updateAuth,
   userCodec,
 } from './state.ts';
-import { bootstrap, createToken, recover, revokeToken } from './tokens.ts';
+import { bootstrapAdminToken, createToken, recoverAdminToken, revokeToken } from './tokens.ts';
 import { addUser, changeUser, removeUser } from './users.ts';
 
 /** The access control state machine: users, roles, tokens, certificates and the audit trail. */
 export const auth = machine(authSlot, {
   code: 7,
-  since: authLevel,
+  since: authFeatureLevel,
   operations: {
     addUser,
     changeUser,
@@ -39,13 +39,13 @@ export const auth = machine(authSlot, {
     removeRole,
     createToken,
     revokeToken,
-    bootstrap,
-    recover,
+    bootstrap: bootstrapAdminToken,
+    recover: recoverAdminToken,
     registerCertificate,
     revokeCertificate,
-    invite,
+    invite: createInvitation,
     removeInvitation,
-    record,
+    record: recordAuditAction,
   },
   conditions: {},
   queries: authQueries,

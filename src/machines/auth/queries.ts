@@ -21,7 +21,7 @@ import {
   userFields,
 } from './state.ts';
 
-const users = query({
+const listUsersQuery = query({
   input: {},
   output: { users: list(fields(userFields)) },
   permission: needsAdmin,
@@ -31,7 +31,7 @@ const users = query({
 });
 
 /** Lists the built-in roles, then the custom ones. */
-const roles = query({
+const listRolesQuery = query({
   input: {},
   output: { roles: list(fields({ name: nameCodec, grants: grantsCodec, isBuiltIn: flag })) },
   permission: needsAdmin,
@@ -44,7 +44,7 @@ const roles = query({
 });
 
 /** Lists the tokens of one user or of all, including expired and revoked ones. */
-const tokens = query({
+const listTokensQuery = query({
   input: { user: optional(nameCodec) },
   output: { tokens: list(fields(tokenFields)) },
   permission: needsAdmin,
@@ -56,7 +56,7 @@ const tokens = query({
 });
 
 /** Describes the user and the rights of a token. */
-const whoami = query({
+const whoamiQuery = query({
   input: { id: tokenFields.id },
   output: {
     found: optional(
@@ -79,7 +79,7 @@ const whoami = query({
 });
 
 /** Lists the audit records whose number is greater than `after`, oldest first. */
-const audit = query({
+const auditTrailQuery = query({
   input: { after: count(), limit: count({ min: 1, max: authLimits.auditRecords }) },
   output: { records: list(auditRecordCodec) },
   permission: needsAdmin,
@@ -88,7 +88,7 @@ const audit = query({
   }),
 });
 
-const revokedSerials = query({
+const revokedSerialsQuery = query({
   input: {},
   output: { serials: list(certificateFields.serial) },
   permission: needs.authenticated,
@@ -97,7 +97,7 @@ const revokedSerials = query({
   }),
 });
 
-const invitations = query({
+const listInvitationsQuery = query({
   input: {},
   output: { invitations: list(fields({ name: invitationFields.name, expiresAtMs: count() })) },
   permission: needsAdmin,
@@ -113,7 +113,7 @@ const invitations = query({
  * Returns an invitation to a joining server. That server has no token or certificate yet, so it is
  * identified by `proofHash` alone.
  */
-const invitation = query({
+const findInvitationQuery = query({
   input: { proofHash: hashCodec },
   output: {
     found: optional(fields({ name: invitationFields.name, sealed: invitationFields.sealed })),
@@ -128,12 +128,12 @@ const invitation = query({
 });
 
 export const authQueries = {
-  users,
-  roles,
-  tokens,
-  whoami,
-  audit,
-  revokedSerials,
-  invitations,
-  invitation,
+  users: listUsersQuery,
+  roles: listRolesQuery,
+  tokens: listTokensQuery,
+  whoami: whoamiQuery,
+  audit: auditTrailQuery,
+  revokedSerials: revokedSerialsQuery,
+  invitations: listInvitationsQuery,
+  invitation: findInvitationQuery,
 };

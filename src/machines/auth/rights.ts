@@ -16,12 +16,15 @@ export class Rights {
   readonly isAdmin: boolean;
   readonly #grants: readonly Grant[];
   /** The key ranges granted for each action, sorted by start key. */
-  readonly #ranges: Readonly<Record<Action<'keys'>, readonly KeyRange[]>>;
+  readonly #grantedRanges: Readonly<Record<Action<'keys'>, readonly KeyRange[]>>;
 
   constructor(grants: readonly Grant[]) {
     this.isAdmin = grants.some(({ action }) => action === 'admin');
     this.#grants = grants;
-    this.#ranges = { read: toRanges(grants, 'read'), write: toRanges(grants, 'write') };
+    this.#grantedRanges = {
+      read: toGrantedRanges(grants, 'read'),
+      write: toGrantedRanges(grants, 'write'),
+    };
   }
 
   /**
@@ -30,11 +33,11 @@ export class Rights {
    */
   allows(resource: Resource, action: Action, name: string | undefined): boolean {
     if (this.isAdmin) return true;
-    const isImplied = action === 'read' && resourcesImplyingRead.has(resource);
+    const isReadImplied = action === 'read' && resourcesImplyingRead.has(resource);
     return this.#grants.some(
       grant =>
         grant.resource === resource &&
-        (isImplied || grant.action === action) &&
+        (isReadImplied || grant.action === action) &&
         (name === undefined || name.startsWith(grant.prefix)),
     );
   }
@@ -43,7 +46,7 @@ export class Rights {
   covers(action: Action<'keys'>, { start, end }: KeyRange): boolean {
     if (this.isAdmin) return true;
     let firstUncoveredKey = start;
-    for (const range of this.#ranges[action]) {
+    for (const range of this.#grantedRanges[action]) {
       if (range.start > firstUncoveredKey) return false;
       if (range.end === undefined) return true;
       if (range.end <= firstUncoveredKey) continue;
@@ -54,7 +57,10 @@ export class Rights {
   }
 }
 
-function toRanges(grants: readonly Grant[], targetAction: Action<'keys'>): readonly KeyRange[] {
+function toGrantedRanges(
+  grants: readonly Grant[],
+  targetAction: Action<'keys'>,
+): readonly KeyRange[] {
   const prefixes = grants.flatMap(({ resource, action, prefix }): ByteString[] => {
     if (resource === 'keys' && action === targetAction) return [encodeUtf8(prefix)];
     // Clients wait for a lock by watching its reserved key.

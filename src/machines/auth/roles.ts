@@ -69,8 +69,9 @@ export const removeRole = operation({
   apply: (draft, { name }) => {
     requireCustomRole(draft, name);
     const { users, roles } = draft.get(authSlot);
-    const holder = listValues(users).find(user => user.roles.includes(name));
-    if (holder) throw new Aborted(`roleInUse user "${holder.name}" still has role "${name}"`);
+    const userWithRole = listValues(users).find(user => user.roles.includes(name));
+    if (userWithRole)
+      throw new Aborted(`roleInUse user "${userWithRole.name}" still has role "${name}"`);
     updateAuth(draft, { roles: roles.without(name) });
     return {};
   },
@@ -101,8 +102,8 @@ function requireNotBuiltIn(draft: Draft, name: string): void {
 const indexGrants = (grants: readonly Grant[]): Map<string, Grant> =>
   new Map(grants.map(grant => [formatGrant(grant), grant]));
 
-function saveRole(draft: Draft, name: string, requested: readonly Grant[]): void {
-  const grants = [...indexGrants(requested).values()];
+function saveRole(draft: Draft, name: string, requestedGrants: readonly Grant[]): void {
+  const grants = [...indexGrants(requestedGrants).values()];
   for (const problem of grants.map(findGrantProblem)) {
     if (problem !== undefined) throw new Aborted(`invalidGrant ${problem}`);
   }

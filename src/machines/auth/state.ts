@@ -14,7 +14,7 @@ import { builtInRoles, type Grant, grantCodec } from './grant.ts';
 import { identityNameCodec, tokenIdCodec } from './principal.ts';
 
 /** The feature level that introduces users, roles and tokens. */
-export const authLevel = 5;
+export const authFeatureLevel = 5;
 
 const dayMs = 24 * 60 * 60 * 1000;
 
@@ -146,7 +146,7 @@ export const authSlot: Slot<AuthState, 'auth'> = {
   }),
 };
 
-export const authState = (states: States): AuthState => states[authSlot.name] as AuthState;
+export const getAuthState = (states: States): AuthState => states[authSlot.name] as AuthState;
 
 export const updateAuth = (draft: Draft, changes: Partial<AuthState>): void =>
   draft.set(authSlot, { ...draft.get(authSlot), ...changes });
@@ -154,7 +154,7 @@ export const updateAuth = (draft: Draft, changes: Partial<AuthState>): void =>
 export const isAuthOperation = ({ op }: { readonly op: string }): boolean => op.startsWith('auth.');
 
 export const isSerialRevoked = (states: States, serial: string): boolean =>
-  authState(states).certificates.get(serial)?.isRevoked ?? false;
+  getAuthState(states).certificates.get(serial)?.isRevoked ?? false;
 
 export const isTokenValid = ({ revokedAtMs, expiresAtMs }: TokenRecord, wallMs: number): boolean =>
   revokedAtMs === undefined && (expiresAtMs === undefined || wallMs < expiresAtMs);

@@ -64,7 +64,7 @@ export const revokeToken = operation({
  * Installs the admin token from the configuration file. It takes effect only once per cluster, so a
  * restart cannot restore the token after it was revoked.
  */
-export const bootstrap = operation({
+export const bootstrapAdminToken = operation({
   code: 9,
   input: tokenDigestFields,
   output: {},
@@ -84,7 +84,7 @@ export const bootstrap = operation({
  * Adds a token for the user `admin`, to regain access. It ignores the limits on users and tokens,
  * because only an admin could free up space.
  */
-export const recover = operation({
+export const recoverAdminToken = operation({
   code: 10,
   input: tokenDigestFields,
   output: {},

@@ -20,12 +20,12 @@ export const addUser = operation({
   output: {},
   permission: needsAdmin,
   isAudited: true,
-  apply: (draft, { name, roles: requested }) => {
+  apply: (draft, { name, roles: requestedRoles }) => {
     const { users } = draft.get(authSlot);
     requireValidName(draft, name);
     draft.require(!users.has(name), `userExists user "${name}" already exists`);
     requireAtMost(draft, users.size + 1, authLimits.users, 'users');
-    const roles = requireRoles(draft, requested);
+    const roles = requireRoles(draft, requestedRoles);
     const user = { name, roles, createdAtMs: draft.at.wallMs, number: draft.nextToken() };
     updateAuth(draft, { users: users.with(name, user) });
     return {};

@@ -62,7 +62,7 @@ export class Draft {
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   readonly #initialStates: States;
-  readonly #onLeaseEnded: (draft: Draft, lease: number) => void;
+  readonly #notifyLeaseEnded: (draft: Draft, lease: number) => void;
   readonly #quotaCheck: ((draft: Draft) => void) | undefined;
   #states: Record<string, object> | undefined;
   #scratch: Record<string, object> | undefined;
@@ -93,7 +93,7 @@ export class Draft {
     this.definitions = definitions;
     this.#initialStates = states;
     this.#lastFencingToken = token;
-    this.#onLeaseEnded = leaseEnded;
+    this.#notifyLeaseEnded = leaseEnded;
   }
 
   /** Returns a machine's state, including this transaction's changes so far. */
@@ -118,8 +118,8 @@ export class Draft {
 
   /** Returns a machine's scratch data for this transaction, creating it on first use. */
   scratch<Scratch extends object>({ name }: Slot, create: (draft: Draft) => Scratch): Scratch {
-    const existing = this.#scratch?.[name];
-    if (existing !== undefined) return existing as Scratch;
+    const existingScratch = this.#scratch?.[name];
+    if (existingScratch !== undefined) return existingScratch as Scratch;
     const scratch = create(this);
     this.#scratch ??= {};
     this.#scratch[name] = scratch;
@@ -139,8 +139,8 @@ export class Draft {
   }
 
   /** Aborts the transaction with `reason` unless the condition holds. */
-  require(holds: boolean, reason: string): void {
-    if (!holds) throw new Aborted(reason);
+  require(isSatisfied: boolean, reason: string): void {
+    if (!isSatisfied) throw new Aborted(reason);
   }
 
   /** Throws Aborted if the changes so far exceed the memory quota. */
@@ -166,7 +166,7 @@ export class Draft {
 
   /** Notifies every machine that a lease has ended, so that it deletes the attached data. */
   endLease(lease: number): void {
-    this.#onLeaseEnded(this, lease);
+    this.#notifyLeaseEnded(this, lease);
   }
 
   /** Rolls back the transaction's in-place mutations. */

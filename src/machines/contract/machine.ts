@@ -138,9 +138,9 @@ export type ChangeFeedRule<State, Input extends FieldCodecs, Output extends Fiel
   ): { readonly changes: readonly ValuesOf<Output>[]; readonly through: number };
 };
 
-type Operations = Readonly<Record<string, OperationRule<FieldCodecs, FieldCodecs>>>;
-type Conditions = Readonly<Record<string, ConditionRule<FieldCodecs>>>;
-type QueryRulesOf<State> = Readonly<Record<string, QueryRule<State, FieldCodecs, FieldCodecs>>>;
+type OperationRuleMap = Readonly<Record<string, OperationRule<FieldCodecs, FieldCodecs>>>;
+type ConditionRuleMap = Readonly<Record<string, ConditionRule<FieldCodecs>>>;
+type QueryRuleMap<State> = Readonly<Record<string, QueryRule<State, FieldCodecs, FieldCodecs>>>;
 
 /** The complete definition of a state machine. */
 export type MachineRules<State extends object> = {
@@ -148,9 +148,9 @@ export type MachineRules<State extends object> = {
   readonly code: number;
   /** The feature level that introduced the machine. */
   readonly since: number;
-  readonly operations: Operations;
-  readonly conditions: Conditions;
-  readonly queries: QueryRulesOf<State>;
+  readonly operations: OperationRuleMap;
+  readonly conditions: ConditionRuleMap;
+  readonly queries: QueryRuleMap<State>;
   readonly due: TimerRule<State>;
   /** Deletes the data attached to a lease that has expired or been revoked. */
   leaseEnded(draft: Draft, lease: number): void;

@@ -43,24 +43,24 @@ export type Permission =
   | { readonly type: 'identified'; readonly permission: Permission }
   | { readonly type: 'all' | 'any'; readonly permissions: readonly Permission[] };
 
-const grant = <Of extends Resource>(
+const needsGrant = <Of extends Resource>(
   resource: Of,
   action: Action<Of>,
   name: string | undefined,
 ): Permission => ({ type: 'grant', resource, action, name });
-const all = (permissions: readonly Permission[]): Permission => ({ type: 'all', permissions });
-const any = (permissions: readonly Permission[]): Permission => ({ type: 'any', permissions });
-const admin = (): Permission => grant('cluster', 'admin', '');
-const server = (): Permission => ({ type: 'server' });
+const needsAll = (permissions: readonly Permission[]): Permission => ({ type: 'all', permissions });
+const needsAny = (permissions: readonly Permission[]): Permission => ({ type: 'any', permissions });
+const needsClusterAdmin = (): Permission => needsGrant('cluster', 'admin', '');
+const needsServerCertificate = (): Permission => ({ type: 'server' });
 
 /** Builders for permissions. An admin has every permission except `server`. */
 export const needs = {
-  all,
-  any,
-  admin,
+  all: needsAll,
+  any: needsAny,
+  admin: needsClusterAdmin,
   /** Requires a server's certificate. */
-  server,
-  adminOrServer: (): Permission => any([admin(), server()]),
+  server: needsServerCertificate,
+  adminOrServer: (): Permission => needsAny([needsClusterAdmin(), needsServerCertificate()]),
   public: (): Permission => ({ type: 'public' }),
   /** Requires a valid token or certificate. */
   authenticated: (): Permission => ({ type: 'authenticated' }),
@@ -70,11 +70,11 @@ export const needs = {
    */
   identified: (permission: Permission): Permission => ({ type: 'identified', permission }),
   ownToken: (id: string): Permission => ({ type: 'ownToken', id }),
-  monitor: (): Permission => grant('cluster', 'monitor', ''),
-  readJournal: (): Permission => grant('journal', 'read', ''),
-  writeJournal: (): Permission => grant('journal', 'write', ''),
-  readServices: (): Permission => grant('services', 'read', ''),
-  deployServices: (): Permission => grant('services', 'deploy', ''),
+  monitor: (): Permission => needsGrant('cluster', 'monitor', ''),
+  readJournal: (): Permission => needsGrant('journal', 'read', ''),
+  writeJournal: (): Permission => needsGrant('journal', 'write', ''),
+  readServices: (): Permission => needsGrant('services', 'read', ''),
+  deployServices: (): Permission => needsGrant('services', 'deploy', ''),
   /**
    * Requires grants that together cover the key range `[start, end)`. An empty bound means
    * unbounded.
@@ -86,15 +86,16 @@ export const needs = {
     end,
   }),
   /** Requires a grant on every key that starts with `prefix`. */
-  keyPrefix: (action: Action<'keys'>, prefix: string): Permission => grant('keys', action, prefix),
+  keyPrefix: (action: Action<'keys'>, prefix: string): Permission =>
+    needsGrant('keys', action, prefix),
   /** Requires a grant on the named lock, or on all locks if `name` is empty. */
-  lock: (action: Action<'locks'>, name: string): Permission => grant('locks', action, name),
+  lock: (action: Action<'locks'>, name: string): Permission => needsGrant('locks', action, name),
   /**
    * Requires a grant on the named queue. An empty `name` means all queues, and undefined means at
    * least one queue.
    */
   queue: (action: Action<'queues'>, name: string | undefined): Permission =>
-    grant('queues', action, name),
+    needsGrant('queues', action, name),
   /** Like `queue`, for a queue that was looked up by an ID. A denial does not reveal its name. */
   hiddenQueue: (action: Action<'queues'>, name: string | undefined): Permission => ({
     type: 'grant',
@@ -105,10 +106,10 @@ export const needs = {
   }),
   /** Requires a grant on the named custom state machine, or on all if `name` is empty. */
   machine: (action: Action<'machines'>, name: string): Permission =>
-    grant('machines', action, name),
+    needsGrant('machines', action, name),
   /** Requires a grant on at least one key or lock. */
   someKeyOrLock: (action: Action<'keys'>): Permission =>
-    any([grant('keys', action, undefined), grant('locks', action, undefined)]),
+    needsAny([needsGrant('keys', action, undefined), needsGrant('locks', action, undefined)]),
   /**
    * Requires the caller to own the lease. Another caller may read the lease if its grants cover all
    * attached keys and locks, and may modify it on the same condition if the lease has no owner.

@@ -15,25 +15,25 @@ import { operation } from '../contract/machine.ts';
 import { mergeRules } from './configure.ts';
 import {
   defaultPriority,
-  defaultRules,
+  defaultRetryRules,
   durationCodec,
   durationMaxMs,
-  type Flow,
+  initialRunState,
   isTerminal,
+  type JobDependencies,
   type JobRecord,
-  jobId,
+  jobIdCodec,
   jobStateCodec,
   nameMaxBytes,
-  neverRun,
   parentsMax,
   parseJobNumber,
   payloadMaxBytes,
   priorityMax,
-  queueName,
+  queueNameCodec,
   ruleOverridesCodec,
   terminalStates,
 } from './job.ts';
-import { cancel } from './lifecycle.ts';
+import { cancelJob } from './lifecycle.ts';
 import { needsSubmit } from './permissions.ts';
 import type { QueueConfig } from './settings.ts';
 import { type JobsState, jobsSlot, replaceJob } from './state.ts';
@@ -43,9 +43,9 @@ export const jobsPerAddMax = 10_000;
 
 /** A job as submitted by a client. */
 export const newJobFields = {
-  name: optional(jobId),
-  queue: queueName,
-  type: queueName,
+  name: optional(jobIdCodec),
+  queue: queueNameCodec,
+  type: queueNameCodec,
   /** The fairness group. Empty for ungrouped jobs. */
   group: text({ max: nameMaxBytes }),
   payload: byteString({ min: 1, max: payloadMaxBytes }),
@@ -58,7 +58,10 @@ export const newJobFields = {
   rules: optional(ruleOverridesCodec),
   /** Parent jobs that must finish first. They must exist or come earlier in the same batch. */
   after: optional(
-    fields({ ids: list(jobId, { max: parentsMax }), ifDead: enumeration('wait', 'cancel', 'run') }),
+    fields({
+      ids: list(jobIdCodec, { max: parentsMax }),
+      ifDead: enumeration('wait', 'cancel', 'run'),
+    }),
   ),
 };
 export const newJobCodec = fields(newJobFields);
@@ -70,23 +73,29 @@ export type NewJob = ValueOf<typeof newJobCodec>;
 const addResultCodec = fields({ number: count(), state: jobStateCodec, isDuplicate: flag });
 
 /** Adds a batch of jobs atomically. */
-export const add = operation({
+export const addJobsOperation = operation({
   code: 1,
   input: { jobs: list(newJobCodec, { max: jobsPerAddMax }) },
   output: { jobs: list(addResultCodec, { max: jobsPerAddMax }) },
   permission: ({ jobs }, states) => needsSubmit(jobs, states),
-  apply: (draft, { jobs }) => ({ jobs: jobs.map((spec, index) => addOne(draft, spec, index)) }),
+  apply: (draft, { jobs }) => ({
+    jobs: jobs.map((spec, index) => addUnlessDuplicate(draft, spec, index)),
+  }),
   text: ({ jobs }) => `JOBS ADD ${jobs.map(formatJob).join(' ')}`,
 });
 
 /** Adds a job, unless one with its name exists. `index` is its index in the batch. */
-export function addOne(draft: Draft, spec: NewJob, index: number): ValueOf<typeof addResultCodec> {
+export function addUnlessDuplicate(
+  draft: Draft,
+  spec: NewJob,
+  index: number,
+): ValueOf<typeof addResultCodec> {
   const existingJob = spec.name === undefined ? undefined : findDuplicate(draft, spec, index);
   if (existingJob !== undefined)
     return { number: existingJob.number, state: existingJob.state, isDuplicate: true };
-  const number = addJob(draft, spec, index);
-  const { state } = draft.get(jobsSlot).table.get(number) ?? { state: 'ready' };
-  return { number, state, isDuplicate: false };
+  const jobNumber = addJob(draft, spec, index);
+  const { state } = draft.get(jobsSlot).table.get(jobNumber) ?? { state: 'ready' };
+  return { number: jobNumber, state, isDuplicate: false };
 }
 
 export const formatJob = ({ queue, type, name }: NewJob): string =>
@@ -96,28 +105,28 @@ export const formatJob = ({ queue, type, name }: NewJob): string =>
 function findDuplicate(draft: Draft, { name = '', queue, type, payload }: NewJob, index: number) {
   draft.require(parseJobNumber(name) === undefined, 'reservedId');
   const existingJob = draft.get(jobsSlot).table.find(name);
-  const isSame =
+  const hasSameContent =
     existingJob?.queue === queue && existingJob.type === type && existingJob.payload === payload;
   // The index identifies the conflicting job within the batch.
-  if (existingJob !== undefined && !isSame) throw new Aborted(`idConflict ${index}`);
+  if (existingJob !== undefined && !hasSameContent) throw new Aborted(`idConflict ${index}`);
   return existingJob;
 }
 
 /** Adds a job and returns its number. `index` is its index in the batch. May throw `Aborted`. */
 export function addJob(draft: Draft, spec: NewJob, index = 0): number {
-  const number = draft.nextToken();
-  insert(draft, number, spec, index);
+  const jobNumber = draft.nextToken();
+  insertJob(draft, jobNumber, spec, index);
   checkCapacity(draft);
-  return number;
+  return jobNumber;
 }
 
 /** Replaces a delayed job with a new delayed job of the same queue, and keeps its number. */
-export function overwriteJob(draft: Draft, number: number, spec: NewJob): void {
+export function overwriteJob(draft: Draft, jobNumber: number, spec: NewJob): void {
   draft.require(spec.after === undefined, 'delayAndAfter');
   const { table, configured } = draft.get(jobsSlot);
   const queueConfig = configured.get(spec.queue);
-  const job = createJob(draft, number, spec, { queueConfig, flow: undefined });
-  replaceJob(draft, table.get(number), job);
+  const job = createJob(draft, jobNumber, spec, { queueConfig, flow: undefined });
+  replaceJob(draft, table.get(jobNumber), job);
   checkCapacity(draft);
 }
 
@@ -129,21 +138,22 @@ function checkCapacity(draft: Draft): void {
   draft.checkQuota();
 }
 
-function insert(draft: Draft, number: number, spec: NewJob, index: number): void {
+function insertJob(draft: Draft, jobNumber: number, spec: NewJob, index: number): void {
   const state = draft.get(jobsSlot);
   const queueConfig = state.configured.size > 0 ? state.configured.get(spec.queue) : undefined;
   const { maxJobs = Number.POSITIVE_INFINITY } = queueConfig?.settings ?? {};
-  if (countLive(state, spec.queue) >= maxJobs) throw new Aborted(`queueAtLimit ${maxJobs}`);
+  if (countUnfinishedJobs(state, spec.queue) >= maxJobs)
+    throw new Aborted(`queueAtLimit ${maxJobs}`);
   const flow = resolveParents(draft, spec, index);
-  const job = createJob(draft, number, spec, { queueConfig, flow });
+  const job = createJob(draft, jobNumber, spec, { queueConfig, flow });
   replaceJob(draft, undefined, job);
   const shouldCancel =
     flow?.ifDead === 'cancel' && flow.open.some(parent => hasFailed(state, parent));
-  if (shouldCancel) cancel(draft, job);
+  if (shouldCancel) cancelJob(draft, job);
 }
 
 /** Counts the queue's jobs that are not in a terminal state. */
-function countLive({ table }: JobsState, queue: string): number {
+function countUnfinishedJobs({ table }: JobsState, queue: string): number {
   const queueIndex = table.queue(queue);
   if (queueIndex === undefined) return 0;
   const terminalCount = terminalStates.reduce((sum, state) => sum + queueIndex.countOf(state), 0);
@@ -152,35 +162,35 @@ function countLive({ table }: JobsState, queue: string): number {
 
 function createJob(
   draft: Draft,
-  number: number,
+  jobNumber: number,
   spec: NewJob,
   {
     queueConfig,
     flow,
-  }: { readonly queueConfig: QueueConfig | undefined; readonly flow: Flow | undefined },
+  }: { readonly queueConfig: QueueConfig | undefined; readonly flow: JobDependencies | undefined },
 ): JobRecord {
   const { name, queue, type, group, payload, delayMs, startsAtMs, ttlMs } = spec;
   const { nowMs, wallMs } = draft.at;
   draft.require(delayMs === 0 || startsAtMs === 0, 'delayAndDate');
-  const isLater = startsAtMs > wallMs;
+  const startsInFuture = startsAtMs > wallMs;
   const isBlocked = flow !== undefined && flow.open.length > 0;
   return {
-    number,
+    number: jobNumber,
     name,
     queue,
     type,
     group,
     payload,
     priority: spec.priority ?? queueConfig?.settings.priority ?? defaultPriority,
-    rules: mergeRules(queueConfig?.rules ?? defaultRules, spec.rules),
-    state: isBlocked ? 'blocked' : delayMs > 0 || isLater ? 'scheduled' : 'ready',
-    place: number,
+    rules: mergeRules(queueConfig?.rules ?? defaultRetryRules, spec.rules),
+    state: isBlocked ? 'blocked' : delayMs > 0 || startsInFuture ? 'scheduled' : 'ready',
+    place: jobNumber,
     addedAtMs: wallMs,
     changedAtMs: wallMs,
     dueAtMs: delayMs > 0 ? nowMs + delayMs : 0,
-    startsAtMs: isLater ? startsAtMs : 0,
+    startsAtMs: startsInFuture ? startsAtMs : 0,
     expiresAtMs: ttlMs === undefined ? 0 : nowMs + ttlMs,
-    run: neverRun,
+    run: initialRunState,
     flow,
     nextChildToNotify: 0,
   };
@@ -193,7 +203,7 @@ function resolveParents(
   draft: Draft,
   { after, delayMs, startsAtMs }: NewJob,
   index: number,
-): Flow | undefined {
+): JobDependencies | undefined {
   if (after === undefined) return undefined;
   draft.require(delayMs + startsAtMs === 0, 'delayAndAfter');
   const { table } = draft.get(jobsSlot);
@@ -204,15 +214,15 @@ function resolveParents(
   });
   const { ifDead } = after;
   const state = draft.get(jobsSlot);
-  const open = parents.filter(
-    number =>
-      table.get(number)?.state !== 'done' && !(ifDead === 'run' && hasFailed(state, number)),
+  const pendingParents = parents.filter(
+    jobNumber =>
+      table.get(jobNumber)?.state !== 'done' && !(ifDead === 'run' && hasFailed(state, jobNumber)),
   );
-  return { parents, open, ifDead };
+  return { parents, open: pendingParents, ifDead };
 }
 
 /** Whether the job has ended without success. */
-function hasFailed({ table }: JobsState, number: number): boolean {
-  const job = table.get(number);
+function hasFailed({ table }: JobsState, jobNumber: number): boolean {
+  const job = table.get(jobNumber);
   return job !== undefined && isTerminal(job) && job.state !== 'done';
 }

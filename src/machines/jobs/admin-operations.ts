@@ -4,9 +4,9 @@ import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { isTerminal, type JobRecord, jobId, jobStateCodec, queueName } from './job.ts';
+import { isTerminal, type JobRecord, jobIdCodec, jobStateCodec, queueNameCodec } from './job.ts';
 import type { JobTable } from './job-table.ts';
-import { cancel, makeReady, remove, retryJob } from './lifecycle.ts';
+import { cancelJob, makeReady, removeJob, retryJob } from './lifecycle.ts';
 import { needsJobs } from './permissions.ts';
 import type { JobCursor } from './queue-index.ts';
 import { type JobsState, jobsSlot } from './state.ts';
@@ -31,10 +31,10 @@ export const isActionAllowed: Readonly<
   remove: isTerminal,
 };
 const actionHandlers: Readonly<Record<AdminAction, (draft: Draft, job: JobRecord) => void>> = {
-  cancel,
+  cancel: cancelJob,
   retry: retryJob,
   promote: makeReady,
-  remove,
+  remove: removeJob,
 };
 
 /** Like `isActionAllowed`, but also forbids removing a job whose children still need its result. */
@@ -54,7 +54,7 @@ const outcomeCodec = fields({
 /** Applies an admin action to the given jobs. Each job succeeds or fails independently. */
 export const manageJobs = operation({
   code: 4,
-  input: { action: adminActionCodec, ids: list(jobId, { max: jobsPerActionMax }) },
+  input: { action: adminActionCodec, ids: list(jobIdCodec, { max: jobsPerActionMax }) },
   output: { outcomes: list(outcomeCodec, { max: jobsPerActionMax }) },
   permission: ({ ids }, states) => needsJobs('manage', ids, states),
   apply: (draft, { action, ids }) => ({
@@ -76,18 +76,18 @@ export const jobCursorCodec = fields({ line: count(), place: count() });
 
 /** Selects the jobs of a queue that have been in a state for at least `olderThanMs`. */
 export const selector = {
-  queue: queueName,
+  queue: queueNameCodec,
   state: jobStateCodec,
   olderThanMs: count(),
   /** The cursor returned by the previous page. */
   from: jobCursorCodec,
 };
-type Selector = ValuesOf<typeof selector>;
+type JobSelector = ValuesOf<typeof selector>;
 
 /** Scans one page of jobs. Returns those that match the selector, and the next cursor. */
 export function selectJobs(
   { table }: JobsState,
-  { queue, state, olderThanMs, from }: Selector,
+  { queue, state, olderThanMs, from }: JobSelector,
   wallMs: number,
 ): { readonly jobs: readonly JobRecord[]; readonly next: JobCursor | undefined } {
   const jobs: JobRecord[] = [];
@@ -110,9 +110,9 @@ export const manageMatchingJobs = operation({
   apply: (draft, { action, ...selector }) => {
     const state = draft.get(jobsSlot);
     const { jobs, next } = selectJobs(state, selector, draft.at.wallMs);
-    const eligible = jobs.filter(isEligibleFor(action, state.table));
-    for (const job of eligible) actionHandlers[action](draft, job);
-    return { count: eligible.length, next };
+    const eligibleJobs = jobs.filter(isEligibleFor(action, state.table));
+    for (const job of eligibleJobs) actionHandlers[action](draft, job);
+    return { count: eligibleJobs.length, next };
   },
   text: ({ action, queue, state }) =>
     `JOBS ${action.toUpperCase()}_ALL ${quoteToken(queue)} ${state}`,
@@ -122,7 +122,7 @@ export const manageMatchingJobs = operation({
  * Counts the jobs that a bulk admin action (`manageMatchingJobs`) would affect, with the same
  * pagination.
  */
-export const countMany = query({
+export const countMatchingJobs = query({
   input: { action: adminActionCodec, ...selector },
   output: { count: count(), next: optional(jobCursorCodec) },
   permission: ({ queue }) => needs.queue('read', queue),

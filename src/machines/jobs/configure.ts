@@ -3,7 +3,7 @@ import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { defaultRules, type JobRules, queueName, type RuleOverrides } from './job.ts';
+import { defaultRetryRules, type JobRules, queueNameCodec, type RuleOverrides } from './job.ts';
 import { type QueueSettings, settingsFields } from './settings.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
@@ -21,16 +21,16 @@ export const mergeRules = (rules: JobRules, overrides: RuleOverrides | undefined
       };
 
 export const getQueueSettings = (
-  { configured }: JobsState,
+  { configured: queueConfigs }: JobsState,
   queue: string,
 ): QueueSettings | undefined =>
-  configured.size === 0 ? undefined : configured.get(queue)?.settings;
+  queueConfigs.size === 0 ? undefined : queueConfigs.get(queue)?.settings;
 
 /** Updates the given queue settings, and resets those listed in `unset` to their defaults. */
-export const configure = operation({
+export const configureQueue = operation({
   code: 7,
   input: {
-    queue: queueName,
+    queue: queueNameCodec,
     settings: fields(settingsFields),
     unset: list(enumeration(...settingNames), { max: settingNames.length }),
   },
@@ -38,23 +38,23 @@ export const configure = operation({
   permission: ({ queue }) => needs.queue('manage', queue),
   apply: (draft, { queue, settings: updates, unset }) => {
     const state = draft.get(jobsSlot);
-    const existing = state.configured.get(queue);
+    const existingConfig = state.configured.get(queue);
     const settings = Object.fromEntries(
       settingNames.map(name => [
         name,
-        unset.includes(name) ? undefined : (updates[name] ?? existing?.settings[name]),
+        unset.includes(name) ? undefined : (updates[name] ?? existingConfig?.settings[name]),
       ]),
     ) as QueueSettings;
-    const isDefault = settingNames.every(name => settings[name] === undefined);
-    const configured = isDefault
+    const hasOnlyDefaults = settingNames.every(name => settings[name] === undefined);
+    const queueConfigs = hasOnlyDefaults
       ? state.configured.without(queue)
       : state.configured.with(queue, {
           queue,
           settings,
-          rules: mergeRules(defaultRules, settings.rules),
-          window: existing?.window,
+          rules: mergeRules(defaultRetryRules, settings.rules),
+          window: existingConfig?.window,
         });
-    draft.set(jobsSlot, { ...state, configured });
+    draft.set(jobsSlot, { ...state, configured: queueConfigs });
     return { settings };
   },
   text: ({ queue }) => `JOBS CONFIGURE ${quoteToken(queue)}`,
@@ -62,13 +62,13 @@ export const configure = operation({
 
 /** Returns how many jobs can be claimed now and, if the queue is rate limited, when more can. */
 export function getClaimCapacity(
-  { table, configured }: JobsState,
+  { table, configured: queueConfigs }: JobsState,
   queue: string,
   nowMs: number,
 ): { readonly count: number; readonly opensAtMs: number | undefined } {
   const queueIndex = table.queue(queue);
   const readyCount = queueIndex?.countOf('ready') ?? 0;
-  const { settings, window } = (configured.size > 0 && configured.get(queue)) || {};
+  const { settings, window: rateWindow } = (queueConfigs.size > 0 && queueConfigs.get(queue)) || {};
   if (settings === undefined || queueIndex === undefined)
     return { count: readyCount, opensAtMs: undefined };
   if (settings.isPaused) return { count: 0, opensAtMs: undefined };
@@ -76,28 +76,31 @@ export function getClaimCapacity(
     (settings.concurrency ?? Number.POSITIVE_INFINITY) - queueIndex.countOf('claimed');
   const count = Math.max(0, Math.min(queueIndex.claimable(settings.groupConcurrency), freeSlots));
   const { rate } = settings;
-  if (rate === undefined || window === undefined) return { count, opensAtMs: undefined };
-  const opensAtMs = window.sinceMs + rate.perMs;
-  if (opensAtMs <= nowMs) return { count: Math.min(count, rate.count), opensAtMs: undefined };
-  const remainingInWindow = Math.max(0, rate.count - window.count);
+  if (rate === undefined || rateWindow === undefined) return { count, opensAtMs: undefined };
+  const windowEndsAtMs = rateWindow.sinceMs + rate.perMs;
+  if (windowEndsAtMs <= nowMs) return { count: Math.min(count, rate.count), opensAtMs: undefined };
+  const remainingInWindow = Math.max(0, rate.count - rateWindow.count);
   return {
     count: Math.min(count, remainingInWindow),
-    opensAtMs: count > remainingInWindow ? opensAtMs : undefined,
+    opensAtMs: count > remainingInWindow ? windowEndsAtMs : undefined,
   };
 }
 
 /** Counts one claimed job towards the queue's current rate limit window. */
 export function recordRateUsage(draft: Draft, queue: string): void {
   const state = draft.get(jobsSlot);
-  const existing = state.configured.size === 0 ? undefined : state.configured.get(queue);
-  const { rate } = existing?.settings ?? {};
-  if (existing === undefined || rate === undefined) return;
+  const existingConfig = state.configured.size === 0 ? undefined : state.configured.get(queue);
+  const { rate } = existingConfig?.settings ?? {};
+  if (existingConfig === undefined || rate === undefined) return;
   const { nowMs } = draft.at;
-  const { sinceMs, count } = existing.window ?? { sinceMs: Number.NEGATIVE_INFINITY, count: 0 };
+  const { sinceMs, count } = existingConfig.window ?? {
+    sinceMs: Number.NEGATIVE_INFINITY,
+    count: 0,
+  };
   const isWindowOver = sinceMs + rate.perMs <= nowMs;
-  const window = isWindowOver ? { sinceMs: nowMs, count: 1 } : { sinceMs, count: count + 1 };
+  const rateWindow = isWindowOver ? { sinceMs: nowMs, count: 1 } : { sinceMs, count: count + 1 };
   draft.set(jobsSlot, {
     ...state,
-    configured: state.configured.with(queue, { ...existing, window }),
+    configured: state.configured.with(queue, { ...existingConfig, window: rateWindow }),
   });
 }

@@ -2,7 +2,7 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { stringBytes } from '../contract/memory-estimate.ts';
-import { customIdMaxBytes, queueName } from './job.ts';
+import { customIdMaxBytes, queueNameCodec } from './job.ts';
 
 export const deduplicationId = text({ min: 1, max: customIdMaxBytes });
 /**
@@ -13,7 +13,7 @@ export const deduplicationModeCodec = enumeration('unfinished', 'throttle', 'deb
 
 /** A deduplication ID and the job that holds it. */
 export const deduplicationKeyCodec = fields({
-  queue: queueName,
+  queue: queueNameCodec,
   id: deduplicationId,
   mode: deduplicationModeCodec,
   job: count({ min: 1 }),

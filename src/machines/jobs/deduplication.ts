@@ -6,7 +6,7 @@ import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import {
   addJob,
-  addOne,
+  addUnlessDuplicate,
   formatJob,
   jobsPerAddMax,
   type NewJob,
@@ -18,7 +18,7 @@ import {
   deduplicationId,
   deduplicationModeCodec,
 } from './deduplication-table.ts';
-import { durationMaxMs, jobExtensionsLevel, jobStateCodec, queueName } from './job.ts';
+import { durationMaxMs, jobExtensionsLevel, jobStateCodec, queueNameCodec } from './job.ts';
 import { needsSubmit } from './permissions.ts';
 import { jobsSlot, releaseDeduplicationKey } from './state.ts';
 
@@ -47,7 +47,7 @@ export const addDeduplicated = operation({
   apply: (draft, { jobs }) => ({
     jobs: jobs.map(({ deduplication, ...spec }, index) =>
       deduplication === undefined
-        ? addOne(draft, spec, index)
+        ? addUnlessDuplicate(draft, spec, index)
         : addOnce(draft, spec, deduplication, index),
     ),
   }),
@@ -100,7 +100,7 @@ function addWithKey(
 export const releaseDeduplication = operation({
   code: 10,
   since: jobExtensionsLevel,
-  input: { queue: queueName, id: deduplicationId },
+  input: { queue: queueNameCodec, id: deduplicationId },
   output: { wasHeld: flag },
   permission: ({ queue }) => needs.queue('manage', queue),
   apply: (draft, { queue, id }) => {

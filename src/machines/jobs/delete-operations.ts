@@ -4,17 +4,19 @@ import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { jobCursorCodec, jobsPerActionMax, selectJobs, selector } from './admin-operations.ts';
-import { getJobId, type JobRecord, jobExtensionsLevel, jobId } from './job.ts';
-import { dropIdleGroup, remove } from './lifecycle.ts';
+import { getJobId, type JobRecord, jobExtensionsLevel, jobIdCodec } from './job.ts';
+import { dropIdleGroup, removeJob } from './lifecycle.ts';
 import { needsJobs } from './permissions.ts';
 import { jobsSlot } from './state.ts';
 
-/** Deletes a waiting or finished job, unless a worker holds it or an unfinished job depends on it. */
+/**
+ * Deletes a waiting or finished job, unless a worker holds it or an unfinished job depends on it.
+ */
 function tryDelete(draft: Draft, job: JobRecord): 'deleted' | 'claimed' | 'hasDependents' {
   if (job.state === 'claimed') return 'claimed';
   // A dependent job would wait forever, or run without this job's result.
   if (draft.get(jobsSlot).table.childrenOf(job.number) !== undefined) return 'hasDependents';
-  remove(draft, job);
+  removeJob(draft, job);
   dropIdleGroup(draft, job);
   return 'deleted';
 }
@@ -22,7 +24,7 @@ function tryDelete(draft: Draft, job: JobRecord): 'deleted' | 'claimed' | 'hasDe
 export const deleteJob = operation({
   code: 12,
   since: jobExtensionsLevel,
-  input: { id: jobId },
+  input: { id: jobIdCodec },
   output: { type: enumeration('deleted', 'claimed', 'hasDependents', 'notFound') },
   permission: ({ id }, states) => needsJobs('manage', [id], states),
   apply: (draft, { id }) => {
@@ -40,7 +42,7 @@ export const clean = operation({
   code: 13,
   since: jobExtensionsLevel,
   input: { ...selector, limit: count({ min: 1, max: jobsPerActionMax }) },
-  output: { ids: list(jobId, { max: jobsPerActionMax }), next: optional(jobCursorCodec) },
+  output: { ids: list(jobIdCodec, { max: jobsPerActionMax }), next: optional(jobCursorCodec) },
   permission: ({ queue }) => needs.queue('manage', queue),
   apply: (draft, { limit, ...selection }) => {
     const { jobs, next } = selectJobs(draft.get(jobsSlot), selection, draft.at.wallMs);

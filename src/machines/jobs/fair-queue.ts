@@ -14,13 +14,13 @@ export class FairQueue {
   /** The jobs of all groups. */
   readonly all: JobList;
   readonly #groups = new Map<string, GroupQueue>();
-  readonly #turns: RadixMap<string>;
+  readonly #roundRobinOrder: RadixMap<string>;
   readonly #memory: MemoryCounter;
 
   constructor(memory: MemoryCounter) {
     this.#memory = memory;
     this.all = new RadixMap(memory);
-    this.#turns = new RadixMap(memory);
+    this.#roundRobinOrder = new RadixMap(memory);
   }
 
   get size(): number {
@@ -31,43 +31,48 @@ export class FairQueue {
    * Enqueues a job. `turn` sets the group's round-robin position: it is the fencing token of the
    * group's last claim, or undefined if there was none.
    */
-  add(group: string, sortKey: number, number: number, turn: number | undefined): void {
-    this.all.set(sortKey, number);
+  add(
+    group: string,
+    sortKey: number,
+    jobNumber: number,
+    roundRobinPosition: number | undefined,
+  ): void {
+    this.all.set(sortKey, jobNumber);
     const groupQueue = this.#groups.get(group) ?? { jobs: new RadixMap(this.#memory), turn: 0 };
     this.#groups.set(group, groupQueue);
-    groupQueue.jobs.set(sortKey, number);
-    this.#reorder(group, groupQueue, turn);
+    groupQueue.jobs.set(sortKey, jobNumber);
+    this.#reorder(group, groupQueue, roundRobinPosition);
   }
 
-  remove(group: string, sortKey: number, turn: number | undefined): void {
+  remove(group: string, sortKey: number, roundRobinPosition: number | undefined): void {
     const groupQueue = this.#groups.get(group);
     if (groupQueue === undefined) return;
     this.all.delete(sortKey);
     groupQueue.jobs.delete(sortKey);
-    this.#reorder(group, groupQueue, turn);
+    this.#reorder(group, groupQueue, roundRobinPosition);
   }
 
   /** Updates the group's position in the round-robin order. */
-  markServed(group: string, turn: number | undefined): void {
+  markServed(group: string, roundRobinPosition: number | undefined): void {
     const groupQueue = this.#groups.get(group);
-    if (groupQueue !== undefined) this.#reorder(group, groupQueue, turn);
+    if (groupQueue !== undefined) this.#reorder(group, groupQueue, roundRobinPosition);
   }
 
   /** Returns the next job, considering only eligible groups. */
   next(isEligible: (group: string) => boolean): number | undefined {
-    for (const [, group] of this.#turns.entries()) {
+    for (const [, group] of this.#roundRobinOrder.entries()) {
       if (isEligible(group)) return this.#groups.get(group)?.jobs.first?.[1];
     }
     return undefined;
   }
 
   /** Reorders a group. A group that was never served is ordered by its oldest job. */
-  #reorder(group: string, groupQueue: GroupQueue, lastServed: number | undefined): void {
-    const turn = lastServed ?? groupQueue.jobs.first?.[0] ?? 0;
-    if (groupQueue.jobs.size > 0 && turn === groupQueue.turn) return;
-    if (groupQueue.turn > 0) this.#turns.delete(groupQueue.turn);
-    groupQueue.turn = turn;
-    if (groupQueue.jobs.size > 0) this.#turns.set(turn, group);
+  #reorder(group: string, groupQueue: GroupQueue, lastClaimToken: number | undefined): void {
+    const roundRobinPosition = lastClaimToken ?? groupQueue.jobs.first?.[0] ?? 0;
+    if (groupQueue.jobs.size > 0 && roundRobinPosition === groupQueue.turn) return;
+    if (groupQueue.turn > 0) this.#roundRobinOrder.delete(groupQueue.turn);
+    groupQueue.turn = roundRobinPosition;
+    if (groupQueue.jobs.size > 0) this.#roundRobinOrder.set(roundRobinPosition, group);
     else this.#groups.delete(group);
   }
 }

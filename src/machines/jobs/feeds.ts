@@ -3,7 +3,14 @@ import { byteString, count, optional } from '../../common/codec/codecs.ts';
 import { changeFeed, QueryRefused, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import type { JobEvent } from './events.ts';
-import { attemptCodec, getJobId, jobId, jobStateCodec, queueName, workerName } from './job.ts';
+import {
+  attemptCodec,
+  getJobId,
+  jobIdCodec,
+  jobStateCodec,
+  queueNameCodec,
+  workerNameCodec,
+} from './job.ts';
 import type { JobsState } from './state.ts';
 
 /* The change feeds of jobs. Both read the same events, so their cursors are interchangeable. */
@@ -12,12 +19,12 @@ import type { JobsState } from './state.ts';
 const eventFields = {
   place: count(),
   number: count(),
-  name: optional(jobId),
-  queue: queueName,
-  type: queueName,
+  name: optional(jobIdCodec),
+  queue: queueNameCodec,
+  type: queueNameCodec,
   state: optional(jobStateCodec),
   attempt: count(),
-  worker: optional(workerName),
+  worker: optional(workerNameCodec),
   atMs: count(),
 };
 const detailedFields = {
@@ -32,7 +39,7 @@ const detailedFields = {
 const eventBytes = 100;
 
 /** An omitted filter matches all queues or jobs. */
-const filterFields = { queue: optional(queueName), id: optional(jobId) };
+const filterFields = { queue: optional(queueNameCodec), id: optional(jobIdCodec) };
 type Filter = ValuesOf<typeof filterFields>;
 
 const sharedRules = {

@@ -9,7 +9,7 @@ import {
   type JobState,
   parseJobNumber,
 } from './job.ts';
-import { jobMemoryBytes, queueBytes } from './memory.ts';
+import { bytesPerQueue, jobMemoryBytes } from './memory.ts';
 import { QueueIndex } from './queue-index.ts';
 
 /** A group's position in the round-robin order. The group with the lowest `turn` is served next. */
@@ -24,14 +24,14 @@ export type GroupTurn = {
  * positions, so a rollback or a snapshot restore only has to put those two back.
  */
 export class JobTable {
-  readonly #memory: MemoryCounter = { bytes: 0 };
-  readonly #jobs = new RadixMap<JobRecord>(this.#memory);
+  readonly #memoryCounter: MemoryCounter = { bytes: 0 };
+  readonly #jobs = new RadixMap<JobRecord>(this.#memoryCounter);
   readonly #numbersByName = new Map<string, number>();
   readonly #queues = new Map<string, QueueIndex>();
   /** Job numbers by claim request ID. */
-  readonly #claims = new Map<string, Set<number>>();
+  readonly #jobNumbersByClaim = new Map<string, Set<number>>();
   /** The non-terminal children of each parent job. */
-  readonly #children = new Map<number, RadixMap<true>>();
+  readonly #childrenByParent = new Map<number, RadixMap<true>>();
   /** Terminal jobs whose children have not all been notified yet. */
   readonly #parentsToNotify = new RadixMap<true>();
   /** The next timeout of each job, on the replicated clock. */
@@ -51,7 +51,7 @@ export class JobTable {
 
   /** Estimated memory of all jobs, queues and indexes, for the memory quota. */
   get memoryBytes(): number {
-    return this.#memory.bytes + this.#queues.size * queueBytes;
+    return this.#memoryCounter.bytes + this.#queues.size * bytesPerQueue;
   }
 
   get(number: number): JobRecord | undefined {
@@ -90,18 +90,20 @@ export class JobTable {
 
   /** Returns the jobs still held under a claim request, in the order they were claimed. */
   claimed(id: string): JobRecord[] {
-    const jobs = [...(this.#claims.get(id) ?? [])].flatMap(number => this.get(number) ?? []);
+    const jobs = [...(this.#jobNumbersByClaim.get(id) ?? [])].flatMap(
+      number => this.get(number) ?? [],
+    );
     return jobs.sort((a, b) => a.run.token - b.run.token);
   }
 
   /** Returns all claim requests that still hold jobs, in unspecified order. */
   claims(): Iterable<readonly [id: string, numbers: ReadonlySet<number>]> {
-    return this.#claims;
+    return this.#jobNumbersByClaim;
   }
 
   /** Returns the numbers of a job's non-terminal children. */
   childrenOf(number: number): RadixMap<true> | undefined {
-    return this.#children.get(number);
+    return this.#childrenByParent.get(number);
   }
 
   /** The first terminal job whose children still have to be notified. */
@@ -122,12 +124,12 @@ export class JobTable {
       before?.state === after?.state && before?.place === after?.place && before !== undefined;
     if (before !== undefined) {
       this.#bytes -= estimateJobBytes(before);
-      this.#memory.bytes -= jobMemoryBytes(before);
+      this.#memoryCounter.bytes -= jobMemoryBytes(before);
       if (!keepsPosition) this.#removeFromIndexes(before);
     }
     if (after !== undefined) {
       this.#bytes += estimateJobBytes(after);
-      this.#memory.bytes += jobMemoryBytes(after);
+      this.#memoryCounter.bytes += jobMemoryBytes(after);
       this.#jobs.set(after.number, after);
       if (after.name !== undefined) this.#numbersByName.set(after.name, after.number);
       if (!keepsPosition) this.#addToIndexes(after);
@@ -154,15 +156,15 @@ export class JobTable {
     this.#ensureQueue(job.queue).add(job);
     if (!isTerminal(job)) {
       for (const parent of job.flow?.parents ?? []) {
-        const children = this.#children.get(parent) ?? new RadixMap(this.#memory);
-        this.#children.set(parent, children);
+        const children = this.#childrenByParent.get(parent) ?? new RadixMap(this.#memoryCounter);
+        this.#childrenByParent.set(parent, children);
         children.set(job.number, true);
       }
     }
     const { claim } = job.run;
     if (claim === undefined) return;
-    const numbers = this.#claims.get(claim.id) ?? new Set();
-    this.#claims.set(claim.id, numbers.add(job.number));
+    const jobNumbers = this.#jobNumbersByClaim.get(claim.id) ?? new Set();
+    this.#jobNumbersByClaim.set(claim.id, jobNumbers.add(job.number));
   }
 
   #removeFromIndexes(job: JobRecord): void {
@@ -170,19 +172,19 @@ export class JobTable {
     queueIndex?.remove(job);
     if (queueIndex?.isEmpty) this.#queues.delete(job.queue);
     for (const parent of job.flow?.parents ?? []) {
-      const children = this.#children.get(parent);
+      const children = this.#childrenByParent.get(parent);
       children?.delete(job.number);
-      if (children?.size === 0) this.#children.delete(parent);
+      if (children?.size === 0) this.#childrenByParent.delete(parent);
     }
     const { claim } = job.run;
     if (claim === undefined) return;
-    const numbers = this.#claims.get(claim.id);
-    numbers?.delete(job.number);
-    if (numbers?.size === 0) this.#claims.delete(claim.id);
+    const jobNumbers = this.#jobNumbersByClaim.get(claim.id);
+    jobNumbers?.delete(job.number);
+    if (jobNumbers?.size === 0) this.#jobNumbersByClaim.delete(claim.id);
   }
 
   #ensureQueue(queue: string): QueueIndex {
-    const queueIndex = this.#queues.get(queue) ?? new QueueIndex(this.#memory);
+    const queueIndex = this.#queues.get(queue) ?? new QueueIndex(this.#memoryCounter);
     this.#queues.set(queue, queueIndex);
     return queueIndex;
   }

@@ -44,14 +44,14 @@ export const defaultPriority = 500;
 /** Upper bound for every delay, lease, timeout and TTL: one year. */
 export const durationMaxMs = 366 * 24 * 60 * 60 * 1000;
 
-export const queueName = text({ min: 1, max: nameMaxBytes });
-export const workerName = text({ min: 1, max: 2 * nameMaxBytes });
+export const queueNameCodec = text({ min: 1, max: nameMaxBytes });
+export const workerNameCodec = text({ min: 1, max: 2 * nameMaxBytes });
 /** A custom job ID, or a generated one such as `j-17`. */
-export const jobId = text({ min: 1, max: customIdMaxBytes });
+export const jobIdCodec = text({ min: 1, max: customIdMaxBytes });
 export const durationCodec = count({ min: 1, max: durationMaxMs });
-export const errorText = byteString({ max: errorMaxBytes });
+export const errorTextCodec = byteString({ max: errorMaxBytes });
 
-const attemptsMax = count({ min: 1, max: 1000 });
+const maxAttemptsCodec = count({ min: 1, max: 1000 });
 const backoffCodec = fields({
   kind: enumeration('exponential', 'fixed'),
   ms: count({ max: durationMaxMs }),
@@ -59,9 +59,9 @@ const backoffCodec = fields({
 });
 
 /** A job's retry and timeout policy. */
-export const rulesCodec = fields({
+export const retryRulesCodec = fields({
   /** Total number of attempts, including the first. If the last one fails, the job is dead. */
-  maxAttempts: attemptsMax,
+  maxAttempts: maxAttemptsCodec,
   /** Delay between attempts. Exponential backoff doubles it each time, up to `maxMs`. */
   backoff: backoffCodec,
   /** A worker loses the job if it sends no heartbeat for this long. */
@@ -69,18 +69,18 @@ export const rulesCodec = fields({
   /** Maximum duration of one attempt. */
   timeoutMs: optional(durationCodec),
 });
-export type JobRules = ValueOf<typeof rulesCodec>;
+export type JobRules = ValueOf<typeof retryRulesCodec>;
 
 /** Overrides of the retry policy. Omitted fields fall back to the queue's, then to the defaults. */
 export const ruleOverridesCodec = fields({
-  maxAttempts: optional(attemptsMax),
+  maxAttempts: optional(maxAttemptsCodec),
   backoff: optional(backoffCodec),
   leaseMs: optional(durationCodec),
   timeoutMs: optional(durationCodec),
 });
 export type RuleOverrides = ValueOf<typeof ruleOverridesCodec>;
 
-export const defaultRules: JobRules = {
+export const defaultRetryRules: JobRules = {
   maxAttempts: 3,
   backoff: { kind: 'exponential', ms: 1000, maxMs: 5 * 60 * 1000 },
   leaseMs: 30_000,
@@ -99,11 +99,11 @@ export const attemptOutcomes = [
 /** A finished attempt. Its timestamps are wall-clock times. */
 export const attemptCodec = fields({
   token: count(),
-  worker: workerName,
+  worker: workerNameCodec,
   startedAtMs: count(),
   endedAtMs: count(),
   end: enumeration(...attemptOutcomes),
-  error: optional(errorText),
+  error: optional(errorTextCodec),
 });
 export type Attempt = ValueOf<typeof attemptCodec>;
 export const attemptHistoryMax = 20;
@@ -112,7 +112,7 @@ export const attemptHistoryMax = 20;
 export const claimCodec = fields({
   /** ID of the claim request. One request can claim several jobs. */
   id: text({ min: 1, max: nameMaxBytes }),
-  worker: workerName,
+  worker: workerNameCodec,
   /** Wall-clock time of the claim, for display. */
   startedAtMs: count(),
   /** The claim expires this long after the worker's last heartbeat. */
@@ -139,7 +139,7 @@ export const runCodec = fields({
 export type JobRun = ValueOf<typeof runCodec>;
 
 /** The execution state shared by all jobs that have never been claimed. */
-export const neverRun: JobRun = {
+export const initialRunState: JobRun = {
   attempt: 0,
   token: 0,
   claim: undefined,
@@ -150,7 +150,7 @@ export const neverRun: JobRun = {
 
 /** Maximum number of parents that a job can depend on. */
 export const parentsMax = 1000;
-export const flowCodec = fields({
+export const dependenciesCodec = fields({
   /** The parents' job numbers, in the order the client listed them. */
   parents: list(count(), { max: parentsMax }),
   /** The parents that the job is still waiting for. */
@@ -158,7 +158,7 @@ export const flowCodec = fields({
   /** If a parent job ends without success: keep waiting, cancel this job, or run it anyway. */
   ifDead: enumeration('wait', 'cancel', 'run'),
 });
-export type Flow = ValueOf<typeof flowCodec>;
+export type JobDependencies = ValueOf<typeof dependenciesCodec>;
 
 /** A stored job. Records are immutable; an update replaces the record. */
 export type JobRecord = {
@@ -192,7 +192,7 @@ export type JobRecord = {
   readonly expiresAtMs: number;
   readonly run: JobRun;
   /** Dependencies on parent jobs, if any. */
-  readonly flow: Flow | undefined;
+  readonly flow: JobDependencies | undefined;
   /**
    * For a job that has ended: the job number at which to continue notifying its dependent jobs. 0
    * if none remain.
@@ -260,12 +260,12 @@ export const isTerminalRecord = (
 
 /** Approximate size of a job excluding user data. */
 const jobOverheadBytes = 250;
-const parentBytes = 16;
+const bytesPerParent = 16;
 
 export const estimateJobBytes = ({ payload, run, flow }: JobRecord): number => {
   let bytes = jobOverheadBytes + payload.length;
-  if (flow !== undefined) bytes += parentBytes * flow.parents.length;
-  if (run === neverRun) return bytes;
+  if (flow !== undefined) bytes += bytesPerParent * flow.parents.length;
+  if (run === initialRunState) return bytes;
   bytes += (run.progress?.length ?? 0) + (run.result?.length ?? 0);
   for (const { error } of run.attempts) bytes += error?.length ?? 0;
   return bytes;

@@ -13,7 +13,7 @@ import {
   type TerminalState,
   updateJob,
 } from './job.ts';
-import { jobsSlot, replaceJob, setTurn } from './state.ts';
+import { jobsSlot, replaceJob, setRoundRobinPosition } from './state.ts';
 
 /*
  * All state transitions of a job:
@@ -69,7 +69,7 @@ function transition(draft: Draft, job: JobRecord, target: Transition): void {
 export function dropIdleGroup(draft: Draft, { queue, group }: JobRecord): void {
   const queueIndex = draft.get(jobsSlot).table.queue(queue);
   if (queueIndex?.turnOf(group) !== undefined && queueIndex.isIdle(group)) {
-    setTurn(draft, queue, group, undefined);
+    setRoundRobinPosition(draft, queue, group, undefined);
   }
 }
 
@@ -83,13 +83,13 @@ export const makeReady = (draft: Draft, job: JobRecord): void =>
 export function retryJob(draft: Draft, job: JobRecord): void {
   const { table } = draft.get(jobsSlot);
   const { ifDead = 'wait', parents = [] } = job.flow ?? {};
-  const open = parents.filter(number => {
+  const pendingParents = parents.filter(number => {
     const parent = table.get(number);
     const isUnfinished = parent !== undefined && parent.state !== 'done';
     return isUnfinished && !(ifDead === 'run' && isTerminal(parent));
   });
-  const flow = job.flow && { ...job.flow, open };
-  const state = open.length > 0 ? 'blocked' : 'ready';
+  const flow = job.flow && { ...job.flow, open: pendingParents };
+  const state = pendingParents.length > 0 ? 'blocked' : 'ready';
   transition(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
 }
 
@@ -121,23 +121,24 @@ export function assignJob(
   };
   const { attempts, progress, result } = run;
   const claimedRun = { attempt: run.attempt + 1, token, claim, attempts, progress, result };
-  const dueAtMs = claimEndsAt(claim);
+  const dueAtMs = claimDeadlineMs(claim);
   transition(draft, job, { state: 'claimed', place: token, dueAtMs, run: claimedRun });
   const { queue, group } = job;
   const { table } = draft.get(jobsSlot);
-  if (table.queue(queue)?.hasOtherGroupsThan(group)) setTurn(draft, queue, group, token);
+  if (table.queue(queue)?.hasOtherGroupsThan(group))
+    setRoundRobinPosition(draft, queue, group, token);
   recordRateUsage(draft, queue);
   return token;
 }
 
 type ClaimTimes = { readonly leaseEndsAtMs: number; readonly timesOutAtMs: number | undefined };
 
-const claimEndsAt = ({ leaseEndsAtMs, timesOutAtMs }: ClaimTimes): number =>
+const claimDeadlineMs = ({ leaseEndsAtMs, timesOutAtMs }: ClaimTimes): number =>
   Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
 
 /** Handles a worker's heartbeat: restarts the lease and records progress. */
-export function renew(draft: Draft, job: JobRecord, progress: ByteString | undefined): void {
-  const { attempt, token, claim, attempts, progress: before, result } = job.run;
+export function renewClaim(draft: Draft, job: JobRecord, progress: ByteString | undefined): void {
+  const { attempt, token, claim, attempts, progress: previousProgress, result } = job.run;
   if (claim === undefined) return;
   const renewedClaim = { ...claim, leaseEndsAtMs: draft.at.nowMs + claim.leaseMs };
   const run = {
@@ -145,12 +146,17 @@ export function renew(draft: Draft, job: JobRecord, progress: ByteString | undef
     token,
     claim: renewedClaim,
     attempts,
-    progress: progress ?? before,
+    progress: progress ?? previousProgress,
     result,
   };
   // A progress event advances the event cursor, which all replicas must agree on.
   const published = draft.level >= jobExtensionsLevel ? progress : undefined;
-  replaceJob(draft, job, updateJob(job, { dueAtMs: claimEndsAt(renewedClaim), run }), published);
+  replaceJob(
+    draft,
+    job,
+    updateJob(job, { dueAtMs: claimDeadlineMs(renewedClaim), run }),
+    published,
+  );
 }
 
 /**
@@ -175,22 +181,29 @@ export function releaseJob(draft: Draft, job: JobRecord): void {
 function endAttempt(
   draft: Draft,
   { run }: JobRecord,
-  end: Attempt['end'],
+  outcome: Attempt['end'],
   error?: ByteString,
 ): JobRun {
   const { attempt, token, claim, attempts, progress, result } = run;
   if (claim === undefined) return run;
   const { worker, startedAtMs } = claim;
-  const lastAttempt = { token, worker, startedAtMs, endedAtMs: draft.at.wallMs, end, error };
+  const lastAttempt = {
+    token,
+    worker,
+    startedAtMs,
+    endedAtMs: draft.at.wallMs,
+    end: outcome,
+    error,
+  };
   const recentAttempts = [...attempts.slice(1 - attemptHistoryMax), lastAttempt];
   return { attempt, token, claim: undefined, attempts: recentAttempts, progress, result };
 }
 
-export function complete(draft: Draft, job: JobRecord, result: ByteString | undefined): void {
+export function completeJob(draft: Draft, job: JobRecord, result: ByteString | undefined): void {
   moveToTerminal(draft, job, 'done', { ...endAttempt(draft, job, 'done'), result });
 }
 
-export const cancel = (draft: Draft, job: JobRecord): void =>
+export const cancelJob = (draft: Draft, job: JobRecord): void =>
   moveToTerminal(draft, job, 'cancelled', endAttempt(draft, job, 'cancelled'));
 
 export type Failure = {
@@ -203,9 +216,9 @@ export type Failure = {
 };
 
 /** Ends a failed attempt and schedules the job retry. The job is dead after its last attempt. */
-export function fail(draft: Draft, job: JobRecord, failure: Failure): void {
-  const { end, error, isFinal = false, delayMs = backoffMs(job) } = failure;
-  const run = endAttempt(draft, job, end, error);
+export function failAttempt(draft: Draft, job: JobRecord, failure: Failure): void {
+  const { end: outcome, error, isFinal = false, delayMs = backoffMs(job) } = failure;
+  const run = endAttempt(draft, job, outcome, error);
   if (isFinal || run.attempt >= job.rules.maxAttempts) moveToTerminal(draft, job, 'dead', run);
   else if (delayMs === 0) transition(draft, job, { state: 'ready', run });
   else transition(draft, job, { state: 'failed', dueAtMs: draft.at.nowMs + delayMs, run });
@@ -233,42 +246,48 @@ function moveToTerminal(draft: Draft, job: JobRecord, state: TerminalState, run:
   transition(draft, job, { state, dueAtMs, expiresAtMs, run, nextChildToNotify });
 }
 
-/** Whether the queue would exceed its retention count with `incoming` more jobs in this state. */
+/**
+ * Whether the queue would exceed its retention count with `incomingCount` more jobs in this state.
+ */
 function exceedsRetention(
   draft: Draft,
   queue: string,
   state: TerminalState,
-  incoming = 0,
+  incomingCount = 0,
 ): boolean {
   const jobs = draft.get(jobsSlot);
-  const { keep = defaultRetainedCounts } = getQueueSettings(jobs, queue) ?? {};
-  return (jobs.table.queue(queue)?.getJobs(state).size ?? 0) + incoming > keep[state];
+  const { keep: retainedCounts = defaultRetainedCounts } = getQueueSettings(jobs, queue) ?? {};
+  return (
+    (jobs.table.queue(queue)?.getJobs(state).size ?? 0) + incomingCount > retainedCounts[state]
+  );
 }
 
 /** Evicts the job if its retention has ended, or else the oldest job if there are too many. */
 function enforceRetention(draft: Draft, job: JobRecord, state: TerminalState): void {
   if (job.expiresAtMs <= draft.at.nowMs) {
-    evict(draft, job);
+    evictJob(draft, job);
     return;
   }
   const { table } = draft.get(jobsSlot);
   const oldestJob = table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0);
-  if (exceedsRetention(draft, job.queue, state) && oldestJob !== undefined) evict(draft, oldestJob);
-  const survivor = table.get(job.number);
-  if (survivor?.dueAtMs === job.dueAtMs) {
-    replaceJob(draft, survivor, updateJob(survivor, { dueAtMs: survivor.expiresAtMs }));
+  if (exceedsRetention(draft, job.queue, state) && oldestJob !== undefined)
+    evictJob(draft, oldestJob);
+  const retainedJob = table.get(job.number);
+  if (retainedJob?.dueAtMs === job.dueAtMs) {
+    replaceJob(draft, retainedJob, updateJob(retainedJob, { dueAtMs: retainedJob.expiresAtMs }));
   }
 }
 
 const retentionEndMs = (draft: Draft, { queue }: JobRecord): number => {
-  const { keepMs = defaultRetentionMs } = getQueueSettings(draft.get(jobsSlot), queue) ?? {};
-  return draft.at.nowMs + keepMs;
+  const { keepMs: retentionMs = defaultRetentionMs } =
+    getQueueSettings(draft.get(jobsSlot), queue) ?? {};
+  return draft.at.nowMs + retentionMs;
 };
 
 /** Deletes a terminal job. If children still need its result, restarts its retention instead. */
-function evict(draft: Draft, job: JobRecord): void {
+function evictJob(draft: Draft, job: JobRecord): void {
   const { table } = draft.get(jobsSlot);
-  if (table.childrenOf(job.number) === undefined) remove(draft, job);
+  if (table.childrenOf(job.number) === undefined) removeJob(draft, job);
   else
     replaceJob(
       draft,
@@ -281,7 +300,7 @@ function evict(draft: Draft, job: JobRecord): void {
     );
 }
 
-export const remove = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);
+export const removeJob = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);
 
 /** Updates a blocked job after one of its parents reaches a terminal state. */
 function onParentEnded(draft: Draft, job: JobRecord, parent: JobRecord): void {
@@ -289,25 +308,26 @@ function onParentEnded(draft: Draft, job: JobRecord, parent: JobRecord): void {
   if (job.state !== 'blocked' || !flow?.open.includes(parent.number)) return;
   const isSatisfied = parent.state === 'done' || flow.ifDead === 'run';
   if (isSatisfied) {
-    const open = flow.open.filter(number => number !== parent.number);
-    if (open.length === 0) transition(draft, job, { state: 'ready', flow: { ...flow, open } });
-    else replaceJob(draft, job, updateJob(job, { flow: { ...flow, open } }));
-  } else if (flow.ifDead === 'cancel') cancel(draft, job);
+    const pendingParents = flow.open.filter(number => number !== parent.number);
+    if (pendingParents.length === 0)
+      transition(draft, job, { state: 'ready', flow: { ...flow, open: pendingParents } });
+    else replaceJob(draft, job, updateJob(job, { flow: { ...flow, open: pendingParents } }));
+  } else if (flow.ifDead === 'cancel') cancelJob(draft, job);
 }
 
 /** Notifies at most `limit` children that their parent has ended. Returns how many it notified. */
 function notifyChildren(draft: Draft, parent: JobRecord, limit: number): number {
   const { table } = draft.get(jobsSlot);
   const children = [];
-  let nextIndex = 0;
+  let nextChildNumber = 0;
   for (const [number] of table.childrenOf(parent.number)?.entries(parent.nextChildToNotify) ?? []) {
     if (children.length === limit) {
-      nextIndex = number;
+      nextChildNumber = number;
       break;
     }
     children.push(number);
   }
-  replaceJob(draft, parent, updateJob(parent, { nextChildToNotify: nextIndex }));
+  replaceJob(draft, parent, updateJob(parent, { nextChildToNotify: nextChildNumber }));
   for (const number of children) {
     const child = table.get(number);
     if (child !== undefined) onParentEnded(draft, child, parent);
@@ -323,7 +343,7 @@ function fireJobTimer(draft: Draft, job: JobRecord): void {
   else if (isWaiting(job) && job.expiresAtMs > 0 && job.expiresAtMs <= nowMs) {
     moveToTerminal(draft, job, 'expired', job.run);
   } else if (isWaiting(job)) makeReady(draft, job);
-  else fail(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
+  else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
 }
 
 /** Processes child notifications and due timers, up to `limit`. Returns how many it processed. */

@@ -1,7 +1,7 @@
 import { count, enumeration, fields, list, optional } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { operation, query } from '../contract/machine.ts';
-import { jobExtensionsLevel, jobId } from './job.ts';
+import { jobExtensionsLevel, jobIdCodec } from './job.ts';
 import { appendLines, logLineCodec, logMaxLines, logText } from './job-log.ts';
 import { needsJobs } from './permissions.ts';
 import { type JobsState, jobsSlot } from './state.ts';
@@ -13,7 +13,7 @@ import { type JobsState, jobsSlot } from './state.ts';
 export const appendLog = operation({
   code: 11,
   since: jobExtensionsLevel,
-  input: { id: jobId, token: count({ min: 1 }), lines: list(logText, { max: logMaxLines }) },
+  input: { id: jobIdCodec, token: count({ min: 1 }), lines: list(logText, { max: logMaxLines }) },
   output: {
     type: enumeration('accepted', 'stale', 'notFound'),
     /** Number of lines ever written to the log, including dropped ones. */
@@ -37,7 +37,7 @@ export const appendLog = operation({
 });
 
 export const readLog = query({
-  input: { id: jobId },
+  input: { id: jobIdCodec },
   output: { found: optional(fields({ lines: list(logLineCodec), dropped: count() })) },
   permission: ({ id }, states) => needsJobs('read', [id], states),
   execute: ({ table, logs }: JobsState, { id }) => {

@@ -1,9 +1,9 @@
 import { count } from '../../common/codec/codecs.ts';
 import { machine, noLeases, operation, persistedValue } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { add } from './add.ts';
-import { countMany, manageJobs, manageMatchingJobs } from './admin-operations.ts';
-import { configure } from './configure.ts';
+import { addJobsOperation } from './add.ts';
+import { countMatchingJobs, manageJobs, manageMatchingJobs } from './admin-operations.ts';
+import { configureQueue } from './configure.ts';
 import { addDeduplicated, expireThrottleKeys, releaseDeduplication } from './deduplication.ts';
 import { clean, deleteJob } from './delete-operations.ts';
 import { changes, details, newest } from './feeds.ts';
@@ -12,13 +12,19 @@ import { logWeigher } from './job-log.ts';
 import { fireJobTimers } from './lifecycle.ts';
 import { appendLog, readLog } from './log-operations.ts';
 import { queueSettingsBytes } from './memory.ts';
-import { claimed, get, listJobs, parents, queues, workers } from './queries.ts';
+import { claimedJobsQuery, getJobQuery, listJobs, parents, queues, workers } from './queries.ts';
 import { configured, deduplication, events, logs, table } from './snapshot.ts';
-import { defaultBytesMax, type JobsState, jobsSlot } from './state.ts';
-import { checkClaims, claim, finish, holds, settle } from './worker-operations.ts';
+import { defaultJobsMaxBytes, type JobsState, jobsSlot } from './state.ts';
+import {
+  checkClaims,
+  claimHeldCondition,
+  claimOperation,
+  finishOperation,
+  settleOperation,
+} from './worker-operations.ts';
 
 /** Sets the total size limit for jobs. The leader proposes the value from its configuration. */
-const limit = operation({
+const setSizeLimit = operation({
   code: 6,
   input: { bytesMax: count() },
   output: {},
@@ -35,30 +41,30 @@ export const jobs = machine(jobsSlot, {
   code: 4,
   since: 2,
   operations: {
-    add,
-    claim,
-    settle,
-    finish,
+    add: addJobsOperation,
+    claim: claimOperation,
+    settle: settleOperation,
+    finish: finishOperation,
     steer: manageJobs,
     steerMany: manageMatchingJobs,
-    configure,
-    limit,
+    configure: configureQueue,
+    limit: setSizeLimit,
     addDeduplicated,
     releaseDeduplication,
     log: appendLog,
     delete: deleteJob,
     clean,
   },
-  conditions: { holds },
+  conditions: { holds: claimHeldCondition },
   queries: {
     held: checkClaims,
-    get,
+    get: getJobQuery,
     parents,
     list: listJobs,
-    claimed,
+    claimed: claimedJobsQuery,
     queues,
     workers,
-    countMany,
+    countMany: countMatchingJobs,
     newest,
     logs: readLog,
   },
@@ -84,7 +90,7 @@ export const jobs = machine(jobsSlot, {
     table,
     events,
     configured,
-    bytesMax: persistedValue(count(), defaultBytesMax),
+    bytesMax: persistedValue(count(), defaultJobsMaxBytes),
     deduplication,
     logs,
   },

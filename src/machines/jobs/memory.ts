@@ -8,7 +8,7 @@ import { type Attempt, estimateJobBytes, type JobRecord } from './job.ts';
 const jobExtraBytes = 150;
 const claimOverheadBytes = 600;
 const attemptOverheadBytes = 500;
-export const queueBytes = 800;
+export const bytesPerQueue = 800;
 export const queueSettingsBytes = 800;
 
 const attemptBytes = ({ worker }: Attempt): number => attemptOverheadBytes + stringBytes(worker);
@@ -17,14 +17,15 @@ const attemptBytes = ({ worker }: Attempt): number => attemptOverheadBytes + str
 export function jobMemoryBytes(job: JobRecord): number {
   const { name, queue, type, group } = job;
   const { claim, attempts } = job.run;
-  const names = stringBytes(name) + stringBytes(queue) + stringBytes(type) + stringBytes(group);
+  const namesBytes =
+    stringBytes(name) + stringBytes(queue) + stringBytes(type) + stringBytes(group);
   const claimSizeBytes = claim
     ? claimOverheadBytes + stringBytes(claim.id) + stringBytes(claim.worker)
     : 0;
   return (
     estimateJobBytes(job) +
     jobExtraBytes +
-    names +
+    namesBytes +
     claimSizeBytes +
     sumBytes(attempts, attemptBytes)
   );

@@ -9,14 +9,14 @@ import {
   getJobId,
   type JobRecord,
   type JobState,
-  jobId,
+  jobIdCodec,
   jobStateCodec,
   jobStates,
   nameMaxBytes,
-  queueName,
-  rulesCodec,
+  queueNameCodec,
+  retryRulesCodec,
   runCodec,
-  workerName,
+  workerNameCodec,
 } from './job.ts';
 import { needsClaims, needsJobs } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
@@ -26,9 +26,9 @@ import type { JobsState } from './state.ts';
 /** A job summary for listings, without the payload and execution state. */
 const summaryFields = {
   number: count(),
-  name: optional(jobId),
-  queue: queueName,
-  type: queueName,
+  name: optional(jobIdCodec),
+  queue: queueNameCodec,
+  type: queueNameCodec,
   group: text({ max: nameMaxBytes }),
   priority: count(),
   state: jobStateCodec,
@@ -39,16 +39,16 @@ const summaryFields = {
   /** Time until the current state times out (delay, lease or retention). */
   dueInMs: optional(count()),
   startsAtMs: optional(count()),
-  worker: optional(workerName),
+  worker: optional(workerNameCodec),
   payloadBytes: count(),
 };
 const summaryCodec = fields(summaryFields);
 /** A parent job. `state` is undefined if it has been removed. */
-const parentFields = { id: jobId, state: optional(jobStateCodec) };
+const parentFields = { id: jobIdCodec, state: optional(jobStateCodec) };
 const detailsCodec = fields({
   ...summaryFields,
   payload: byteString(),
-  rules: rulesCodec,
+  rules: retryRulesCodec,
   run: runCodec,
   /** The job's parents and their current states. */
   after: list(fields(parentFields)),
@@ -72,11 +72,11 @@ function toSummary(job: JobRecord, { nowMs }: QueryContext): ValueOf<typeof summ
 function toDetails(
   table: JobsState['table'],
   job: JobRecord,
-  view: QueryContext,
+  queryContext: QueryContext,
 ): ValueOf<typeof detailsCodec> {
   const { payload, rules, run, flow } = job;
   const after = (flow?.parents ?? []).map(number => describeParent(table, number));
-  return { ...toSummary(job, view), payload, rules, run, after };
+  return { ...toSummary(job, queryContext), payload, rules, run, after };
 }
 
 function describeParent(table: JobsState['table'], number: number) {
@@ -84,13 +84,13 @@ function describeParent(table: JobsState['table'], number: number) {
   return { id: getJobId(parent ?? { number, name: undefined }), state: parent?.state };
 }
 
-export const get = query({
-  input: { id: jobId },
+export const getJobQuery = query({
+  input: { id: jobIdCodec },
   output: { found: optional(detailsCodec) },
   permission: ({ id }, states) => needsJobs('read', [id], states),
-  execute: ({ table }: JobsState, { id }, view) => {
+  execute: ({ table }: JobsState, { id }, queryContext) => {
     const job = table.find(id);
-    return { found: job && toDetails(table, job, view) };
+    return { found: job && toDetails(table, job, queryContext) };
   },
 });
 
@@ -98,7 +98,7 @@ const resultsMaxBytes = 4 * mebibyte;
 
 /** Returns one page of the results of a job's parents, starting at index `from`. */
 export const parents = query({
-  input: { id: jobId, from: count() },
+  input: { id: jobIdCodec, from: count() },
   output: {
     found: optional(
       fields({
@@ -112,38 +112,38 @@ export const parents = query({
     const job = table.find(id);
     if (job === undefined) return { found: undefined };
     const numbers = job.flow?.parents ?? [];
-    const found = [];
+    const pageParents = [];
     let bytes = 0;
     for (const number of numbers.slice(from)) {
       const { result } = table.get(number)?.run ?? {};
       bytes += result?.length ?? 0;
       if (bytes > resultsMaxBytes) break;
-      found.push({ ...describeParent(table, number), result });
+      pageParents.push({ ...describeParent(table, number), result });
     }
-    const next = from + found.length;
-    return { found: { parents: found, next: next < numbers.length ? next : undefined } };
+    const next = from + pageParents.length;
+    return { found: { parents: pageParents, next: next < numbers.length ? next : undefined } };
   },
 });
 
 /** Returns the full details of the jobs held under one claim request. */
-export const claimed = query({
-  input: { claim: workerName },
+export const claimedJobsQuery = query({
+  input: { claim: workerNameCodec },
   output: { jobs: list(detailsCodec) },
   permission: ({ claim }, states) => needsClaims([{ id: claim, queues: [] }], states),
-  execute: ({ table }: JobsState, { claim }, view) => ({
-    jobs: table.claimed(claim).map(job => toDetails(table, job, view)),
+  execute: ({ table }: JobsState, { claim }, queryContext) => ({
+    jobs: table.claimed(claim).map(job => toDetails(table, job, queryContext)),
   }),
 });
 
 const pageMaxJobs = 1000;
 /** A page ends after scanning this many jobs, even if none matched. */
-const scanLimit = 10_000;
+const scannedJobsMax = 10_000;
 
-const listInput = {
-  queue: optional(queueName),
+const listInputFields = {
+  queue: optional(queueNameCodec),
   state: optional(jobStateCodec),
-  type: optional(queueName),
-  worker: optional(workerName),
+  type: optional(queueNameCodec),
+  worker: optional(workerNameCodec),
   from: jobCursorCodec,
   limit: count({ min: 1, max: pageMaxJobs }),
 };
@@ -152,34 +152,34 @@ const listInput = {
  * Lists jobs: in queue order if both a queue and a state are given, otherwise in creation order.
  */
 export const listJobs = query({
-  input: listInput,
+  input: listInputFields,
   output: { jobs: list(summaryCodec), next: optional(jobCursorCodec) },
   permission: ({ queue = '' }) => needs.queue('read', queue),
-  execute: ({ table }: JobsState, filter, view) => {
+  execute: ({ table }: JobsState, filter, queryContext) => {
     const { queue, state, from, limit } = filter;
     const usesQueueOrder = queue !== undefined && state !== undefined;
-    const all = usesQueueOrder
+    const candidates = usesQueueOrder
       ? table.queue(queue)?.jobsIn(state, from)
-      : numbersFrom(table, from.place);
+      : iterateJobNumbers(table, from.place);
     const jobs: ValueOf<typeof summaryCodec>[] = [];
     let scannedCount = 0;
-    for (const [cursor, number] of all ?? []) {
-      if (jobs.length === limit || scannedCount === scanLimit) return { jobs, next: cursor };
+    for (const [cursor, number] of candidates ?? []) {
+      if (jobs.length === limit || scannedCount === scannedJobsMax) return { jobs, next: cursor };
       scannedCount += 1;
       const job = table.get(number);
-      if (job !== undefined && matchesFilter(job, filter)) jobs.push(toSummary(job, view));
+      if (job !== undefined && matchesFilter(job, filter)) jobs.push(toSummary(job, queryContext));
     }
     return { jobs, next: undefined };
   },
 });
 
-function* numbersFrom(table: JobsState['table'], from: number) {
+function* iterateJobNumbers(table: JobsState['table'], from: number) {
   for (const [number] of table.entries(from)) yield [{ line: 0, place: number }, number] as const;
 }
 
 const matchesFilter = (
   job: JobRecord,
-  { queue, state, type, worker }: Omit<ValuesOf<typeof listInput>, 'from' | 'limit'>,
+  { queue, state, type, worker }: Omit<ValuesOf<typeof listInputFields>, 'from' | 'limit'>,
 ): boolean =>
   (queue === undefined || job.queue === queue) &&
   (state === undefined || job.state === state) &&
@@ -197,11 +197,11 @@ const countByState = (queueIndex: QueueIndex): ValueOf<typeof countsCodec> =>
 
 /** Describes one queue, or all queues that have jobs or settings, sorted by name. */
 export const queues = query({
-  input: { queue: optional(queueName) },
+  input: { queue: optional(queueNameCodec) },
   output: {
     queues: list(
       fields({
-        name: queueName,
+        name: queueNameCodec,
         counts: countsCodec,
         /**
          * When the longest-waiting job became ready. Only the first job of each priority is
@@ -217,10 +217,14 @@ export const queues = query({
   },
   permission: ({ queue = '' }) => needs.any([needs.queue('read', queue), needs.monitor()]),
   execute: (state: JobsState, { queue }) => {
-    const { table, bytesMax, configured } = state;
+    const { table, bytesMax, configured: queueConfigs } = state;
     const names = table.queues().map(([name]) => name);
-    const all = new Set([...names, ...Array.from(configured.entries(), ([name]) => name)]);
-    const selectedNames = queue === undefined ? [...all].sort((a, b) => (a < b ? -1 : 1)) : [queue];
+    const allQueueNames = new Set([
+      ...names,
+      ...Array.from(queueConfigs.entries(), ([name]) => name),
+    ]);
+    const selectedNames =
+      queue === undefined ? [...allQueueNames].sort((a, b) => (a < b ? -1 : 1)) : [queue];
     return {
       queues: selectedNames.map(name => {
         const queueIndex = table.queue(name) ?? new QueueIndex({ bytes: 0 });
@@ -242,10 +246,10 @@ export function oldestReadyAtMs(
   table: JobsState['table'],
   queueIndex: QueueIndex,
 ): number | undefined {
-  const times = [...queueIndex.readyHeads()].flatMap(
+  const readyTimesMs = [...queueIndex.readyHeads()].flatMap(
     number => table.get(number)?.changedAtMs ?? [],
   );
-  return times.length === 0 ? undefined : Math.min(...times);
+  return readyTimesMs.length === 0 ? undefined : Math.min(...readyTimesMs);
 }
 
 const workersMax = 10_000;
@@ -253,7 +257,7 @@ const workersMax = 10_000;
 /** Lists the workers that hold jobs, with their job counts, sorted by name. */
 export const workers = query({
   input: {},
-  output: { workers: list(fields({ worker: workerName, jobs: count() })) },
+  output: { workers: list(fields({ worker: workerNameCodec, jobs: count() })) },
   permission: () => needs.any([needs.queue('read', ''), needs.monitor()]),
   execute: ({ table }: JobsState) => {
     const counts = new Map<string, number>();
@@ -263,7 +267,7 @@ export const workers = query({
       counts.set(worker, (counts.get(worker) ?? 0) + numbers.size);
       if (counts.size === workersMax) break;
     }
-    const all = [...counts].map(([worker, jobs]) => ({ worker, jobs }));
-    return { workers: all.sort((a, b) => (a.worker < b.worker ? -1 : 1)) };
+    const workerCounts = [...counts].map(([worker, jobs]) => ({ worker, jobs }));
+    return { workers: workerCounts.sort((a, b) => (a.worker < b.worker ? -1 : 1)) };
   },
 });

@@ -29,13 +29,13 @@ export class QueueIndex {
   readonly #jobsByState = new Map<JobState, JobList>();
   /** Ready jobs by priority, highest first. */
   readonly #readyQueues: RadixMap<FairQueue>;
-  readonly #groups = new Map<string, GroupStats>();
+  readonly #statsByGroup = new Map<string, GroupStats>();
   #readyCount = 0;
   #size = 0;
-  readonly #memory: MemoryCounter;
+  readonly #memoryCounter: MemoryCounter;
 
   constructor(memory: MemoryCounter) {
-    this.#memory = memory;
+    this.#memoryCounter = memory;
     this.#readyQueues = new RadixMap(memory);
   }
 
@@ -44,16 +44,19 @@ export class QueueIndex {
   }
 
   get isEmpty(): boolean {
-    return this.#size === 0 && this.#groups.size === 0;
+    return this.#size === 0 && this.#statsByGroup.size === 0;
   }
 
   countOf(state: JobState): number {
     return state === 'ready' ? this.#readyCount : this.getJobs(state).size;
   }
 
-  /** Returns the next job to claim, skipping groups that already have `groupMax` claimed jobs. */
-  next(groupMax = Number.POSITIVE_INFINITY): number | undefined {
-    const isEligible = (group: string): boolean => this.#getStats(group).claimed < groupMax;
+  /**
+   * Returns the next job to claim, skipping groups that already have `groupConcurrency` claimed
+   * jobs.
+   */
+  next(groupConcurrency = Number.POSITIVE_INFINITY): number | undefined {
+    const isEligible = (group: string): boolean => this.#getStats(group).claimed < groupConcurrency;
     for (const [, jobs] of this.#readyQueues.entries()) {
       const number = jobs.next(isEligible);
       if (number !== undefined) return number;
@@ -62,11 +65,11 @@ export class QueueIndex {
   }
 
   /** Counts the jobs that can be claimed now, given a per-group concurrency limit. */
-  claimable(groupMax = Number.POSITIVE_INFINITY): number {
-    if (groupMax === Number.POSITIVE_INFINITY) return this.#readyCount;
+  claimable(groupConcurrency = Number.POSITIVE_INFINITY): number {
+    if (groupConcurrency === Number.POSITIVE_INFINITY) return this.#readyCount;
     let count = 0;
-    for (const { ready, claimed } of this.#groups.values()) {
-      count += Math.min(ready, Math.max(0, groupMax - claimed));
+    for (const { ready, claimed } of this.#statsByGroup.values()) {
+      count += Math.min(ready, Math.max(0, groupConcurrency - claimed));
     }
     return count;
   }
@@ -78,8 +81,8 @@ export class QueueIndex {
 
   /** Yields the oldest ready job of each priority. */
   *readyHeads(): Generator<number> {
-    for (const [, { all }] of this.#readyQueues.entries())
-      if (all.first !== undefined) yield all.first[1];
+    for (const [, { all: readyJobs }] of this.#readyQueues.entries())
+      if (readyJobs.first !== undefined) yield readyJobs.first[1];
   }
 
   /** Yields the numbers of the jobs in a state, in queue order, starting at a cursor. */
@@ -90,10 +93,10 @@ export class QueueIndex {
       }
       return;
     }
-    for (const [rank, { all }] of this.#readyQueues.entries(from.line)) {
-      const startOffset = rank === from.line ? from.place : 0;
-      for (const [sortKey, number] of all.entries(startOffset))
-        yield [{ line: rank, place: sortKey }, number];
+    for (const [priorityRank, { all: readyJobs }] of this.#readyQueues.entries(from.line)) {
+      const startOffset = priorityRank === from.line ? from.place : 0;
+      for (const [sortKey, number] of readyJobs.entries(startOffset))
+        yield [{ line: priorityRank, place: sortKey }, number];
     }
   }
 
@@ -104,12 +107,13 @@ export class QueueIndex {
     if (state === 'ready') {
       this.#readyCount += 1;
       this.#adjustCount(group, 'ready', 1);
-      const jobs = this.#readyQueues.get(toPriorityRank(priority)) ?? new FairQueue(this.#memory);
+      const jobs =
+        this.#readyQueues.get(toPriorityRank(priority)) ?? new FairQueue(this.#memoryCounter);
       if (jobs.size === 0) this.#readyQueues.set(toPriorityRank(priority), jobs);
       jobs.add(group, sortKey, number, this.turnOf(group));
       return;
     }
-    const jobs = this.#jobsByState.get(state) ?? new RadixMap(this.#memory);
+    const jobs = this.#jobsByState.get(state) ?? new RadixMap(this.#memoryCounter);
     this.#jobsByState.set(state, jobs);
     jobs.set(sortKey, number);
   }
@@ -131,7 +135,7 @@ export class QueueIndex {
 
   /** Whether other groups may be competing with this one. */
   hasOtherGroupsThan(group: string): boolean {
-    return this.#groups.size > 1 || !this.#groups.has(group);
+    return this.#statsByGroup.size > 1 || !this.#statsByGroup.has(group);
   }
 
   /** Whether the group has no ready or claimed jobs. */
@@ -141,15 +145,15 @@ export class QueueIndex {
   }
 
   turnOf(group: string): number | undefined {
-    return this.#groups.get(group)?.turn;
+    return this.#statsByGroup.get(group)?.turn;
   }
 
   /** Returns the groups' round-robin positions, sorted by group name. */
   turns(): (readonly [group: string, turn: number])[] {
-    const all = [...this.#groups].flatMap(([group, { turn }]) =>
+    const groupPositions = [...this.#statsByGroup].flatMap(([group, { turn }]) =>
       turn === undefined ? [] : [[group, turn] as const],
     );
-    return all.sort(([a], [b]) => (a < b ? -1 : 1));
+    return groupPositions.sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
   setTurn(group: string, turn: number | undefined): void {
@@ -160,7 +164,7 @@ export class QueueIndex {
   }
 
   #getStats(group: string): GroupStats {
-    return this.#groups.get(group) ?? { ready: 0, claimed: 0, turn: undefined };
+    return this.#statsByGroup.get(group) ?? { ready: 0, claimed: 0, turn: undefined };
   }
 
   #adjustCount(group: string, counter: 'ready' | 'claimed', delta: number): void {
@@ -171,7 +175,7 @@ export class QueueIndex {
 
   #saveStats(group: string, stats: GroupStats): void {
     const { ready, claimed, turn } = stats;
-    if (ready + claimed === 0 && turn === undefined) this.#groups.delete(group);
-    else this.#groups.set(group, stats);
+    if (ready + claimed === 0 && turn === undefined) this.#statsByGroup.delete(group);
+    else this.#statsByGroup.set(group, stats);
   }
 }

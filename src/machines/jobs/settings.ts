@@ -1,6 +1,12 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, optional } from '../../common/codec/codecs.ts';
-import { durationCodec, priorityMax, queueName, ruleOverridesCodec, rulesCodec } from './job.ts';
+import {
+  durationCodec,
+  priorityMax,
+  queueNameCodec,
+  retryRulesCodec,
+  ruleOverridesCodec,
+} from './job.ts';
 
 /* Per-queue settings. An omitted field keeps its previous or default value. */
 
@@ -30,10 +36,10 @@ export type QueueSettings = ValuesOf<typeof settingsFields>;
 export const rateWindowCodec = fields({ sinceMs: count(), count: count() });
 
 export const queueConfigCodec = fields({
-  queue: queueName,
+  queue: queueNameCodec,
   settings: fields(settingsFields),
   /** The effective retry policy, shared by all jobs that do not override it. */
-  rules: rulesCodec,
+  rules: retryRulesCodec,
   window: optional(rateWindowCodec),
 });
 export type QueueConfig = ValueOf<typeof queueConfigCodec>;

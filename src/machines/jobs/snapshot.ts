@@ -6,41 +6,42 @@ import { persisted, persistedMap } from '../contract/machine.ts';
 import { DeduplicationTable, deduplicationKeyCodec } from './deduplication-table.ts';
 import type { JobEvent } from './events.ts';
 import {
-  defaultRules,
-  flowCodec,
+  defaultRetryRules,
+  dependenciesCodec,
+  initialRunState,
   type JobRecord,
   type JobRules,
-  jobId,
+  jobIdCodec,
   jobStateCodec,
   nameMaxBytes,
-  neverRun,
-  queueName,
-  rulesCodec,
+  queueNameCodec,
+  retryRulesCodec,
   runCodec,
 } from './job.ts';
 import { jobLogCodec } from './job-log.ts';
 import { type GroupTurn, JobTable } from './job-table.ts';
 import { type QueueConfig, queueConfigCodec } from './settings.ts';
 
-const name = optional(jobId);
-const groupName = text({ max: nameMaxBytes });
-const payload = byteString();
-const run = optional(runCodec);
-const flow = optional(flowCodec);
+const optionalIdCodec = optional(jobIdCodec);
+const groupNameCodec = text({ max: nameMaxBytes });
+const payloadCodec = byteString();
+const optionalRunCodec = optional(runCodec);
+const optionalFlowCodec = optional(dependenciesCodec);
 
-const plainRules = optional(rulesCodec);
-let lastRules = defaultRules;
+const optionalRulesCodec = optional(retryRulesCodec);
+let lastDecodedRules = defaultRetryRules;
 /** Consecutive jobs with equal rules share one object after decoding, to save memory. */
-const rules: Codec<JobRules> = {
-  write: (writer, value) => plainRules.write(writer, value === defaultRules ? undefined : value),
+const sharedRulesCodec: Codec<JobRules> = {
+  write: (writer, value) =>
+    optionalRulesCodec.write(writer, value === defaultRetryRules ? undefined : value),
   read: reader => {
-    const decoded = plainRules.read(reader) ?? defaultRules;
-    if (!isSame(decoded, lastRules)) lastRules = decoded;
-    return lastRules;
+    const decodedRules = optionalRulesCodec.read(reader) ?? defaultRetryRules;
+    if (!areRulesEqual(decodedRules, lastDecodedRules)) lastDecodedRules = decodedRules;
+    return lastDecodedRules;
   },
 };
 
-const isSame = (a: JobRules, b: JobRules): boolean =>
+const areRulesEqual = (a: JobRules, b: JobRules): boolean =>
   a.maxAttempts === b.maxAttempts &&
   a.leaseMs === b.leaseMs &&
   a.timeoutMs === b.timeoutMs &&
@@ -52,13 +53,13 @@ const isSame = (a: JobRules, b: JobRules): boolean =>
 const jobCodec: Codec<JobRecord> = {
   write: (writer, job) => {
     writer.count(job.number);
-    name.write(writer, job.name);
-    queueName.write(writer, job.queue);
-    queueName.write(writer, job.type);
-    groupName.write(writer, job.group);
-    payload.write(writer, job.payload);
+    optionalIdCodec.write(writer, job.name);
+    queueNameCodec.write(writer, job.queue);
+    queueNameCodec.write(writer, job.type);
+    groupNameCodec.write(writer, job.group);
+    payloadCodec.write(writer, job.payload);
     writer.count(job.priority);
-    rules.write(writer, job.rules);
+    sharedRulesCodec.write(writer, job.rules);
     jobStateCodec.write(writer, job.state);
     writer.count(job.place);
     writer.count(job.addedAtMs);
@@ -66,19 +67,19 @@ const jobCodec: Codec<JobRecord> = {
     writer.count(job.dueAtMs);
     writer.count(job.startsAtMs);
     writer.count(job.expiresAtMs);
-    run.write(writer, job.run === neverRun ? undefined : job.run);
-    flow.write(writer, job.flow);
+    optionalRunCodec.write(writer, job.run === initialRunState ? undefined : job.run);
+    optionalFlowCodec.write(writer, job.flow);
     writer.count(job.nextChildToNotify);
   },
   read: reader => ({
     number: reader.count(),
-    name: name.read(reader),
-    queue: queueName.read(reader),
-    type: queueName.read(reader),
-    group: groupName.read(reader),
-    payload: payload.read(reader),
+    name: optionalIdCodec.read(reader),
+    queue: queueNameCodec.read(reader),
+    type: queueNameCodec.read(reader),
+    group: groupNameCodec.read(reader),
+    payload: payloadCodec.read(reader),
     priority: reader.count(),
-    rules: rules.read(reader),
+    rules: sharedRulesCodec.read(reader),
     state: jobStateCodec.read(reader),
     place: reader.count(),
     addedAtMs: reader.count(),
@@ -86,16 +87,18 @@ const jobCodec: Codec<JobRecord> = {
     dueAtMs: reader.count(),
     startsAtMs: reader.count(),
     expiresAtMs: reader.count(),
-    run: run.read(reader) ?? neverRun,
-    flow: flow.read(reader),
+    run: optionalRunCodec.read(reader) ?? initialRunState,
+    flow: optionalFlowCodec.read(reader),
     nextChildToNotify: reader.count(),
   }),
 };
 
-type Row = { readonly is: 'job'; readonly job: JobRecord } | ({ readonly is: 'turn' } & GroupTurn);
-const rowCodec = oneOf<Row>('is', {
+type JobTableRow =
+  | { readonly is: 'job'; readonly job: JobRecord }
+  | ({ readonly is: 'turn' } & GroupTurn);
+const rowCodec = oneOf<JobTableRow>('is', {
   job: { code: 1, shape: fields({ job: jobCodec }) },
-  turn: { code: 2, shape: fields({ queue: queueName, group: groupName, turn: count() }) },
+  turn: { code: 2, shape: fields({ queue: queueNameCodec, group: groupNameCodec, turn: count() }) },
 });
 
 export const table = persisted({
@@ -111,12 +114,12 @@ export const table = persisted({
   },
 });
 
-function captureRows(table: JobTable): Iterable<Row> {
+function captureRows(table: JobTable): Iterable<JobTableRow> {
   const jobs = table.capture();
-  const turns = table.turns();
-  return (function* rows(): Generator<Row> {
+  const groupPositions = table.turns();
+  return (function* rows(): Generator<JobTableRow> {
     for (const [, job] of jobs) yield { is: 'job', job };
-    for (const turn of turns) yield { is: 'turn', ...turn };
+    for (const turn of groupPositions) yield { is: 'turn', ...turn };
   })();
 }
 

@@ -24,14 +24,14 @@ export type JobsState = {
   readonly logs: PersistentMap<JobLog>;
 };
 
-export const defaultBytesMax = 512 * mebibyte;
+export const defaultJobsMaxBytes = 512 * mebibyte;
 
 export const jobsSlot: Slot<JobsState, 'jobs'> = {
   name: 'jobs',
   create: () => ({
     table: new JobTable(),
     events: PersistentQueue.emptyAt(1),
-    bytesMax: defaultBytesMax,
+    bytesMax: defaultJobsMaxBytes,
     configured: PersistentMap.empty(),
     deduplication: DeduplicationTable.empty,
     logs: PersistentMap.empty(),
@@ -83,15 +83,15 @@ export function releaseDeduplicationKey(draft: Draft, key: DeduplicationKey): vo
 }
 
 /** Sets a group's round-robin position, and undoes the change on abort. */
-export function setTurn(
+export function setRoundRobinPosition(
   draft: Draft,
   queue: string,
   group: string,
   turn: number | undefined,
 ): void {
   const { table } = draft.get(jobsSlot);
-  const before = table.queue(queue)?.turnOf(group);
-  draft.onAbort(() => table.setTurn(queue, group, before));
+  const previousPosition = table.queue(queue)?.turnOf(group);
+  draft.onAbort(() => table.setTurn(queue, group, previousPosition));
   table.setTurn(queue, group, turn);
 }
 

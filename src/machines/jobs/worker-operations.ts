@@ -19,18 +19,25 @@ import { getClaimCapacity, getQueueSettings } from './configure.ts';
 import {
   durationCodec,
   durationMaxMs,
-  errorText,
+  errorTextCodec,
   estimateJobBytes,
   type JobRecord,
-  jobId,
+  jobIdCodec,
   jobStateCodec,
   nameMaxBytes,
   progressMaxBytes,
-  queueName,
+  queueNameCodec,
   resultMaxBytes,
-  workerName,
+  workerNameCodec,
 } from './job.ts';
-import { assignJob, type Claimant, complete, fail, releaseJob, renew } from './lifecycle.ts';
+import {
+  assignJob,
+  type Claimant,
+  completeJob,
+  failAttempt,
+  releaseJob,
+  renewClaim,
+} from './lifecycle.ts';
 import { jobsPerClaimMax } from './limits.ts';
 import { needsClaims, needsJobs } from './permissions.ts';
 import { type JobsState, jobsSlot } from './state.ts';
@@ -47,9 +54,9 @@ const claimMaxBytes = mebibyte;
 export const claimRequestCodec = fields({
   /** Unique request ID, which prevents a retry from claiming a second set of jobs. */
   id: text({ min: 1, max: nameMaxBytes }),
-  worker: workerName,
+  worker: workerNameCodec,
   /** The queues to claim from, in order of preference. */
-  queues: list(queueName, { max: queuesPerClaimMax }),
+  queues: list(queueNameCodec, { max: queuesPerClaimMax }),
   max: count({ min: 1, max: jobsPerClaimMax }),
   /** Overrides each job's own lease duration. */
   leaseMs: optional(durationCodec),
@@ -57,19 +64,19 @@ export const claimRequestCodec = fields({
 export type ClaimRequest = ValueOf<typeof claimRequestCodec>;
 
 /** Assigns ready jobs to claim requests (`takers`), in request order. */
-export const claim = operation({
+export const claimOperation = operation({
   code: 2,
   input: { takers: list(claimRequestCodec, { max: jobsPerClaimMax }) },
   output: { tokens: list(count(), { max: jobsPerClaimMax }) },
-  permission: ({ takers }, states) => needsClaims(takers, states),
+  permission: ({ takers: claimRequests }, states) => needsClaims(claimRequests, states),
   apply: (draft, { takers: requests }) => {
     const { table } = draft.get(jobsSlot);
     const tokens: number[] = [];
     for (const request of requests) {
       // Two successive leaders may have proposed the same request.
       if (table.claimed(request.id).length > 0) continue;
-      const max = Math.min(request.max, jobsPerClaimMax - tokens.length);
-      tokens.push(...claimJobs(draft, request, max));
+      const jobsMax = Math.min(request.max, jobsPerClaimMax - tokens.length);
+      tokens.push(...claimJobs(draft, request, jobsMax));
     }
     return { tokens };
   },
@@ -80,12 +87,12 @@ export const claim = operation({
 function claimJobs(
   draft: Draft,
   request: Claimant & Pick<ClaimRequest, 'queues'>,
-  max: number,
+  jobsMax: number,
 ): number[] {
   const tokens: number[] = [];
   let bytes = 0;
   for (const name of request.queues) {
-    while (tokens.length < max && bytes < claimMaxBytes) {
+    while (tokens.length < jobsMax && bytes < claimMaxBytes) {
       const job = findNextJob(draft.get(jobsSlot), name, draft.at.nowMs);
       if (job === undefined) break;
       bytes += estimateJobBytes(job);
@@ -104,14 +111,14 @@ function findNextJob(state: JobsState, queue: string, nowMs: number): JobRecord 
 }
 
 const result = optional(byteString({ max: resultMaxBytes }));
-const claimRefFields = { id: jobId, token: count() };
+const claimRefFields = { id: jobIdCodec, token: count() };
 
 /** The requests that a worker can make for a job it holds. */
 const settleCodecs = {
   complete: fields({ ...claimRefFields, result }),
   fail: fields({
     ...claimRefFields,
-    error: errorText,
+    error: errorTextCodec,
     isFinal: flag,
     /** Delay before the next attempt. Overrides the job's backoff policy. */
     delayMs: optional(count({ max: durationMaxMs })),
@@ -145,14 +152,14 @@ type Outcome = ValueOf<typeof outcomeCodec>;
  * Applies workers' reports on claimed jobs (complete, fail, release or heartbeat) in order. The
  * `words` field holds the reports. A stale fencing token fails only its own report.
  */
-export const settle = operation({
+export const settleOperation = operation({
   code: 3,
   input: { words: list(settleRequestCodec, { max: jobsPerClaimMax }) },
   output: { outcomes: list(outcomeCodec, { max: jobsPerClaimMax }) },
-  permission: ({ words }, states) =>
+  permission: ({ words: settleRequests }, states) =>
     needsJobs(
       'work',
-      words.map(({ id }) => id),
+      settleRequests.map(({ id }) => id),
       states,
     ),
   apply: (draft, { words: requests }) => ({
@@ -178,16 +185,16 @@ function settleJob(draft: Draft, request: SettleRequest): Outcome {
 function applySettleRequest(draft: Draft, job: JobRecord, request: SettleRequest): void {
   switch (request.type) {
     case 'complete':
-      complete(draft, job, request.result);
+      completeJob(draft, job, request.result);
       break;
     case 'fail':
-      fail(draft, job, { ...request, end: 'failed' });
+      failAttempt(draft, job, { ...request, end: 'failed' });
       break;
     case 'release':
       releaseJob(draft, job);
       break;
     case 'heartbeat':
-      renew(draft, job, request.progress);
+      renewClaim(draft, job, request.progress);
       break;
     default:
       unreachable(request);
@@ -200,17 +207,19 @@ function applySettleRequest(draft: Draft, job: JobRecord, request: SettleRequest
  */
 function getRetryOutcome({ run }: JobRecord, request: SettleRequest): Outcome['type'] {
   const lastAttempt = run.attempts.at(-1);
-  const end = lastAttempt?.token === run.token ? lastAttempt.end : 'released';
-  if (end === 'cancelled') return 'cancelled';
-  const isSame =
-    (request.type === 'complete' && end === 'done' && request.result === run.result) ||
-    (request.type === 'fail' && end === 'failed' && request.error === lastAttempt?.error) ||
-    (request.type === 'release' && end === 'released');
-  return isSame ? 'accepted' : 'stale';
+  const attemptOutcome = lastAttempt?.token === run.token ? lastAttempt.end : 'released';
+  if (attemptOutcome === 'cancelled') return 'cancelled';
+  const isRepeatedReport =
+    (request.type === 'complete' && attemptOutcome === 'done' && request.result === run.result) ||
+    (request.type === 'fail' &&
+      attemptOutcome === 'failed' &&
+      request.error === lastAttempt?.error) ||
+    (request.type === 'release' && attemptOutcome === 'released');
+  return isRepeatedReport ? 'accepted' : 'stale';
 }
 
 /** True if the job is currently claimed under this token. */
-export const holds = condition({
+export const claimHeldCondition = condition({
   code: 1,
   input: claimRefFields,
   permission: ({ id }, states) => needsJobs('read', [id], states),
@@ -218,7 +227,7 @@ export const holds = condition({
 });
 
 /** Completes a job or aborts the transaction, so its other writes take effect exactly once. */
-export const finish = operation({
+export const finishOperation = operation({
   code: 8,
   input: { ...claimRefFields, result },
   output: {},
@@ -226,7 +235,7 @@ export const finish = operation({
   apply: (draft, { id, token, result }) => {
     const job = draft.get(jobsSlot).table.find(id);
     if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');
-    complete(draft, job, result);
+    completeJob(draft, job, result);
     return {};
   },
   text: ({ id, token }) => `JOBS FINISH ${quoteToken(id)} ${token}`,

@@ -57,7 +57,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
 const batchId = identifier({ max: batchIdMaxBytes });
 
 /** Appends a JSON array of objects to the journal, exactly as submitted. */
-const append = operation({
+const appendOperation = operation({
   code: 1,
   input: { batchId, count: count({ min: 1 }), data: bytes() },
   output: { batchId, first: count(), last: count() },
@@ -108,7 +108,7 @@ const entryFields = { seq: count(), term: count(), data: bytes() };
  * Reads journal entries, starting at a sequence number. The server reads them from the Raft log and
  * the archive files, so the query has no `execute`.
  */
-const entries = query({
+const entriesQuery = query({
   input: { from: count({ min: 1 }), limit: count({ max: pageMaxEntries }) },
   output: {
     entries: list(fields(entryFields)),
@@ -131,16 +131,16 @@ const changes = changeFeed({
   },
 });
 
-const uint32 = count({ max: 2 ** 32 - 1 });
+const uint32Codec = count({ max: 2 ** 32 - 1 });
 const hashCodec: Codec<BatchIdHash> = {
   write: (writer, id) => {
-    for (const part of id) uint32.write(writer, part);
+    for (const part of id) uint32Codec.write(writer, part);
   },
   read: reader => [
-    uint32.read(reader),
-    uint32.read(reader),
-    uint32.read(reader),
-    uint32.read(reader),
+    uint32Codec.read(reader),
+    uint32Codec.read(reader),
+    uint32Codec.read(reader),
+    uint32Codec.read(reader),
   ],
 };
 
@@ -148,9 +148,9 @@ const hashCodec: Codec<BatchIdHash> = {
 export const journal = machine(journalSlot, {
   code: 1,
   since: 1,
-  operations: { append },
+  operations: { append: appendOperation },
   conditions: {},
-  queries: { batch, entries },
+  queries: { batch, entries: entriesQuery },
   due: noTimers,
   leaseEnded: noLeases,
   parts: {

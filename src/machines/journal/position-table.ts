@@ -10,60 +10,71 @@ export type JournalPosition = {
   readonly isOfFailure: boolean;
 };
 
-const initialRows = 1024;
+const initialCapacity = 1024;
 
 /**
  * Maps journal sequence numbers to Raft log positions, in typed arrays at 20 bytes per record.
  * Records never change, so a snapshot needs only references to the arrays and the current bounds.
  */
 export class PositionTable {
-  #firsts = new Float64Array(initialRows);
-  #indexes = new Float64Array(initialRows);
-  #items = new Uint32Array(initialRows);
-  #from = 0;
-  #to = 0;
+  #firstSeqs = new Float64Array(initialCapacity);
+  #logIndexes = new Float64Array(initialCapacity);
+  #packedItemIndexes = new Uint32Array(initialCapacity);
+  #startRow = 0;
+  #endRow = 0;
 
   get size(): number {
-    return this.#to - this.#from;
+    return this.#endRow - this.#startRow;
   }
 
   add({ first, index, item, isOfFailure }: JournalPosition): void {
-    if (this.#to === this.#firsts.length) this.#grow();
-    this.#firsts[this.#to] = first;
-    this.#indexes[this.#to] = index;
-    this.#items[this.#to] = 2 * item + (isOfFailure ? 1 : 0);
-    this.#to += 1;
+    if (this.#endRow === this.#firstSeqs.length) this.#grow();
+    this.#firstSeqs[this.#endRow] = first;
+    this.#logIndexes[this.#endRow] = index;
+    this.#packedItemIndexes[this.#endRow] = 2 * item + (isOfFailure ? 1 : 0);
+    this.#endRow += 1;
   }
 
   /** Drops the positions up to and including this log index. */
   dropThrough(index: number): void {
-    this.#from = upperBound(this.#indexes, { from: this.#from, to: this.#to }, index);
+    this.#startRow = upperBound(
+      this.#logIndexes,
+      { from: this.#startRow, to: this.#endRow },
+      index,
+    );
   }
 
   /** Returns the positions starting with the one that contains journal entry `seq`. */
   fromSeq(seq: number): Iterable<JournalPosition> {
-    const nextRow = upperBound(this.#firsts, { from: this.#from, to: this.#to }, seq);
-    return this.#rows(Math.max(this.#from, nextRow - 1));
+    const nextRow = upperBound(this.#firstSeqs, { from: this.#startRow, to: this.#endRow }, seq);
+    return this.#iterateRows(Math.max(this.#startRow, nextRow - 1));
   }
 
   /** Returns the positions at or after this log index. */
   fromIndex(index: number): Iterable<JournalPosition> {
-    return this.#rows(upperBound(this.#indexes, { from: this.#from, to: this.#to }, index - 1));
+    return this.#iterateRows(
+      upperBound(this.#logIndexes, { from: this.#startRow, to: this.#endRow }, index - 1),
+    );
   }
 
   /** Returns a point-in-time view of all positions. */
   capture(): Iterable<JournalPosition> {
-    return this.#rows(this.#from);
+    return this.#iterateRows(this.#startRow);
   }
 
-  #rows(start: number): Iterable<JournalPosition> {
-    const [firsts, indexes, items, to] = [this.#firsts, this.#indexes, this.#items, this.#to];
+  #iterateRows(start: number): Iterable<JournalPosition> {
+    const [firstSeqs, logIndexes, packedItemIndexes, to] = [
+      this.#firstSeqs,
+      this.#logIndexes,
+      this.#packedItemIndexes,
+      this.#endRow,
+    ];
     return (function* rows(): Generator<JournalPosition> {
       for (let row = start; row < to; row += 1) {
-        const item = items[row] ?? 0;
+        const item = packedItemIndexes[row] ?? 0;
         yield {
-          first: firsts[row] ?? 0,
-          index: indexes[row] ?? 0,
+          first: firstSeqs[row] ?? 0,
+          index: logIndexes[row] ?? 0,
           item: item >>> 1,
           isOfFailure: (item & 1) === 1,
         };
@@ -76,16 +87,20 @@ export class PositionTable {
    * the old ones.
    */
   #grow(): void {
-    const rows = Math.max(initialRows, 2 * this.size);
-    const firsts = new Float64Array(rows);
-    const indexes = new Float64Array(rows);
-    const items = new Uint32Array(rows);
-    firsts.set(this.#firsts.subarray(this.#from, this.#to));
-    indexes.set(this.#indexes.subarray(this.#from, this.#to));
-    items.set(this.#items.subarray(this.#from, this.#to));
-    [this.#firsts, this.#indexes, this.#items] = [firsts, indexes, items];
-    this.#to -= this.#from;
-    this.#from = 0;
+    const capacity = Math.max(initialCapacity, 2 * this.size);
+    const firstSeqs = new Float64Array(capacity);
+    const logIndexes = new Float64Array(capacity);
+    const packedItemIndexes = new Uint32Array(capacity);
+    firstSeqs.set(this.#firstSeqs.subarray(this.#startRow, this.#endRow));
+    logIndexes.set(this.#logIndexes.subarray(this.#startRow, this.#endRow));
+    packedItemIndexes.set(this.#packedItemIndexes.subarray(this.#startRow, this.#endRow));
+    [this.#firstSeqs, this.#logIndexes, this.#packedItemIndexes] = [
+      firstSeqs,
+      logIndexes,
+      packedItemIndexes,
+    ];
+    this.#endRow -= this.#startRow;
+    this.#startRow = 0;
   }
 }
 

@@ -1,8 +1,8 @@
 import { byteString, count, enumeration } from '../../common/codec/codecs.ts';
 import type { Draft } from '../contract/draft.ts';
 import { condition } from '../contract/machine.ts';
-import { countScanned } from './change.ts';
-import { boundCodec } from './item.ts';
+import { countScannedKeys } from './change.ts';
+import { rangeBoundCodec } from './item.ts';
 import { needsRangeRead } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
 import { type KeyBounds, toKeyRange } from './reserved.ts';
@@ -11,28 +11,28 @@ import { keysSlot } from './state.ts';
 
 type Relation = '=' | '!=' | '<' | '>';
 
-const bounds = { start: boundCodec, end: boundCodec };
+const boundsFields = { start: rangeBoundCodec, end: rangeBoundCodec };
 const is = enumeration<Relation>('=', '!=', '<', '>');
 
-function compare<T extends string | number>(left: T, is: Relation, right: T): boolean {
-  if (is === '=') return left === right;
-  if (is === '!=') return left !== right;
-  return is === '<' ? left < right : left > right;
+function compare<T extends string | number>(left: T, relation: Relation, right: T): boolean {
+  if (relation === '=') return left === right;
+  if (relation === '!=') return left !== right;
+  return relation === '<' ? left < right : left > right;
 }
 
 /** Whether the predicate holds for every key in the range. An empty range acts as an absent key. */
 function holdsInRange(
   draft: Draft,
   range: KeyBounds,
-  holds: (record: KeyRecord | undefined) => boolean,
+  predicate: (record: KeyRecord | undefined) => boolean,
 ): boolean {
   let isEmpty = true;
   for (const [, record] of scanKeys(draft.get(keysSlot), toKeyRange(range))) {
-    if (!holds(record)) return false;
+    if (!predicate(record)) return false;
     isEmpty = false;
-    countScanned(draft, 1);
+    countScannedKeys(draft, 1);
   }
-  return !isEmpty || holds(undefined);
+  return !isEmpty || predicate(undefined);
 }
 
 /**
@@ -45,21 +45,21 @@ const numericCondition = (
 ) =>
   condition({
     code,
-    input: { ...bounds, is, number: count() },
+    input: { ...boundsFields, is, number: count() },
     permission: needsRangeRead,
     holds: (draft, { is, number, ...range }) =>
       holdsInRange(draft, range, record => compare(record?.[field] ?? 0, is, number)),
   });
 
-export const version = numericCondition('version', 1);
-export const createRevision = numericCondition('createRevision', 2);
-export const modRevision = numericCondition('modRevision', 3);
-export const lease = numericCondition('lease', 4);
+export const versionCondition = numericCondition('version', 1);
+export const createRevisionCondition = numericCondition('createRevision', 2);
+export const modRevisionCondition = numericCondition('modRevision', 3);
+export const leaseCondition = numericCondition('lease', 4);
 
 /** Compares values. For an absent key, only `!=` holds. */
 export const value = condition({
   code: 5,
-  input: { ...bounds, is, value: byteString() },
+  input: { ...boundsFields, is, value: byteString() },
   permission: needsRangeRead,
   holds: (draft, { is, value, ...range }) =>
     holdsInRange(draft, range, record =>

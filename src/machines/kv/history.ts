@@ -30,59 +30,59 @@ export type History = {
   readonly bytes: number;
 };
 
-export const noHistory: History = {
+export const initialHistory: History = {
   sets: PersistentQueue.emptyAt(1),
   changes: PersistentQueue.emptyAt(0),
   bytes: 0,
 };
 
 /** The newest revision; 0 before the first. */
-export const getLatestRevision = ({ sets }: History): number => sets.end - 1;
+export const getLatestRevision = ({ sets: changeSets }: History): number => changeSets.end - 1;
 
 /** Returns the oldest readable revision. All change sets after it are retained. */
-export const getOldestRevision = ({ sets }: History): number => sets.first - 1;
+export const getOldestRevision = ({ sets: changeSets }: History): number => changeSets.first - 1;
 
 /** Estimated memory per change and per change set, excluding keys and values. */
 const changeOverheadBytes = 200;
-const setOverheadBytes = 64;
+const changeSetOverheadBytes = 64;
 
 const estimateChangeBytes = ({ key, before }: Change): number =>
   key.length + (before?.value?.length ?? 0) + changeOverheadBytes;
 
 /** Returns the history with a new revision appended. */
 export function appendRevision(
-  { sets, changes, bytes }: History,
+  { sets: changeSets, changes, bytes }: History,
   nowMs: number,
   newChanges: Iterable<Change>,
 ): History {
   let allChanges = changes;
-  let setBytes = setOverheadBytes;
+  let changeSetBytes = changeSetOverheadBytes;
   for (const change of newChanges) {
     allChanges = allChanges.with(change);
-    setBytes += estimateChangeBytes(change);
+    changeSetBytes += estimateChangeBytes(change);
   }
-  const set = { nowMs, end: allChanges.end, bytes: setBytes };
-  return { sets: sets.with(set), changes: allChanges, bytes: bytes + setBytes };
+  const changeSet = { nowMs, end: allChanges.end, bytes: changeSetBytes };
+  return { sets: changeSets.with(changeSet), changes: allChanges, bytes: bytes + changeSetBytes };
 }
 
 /** Returns the index range of a retained revision's changes. */
 export const getChangeRange = (
-  { sets, changes }: History,
+  { sets: changeSets, changes }: History,
   revision: number,
 ): { readonly from: number; readonly end: number } => ({
-  from: sets.get(revision - 1)?.end ?? changes.first,
-  end: sets.get(revision)?.end ?? changes.end,
+  from: changeSets.get(revision - 1)?.end ?? changes.first,
+  end: changeSets.get(revision)?.end ?? changes.end,
 });
 
 /** Builds the link from a key's new version to its previous one. */
-export function linkAfter(
+export function linkToPreviousVersion(
   history: History,
   before: KeyVersion | undefined,
   { modRevision, place: changeIndex }: { readonly modRevision: number; readonly place: number },
 ): VersionLink {
   if (before === undefined) return { modRevision, place: changeIndex, jump: changeIndex, depth: 0 };
   const depth = before.depth + 1;
-  const ancestor = canMergeJumps(depth) ? followJump(history, before) : undefined;
+  const ancestor = canMergeSkipPointers(depth) ? followSkipPointer(history, before) : undefined;
   return {
     modRevision,
     place: changeIndex,
@@ -96,28 +96,28 @@ export function linkAfter(
  * be of equal length. The lengths follow from the version count `depth` written in skew binary (1,
  * 3, 7, 15, ...), so most writes need no history lookup.
  */
-function canMergeJumps(depth: number): boolean {
-  let length = 1;
-  while (2 * length + 1 <= depth) length = 2 * length + 1;
-  for (let rest = depth; length > 1; length = (length - 1) / 2) {
-    while (rest >= length) rest -= length;
-    if (rest === 0) return true;
+function canMergeSkipPointers(depth: number): boolean {
+  let skipLength = 1;
+  while (2 * skipLength + 1 <= depth) skipLength = 2 * skipLength + 1;
+  for (let remainingDepth = depth; skipLength > 1; skipLength = (skipLength - 1) / 2) {
+    while (remainingDepth >= skipLength) remainingDepth -= skipLength;
+    if (remainingDepth === 0) return true;
   }
   return false;
 }
 
-const followJump = ({ changes }: History, { jump }: KeyVersion): KeyVersion | undefined =>
+const followSkipPointer = ({ changes }: History, { jump }: KeyVersion): KeyVersion | undefined =>
   changes.get(jump)?.before;
 
 /** Finds a key's version at a retained revision, searching back from its newest in O(log n). */
 export function versionAt(
   history: History,
-  newest: KeyVersion | undefined,
+  newestVersion: KeyVersion | undefined,
   revision: number,
 ): KeyVersion | undefined {
-  let version = newest;
+  let version = newestVersion;
   while (version !== undefined && version.modRevision > revision) {
-    const ancestor = followJump(history, version);
+    const ancestor = followSkipPointer(history, version);
     const isTooNew = ancestor !== undefined && ancestor.modRevision > revision;
     version = isTooNew ? ancestor : history.changes.get(version.place)?.before;
   }
@@ -139,13 +139,13 @@ export function findCompactionRevision(
   history: History,
   { setsMax, bytesMax }: HistoryLimits,
 ): number | undefined {
-  const { sets } = history;
-  if (sets.length <= setsMax && history.bytes <= bytesMax) return undefined;
+  const { sets: changeSets } = history;
+  if (changeSets.length <= setsMax && history.bytes <= bytesMax) return undefined;
   let { bytes } = history;
-  let revision = sets.first;
-  while (revision < sets.end - 1) {
+  let revision = changeSets.first;
+  while (revision < changeSets.end - 1) {
     const isOverTarget =
-      sets.end - revision > compactionTargetRatio * setsMax ||
+      changeSets.end - revision > compactionTargetRatio * setsMax ||
       bytes > compactionTargetRatio * bytesMax;
     if (!isOverTarget) break;
     bytes -= getRevisionBytes(history, revision);
@@ -154,40 +154,48 @@ export function findCompactionRevision(
   return revision - 1;
 }
 
-const getRevisionBytes = ({ sets }: History, revision: number): number =>
-  sets.get(revision)?.bytes ?? 0;
+const getRevisionBytes = ({ sets: changeSets }: History, revision: number): number =>
+  changeSets.get(revision)?.bytes ?? 0;
 
 /**
- * Drops the revisions up to and including `oldest`. Also returns the key deletions they contained,
- * so that the caller can drop the tombstones.
+ * Drops the revisions up to and including `oldestRevision`. Also returns the key deletions they
+ * contained, so that the caller can drop the tombstones.
  */
 export function compactHistory(
   history: History,
-  oldest: number,
+  oldestRevision: number,
 ): { readonly history: History; readonly deletes: readonly (readonly [ByteString, number])[] } {
-  const { sets, changes } = history;
-  const { end } = getChangeRange(history, oldest);
-  const deletes: (readonly [ByteString, number])[] = [];
+  const { sets: changeSets, changes } = history;
+  const { end } = getChangeRange(history, oldestRevision);
+  const deletions: (readonly [ByteString, number])[] = [];
   let { bytes } = history;
-  for (let revision = sets.first; revision <= oldest; revision += 1)
+  for (let revision = changeSets.first; revision <= oldestRevision; revision += 1)
     bytes -= getRevisionBytes(history, revision);
   for (let changeIndex = changes.first; changeIndex < end; changeIndex += 1) {
     const change = changes.get(changeIndex);
-    if (change?.isDelete) deletes.push([change.key, changeIndex]);
+    if (change?.isDelete) deletions.push([change.key, changeIndex]);
   }
-  const rest = { sets: sets.from(oldest + 1), changes: changes.from(end), bytes };
-  return { history: rest, deletes };
+  const compactedHistory = {
+    sets: changeSets.from(oldestRevision + 1),
+    changes: changes.from(end),
+    bytes,
+  };
+  return { history: compactedHistory, deletes: deletions };
 }
 
 /**
  * Returns the newest revision created at or before `nowMs`, or undefined if there is none. Examines
- * only the oldest `max` revisions.
+ * only the oldest `revisionsMax` revisions.
  */
-export function revisionBefore({ sets }: History, nowMs: number, max: number): number | undefined {
-  let revision = sets.first - 1;
-  for (const set of sets.items()) {
-    if (set.nowMs > nowMs || revision === sets.first - 1 + max) break;
+export function findRevisionAtTime(
+  { sets: changeSets }: History,
+  nowMs: number,
+  revisionsMax: number,
+): number | undefined {
+  let revision = changeSets.first - 1;
+  for (const changeSet of changeSets.items()) {
+    if (changeSet.nowMs > nowMs || revision === changeSets.first - 1 + revisionsMax) break;
     revision += 1;
   }
-  return revision < sets.first ? undefined : revision;
+  return revision < changeSets.first ? undefined : revision;
 }

@@ -13,10 +13,10 @@ export const nameMaxBytes = 768;
 
 export const keyCodec = byteString({ min: 1, max: keyMaxBytes });
 /** A range bound. The exclusive end of a single-key range is one byte longer than the key. */
-export const boundCodec = byteString({ max: keyMaxBytes + 1 });
+export const rangeBoundCodec = byteString({ max: keyMaxBytes + 1 });
 /** A content type, lock name or holder name. */
 export const nameCodec = text({ min: 1, max: nameMaxBytes });
-export const typeCodec = nameCodec;
+export const contentTypeCodec = nameCodec;
 export const revisionCodec = count();
 
 /** A key and its metadata, as returned by reads, writes and watches. */
@@ -24,7 +24,7 @@ const itemFields = {
   key: byteString(),
   /** Omitted for keys-only requests. */
   value: optional(byteString()),
-  type: typeCodec,
+  type: contentTypeCodec,
   version: count(),
   createRevision: revisionCodec,
   modRevision: revisionCodec,
@@ -59,7 +59,7 @@ export function toItem(
   };
 }
 
-const commonTypes = new Map(
+const commonContentTypes = new Map(
   [
     'application/json',
     'application/octet-stream',
@@ -70,4 +70,4 @@ const commonTypes = new Map(
 );
 
 /** Interns common content types, so that keys share one string in memory. */
-export const internContentType = (type: string): string => commonTypes.get(type) ?? type;
+export const internContentType = (type: string): string => commonContentTypes.get(type) ?? type;

@@ -1,9 +1,9 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { ValuesOf } from '../../common/codec/codec.ts';
-import type { range } from './read-range.ts';
+import type { rangeQuery } from './read-range.ts';
 import { firstUserKey } from './reserved.ts';
 
-export type KeyRangeQuery = ValuesOf<typeof range.input>;
+export type KeyRangeQuery = ValuesOf<typeof rangeQuery.input>;
 
 /** Builds a range query. By default it reads all current keys with values, in ascending order. */
 export const keyRange = (

@@ -12,54 +12,55 @@ const toIndexKey = (lease: number, key: ByteString): string => `${leaseKey(lease
 
 /** Moves a key from lease `before` to lease `after`. Lease 0 means no lease. */
 export function reattachKey(
-  attached: LeaseIndex,
+  leaseIndex: LeaseIndex,
   key: ByteString,
   { before, after }: { readonly before: number; readonly after: number },
 ): LeaseIndex {
-  if (before === after) return attached;
-  const indexWithoutKey = before === 0 ? attached : attached.without(toIndexKey(before, key));
+  if (before === after) return leaseIndex;
+  const indexWithoutKey = before === 0 ? leaseIndex : leaseIndex.without(toIndexKey(before, key));
   return after === 0 ? indexWithoutKey : indexWithoutKey.with(toIndexKey(after, key), { key });
 }
 
 /** Removes deleted keys from the index. */
 export function detachKeys(
-  attached: LeaseIndex,
-  removed: Iterable<readonly [ByteString, KeyRecord]>,
+  leaseIndex: LeaseIndex,
+  removedEntries: Iterable<readonly [ByteString, KeyRecord]>,
 ): LeaseIndex {
   const entries: string[] = [];
-  for (const [key, { lease }] of removed) if (lease !== 0) entries.push(toIndexKey(lease, key));
-  return attached.withoutAll(entries.sort((a, b) => (a < b ? -1 : 1)));
+  for (const [key, { lease }] of removedEntries)
+    if (lease !== 0) entries.push(toIndexKey(lease, key));
+  return leaseIndex.withoutAll(entries.sort((a, b) => (a < b ? -1 : 1)));
 }
 
 /** Yields the keys attached to a lease in ascending order, starting at `from`. */
 export function* iterateLeaseKeys(
-  attached: LeaseIndex,
+  leaseIndex: LeaseIndex,
   lease: number,
   from = '' as ByteString,
 ): Generator<ByteString> {
   const prefix = leaseKey(lease);
-  for (const [entry, { key }] of attached.entries(toIndexKey(lease, from))) {
-    if (!entry.startsWith(prefix)) return;
+  for (const [indexKey, { key }] of leaseIndex.entries(toIndexKey(lease, from))) {
+    if (!indexKey.startsWith(prefix)) return;
     yield key;
   }
 }
 
 /** Returns all keys attached to a lease. */
-export const listLeaseKeys = (attached: LeaseIndex, lease: number): ByteString[] =>
-  attached.valuesIn(leaseKey(lease), leaseKey(lease + 1)).map(({ key }) => key);
+export const listLeaseKeys = (leaseIndex: LeaseIndex, lease: number): ByteString[] =>
+  leaseIndex.valuesIn(leaseKey(lease), leaseKey(lease + 1)).map(({ key }) => key);
 
 /** Removes all of a lease's keys from the index. */
-export const withoutLease = (attached: LeaseIndex, lease: number): LeaseIndex =>
-  attached.withoutRange(leaseKey(lease), leaseKey(lease + 1));
+export const withoutLease = (leaseIndex: LeaseIndex, lease: number): LeaseIndex =>
+  leaseIndex.withoutRange(leaseKey(lease), leaseKey(lease + 1));
 
-export const attachedCount = (attached: LeaseIndex, lease: number): number =>
-  attached.count(leaseKey(lease), leaseKey(lease + 1));
+export const countLeaseKeys = (leaseIndex: LeaseIndex, lease: number): number =>
+  leaseIndex.count(leaseKey(lease), leaseKey(lease + 1));
 
 /** Rebuilds the index from the key records. */
 export function buildLeaseIndex(keys: PersistentMap<KeyRecord>): LeaseIndex {
   const entries: (readonly [string, { readonly key: ByteString }])[] = [];
-  for (const [text, { lease }] of keys.entries()) {
-    const key = text as ByteString;
+  for (const [rawKey, { lease }] of keys.entries()) {
+    const key = rawKey as ByteString;
     if (lease !== 0) entries.push([toIndexKey(lease, key), { key }]);
   }
   return PersistentMap.fromSorted(entries.sort(([a], [b]) => (a < b ? -1 : 1)));

@@ -17,7 +17,7 @@ import { currentRevision, deleteKeys, writeKey } from './change.ts';
 import { nameCodec, revisionCodec } from './item.ts';
 import { withLease } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
-import { lockKey, parseTicket, waiterKey, waitQueueRange } from './reserved.ts';
+import { lockKey, parseWaitTicket, waiterKey, waitQueueRange } from './reserved.ts';
 import { scanKeys } from './select.ts';
 import { keysSlot } from './state.ts';
 
@@ -28,14 +28,14 @@ import { keysSlot } from './state.ts';
  */
 
 /** Maximum number of waiters per lock. */
-const waitersMax = 1000;
+const waitersPerLockMax = 1000;
 
 const token = count();
 const revision = revisionCodec;
 
 type LeaseRequest = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
 
-export const acquire = operation({
+export const acquireLock = operation({
   code: 7,
   input: {
     lock: nameCodec,
@@ -68,21 +68,21 @@ export const acquire = operation({
       (leaseRequest.ttlMs === undefined) !== (leaseRequest.lease === undefined),
       'ttlOrLease',
     );
-    const held = getLock(draft, lock);
-    if (held !== undefined && held.value !== encodeUtf8(holder)) {
+    const heldLock = getLock(draft, lock);
+    if (heldLock !== undefined && heldLock.value !== encodeUtf8(holder)) {
       draft.require(waits, 'lockHeld');
       return enqueueWaiter(draft, lock, holder, leaseRequest);
     }
-    const lease = chooseLease(draft, held?.lease, leaseRequest);
+    const lease = chooseLease(draft, heldLock?.lease, leaseRequest);
     // A holder that retries after an unknown outcome keeps its existing token.
-    const fencingToken = held?.token ?? draft.nextToken();
-    if (held?.lease !== lease)
+    const fencingToken = heldLock?.token ?? draft.nextToken();
+    if (heldLock?.lease !== lease)
       grantLock(draft, lock, { value: encodeUtf8(holder), lease }, fencingToken);
     return { ...leaseResult(draft, lease), token: fencingToken, ticket: undefined, ahead: 0 };
   },
   text: ({ lock, holder, ttlMs, lease, waits }) => {
-    const time = ttlMs === undefined ? `LEASE ${lease}` : String(ttlMs);
-    return `ACQUIRE ${quoteToken(lock)} ${quoteToken(holder)} ${time}${waits ? ' WAIT' : ''}`;
+    const leaseClause = ttlMs === undefined ? `LEASE ${lease}` : String(ttlMs);
+    return `ACQUIRE ${quoteToken(lock)} ${quoteToken(holder)} ${leaseClause}${waits ? ' WAIT' : ''}`;
   },
 });
 
@@ -101,9 +101,14 @@ function grantLock(
   { value, lease }: Pick<KeyRecord, 'value' | 'lease'>,
   fencingToken: number,
 ): void {
-  const before = getLock(draft, lock);
-  writeKey(draft, lockKey(lock), before, { value, type: 'text/plain', lease, token: fencingToken });
-  if (before !== undefined) dropPrivateLeases(draft, [before.lease]);
+  const previousRecord = getLock(draft, lock);
+  writeKey(draft, lockKey(lock), previousRecord, {
+    value,
+    type: 'text/plain',
+    lease,
+    token: fencingToken,
+  });
+  if (previousRecord !== undefined) dropPrivateLeases(draft, [previousRecord.lease]);
 }
 
 /**
@@ -111,22 +116,28 @@ function grantLock(
  * shortened, and the state machine does not know the remaining time, so it picks the longer lease
  * and renews it.
  */
-function chooseLease(draft: Draft, held: number | undefined, leaseRequest: LeaseRequest): number {
+function chooseLease(
+  draft: Draft,
+  currentLeaseId: number | undefined,
+  leaseRequest: LeaseRequest,
+): number {
   const { ttlMs, lease } = leaseRequest;
-  const requestedMs = lease === undefined ? (ttlMs ?? 0) : requireSharedLease(draft, lease).ttlMs;
-  const existing = held === undefined ? undefined : getLease(draft, held);
-  if (held === undefined || existing === undefined) return grantOrRenewLease(draft, leaseRequest);
+  const requestedTtlMs =
+    lease === undefined ? (ttlMs ?? 0) : requireSharedLease(draft, lease).ttlMs;
+  const existingLease = currentLeaseId === undefined ? undefined : getLease(draft, currentLeaseId);
+  if (currentLeaseId === undefined || existingLease === undefined)
+    return grantOrRenewLease(draft, leaseRequest);
   const shouldReplace =
     lease === undefined
-      ? !existing.isPrivate && requestedMs > existing.ttlMs
-      : requestedMs >= existing.ttlMs;
+      ? !existingLease.isPrivate && requestedTtlMs > existingLease.ttlMs
+      : requestedTtlMs >= existingLease.ttlMs;
   if (shouldReplace) return grantOrRenewLease(draft, leaseRequest);
   renewLease(
     draft,
-    held,
-    existing.isPrivate ? Math.max(existing.ttlMs, requestedMs) : existing.ttlMs,
+    currentLeaseId,
+    existingLease.isPrivate ? Math.max(existingLease.ttlMs, requestedTtlMs) : existingLease.ttlMs,
   );
-  return held;
+  return currentLeaseId;
 }
 
 /** Renews the requested lease or, if none was given, grants a new lease for this lock alone. */
@@ -140,22 +151,25 @@ function enqueueWaiter(draft: Draft, lock: string, holder: string, leaseRequest:
   const value = encodeUtf8(holder);
   const waiterRange = waitQueueRange(lock);
   const waiters = [...scanKeys(draft.get(keysSlot), waiterRange)];
-  const existing = waiters.find(([, waiter]) => waiter.value === value);
-  const ticket = existing === undefined ? newTicket(draft, lock) : parseTicket(existing[0]);
+  const existingWaiter = waiters.find(([, waiter]) => waiter.value === value);
+  const ticket =
+    existingWaiter === undefined
+      ? issueWaitTicket(draft, lock)
+      : parseWaitTicket(existingWaiter[0]);
   const key = waiterKey(lock, ticket);
-  const before = existing?.[1].lease;
-  const lease = chooseLease(draft, before, leaseRequest);
-  if (lease !== before) {
-    writeKey(draft, key, existing?.[1], { value, type: 'text/plain', lease, token: 0 });
-    if (before !== undefined) dropPrivateLeases(draft, [before]);
+  const previousLeaseId = existingWaiter?.[1].lease;
+  const lease = chooseLease(draft, previousLeaseId, leaseRequest);
+  if (lease !== previousLeaseId) {
+    writeKey(draft, key, existingWaiter?.[1], { value, type: 'text/plain', lease, token: 0 });
+    if (previousLeaseId !== undefined) dropPrivateLeases(draft, [previousLeaseId]);
   }
-  const ahead = draft.get(keysSlot).keys.count(waiterRange.start, key);
-  return { ...leaseResult(draft, lease), token: undefined, ticket, ahead };
+  const waitersAhead = draft.get(keysSlot).keys.count(waiterRange.start, key);
+  return { ...leaseResult(draft, lease), token: undefined, ticket, ahead: waitersAhead };
 }
 
-function newTicket(draft: Draft, lock: string): number {
+function issueWaitTicket(draft: Draft, lock: string): number {
   const { start, end } = waitQueueRange(lock);
-  draft.require(draft.get(keysSlot).keys.count(start, end) < waitersMax, 'lineTooLong');
+  draft.require(draft.get(keysSlot).keys.count(start, end) < waitersPerLockMax, 'lineTooLong');
   return draft.nextToken();
 }
 
@@ -171,13 +185,13 @@ export function grantToNextWaiter(draft: Draft, lock: string): void {
 }
 
 /** Returns the lock's record. Aborts unless the lock is held under this token. */
-function requireLockHeld(draft: Draft, lock: string, held: number): KeyRecord {
+function requireLockHeld(draft: Draft, lock: string, fencingToken: number): KeyRecord {
   const record = getLock(draft, lock);
-  if (record?.token !== held) throw new Aborted('staleToken');
+  if (record?.token !== fencingToken) throw new Aborted('staleToken');
   return record;
 }
 
-export const renew = operation({
+export const renewLock = operation({
   code: 8,
   input: { lock: nameCodec, token, ttlMs: ttlCodec },
   output: { revision, token, lease: count(), ttlMs: remainingTtlCodec },
@@ -191,7 +205,7 @@ export const renew = operation({
   text: ({ lock, token, ttlMs }) => `RENEW ${quoteToken(lock)} ${token} ${ttlMs}`,
 });
 
-export const release = operation({
+export const releaseLock = operation({
   code: 9,
   input: { lock: nameCodec, token },
   output: { revision },
@@ -207,7 +221,7 @@ export const release = operation({
 });
 
 /** Removes a waiter from a lock's wait queue. */
-export const leave = operation({
+export const leaveWaitQueue = operation({
   code: 10,
   input: { lock: nameCodec, ticket: count() },
   output: {
@@ -229,7 +243,7 @@ export const leave = operation({
 });
 
 /** Aborts the transaction unless the lock is held under this token. */
-export const guard = operation({
+export const guardLock = operation({
   code: 11,
   input: { lock: nameCodec, token },
   output: { revision },
@@ -242,7 +256,7 @@ export const guard = operation({
 });
 
 /** True if the lock is held under this token. */
-export const tokenIs = condition({
+export const lockTokenCondition = condition({
   code: 6,
   input: { lock: nameCodec, token },
   permission: ({ lock }) => needs.lock('read', lock),

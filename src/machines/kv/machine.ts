@@ -2,35 +2,76 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { Draft } from '../contract/draft.ts';
 import { machine } from '../contract/machine.ts';
 import { deleteLeaseKeys } from './change.ts';
-import { createRevision, lease, modRevision, value, version } from './conditions.ts';
-import { revisionBefore } from './history.ts';
-import { acquire, grantToNextWaiter, guard, leave, release, renew, tokenIs } from './locks.ts';
-import { add, compact, limit, put, range, remove } from './operations.ts';
+import {
+  createRevisionCondition,
+  leaseCondition,
+  modRevisionCondition,
+  value,
+  versionCondition,
+} from './conditions.ts';
+import { findRevisionAtTime } from './history.ts';
+import {
+  acquireLock,
+  grantToNextWaiter,
+  guardLock,
+  leaveWaitQueue,
+  lockTokenCondition,
+  releaseLock,
+  renewLock,
+} from './locks.ts';
+import {
+  compactKeyHistory,
+  deleteRange,
+  incrementKey,
+  limit,
+  putKey,
+  range,
+} from './operations.ts';
 import { attached, lock, locks } from './read-locks.ts';
-import { range as readRange } from './read-range.ts';
-import { allLocks, allWaiters, firstUserKey, isLockKey, isReserved, lockName } from './reserved.ts';
-import { emptyHistory, parts } from './snapshot.ts';
-import { compactTo, type KeysState, keysSlot, newestRevision, oldestRevision } from './state.ts';
-import { changes } from './watch.ts';
+import { rangeQuery as readRange } from './read-range.ts';
+import {
+  firstUserKey,
+  isLockKey,
+  isReservedKey,
+  lockKeyRange,
+  parseLockName,
+  waiterKeyRange,
+} from './reserved.ts';
+import { emptyHistory, snapshotSections } from './snapshot.ts';
+import {
+  compactToRevision,
+  type KeysState,
+  keysSlot,
+  newestRevision,
+  oldestRevision,
+} from './state.ts';
+import { keyChangeFeed } from './watch.ts';
 
 /** The key-value state machine, with MVCC history and locks. */
 export const keys = machine(keysSlot, {
   code: 2,
   since: 1,
   operations: {
-    put,
-    delete: remove,
+    put: putKey,
+    delete: deleteRange,
     range,
-    add,
-    compact,
+    add: incrementKey,
+    compact: compactKeyHistory,
     limit,
-    acquire,
-    renew,
-    release,
-    leave,
-    guard,
+    acquire: acquireLock,
+    renew: renewLock,
+    release: releaseLock,
+    leave: leaveWaitQueue,
+    guard: guardLock,
   },
-  conditions: { version, createRevision, modRevision, lease, value, token: tokenIs },
+  conditions: {
+    version: versionCondition,
+    createRevision: createRevisionCondition,
+    modRevision: modRevisionCondition,
+    lease: leaseCondition,
+    value,
+    token: lockTokenCondition,
+  },
   queries: { range: readRange, lock, locks, attached },
   due: {
     nextMs: ({ history, limits }: KeysState) => {
@@ -41,15 +82,15 @@ export const keys = machine(keysSlot, {
     },
     fire: (draft, limit) => {
       const state = draft.get(keysSlot);
-      const oldest = revisionBefore(state.history, draft.at.nowMs - state.limits.ageMs, limit);
+      const oldest = findRevisionAtTime(state.history, draft.at.nowMs - state.limits.ageMs, limit);
       if (oldest === undefined) return 0;
-      draft.set(keysSlot, compactTo(state, oldest));
+      draft.set(keysSlot, compactToRevision(state, oldest));
       return oldest - oldestRevision(state);
     },
   },
-  leaseEnded: dropAttached,
-  parts,
-  changes,
+  leaseEnded: deleteAttachedKeys,
+  parts: snapshotSections,
+  changes: keyChangeFeed,
   afterRestore: (state, floor) => {
     const oldest = Math.max(newestRevision(state), floor);
     const changeIndex = state.history.changes.end;
@@ -66,15 +107,15 @@ export const keys = machine(keysSlot, {
     oldestRevision: oldestRevision(state),
     historyBytes: state.history.bytes,
     changeSets: state.history.sets.length,
-    locks: state.keys.count(allLocks.start, allLocks.end),
-    waiters: state.keys.count(allWaiters.start, allWaiters.end),
+    locks: state.keys.count(lockKeyRange.start, lockKeyRange.end),
+    waiters: state.keys.count(waiterKeyRange.start, waiterKeyRange.end),
   }),
 });
 
-function dropAttached(draft: Draft, lease: number): void {
-  const removed = deleteLeaseKeys(draft, lease);
-  for (const [key] of removed) {
-    if (!isReserved(key)) break;
-    if (isLockKey(key)) grantToNextWaiter(draft, lockName(key));
+function deleteAttachedKeys(draft: Draft, lease: number): void {
+  const removedEntries = deleteLeaseKeys(draft, lease);
+  for (const [key] of removedEntries) {
+    if (!isReservedKey(key)) break;
+    if (isLockKey(key)) grantToNextWaiter(draft, parseLockName(key));
   }
 }

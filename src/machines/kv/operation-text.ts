@@ -8,7 +8,7 @@ import type { KeyBounds } from './reserved.ts';
  * key is not valid UTF-8, both key and value are written in base64.
  */
 
-type Put = {
+type PutFields = {
   readonly key: ByteString;
   readonly value: ByteString;
   readonly type: string;
@@ -16,15 +16,15 @@ type Put = {
   readonly lease: number | undefined;
 };
 
-export function formatPut({ key, value, type, ttlMs, lease }: Put): string {
+export function formatPut({ key, value, type, ttlMs, lease }: PutFields): string {
   const typeClause = type === 'text/plain' ? '' : ` TYPE ${quoteToken(type)}`;
   const ttlClause = ttlMs === undefined ? '' : ` TTL ${ttlMs}`;
   const leaseClause = lease === undefined ? '' : ` LEASE ${lease}`;
   const optionClauses = `${typeClause}${ttlClause}${leaseClause}`;
-  if (!isUtf8(key)) return `SET_RAW ${base64(key)} ${base64(value)}${optionClauses}`;
+  if (!isUtf8(key)) return `SET_RAW ${toBase64(key)} ${toBase64(value)}${optionClauses}`;
   return isUtf8(value) && !isLargeBinary(value)
     ? `SET ${quoteToken(decodeUtf8(key))} ${quoteToken(decodeUtf8(value))}${optionClauses}`
-    : `SET_BASE64 ${quoteToken(decodeUtf8(key))} ${base64(value)}${optionClauses}`;
+    : `SET_BASE64 ${quoteToken(decodeUtf8(key))} ${toBase64(value)}${optionClauses}`;
 }
 
 export const formatIncrement = ({
@@ -34,7 +34,7 @@ export const formatIncrement = ({
   readonly key: ByteString;
   readonly by: number;
 }): string =>
-  isUtf8(key) ? `INCR ${quoteToken(decodeUtf8(key))} ${by}` : `INCR_RAW ${base64(key)} ${by}`;
+  isUtf8(key) ? `INCR ${quoteToken(decodeUtf8(key))} ${by}` : `INCR_RAW ${toBase64(key)} ${by}`;
 
 export const formatDelete = (bounds: KeyBounds): string => formatBounds('DEL', 'DEL_RANGE', bounds);
 export const formatRange = (bounds: KeyBounds): string => formatBounds('GET', 'KEYS', bounds);
@@ -44,12 +44,12 @@ function formatBounds(keyCommand: string, rangeCommand: string, { start, end }: 
   const isSingleKey = start !== '' && end === endOfKey(start);
   const bounds = isSingleKey ? [start] : [start, end];
   const name = isSingleKey ? keyCommand : rangeCommand;
-  if (!bounds.every(isUtf8)) return `${name}_RAW ${bounds.map(base64).join(' ')}`;
+  if (!bounds.every(isUtf8)) return `${name}_RAW ${bounds.map(toBase64).join(' ')}`;
   return `${name} ${bounds.map(quoteKey).join(' ')}`;
 }
 
 const quoteKey = (key: ByteString): string => (key === '' ? '""' : quoteToken(decodeUtf8(key)));
-const base64 = (bytes: ByteString): string => toBuffer(bytes).toString('base64') || '""';
+const toBase64 = (bytes: ByteString): string => toBuffer(bytes).toString('base64') || '""';
 const isUtf8 = (bytes: ByteString): boolean =>
   Buffer.from(decodeUtf8(bytes), 'utf8').equals(toBuffer(bytes));
 

@@ -11,23 +11,29 @@ import {
   requireSharedLease,
   ttlCodec,
 } from '../leases/lease-table.ts';
-import { countScanned, currentRevision, deleteKeys, scanLimit, writeKey } from './change.ts';
 import {
-  boundCodec,
+  countScannedKeys,
+  currentRevision,
+  deleteKeys,
+  scannedKeysMax,
+  writeKey,
+} from './change.ts';
+import {
+  contentTypeCodec,
   type Item,
   itemCodec,
   keyCodec,
+  rangeBoundCodec,
   revisionCodec,
   toItem,
-  typeCodec,
 } from './item.ts';
 import { formatDelete, formatIncrement, formatPut, formatRange } from './operation-text.ts';
 import { needsKey, needsRangeRead, needsRangeWrite, withLease } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
-import { isReserved, type KeyRange, toKeyRange } from './reserved.ts';
+import { isReservedKey, type KeyRange, toKeyRange } from './reserved.ts';
 import { countKeys, type KeyEntry, takeKeys } from './select.ts';
 import {
-  compactTo,
+  compactToRevision,
   enforceHistoryLimits,
   keysSlot,
   newestRevision,
@@ -35,21 +41,21 @@ import {
 } from './state.ts';
 
 /** Maximum number of keys that one operation returns. */
-const itemsMax = 10_000;
+const resultItemsMax = 10_000;
 /** Result size charged for each item after the first, in addition to its key and value. */
 const itemOverheadBytes = 64;
 
-const ttl = optional(ttlCodec);
+const optionalTtlCodec = optional(ttlCodec);
 const revisionFields = { revision: revisionCodec };
 
-export const put = operation({
+export const putKey = operation({
   code: 1,
   input: {
     key: keyCodec,
     value: byteString(),
-    type: typeCodec,
+    type: contentTypeCodec,
     /** The key expires this long after its last renewal. */
-    ttlMs: ttl,
+    ttlMs: optionalTtlCodec,
     /** The key is deleted when this lease ends. */
     lease: optional(count({ min: 1 })),
     wantsPrevious: flag,
@@ -60,7 +66,7 @@ export const put = operation({
   apply: (draft, { key, value, type, ttlMs, lease, wantsPrevious }) => {
     requireUserKey(draft, key);
     const previousRecord = draft.get(keysSlot).keys.get(key);
-    const previous =
+    const previousItem =
       wantsPrevious && previousRecord
         ? toResultItem(draft, [key, previousRecord], true)
         : undefined;
@@ -69,13 +75,13 @@ export const put = operation({
     if (previousRecord !== undefined && previousRecord.lease !== leaseId)
       dropPrivateLeases(draft, [previousRecord.lease]);
     const item = toItem(key, record, { withValue: false, ttlMs });
-    return { revision: currentRevision(draft), item, previous };
+    return { revision: currentRevision(draft), item, previous: previousItem };
   },
   text: formatPut,
 });
 
 function requireUserKey(draft: Draft, key: ByteString): void {
-  draft.require(!isReserved(key), 'reservedKey');
+  draft.require(!isReservedKey(key), 'reservedKey');
 }
 
 /**
@@ -100,36 +106,44 @@ function resolveLease(
   return existingLease;
 }
 
-export const remove = operation({
+export const deleteRange = operation({
   code: 2,
-  input: { start: boundCodec, end: boundCodec, wantsPrevious: flag },
+  input: { start: rangeBoundCodec, end: rangeBoundCodec, wantsPrevious: flag },
   output: { ...revisionFields, deleted: count(), previous: list(itemCodec) },
   permission: input => needsRangeWrite(input, input.wantsPrevious),
   apply: (draft, { wantsPrevious, ...bounds }) => {
     const range = toKeyRange(bounds);
     requireUserKey(draft, range.start);
-    const matches = scanRange(draft, range);
-    const previous = wantsPrevious ? toResultItems(draft, matches, true) : [];
-    const leases = matches.map(([, { lease }]) => lease);
-    if (matches.length > 0) deleteKeys(draft, matches);
+    const matchedEntries = scanRange(draft, range);
+    const previousItems = wantsPrevious ? toResultItems(draft, matchedEntries, true) : [];
+    const leases = matchedEntries.map(([, { lease }]) => lease);
+    if (matchedEntries.length > 0) deleteKeys(draft, matchedEntries);
     dropPrivateLeases(draft, leases);
-    return { revision: currentRevision(draft), deleted: matches.length, previous };
+    return {
+      revision: currentRevision(draft),
+      deleted: matchedEntries.length,
+      previous: previousItems,
+    };
   },
   text: formatDelete,
 });
 
 function scanRange(draft: Draft, range: KeyRange): KeyEntry[] {
-  const matches = takeKeys(draft.get(keysSlot), range, scanLimit + 1);
-  countScanned(draft, matches.length);
-  return matches;
+  const matchedEntries = takeKeys(draft.get(keysSlot), range, scannedKeysMax + 1);
+  countScannedKeys(draft, matchedEntries.length);
+  return matchedEntries;
 }
 
 /**
  * Builds the result items and counts them towards the result size limit. The first item counts only
  * with its value; the others also with their key and a fixed overhead.
  */
-const toResultItems = (draft: Draft, matches: readonly KeyEntry[], withValue: boolean): Item[] =>
-  matches.map((entry, index) => {
+const toResultItems = (
+  draft: Draft,
+  matchedEntries: readonly KeyEntry[],
+  withValue: boolean,
+): Item[] =>
+  matchedEntries.map((entry, index) => {
     if (index > 0) draft.addResultBytes(entry[0].length + itemOverheadBytes);
     return toResultItem(draft, entry, withValue);
   });
@@ -141,17 +155,22 @@ function toResultItem(draft: Draft, [key, record]: KeyEntry, withValue: boolean)
 
 export const range = operation({
   code: 3,
-  input: { start: boundCodec, end: boundCodec, limit: count({ max: itemsMax }), withValues: flag },
+  input: {
+    start: rangeBoundCodec,
+    end: rangeBoundCodec,
+    limit: count({ max: resultItemsMax }),
+    withValues: flag,
+  },
   output: { ...revisionFields, count: count(), items: list(itemCodec) },
   permission: needsRangeRead,
   apply: (draft, { limit, withValues, ...bounds }) => {
     const state = draft.get(keysSlot);
     const keyRange = toKeyRange(bounds);
-    const matches = takeKeys(state, keyRange, limit);
+    const matchedEntries = takeKeys(state, keyRange, limit);
     return {
       revision: currentRevision(draft),
       count: countKeys(state, keyRange),
-      items: toResultItems(draft, matches, withValues),
+      items: toResultItems(draft, matchedEntries, withValues),
     };
   },
   text: formatRange,
@@ -162,17 +181,17 @@ const integerMin = -(2n ** 63n);
 const integerPattern = /^-?\d{1,19}$/;
 
 /** Increments a decimal 64-bit integer. An absent key counts as 0. The key keeps its lease. */
-export const add = operation({
+export const incrementKey = operation({
   code: 4,
   input: { key: keyCodec, by: integer },
   output: { ...revisionFields, item: itemCodec },
   permission: ({ key }) => needs.all([needsKey('write', key), needsKey('read', key)]),
-  apply: (draft, { key, by }) => {
+  apply: (draft, { key, by: delta }) => {
     requireUserKey(draft, key);
     const previousRecord = draft.get(keysSlot).keys.get(key);
     const text = previousRecord?.value ?? '0';
     draft.require(integerPattern.test(text), 'notANumber');
-    const sum = BigInt(text) + BigInt(by);
+    const sum = BigInt(text) + BigInt(delta);
     draft.require(sum <= integerMax && sum >= integerMin, 'outOfRange');
     const { type = 'text/plain', lease = 0 } = previousRecord ?? {};
     const value = String(sum) as ByteString;
@@ -185,7 +204,7 @@ export const add = operation({
 const historyBoundsFields = { ...revisionFields, oldest: revisionCodec };
 
 /** Compacts the key history, so that `revision` becomes the oldest readable revision. */
-export const compact = operation({
+export const compactKeyHistory = operation({
   code: 5,
   input: { revision: revisionCodec },
   output: historyBoundsFields,
@@ -194,7 +213,7 @@ export const compact = operation({
   apply: (draft, { revision }) => {
     const state = draft.get(keysSlot);
     if (revision > newestRevision(state)) throw new Aborted('futureRevision');
-    draft.set(keysSlot, compactTo(state, revision));
+    draft.set(keysSlot, compactToRevision(state, revision));
     return getHistoryBounds(draft);
   },
   text: ({ revision }) => `COMPACT ${revision}`,

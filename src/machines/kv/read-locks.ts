@@ -5,27 +5,27 @@ import { type QueryContext, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { remainingTtlCodec } from '../leases/lease-table.ts';
 import { needsLeaseStatus } from '../leases/permissions.ts';
-import { boundCodec, nameCodec, nameMaxBytes, revisionCodec } from './item.ts';
-import { attachedCount, iterateLeaseKeys } from './lease-index.ts';
+import { nameCodec, nameMaxBytes, rangeBoundCodec, revisionCodec } from './item.ts';
+import { countLeaseKeys, iterateLeaseKeys } from './lease-index.ts';
 import { getRemainingTtl } from './read-range.ts';
 import type { KeyRecord } from './record.ts';
 import {
-  allLocks,
   isLockKey,
-  isReserved,
+  isReservedKey,
   lockKey,
-  lockName,
-  parseTicket,
+  lockKeyRange,
+  parseLockName,
+  parseWaitTicket,
   waitQueueRange,
 } from './reserved.ts';
 import { scanKeys } from './select.ts';
 import type { KeysState } from './state.ts';
 
-const pageMax = 1000;
-const limit = count({ min: 1, max: pageMax });
+const pageMaxItems = 1000;
+const limit = count({ min: 1, max: pageMaxItems });
 
 const remainingMs = optional(remainingTtlCodec);
-const heldLock = fields({
+const heldLockCodec = fields({
   name: nameCodec,
   holder: nameCodec,
   token: count(),
@@ -36,19 +36,19 @@ const heldLock = fields({
   revision: revisionCodec,
   waiting: count(),
 });
-const waiter = fields({ holder: nameCodec, ticket: count(), lease: count(), remainingMs });
+const waiterCodec = fields({ holder: nameCodec, ticket: count(), lease: count(), remainingMs });
 
 const describeLock = (
   { keys }: KeysState,
   name: string,
   record: KeyRecord,
-  view: QueryContext,
-): ValueOf<typeof heldLock> => ({
+  queryContext: QueryContext,
+): ValueOf<typeof heldLockCodec> => ({
   name,
   holder: decodeUtf8(record.value),
   token: record.token,
   lease: record.lease,
-  remainingMs: getRemainingTtl(record, view),
+  remainingMs: getRemainingTtl(record, queryContext),
   revision: record.modRevision,
   waiting: keys.count(waitQueueRange(name).start, waitQueueRange(name).end),
 });
@@ -56,51 +56,51 @@ const describeLock = (
 /** Returns a lock's holder and its first `limit` waiters. */
 export const lock = query({
   input: { lock: nameCodec, limit },
-  output: { found: optional(heldLock), waiters: list(waiter) },
+  output: { found: optional(heldLockCodec), waiters: list(waiterCodec) },
   permission: ({ lock }) => needs.lock('read', lock),
-  execute: (state: KeysState, { lock: name, limit }, view) => {
+  execute: (state: KeysState, { lock: name, limit }, queryContext) => {
     const record = state.keys.get(lockKey(name));
-    const waiters: ValueOf<typeof waiter>[] = [];
+    const waiters: ValueOf<typeof waiterCodec>[] = [];
     for (const [key, { value, lease }] of scanKeys(state, waitQueueRange(name))) {
       if (waiters.length === limit) break;
-      const remainingMs = view.leaseRemainingMs(lease);
-      waiters.push({ holder: decodeUtf8(value), ticket: parseTicket(key), lease, remainingMs });
+      const remainingMs = queryContext.leaseRemainingMs(lease);
+      waiters.push({ holder: decodeUtf8(value), ticket: parseWaitTicket(key), lease, remainingMs });
     }
-    return { found: record && describeLock(state, name, record, view), waiters };
+    return { found: record && describeLock(state, name, record, queryContext), waiters };
   },
 });
 
 /** Lists held locks in name order, starting at `start`. */
 export const locks = query({
   input: { start: text({ max: nameMaxBytes }), limit },
-  output: { locks: list(heldLock), next: optional(nameCodec), count: count() },
+  output: { locks: list(heldLockCodec), next: optional(nameCodec), count: count() },
   permission: () => needs.lock('read', ''),
-  execute: (state: KeysState, { start, limit }, view) => {
-    const total = state.keys.count(allLocks.start, allLocks.end);
-    const heldLocks: ValueOf<typeof heldLock>[] = [];
-    for (const [key, record] of scanKeys(state, { ...allLocks, start: lockKey(start) })) {
+  execute: (state: KeysState, { start, limit }, queryContext) => {
+    const totalCount = state.keys.count(lockKeyRange.start, lockKeyRange.end);
+    const heldLocks: ValueOf<typeof heldLockCodec>[] = [];
+    for (const [key, record] of scanKeys(state, { ...lockKeyRange, start: lockKey(start) })) {
       if (heldLocks.length === limit)
-        return { locks: heldLocks, next: lockName(key), count: total };
-      heldLocks.push(describeLock(state, lockName(key), record, view));
+        return { locks: heldLocks, next: parseLockName(key), count: totalCount };
+      heldLocks.push(describeLock(state, parseLockName(key), record, queryContext));
     }
-    return { locks: heldLocks, next: undefined, count: total };
+    return { locks: heldLocks, next: undefined, count: totalCount };
   },
 });
 
 /** Returns one page of the keys and locks attached to a lease, and their total count. */
 export const attached = query({
-  input: { lease: count(), start: boundCodec, limit },
+  input: { lease: count(), start: rangeBoundCodec, limit },
   output: {
     keys: list(byteString()),
     locks: list(nameCodec),
     /** Start key of the next page. */
-    next: optional(boundCodec),
+    next: optional(rangeBoundCodec),
     /** Total number of attached keys, locks and lock waiters. */
     count: count(),
   },
   permission: ({ lease }) => needs.all([needsLeaseStatus(), needs.lease('read', lease)]),
   execute: ({ attached }: KeysState, { lease, start, limit }) => {
-    const total = attachedCount(attached, lease);
+    const totalCount = countLeaseKeys(attached, lease);
     const page: ByteString[] = [];
     let next: ByteString | undefined;
     for (const key of iterateLeaseKeys(attached, lease, start)) {
@@ -110,8 +110,8 @@ export const attached = query({
       }
       page.push(key);
     }
-    const keys = page.filter(key => !isReserved(key));
-    const locks = page.filter(isLockKey).map(lockName);
-    return { keys, locks, next, count: total };
+    const keys = page.filter(key => !isReservedKey(key));
+    const locks = page.filter(isLockKey).map(parseLockName);
+    return { keys, locks, next, count: totalCount };
   },
 });

@@ -2,7 +2,7 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import { count, enumeration, flag, list, optional } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
 import { type QueryContext, QueryRefused, query } from '../contract/machine.ts';
-import { boundCodec, type Item, itemCodec, revisionCodec, toItem } from './item.ts';
+import { type Item, itemCodec, rangeBoundCodec, revisionCodec, toItem } from './item.ts';
 import { storedKeyCodec } from './migrated-key.ts';
 import { formatRange } from './operation-text.ts';
 import { needsRangeRead } from './permissions.ts';
@@ -16,25 +16,25 @@ const pageMaxBytes = 4 * mebibyte;
 const pageMaxKeys = 10_000;
 const itemOverheadBytes = 64;
 /** Maximum keys scanned per page, including those that are filtered out or read for sorting. */
-const scanLimit = 100_000;
+const scannedKeysMax = 100_000;
 
 /** Inclusive revision bounds. An upper bound of 0 means unbounded. */
-const filters = {
+const revisionFilterFields = {
   createdFrom: revisionCodec,
   createdThrough: revisionCodec,
   modifiedFrom: revisionCodec,
   modifiedThrough: revisionCodec,
 };
 type SortField = 'key' | 'version' | 'createRevision' | 'modRevision' | 'value';
-type Order = { readonly sort: SortField; readonly isDescending: boolean };
-type Filter = { readonly [Name in keyof typeof filters]: number };
+type SortOrder = { readonly sort: SortField; readonly isDescending: boolean };
+type RevisionFilter = { readonly [Name in keyof typeof revisionFilterFields]: number };
 type Page = { readonly items: Item[]; readonly next: ByteString | undefined; isMore: boolean };
 
 /** Reads a key range at the latest revision or at a retained older one. */
-export const range = query({
+export const rangeQuery = query({
   input: {
-    start: boundCodec,
-    end: boundCodec,
+    start: rangeBoundCodec,
+    end: rangeBoundCodec,
     limit: count({ min: 1, max: pageMaxKeys }),
     /** The revision to read at, or 0 for the latest. */
     revision: revisionCodec,
@@ -43,7 +43,7 @@ export const range = query({
     countOnly: flag,
     sort: enumeration<SortField>('key', 'version', 'createRevision', 'modRevision', 'value'),
     isDescending: flag,
-    ...filters,
+    ...revisionFilterFields,
   },
   output: {
     items: list(itemCodec),
@@ -58,35 +58,35 @@ export const range = query({
   },
   permission: needsRangeRead,
   text: formatRange,
-  execute: (state: KeysState, request, view) => {
-    const newest = newestRevision(state);
-    const oldest = oldestRevision(state);
-    const revision = request.revision === 0 ? newest : request.revision;
+  execute: (state: KeysState, request, queryContext) => {
+    const latestRevision = newestRevision(state);
+    const oldestRetainedRevision = oldestRevision(state);
+    const revision = request.revision === 0 ? latestRevision : request.revision;
     requireRetained(state, revision);
     const keyRange = toKeyRange(request);
-    const total = countKeys(state, keyRange, revision);
+    const keyCount = countKeys(state, keyRange, revision);
     const { sort, isDescending } = request;
     const { items, next, isMore } = request.countOnly
       ? { items: [], next: undefined, isMore: false }
       : buildPage(
-          sortKeys(state, keyRange, { sort, isDescending, revision, count: total }),
+          sortKeys(state, keyRange, { sort, isDescending, revision, count: keyCount }),
           request,
-          view,
+          queryContext,
         );
-    return { items, next, isMore, count: total, revision, oldest };
+    return { items, next, isMore, count: keyCount, revision, oldest: oldestRetainedRevision };
   },
 });
 
 function requireRetained(state: KeysState, revision: number): void {
-  const newest = newestRevision(state);
-  const oldest = oldestRevision(state);
-  if (revision > newest) {
-    const detail = `revision ${revision} does not exist yet; the newest is ${newest}`;
+  const latestRevision = newestRevision(state);
+  const oldestRetainedRevision = oldestRevision(state);
+  if (revision > latestRevision) {
+    const detail = `revision ${revision} does not exist yet; the newest is ${latestRevision}`;
     throw new QueryRefused('future', detail);
   }
-  if (revision < oldest) {
-    const detail = `revision ${revision} has been compacted; the oldest is ${oldest}`;
-    throw new QueryRefused('forgotten', detail, oldest);
+  if (revision < oldestRetainedRevision) {
+    const detail = `revision ${revision} has been compacted; the oldest is ${oldestRetainedRevision}`;
+    throw new QueryRefused('forgotten', detail, oldestRetainedRevision);
   }
 }
 
@@ -94,54 +94,59 @@ function requireRetained(state: KeysState, revision: number): void {
 function sortKeys(
   state: KeysState,
   keyRange: KeyRange,
-  { sort, isDescending, revision, count }: Order & { readonly revision: number; count: number },
+  { sort, isDescending, revision, count }: SortOrder & { readonly revision: number; count: number },
 ): Iterable<KeyEntry> {
   if (sort === 'key' && !isDescending) return scanKeys(state, keyRange, revision);
-  const isNewest = revision === newestRevision(state);
-  if (sort === 'key' && isNewest) return scanLatestReversed(state, keyRange);
-  if (count > scanLimit) {
-    const detail = `${count} keys are too many to sort; the limit is ${scanLimit}`;
+  const isLatestRevision = revision === newestRevision(state);
+  if (sort === 'key' && isLatestRevision) return scanLatestReversed(state, keyRange);
+  if (count > scannedKeysMax) {
+    const detail = `${count} keys are too many to sort; the limit is ${scannedKeysMax}`;
     throw new QueryRefused('tooLarge', detail);
   }
   const sign = isDescending ? -1 : 1;
-  const isKey = sort === 'key';
-  const rank = ([key, record]: KeyEntry): string | number => (isKey ? key : record[sort]);
+  const isSortedByKey = sort === 'key';
+  const getSortValue = ([key, record]: KeyEntry): string | number =>
+    isSortedByKey ? key : record[sort];
   // The sort is stable, so ties stay in key order.
-  return [...scanKeys(state, keyRange, revision)].sort((a, b) => sign * compare(rank(a), rank(b)));
+  return [...scanKeys(state, keyRange, revision)].sort(
+    (a, b) => sign * compare(getSortValue(a), getSortValue(b)),
+  );
 }
 
 const compare = (a: string | number, b: string | number): number => (a === b ? 0 : a < b ? -1 : 1);
 
 function buildPage(
   keys: Iterable<KeyEntry>,
-  request: Filter & Order & { readonly limit: number; readonly withValues: boolean },
-  view: QueryContext,
+  request: RevisionFilter & SortOrder & { readonly limit: number; readonly withValues: boolean },
+  queryContext: QueryContext,
 ): Page {
   const items: Item[] = [];
-  const hasNext = request.sort === 'key' && !request.isDescending;
+  const canPaginate = request.sort === 'key' && !request.isDescending;
   let bytes = 0;
   let scannedCount = 0;
   for (const [key, record] of keys) {
     const isMatch = matchesFilter(record, request);
-    const isFull = isMatch && (items.length >= request.limit || bytes >= pageMaxBytes);
-    if (isFull || scannedCount >= scanLimit) {
-      return { items, next: hasNext ? key : undefined, isMore: true };
+    const isPageFull = isMatch && (items.length >= request.limit || bytes >= pageMaxBytes);
+    if (isPageFull || scannedCount >= scannedKeysMax) {
+      return { items, next: canPaginate ? key : undefined, isMore: true };
     }
     scannedCount += 1;
     if (!isMatch) continue;
     const withValue = request.withValues;
-    items.push(toItem(key, record, { withValue, ttlMs: getRemainingTtl(record, view) }));
+    items.push(toItem(key, record, { withValue, ttlMs: getRemainingTtl(record, queryContext) }));
     bytes += key.length + itemOverheadBytes + (withValue ? record.value.length : 0);
   }
   return { items, next: undefined, isMore: false };
 }
 
-export const getRemainingTtl = ({ lease }: KeyRecord, view: QueryContext): number | undefined =>
-  lease === 0 ? undefined : view.leaseRemainingMs(lease);
+export const getRemainingTtl = (
+  { lease }: KeyRecord,
+  queryContext: QueryContext,
+): number | undefined => (lease === 0 ? undefined : queryContext.leaseRemainingMs(lease));
 
 const matchesFilter = (
   { createRevision, modRevision }: KeyRecord,
-  { createdFrom, createdThrough, modifiedFrom, modifiedThrough }: Filter,
+  { createdFrom, createdThrough, modifiedFrom, modifiedThrough }: RevisionFilter,
 ): boolean =>
   createRevision >= createdFrom &&
   modRevision >= modifiedFrom &&

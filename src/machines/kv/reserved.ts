@@ -12,7 +12,7 @@ import {
 
 /** The smallest key that is not reserved. */
 export const firstUserKey = '\u0001' as ByteString;
-export const isReserved = (key: string): boolean => key.charCodeAt(0) === 0;
+export const isReservedKey = (key: string): boolean => key.charCodeAt(0) === 0;
 
 /** A range as sent by a client. An empty `start` or `end` means unbounded. */
 export type KeyBounds = { readonly start: ByteString; readonly end: ByteString };
@@ -25,7 +25,7 @@ export const toKeyRange = ({ start, end }: KeyBounds): KeyRange => ({
   end: end === '' ? undefined : end,
 });
 
-export const isWithin = ({ start, end }: KeyRange, key: string): boolean =>
+export const isKeyInRange = ({ start, end }: KeyRange, key: string): boolean =>
   key >= start && (end === undefined || key < end);
 
 const lockPrefix = '\0lock\0' as ByteString;
@@ -39,15 +39,15 @@ const prefixRange = (prefix: ByteString): KeyRange => ({
 /** Returns the reserved key that stores a lock. */
 export const lockKey = (name: string): ByteString =>
   `${lockPrefix}${encodeUtf8(name)}` as ByteString;
-export const allLocks = prefixRange(lockPrefix);
-export const allWaiters = prefixRange(waiterPrefix);
+export const lockKeyRange = prefixRange(lockPrefix);
+export const waiterKeyRange = prefixRange(waiterPrefix);
 
 export const isLockKey = (key: string): boolean => key.startsWith(lockPrefix);
-export const lockName = (key: ByteString): string =>
+export const parseLockName = (key: ByteString): string =>
   toBuffer(key).subarray(lockPrefix.length).toString('utf8');
 
-const hex = (number: number, digits: number): string => number.toString(16).padStart(digits, '0');
-const ticketDigits = 14;
+const toHex = (number: number, digits: number): string => number.toString(16).padStart(digits, '0');
+const waitTicketDigits = 14;
 
 /**
  * Returns the key prefix of a lock's waiters. It includes the length of the name, so that the
@@ -55,7 +55,7 @@ const ticketDigits = 14;
  */
 function waitQueuePrefix(name: string): ByteString {
   const bytes = encodeUtf8(name);
-  return `${waiterPrefix}${hex(bytes.length, 4)}${bytes}` as ByteString;
+  return `${waiterPrefix}${toHex(bytes.length, 4)}${bytes}` as ByteString;
 }
 
 /**
@@ -63,10 +63,11 @@ function waitQueuePrefix(name: string): ByteString {
  * keys sort in FIFO order.
  */
 export const waiterKey = (name: string, ticket: number): ByteString =>
-  `${waitQueuePrefix(name)}${hex(ticket, ticketDigits)}` as ByteString;
+  `${waitQueuePrefix(name)}${toHex(ticket, waitTicketDigits)}` as ByteString;
 export const waitQueueRange = (name: string): KeyRange => prefixRange(waitQueuePrefix(name));
-export const parseTicket = (key: string): number => Number.parseInt(key.slice(-ticketDigits), 16);
+export const parseWaitTicket = (key: string): number =>
+  Number.parseInt(key.slice(-waitTicketDigits), 16);
 
 /** Returns the name of the lock that a waiter's key belongs to. */
-export const waiterLockName = (key: ByteString): string =>
-  toBuffer(key).subarray(waitQueuePrefix('').length, -ticketDigits).toString('utf8');
+export const parseWaiterLockName = (key: ByteString): string =>
+  toBuffer(key).subarray(waitQueuePrefix('').length, -waitTicketDigits).toString('utf8');

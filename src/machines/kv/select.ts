@@ -1,24 +1,24 @@
 import { type ByteString, endOfKey } from '../../common/codec/byte-string.ts';
 import { getChangeRange, versionAt } from './history.ts';
 import { isRecord, type KeyRecord, type Tombstone } from './record.ts';
-import { isWithin, type KeyRange } from './reserved.ts';
+import { isKeyInRange, type KeyRange } from './reserved.ts';
 import { type KeysState, newestRevision } from './state.ts';
 
 export type KeyEntry = readonly [key: ByteString, record: KeyRecord];
 
 /** Whether the range covers exactly one key, which allows a direct lookup. */
-const isOneKey = ({ start, end }: KeyRange): boolean =>
+const isSingleKeyRange = ({ start, end }: KeyRange): boolean =>
   end !== undefined && end.length === start.length + 1 && end === endOfKey(start);
 
 /** Returns the first `limit` keys of a range at the latest revision. */
 export function takeKeys(state: KeysState, range: KeyRange, limit: number): KeyEntry[] {
-  const found: KeyEntry[] = [];
-  if (limit === 0) return found;
+  const matchedEntries: KeyEntry[] = [];
+  if (limit === 0) return matchedEntries;
   for (const entry of scanKeys(state, range)) {
-    found.push(entry);
-    if (found.length === limit) break;
+    matchedEntries.push(entry);
+    if (matchedEntries.length === limit) break;
   }
-  return found;
+  return matchedEntries;
 }
 
 /** Yields the keys of a range in ascending order, at the latest or a retained revision. */
@@ -28,15 +28,15 @@ export function* scanKeys(
   revision = Number.POSITIVE_INFINITY,
 ): Generator<KeyEntry> {
   const { keys, deleted, history } = state;
-  if (isOneKey(range)) {
+  if (isSingleKeyRange(range)) {
     const key = range.start;
-    const found = versionAt(history, keys.get(key) ?? deleted.get(key), revision);
-    if (isRecord(found)) yield [key, found];
+    const keyVersion = versionAt(history, keys.get(key) ?? deleted.get(key), revision);
+    if (isRecord(keyVersion)) yield [key, keyVersion];
   } else if (revision >= newestRevision(state)) yield* scanLatest(state, range);
   else {
     for (const [key, version] of scanWithTombstones(state, range)) {
-      const found = versionAt(history, version, revision);
-      if (isRecord(found)) yield [key, found];
+      const keyVersion = versionAt(history, version, revision);
+      if (isRecord(keyVersion)) yield [key, keyVersion];
     }
   }
 }
@@ -88,7 +88,7 @@ export function countKeys(
   revision = Number.POSITIVE_INFINITY,
 ): number {
   const { keys, deleted, history } = state;
-  if (isOneKey(range)) return countItems(scanKeys(state, range, revision));
+  if (isSingleKeyRange(range)) return countItems(scanKeys(state, range, revision));
   const count = keys.count(range.start, range.end);
   if (revision >= newestRevision(state)) return count;
   const { from } = getChangeRange(history, revision + 1);
@@ -96,15 +96,16 @@ export function countKeys(
   const candidateCount = count + deleted.count(range.start, range.end);
   if (candidateCount < history.changes.end - from)
     return countItems(scanKeys(state, range, revision));
-  let delta = 0;
+  let countCorrection = 0;
   for (const { key, before, isDelete } of history.changes.items(from)) {
-    if (isWithin(range, key)) delta += (isRecord(before) ? 1 : 0) - (isDelete ? 0 : 1);
+    if (isKeyInRange(range, key))
+      countCorrection += (isRecord(before) ? 1 : 0) - (isDelete ? 0 : 1);
   }
-  return count + delta;
+  return count + countCorrection;
 }
 
-function countItems(all: Iterable<unknown>): number {
+function countItems(items: Iterable<unknown>): number {
   let length = 0;
-  for (const _ of all) length += 1;
+  for (const _ of items) length += 1;
   return length;
 }

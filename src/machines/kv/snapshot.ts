@@ -22,7 +22,7 @@ import {
   getOldestRevision,
   type History,
 } from './history.ts';
-import { internContentType, typeCodec } from './item.ts';
+import { contentTypeCodec, internContentType } from './item.ts';
 import { buildLeaseIndex } from './lease-index.ts';
 import { sumKeyBytes } from './memory.ts';
 import { isRecord, type KeyRecord, type Tombstone } from './record.ts';
@@ -37,7 +37,7 @@ const keyCodec = byteString();
 const recordCodec: Codec<KeyRecord> = {
   write: (writer: ByteWriter, record: KeyRecord): void => {
     keyCodec.write(writer, record.value);
-    typeCodec.write(writer, record.type);
+    contentTypeCodec.write(writer, record.type);
     writer.count(record.version);
     writer.count(record.createRevision);
     writer.count(record.modRevision);
@@ -49,7 +49,7 @@ const recordCodec: Codec<KeyRecord> = {
   },
   read: (reader: ByteReader): KeyRecord => ({
     value: keyCodec.read(reader),
-    type: internContentType(typeCodec.read(reader)),
+    type: internContentType(contentTypeCodec.read(reader)),
     version: reader.count(),
     createRevision: reader.count(),
     modRevision: reader.count(),
@@ -61,10 +61,15 @@ const recordCodec: Codec<KeyRecord> = {
   }),
 };
 
-const link = fields({ modRevision: count(), place: count(), jump: count(), depth: count() });
+const versionLinkCodec = fields({
+  modRevision: count(),
+  place: count(),
+  jump: count(),
+  depth: count(),
+});
 const tombstoneCodec: Codec<Tombstone> = {
-  write: link.write,
-  read: reader => ({ value: undefined, ...link.read(reader) }),
+  write: versionLinkCodec.write,
+  read: reader => ({ value: undefined, ...versionLinkCodec.read(reader) }),
 };
 
 const keys = persisted({
@@ -79,25 +84,25 @@ const deleted = persisted({
   restore: rows => toMap(rows, ({ stone: tombstone }) => tombstone),
 });
 
-type PartRow<Name extends string, Value> = { readonly key: ByteString } & Readonly<
+type KeyedRow<Name extends string, Value> = { readonly key: ByteString } & Readonly<
   Record<Name, Value>
 >;
 
 function* toRows<Name extends string, Value extends object>(
   map: PersistentMap<Value>,
   name: Name,
-): Generator<PartRow<Name, Value>> {
+): Generator<KeyedRow<Name, Value>> {
   for (const [key, value] of map.entries()) {
-    yield { key: key as ByteString, [name]: value } as unknown as PartRow<Name, Value>;
+    yield { key: key as ByteString, [name]: value } as unknown as KeyedRow<Name, Value>;
   }
 }
 
 function toMap<Row extends { readonly key: ByteString }, Value extends object>(
   rows: readonly Row[],
-  pick: (row: Row) => Value,
+  getValue: (row: Row) => Value,
 ): PersistentMap<Value> {
   function* entries(): Generator<readonly [string, Value]> {
-    for (const row of rows) yield [row.key, pick(row)];
+    for (const row of rows) yield [row.key, getValue(row)];
   }
   return PersistentMap.fromSorted(entries());
 }
@@ -118,13 +123,13 @@ const changeCodec = fields({
   isDelete: flag,
 });
 
-const historyRow = oneOf<HistoryRow>('is', {
+const historyRowCodec = oneOf<HistoryRow>('is', {
   start: { code: 1, shape: fields({ oldest: count(), place: count() }) },
   set: { code: 2, shape: fields({ nowMs: float }) },
   change: { code: 3, shape: changeCodec },
 });
 
-function* historyRows(history: History): Generator<HistoryRow> {
+function* iterateHistoryRows(history: History): Generator<HistoryRow> {
   const { sets, changes } = history;
   yield { is: 'start', oldest: getOldestRevision(history), place: changes.first };
   let revision = sets.first;
@@ -133,13 +138,13 @@ function* historyRows(history: History): Generator<HistoryRow> {
     const { from, end } = getChangeRange(history, revision);
     for (let changeIndex = from; changeIndex < end; changeIndex += 1) {
       const change = changes.get(changeIndex);
-      if (change !== undefined) yield changeRow(change);
+      if (change !== undefined) yield toChangeRow(change);
     }
     revision += 1;
   }
 }
 
-function changeRow({ key, before, isDelete }: Change): HistoryRow {
+function toChangeRow({ key, before, isDelete }: Change): HistoryRow {
   const record = isRecord(before) ? before : undefined;
   const tombstone = before === undefined || isRecord(before) ? undefined : before;
   return { is: 'change', key, record, stone: tombstone, isDelete };
@@ -180,18 +185,22 @@ export const emptyHistory = ({
   bytes: 0,
 });
 
-const history = persisted({ row: historyRow, capture: historyRows, restore: restoreHistory });
+const history = persisted({
+  row: historyRowCodec,
+  capture: iterateHistoryRows,
+  restore: restoreHistory,
+});
 
-const limits = persistedValue(
+const limitsSection = persistedValue(
   fields({ setsMax: count({ min: 1 }), bytesMax: count({ min: 1 }), ageMs: count() }),
   defaultHistoryLimits,
 );
 
-export const parts = {
+export const snapshotSections = {
   keys,
   deleted,
   history,
-  limits,
+  limits: limitsSection,
   attached: derived((state: KeysState) => buildLeaseIndex(state.keys)),
   liveBytes: derived((state: KeysState) => sumKeyBytes(state.keys.entries())),
 };

@@ -9,7 +9,7 @@ import {
   getOldestRevision,
   type History,
   type HistoryLimits,
-  noHistory,
+  initialHistory,
 } from './history.ts';
 import { emptyLeaseIndex, type LeaseIndex } from './lease-index.ts';
 import type { KeyRecord, Tombstone } from './record.ts';
@@ -42,7 +42,7 @@ export const keysSlot: Slot<KeysState, 'keys'> = {
   create: () => ({
     keys: PersistentMap.empty(),
     deleted: PersistentMap.empty(),
-    history: noHistory,
+    history: initialHistory,
     limits: defaultHistoryLimits,
     attached: emptyLeaseIndex,
     liveBytes: 0,
@@ -52,11 +52,11 @@ export const keysSlot: Slot<KeysState, 'keys'> = {
 export const newestRevision = ({ history }: KeysState): number => getLatestRevision(history);
 export const oldestRevision = ({ history }: KeysState): number => getOldestRevision(history);
 
-/** Compacts the history so that `oldest` is the oldest readable revision. */
-export function compactTo(state: KeysState, oldest: number): KeysState {
-  if (oldest <= oldestRevision(state)) return state;
-  const { history, deletes } = compactHistory(state.history, oldest);
-  const staleTombstones = deletes
+/** Compacts the history so that `targetRevision` is the oldest readable revision. */
+export function compactToRevision(state: KeysState, targetRevision: number): KeysState {
+  if (targetRevision <= oldestRevision(state)) return state;
+  const { history, deletes: deletions } = compactHistory(state.history, targetRevision);
+  const staleTombstones = deletions
     .filter(([key, changeIndex]) => state.deleted.get(key)?.place === changeIndex)
     .map(([key]) => key)
     .sort(compareKeys);
@@ -65,8 +65,8 @@ export function compactTo(state: KeysState, oldest: number): KeysState {
 
 /** Compacts the history if it exceeds its count or size limit. */
 export function enforceHistoryLimits(state: KeysState): KeysState {
-  const oldest = findCompactionRevision(state.history, state.limits);
-  return oldest === undefined ? state : compactTo(state, oldest);
+  const targetRevision = findCompactionRevision(state.history, state.limits);
+  return targetRevision === undefined ? state : compactToRevision(state, targetRevision);
 }
 
 export const compareKeys = (a: ByteString, b: ByteString): number => (a < b ? -1 : 1);

@@ -1,16 +1,16 @@
 import { flag, optional } from '../../common/codec/codecs.ts';
 import { changeFeed, type QueryContext, QueryRefused } from '../contract/machine.ts';
 import { type Change, getChangeRange, versionAt } from './history.ts';
-import { boundCodec, type Item, itemCodec, revisionCodec, toItem } from './item.ts';
+import { type Item, itemCodec, rangeBoundCodec, revisionCodec, toItem } from './item.ts';
 import { storedKeyCodec } from './migrated-key.ts';
 import { needsRangeRead } from './permissions.ts';
 import { getRemainingTtl } from './read-range.ts';
 import { isRecord, type KeyRecord } from './record.ts';
-import { isWithin, type KeyRange, toKeyRange } from './reserved.ts';
+import { isKeyInRange, type KeyRange, toKeyRange } from './reserved.ts';
 import { type KeysState, newestRevision, oldestRevision } from './state.ts';
 
 /** Maximum changes scanned per call, which bounds the work even if none matches the filter. */
-const scanLimit = 20_000;
+const scannedChangesMax = 20_000;
 
 type WatchOptions = {
   readonly puts: boolean;
@@ -28,8 +28,14 @@ type WatchedChange = {
  * The change feed for key watches. The cursor is a revision, and the changes of one revision are
  * always delivered together.
  */
-export const changes = changeFeed({
-  input: { start: boundCodec, end: boundCodec, puts: flag, deletes: flag, withPrevious: flag },
+export const keyChangeFeed = changeFeed({
+  input: {
+    start: rangeBoundCodec,
+    end: rangeBoundCodec,
+    puts: flag,
+    deletes: flag,
+    withPrevious: flag,
+  },
   output: {
     key: storedKeyCodec,
     revision: revisionCodec,
@@ -39,35 +45,39 @@ export const changes = changeFeed({
   },
   permission: needsRangeRead,
   cursor: newestRevision,
-  after: (state: KeysState, { cursor, maxBytes }, filter, view) => {
+  after: (state: KeysState, { cursor, maxBytes }, filter, queryContext) => {
     requireRetained(state, cursor);
     const keyRange = toKeyRange(filter);
     const events: WatchedChange[] = [];
     let bytes = 0;
     let scannedCount = 0;
-    let through = cursor;
-    while (through < newestRevision(state) && bytes < maxBytes && scannedCount < scanLimit) {
-      through += 1;
-      const { from, end } = getChangeRange(state.history, through);
+    let lastRevision = cursor;
+    while (
+      lastRevision < newestRevision(state) &&
+      bytes < maxBytes &&
+      scannedCount < scannedChangesMax
+    ) {
+      lastRevision += 1;
+      const { from, end } = getChangeRange(state.history, lastRevision);
       scannedCount += end - from;
       for (const change of filterChanges(state, { from, end }, keyRange, filter)) {
-        const event = toWatchedChange(state, change, through, filter, view);
+        const event = toWatchedChange(state, change, lastRevision, filter, queryContext);
         events.push(event);
         bytes += event.key.length + (event.item?.bytes ?? 0) + (event.previous?.bytes ?? 0);
       }
     }
-    return { changes: events, through };
+    return { changes: events, through: lastRevision };
   },
 });
 
 /** Throws `QueryRefused` if the changes after `cursor` have been compacted. */
 function requireRetained(state: KeysState, cursor: number): void {
-  const oldest = oldestRevision(state);
-  if (cursor >= oldest || cursor >= newestRevision(state)) return;
+  const oldestRetainedRevision = oldestRevision(state);
+  if (cursor >= oldestRetainedRevision || cursor >= newestRevision(state)) return;
   const detail =
     `the changes of revision ${cursor + 1} have been compacted; only changes after revision ` +
-    `${oldest} are available`;
-  throw new QueryRefused('forgotten', detail, oldest);
+    `${oldestRetainedRevision} are available`;
+  throw new QueryRefused('forgotten', detail, oldestRetainedRevision);
 }
 
 function* filterChanges(
@@ -78,7 +88,7 @@ function* filterChanges(
 ): Generator<Change> {
   for (let index = from; index < end; index += 1) {
     const change = history.changes.get(index);
-    if (change === undefined || !isWithin(keyRange, change.key)) continue;
+    if (change === undefined || !isKeyInRange(keyRange, change.key)) continue;
     // Skip a key that one transaction both created and deleted: it was never visible.
     if (change.isDelete ? deletes && isRecord(change.before) : puts) yield change;
   }
@@ -89,16 +99,16 @@ function toWatchedChange(
   { key, before }: Change,
   revision: number,
   { withPrevious }: WatchOptions,
-  view: QueryContext,
+  queryContext: QueryContext,
 ): WatchedChange {
   const latestRecord = keys.get(key) ?? deleted.get(key);
   const version = versionAt(history, latestRecord, revision);
-  const item = (record: KeyRecord): Item =>
-    toItem(key, record, { withValue: true, ttlMs: getRemainingTtl(record, view) });
+  const toWatchItem = (record: KeyRecord): Item =>
+    toItem(key, record, { withValue: true, ttlMs: getRemainingTtl(record, queryContext) });
   return {
     key,
     revision,
-    item: isRecord(version) ? item(version) : undefined,
-    previous: withPrevious && isRecord(before) ? item(before) : undefined,
+    item: isRecord(version) ? toWatchItem(version) : undefined,
+    previous: withPrevious && isRecord(before) ? toWatchItem(before) : undefined,
   };
 }

@@ -34,7 +34,7 @@ export type LeasesState = {
 };
 
 /** The feature level that introduces replicated deadlines. */
-export const checkpointLevel = 4;
+export const checkpointFeatureLevel = 4;
 /**
  * Extra time that a checkpoint adds to a lease's replicated deadline, so that keep-alives within
  * that time need no log entry. It affects the replicated state and must be the same on all servers.
@@ -67,43 +67,46 @@ export const getLease = (draft: Draft, lease: number): Lease | undefined =>
  * first `checkpoint` operation.
  */
 export function readDeadlineMs(state: LeasesState, lease: number): number | undefined {
-  const { granted, deadlines, firstCheckpointMs } = state;
+  const { granted: liveLeases, deadlines, firstCheckpointMs } = state;
   if (firstCheckpointMs === undefined) return undefined;
   const key = leaseKey(lease);
-  return deadlines.get(key)?.atMs ?? firstCheckpointMs + (granted.get(key)?.ttlMs ?? 0);
+  return deadlines.get(key)?.atMs ?? firstCheckpointMs + (liveLeases.get(key)?.ttlMs ?? 0);
 }
 
 /**
- * Applies a checkpoint: extends the replicated deadlines of the `keptAlive` leases. The first
- * checkpoint also turns on the storing of deadlines.
+ * Applies a checkpoint: extends the replicated deadlines of the `keptAliveLeaseIds` leases. The
+ * first checkpoint also turns on the storing of deadlines.
  */
-export function checkpointLeases(draft: Draft, keptAlive: readonly number[]): void {
+export function checkpointLeases(draft: Draft, keptAliveLeaseIds: readonly number[]): void {
   const state = draft.get(leasesSlot);
-  const { granted, firstCheckpointMs = draft.at.nowMs } = state;
+  const { granted: liveLeases, firstCheckpointMs = draft.at.nowMs } = state;
   let { deadlines } = state;
-  for (const key of keptAlive.map(leaseKey)) {
-    const existing = granted.get(key);
-    if (existing === undefined) continue;
-    deadlines = deadlines.with(key, { atMs: draft.at.nowMs + existing.ttlMs + keepAliveMarginMs });
+  for (const key of keptAliveLeaseIds.map(leaseKey)) {
+    const existingLease = liveLeases.get(key);
+    if (existingLease === undefined) continue;
+    deadlines = deadlines.with(key, {
+      atMs: draft.at.nowMs + existingLease.ttlMs + keepAliveMarginMs,
+    });
   }
-  draft.set(leasesSlot, { granted, deadlines, firstCheckpointMs });
+  draft.set(leasesSlot, { granted: liveLeases, deadlines, firstCheckpointMs });
 }
 
-function put(draft: Draft, lease: number, value: Lease, deadlineMinMs = 0): void {
-  const { granted, deadlines, firstCheckpointMs } = draft.get(leasesSlot);
+function saveLease(draft: Draft, lease: number, value: Lease, deadlineMinMs = 0): void {
+  const { granted: liveLeases, deadlines, firstCheckpointMs } = draft.get(leasesSlot);
   const key = leaseKey(lease);
-  const atMs = Math.max(deadlineMinMs, draft.at.nowMs + value.ttlMs);
+  const deadlineMs = Math.max(deadlineMinMs, draft.at.nowMs + value.ttlMs);
   draft.set(leasesSlot, {
-    granted: granted.with(key, value),
-    deadlines: firstCheckpointMs === undefined ? deadlines : deadlines.with(key, { atMs }),
+    granted: liveLeases.with(key, value),
+    deadlines:
+      firstCheckpointMs === undefined ? deadlines : deadlines.with(key, { atMs: deadlineMs }),
     firstCheckpointMs,
   });
 }
 
-function remove(draft: Draft, sortedKeys: readonly string[]): void {
-  const { granted, deadlines, firstCheckpointMs } = draft.get(leasesSlot);
+function removeLeases(draft: Draft, sortedKeys: readonly string[]): void {
+  const { granted: liveLeases, deadlines, firstCheckpointMs } = draft.get(leasesSlot);
   draft.set(leasesSlot, {
-    granted: granted.withoutAll(sortedKeys),
+    granted: liveLeases.withoutAll(sortedKeys),
     deadlines: deadlines.withoutAll(sortedKeys),
     firstCheckpointMs,
   });
@@ -115,43 +118,48 @@ export function grantLease(
   { ttlMs, isPrivate }: { readonly ttlMs: number; readonly isPrivate: boolean },
 ): number {
   const lease = draft.nextToken();
-  put(draft, lease, { ttlMs, isPrivate, renewals: 0 });
+  saveLease(draft, lease, { ttlMs, isPrivate, renewals: 0 });
   return lease;
 }
 
 /** Restarts a lease's TTL, optionally with a new duration. Aborts if the lease does not exist. */
 export function renewLease(draft: Draft, lease: number, ttlMs?: number): void {
-  const existing = getLease(draft, lease);
-  if (existing === undefined) throw new Aborted('leaseNotFound');
+  const existingLease = getLease(draft, lease);
+  if (existingLease === undefined) throw new Aborted('leaseNotFound');
   const renewedLease = {
-    ...existing,
-    ttlMs: ttlMs ?? existing.ttlMs,
-    renewals: existing.renewals + 1,
+    ...existingLease,
+    ttlMs: ttlMs ?? existingLease.ttlMs,
+    renewals: existingLease.renewals + 1,
   };
   // While this entry was in flight, the leader may have confirmed a keep-alive that relies on the
   // previous deadline. Only a shorter TTL overrides it.
-  const previousMs = readDeadlineMs(draft.get(leasesSlot), lease);
-  put(draft, lease, renewedLease, renewedLease.ttlMs < existing.ttlMs ? 0 : previousMs);
+  const previousDeadlineMs = readDeadlineMs(draft.get(leasesSlot), lease);
+  saveLease(
+    draft,
+    lease,
+    renewedLease,
+    renewedLease.ttlMs < existingLease.ttlMs ? 0 : previousDeadlineMs,
+  );
 }
 
 /** Returns a lease that a client wants to attach to. Aborts if it is missing or private. */
 export function requireSharedLease(draft: Draft, lease: number): Lease {
-  const existing = getLease(draft, lease);
-  if (existing === undefined) throw new Aborted('leaseNotFound');
-  draft.require(!existing.isPrivate, 'leaseIsPrivate');
-  return existing;
+  const existingLease = getLease(draft, lease);
+  if (existingLease === undefined) throw new Aborted('leaseNotFound');
+  draft.require(!existingLease.isPrivate, 'leaseIsPrivate');
+  return existingLease;
 }
 
 /** Ends the leases and deletes everything attached to them. Returns how many existed. */
 export function endLeases(draft: Draft, leases: readonly number[]): number {
-  const { granted } = draft.get(leasesSlot);
+  const { granted: liveLeases } = draft.get(leasesSlot);
   const leasesToEnd = [...new Set(leases)]
-    .filter(lease => granted.has(leaseKey(lease)))
+    .filter(lease => liveLeases.has(leaseKey(lease)))
     .sort((a, b) => a - b);
   if (leasesToEnd.length === 0) return 0;
   // Remove all the leases before running any hook. Otherwise a freed lock could pass to a waiter
   // whose own lease ends in this same operation.
-  remove(draft, leasesToEnd.map(leaseKey));
+  removeLeases(draft, leasesToEnd.map(leaseKey));
   for (const lease of leasesToEnd) draft.endLease(lease);
   return leasesToEnd.length;
 }
@@ -161,13 +169,13 @@ export function endLeases(draft: Draft, leases: readonly number[]): number {
  * `leaseEnded` hooks are not called.
  */
 export function dropPrivateLeases(draft: Draft, leases: readonly number[]): void {
-  const { granted } = draft.get(leasesSlot);
+  const { granted: liveLeases } = draft.get(leasesSlot);
   const keys: string[] = [];
   for (const lease of leases) {
     const key = lease === 0 ? '' : leaseKey(lease);
-    if (lease !== 0 && granted.get(key)?.isPrivate) keys.push(key);
+    if (lease !== 0 && liveLeases.get(key)?.isPrivate) keys.push(key);
   }
   if (keys.length === 0) return;
   keys.sort((a, b) => (a < b ? -1 : 1));
-  remove(draft, keys);
+  removeLeases(draft, keys);
 }

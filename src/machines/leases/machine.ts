@@ -12,8 +12,8 @@ import {
 } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import {
+  checkpointFeatureLevel,
   checkpointLeases,
-  checkpointLevel,
   endLeases,
   getLease,
   grantLease,
@@ -31,11 +31,11 @@ import { needsLeaseStatus, needsLeases } from './permissions.ts';
 export const leasesPerOperationMax = 1000;
 const pageMaxLeases = 10_000;
 /** Estimated memory of a lease, including the deadline that the leader tracks. */
-const leaseBytes = 520;
+const bytesPerLease = 520;
 
-const leaseIds = list(count(), { max: leasesPerOperationMax });
+const leaseIdsCodec = list(count(), { max: leasesPerOperationMax });
 
-const grant = operation({
+const grantOperation = operation({
   code: 1,
   input: { ttlMs: ttlCodec },
   output: { lease: count(), ttlMs: ttlCodec },
@@ -48,9 +48,9 @@ const grant = operation({
 });
 
 /** Revokes leases at a client's request. Leases that have already ended are ignored. */
-const revoke = operation({
+const revokeOperation = operation({
   code: 2,
-  input: { leases: leaseIds },
+  input: { leases: leaseIdsCodec },
   output: { ended: count() },
   permission: needsLeases,
   apply: (draft, { leases }) => ({ ended: endLeases(draft, leases) }),
@@ -61,7 +61,7 @@ const revoke = operation({
  * Ends leases whose deadline has passed on the leader. A lease that was renewed in the log after
  * the leader checked survives, because its holder may already rely on that renewal.
  */
-const expire = operation({
+const expireOperation = operation({
   code: 3,
   input: {
     leases: list(fields({ lease: count(), renewals: count() }), { max: leasesPerOperationMax }),
@@ -69,13 +69,13 @@ const expire = operation({
   output: { ended: count() },
   permission: needs.server,
   apply: (draft, { leases }) => {
-    const expired = leases.filter(
+    const expiredLeases = leases.filter(
       ({ lease, renewals }) => getLease(draft, lease)?.renewals === renewals,
     );
     return {
       ended: endLeases(
         draft,
-        expired.map(({ lease }) => lease),
+        expiredLeases.map(({ lease }) => lease),
       ),
     };
   },
@@ -83,10 +83,10 @@ const expire = operation({
 });
 
 /** Advances the replicated clock, and records the keep-alives that a later leader must honour. */
-const checkpoint = operation({
+const checkpointOperation = operation({
   code: 4,
-  since: checkpointLevel,
-  input: { keptAlive: leaseIds },
+  since: checkpointFeatureLevel,
+  input: { keptAlive: leaseIdsCodec },
   output: {},
   permission: needs.server,
   apply: (draft, { keptAlive }) => {
@@ -96,7 +96,7 @@ const checkpoint = operation({
   text: ({ keptAlive }) => ['CHECKPOINT', ...keptAlive].join(' '),
 });
 
-const alive = condition({
+const leaseAliveCondition = condition({
   code: 1,
   input: { lease: count() },
   permission: needsLeaseStatus,
@@ -126,27 +126,28 @@ const listLeases = query({
   input: { start: count(), limit: count({ min: 1, max: pageMaxLeases }) },
   output: { leases: list(leaseInfoCodec), next: optional(count()), count: count() },
   permission: () => needs.keyPrefix('read', ''),
-  execute: ({ granted }: LeasesState, { start, limit }, view) => {
+  execute: ({ granted: liveLeases }: LeasesState, { start, limit }, queryContext) => {
     const leases: ValueOf<typeof leaseInfoCodec>[] = [];
-    for (const [key, lease] of granted.entries(leaseKey(start))) {
+    for (const [key, lease] of liveLeases.entries(leaseKey(start))) {
       if (leases.length === limit) {
-        return { leases, next: parseLeaseKey(key), count: granted.size };
+        return { leases, next: parseLeaseKey(key), count: liveLeases.size };
       }
-      leases.push(describeLease(key, lease, id => view.leaseRemainingMs(id)));
+      leases.push(describeLease(key, lease, id => queryContext.leaseRemainingMs(id)));
     }
-    return { leases, next: undefined, count: granted.size };
+    return { leases, next: undefined, count: liveLeases.size };
   },
 });
 
-const get = query({
+const getLeaseQuery = query({
   input: { lease: count() },
   output: { found: optional(leaseInfoCodec) },
   permission: needsLeaseStatus,
-  execute: ({ granted }: LeasesState, { lease }, view) => {
-    const existing = granted.get(leaseKey(lease));
-    const found =
-      existing && describeLease(leaseKey(lease), existing, id => view.leaseRemainingMs(id));
-    return { found };
+  execute: ({ granted: liveLeases }: LeasesState, { lease }, queryContext) => {
+    const existingLease = liveLeases.get(leaseKey(lease));
+    const leaseInfo =
+      existingLease &&
+      describeLease(leaseKey(lease), existingLease, id => queryContext.leaseRemainingMs(id));
+    return { found: leaseInfo };
   },
 });
 
@@ -154,8 +155,8 @@ const get = query({
  * Restarts the TTL of each lease. Only the leader serves this query, because it tracks the exact
  * deadlines. `ttlMs` is 0 for a lease that has ended.
  */
-const keepAlive = query({
-  input: { leases: leaseIds },
+const keepAliveQuery = query({
+  input: { leases: leaseIdsCodec },
   output: {
     leases: list(fields({ lease: count(), ttlMs: remainingTtlCodec }), {
       max: leasesPerOperationMax,
@@ -168,15 +169,20 @@ const keepAlive = query({
 export const leases = machine(leasesSlot, {
   code: 3,
   since: 1,
-  operations: { grant, revoke, expire, checkpoint },
-  conditions: { alive },
-  queries: { list: listLeases, get, keepAlive },
+  operations: {
+    grant: grantOperation,
+    revoke: revokeOperation,
+    expire: expireOperation,
+    checkpoint: checkpointOperation,
+  },
+  conditions: { alive: leaseAliveCondition },
+  queries: { list: listLeases, get: getLeaseQuery, keepAlive: keepAliveQuery },
   due: noTimers,
   leaseEnded: noLeases,
   parts: {
     granted: persisted({
       row: fields({ lease: count(), ttlMs: ttlCodec, isPrivate: flag, renewals: count() }),
-      capture: (granted: PersistentMap<Lease>) => toRows(granted),
+      capture: (liveLeases: PersistentMap<Lease>) => toRows(liveLeases),
       restore: rows =>
         PersistentMap.fromSorted(
           rows.map(({ lease, ...value }) => [leaseKey(lease), value] as const),
@@ -204,11 +210,11 @@ export const leases = machine(leasesSlot, {
   changes: undefined,
   // Lease IDs come from the shared token counter, which a restore advances. Deadlines are dropped,
   // because the backup lacks later keep-alives.
-  afterRestore: ({ granted }) => ({ ...leasesSlot.create(), granted }),
-  memoryBytes: ({ granted }) => granted.size * leaseBytes,
-  metrics: ({ granted }) => ({ leases: granted.size }),
+  afterRestore: ({ granted: liveLeases }) => ({ ...leasesSlot.create(), granted: liveLeases }),
+  memoryBytes: ({ granted: liveLeases }) => liveLeases.size * bytesPerLease,
+  metrics: ({ granted: liveLeases }) => ({ leases: liveLeases.size }),
 });
 
-function* toRows(granted: PersistentMap<Lease>): Generator<Lease & { readonly lease: number }> {
-  for (const [key, value] of granted.entries()) yield { lease: parseLeaseKey(key), ...value };
+function* toRows(liveLeases: PersistentMap<Lease>): Generator<Lease & { readonly lease: number }> {
+  for (const [key, value] of liveLeases.entries()) yield { lease: parseLeaseKey(key), ...value };
 }

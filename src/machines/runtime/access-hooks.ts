@@ -26,12 +26,12 @@ export type AccessHooks = OperationHooks & {
  * a revocation may have been in flight then.
  */
 export function recheckAccess(
-  at: AuthContext,
+  authContext: AuthContext,
   principal: Principal,
   transaction: Transaction,
 ): AccessHooks | Denial {
-  const { states } = at;
-  const caller = resolveCaller(at, principal);
+  const { states } = authContext;
+  const caller = resolveCaller(authContext, principal);
   if ('code' in caller) return caller;
   const denial = checkPermission(states, caller, transactionPermission(states, transaction));
   return denial ?? new CallerHooks(states, caller);

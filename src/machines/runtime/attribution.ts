@@ -21,9 +21,9 @@ export type Attribution = {
  * Type code of a command wrapped with caller identities. It must differ from all command codes in
  * command.ts.
  */
-const envelopeCode = 6;
+const attributedCommandCode = 6;
 
-const envelopeCodec = fields({
+const attributedCommandCodec = fields({
   code: count(),
   owner: optional(ownerCodec),
   distinct: list(principalCodec),
@@ -32,22 +32,28 @@ const envelopeCodec = fields({
   command: bytes(),
 });
 
-export const isAttributed = (payload: Uint8Array): boolean => payload[0] === envelopeCode;
+export const isAttributed = (payload: Uint8Array): boolean => payload[0] === attributedCommandCode;
 
 /**
  * Wraps an encoded `transact` or `openSession` command with the verified identities of its callers.
  * Requires feature level 5.
  */
 export function attributeCommand(command: Uint8Array, { owner, principals }: Attribution): Buffer {
-  const distinct: Principal[] = [];
+  const distinctPrincipals: Principal[] = [];
   const indexByKey = new Map<string, number>();
-  const indexes = principals.map(principal => {
+  const principalIndexes = principals.map(principal => {
     const key = principal.kind === 'token' ? `#${principal.id}` : JSON.stringify(principal);
-    const index = indexByKey.get(key) ?? distinct.push(principal) - 1;
+    const index = indexByKey.get(key) ?? distinctPrincipals.push(principal) - 1;
     indexByKey.set(key, index);
     return index;
   });
-  return encode(envelopeCodec, { code: envelopeCode, owner, distinct, indexes, command });
+  return encode(attributedCommandCodec, {
+    code: attributedCommandCode,
+    owner,
+    distinct: distinctPrincipals,
+    indexes: principalIndexes,
+    command,
+  });
 }
 
 /**
@@ -57,10 +63,15 @@ export function attributeCommand(command: Uint8Array, { owner, principals }: Att
 export function readAttribution(
   payload: Uint8Array,
 ): Attribution & { readonly command: Uint8Array } {
-  const { owner, distinct, indexes, command } = decode(envelopeCodec, payload);
-  const principals = indexes.map(index => {
-    requireWellFormed(index < distinct.length, 'principal index out of range');
-    return distinct[index] as Principal;
+  const {
+    owner,
+    distinct: distinctPrincipals,
+    indexes: principalIndexes,
+    command,
+  } = decode(attributedCommandCodec, payload);
+  const principals = principalIndexes.map(index => {
+    requireWellFormed(index < distinctPrincipals.length, 'principal index out of range');
+    return distinctPrincipals[index] as Principal;
   });
   return { owner, principals, command };
 }

@@ -1,4 +1,4 @@
-import { type AuthContext, describePrincipal, ownerOf, resolveCaller } from '../auth/caller.ts';
+import { type AuthContext, describePrincipal, getOwnerId, resolveCaller } from '../auth/caller.ts';
 import { checkPermission, missingTokenDenial } from '../auth/check-permission.ts';
 import type { Denial, Principal } from '../auth/principal.ts';
 import type { Permission } from '../contract/permission.ts';
@@ -14,46 +14,49 @@ import { type Transaction, transactionPermission } from './transaction.ts';
  * principal is a caller without credentials in a cluster that requires them.
  */
 export function authorize(
-  at: AuthContext,
+  authContext: AuthContext,
   principal: Principal | undefined,
   permission: Permission,
 ): Denial | undefined {
   if (principal === undefined) return permission.type === 'public' ? undefined : missingTokenDenial;
-  const caller = resolveCaller(at, principal);
-  return 'code' in caller ? caller : checkPermission(at.states, caller, permission);
+  const caller = resolveCaller(authContext, principal);
+  return 'code' in caller ? caller : checkPermission(authContext.states, caller, permission);
 }
 
 /** Checks the caller's permissions for a transaction's conditions and for both of its branches. */
 export const authorizeTransaction = (
-  at: AuthContext,
+  authContext: AuthContext,
   principal: Principal | undefined,
   transaction: Transaction,
-): Denial | undefined => authorize(at, principal, transactionPermission(at.states, transaction));
+): Denial | undefined =>
+  authorize(authContext, principal, transactionPermission(authContext.states, transaction));
 
 /**
  * Checks the caller's permission for a query. Pass the state that will serve the query, because in
  * another state the same job ID may belong to a different queue.
  */
 export const authorizeQuery = <Name extends QueryName>(
-  at: AuthContext,
+  authContext: AuthContext,
   principal: Principal | undefined,
   name: Name,
   input: QueryFields<Name>,
-): Denial | undefined => authorize(at, principal, queryPermission(at.states, name, input));
+): Denial | undefined =>
+  authorize(authContext, principal, queryPermission(authContext.states, name, input));
 
 export const authorizeWatch = <Name extends WatchName>(
-  at: AuthContext,
+  authContext: AuthContext,
   principal: Principal | undefined,
   name: Name,
   filter: WatchFilter<Name>,
-): Denial | undefined => authorize(at, principal, watchPermission(name, filter));
+): Denial | undefined => authorize(authContext, principal, watchPermission(name, filter));
 
 /** Checks a worker's claim request, including the jobs already claimed under its ID. */
 export const authorizeClaim = (
-  at: AuthContext,
+  authContext: AuthContext,
   principal: Principal | undefined,
   request: Pick<ClaimRequest, 'id' | 'queues'>,
-): Denial | undefined => authorize(at, principal, needsClaims([request], at.states));
+): Denial | undefined =>
+  authorize(authContext, principal, needsClaims([request], authContext.states));
 
 /** Checks that an already verified principal may write to a session and receive its results. */
 export function authorizeSession(
@@ -67,11 +70,13 @@ export function authorizeSession(
   if (principal.kind === 'anonymous' && owner === undefined) return undefined;
   // A session from before the cluster was secured caches results that a user's grants may not
   // cover. An evicted one is allowed, so that its client learns that it has expired.
-  const mayAdopt =
+  const mayAdoptSession =
     session === undefined || principal.kind === 'server' || principal.kind === 'gateway';
   // Session IDs are log indexes, so a caller could subscribe to one before its owner opens it.
   const isAllowed =
-    owner === undefined ? mayAdopt && id <= appliedIndex : owner === ownerOf(states, principal);
+    owner === undefined
+      ? mayAdoptSession && id <= appliedIndex
+      : owner === getOwnerId(states, principal);
   if (isAllowed) return undefined;
   const detail = `${describePrincipal(states, principal)} lacks ownership of session ${id}`;
   return { code: 'permissionDenied', detail };

@@ -40,8 +40,8 @@ export function formatTransaction(transaction: Transaction, result?: Result): st
     return [...success, ...failure].filter(isAuthOperation).map(formatOperation).join(' ');
   }
   const [operation] = success;
-  const isPlain = compare.length === 0 && success.length === 1 && operation !== undefined;
-  if (isPlain) return formatOperation(operation);
+  const isSingleOperation = compare.length === 0 && success.length === 1 && operation !== undefined;
+  if (isSingleOperation) return formatOperation(operation);
   const logged = tookFailureBranch(result) ? { ...transaction, succeeded: false } : transaction;
   return `TXN ${quoteToken(stringifyTransaction(logged))}`;
 }

@@ -62,10 +62,10 @@ export type Command =
 const idempotencyKeyMaxBytes = 1024;
 const textMaxBytes = 256;
 /** Maximum number of transactions in one log entry. */
-export const itemsMax = 1000;
+export const transactionsPerEntryMax = 1000;
 const transactCode = 4;
 /** Upper bound on the encoded header of the command, and of each item. */
-const headMaxBytes = 32;
+const headerMaxBytes = 32;
 
 export const idempotencyCodec = optional(
   fields({
@@ -94,7 +94,7 @@ const commandCodec = oneOf<Command>('type', {
     shape: fields({
       session: count(),
       ackedBelow: count(),
-      items: list(itemCodec, { max: itemsMax }),
+      items: list(itemCodec, { max: transactionsPerEntryMax }),
     }),
   },
 });
@@ -108,8 +108,8 @@ export const encodeCommand = (command: Command): Buffer => encode(commandCodec, 
 /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a command from a newer version. */
 export function decodeCommand(bytes: Uint8Array): Command {
   if (!isAttributed(bytes)) return decode(commandCodec, bytes);
-  const { owner, principals, command: inner } = readAttribution(bytes);
-  const command = decode(commandCodec, inner);
+  const { owner, principals, command: innerCommand } = readAttribution(bytes);
+  const command = decode(commandCodec, innerCommand);
   if (command.type === 'openSession') return { ...command, owner };
   if (command.type !== 'transact' || command.items.length !== principals.length) {
     throw new MalformedBytes('an attributed command must have one principal for each transaction');
@@ -129,7 +129,7 @@ export function findUndecodableItem(bytes: Uint8Array): number | undefined {
   const reader = new ByteReader(bytes);
   let index: number | undefined;
   try {
-    const { code, itemCount } = transactHeadCodec.read(reader);
+    const { code, itemCount } = transactHeaderCodec.read(reader);
     if (code !== transactCode) return undefined;
     for (index = 0; index < itemCount; index += 1) itemCodec.read(reader);
     return undefined;
@@ -139,11 +139,11 @@ export function findUndecodableItem(bytes: Uint8Array): number | undefined {
   }
 }
 
-const transactHeadCodec = fields({
+const transactHeaderCodec = fields({
   code: count(),
   session: count(),
   ackedBelow: count(),
-  itemCount: count({ max: itemsMax }),
+  itemCount: count({ max: transactionsPerEntryMax }),
 });
 
 /** Encodes a request separately, so that retries can reuse the bytes. */
@@ -154,8 +154,8 @@ export function encodeTransact(
   { session, ackedBelow }: { readonly session: number; readonly ackedBelow: number },
   items: readonly { readonly sequence: number; readonly request: Uint8Array }[],
 ): Buffer {
-  const sizeBytes = items.reduce((sum, { request }) => sum + request.length + headMaxBytes, 0);
-  const writer = new ByteWriter(headMaxBytes + sizeBytes);
+  const sizeBytes = items.reduce((sum, { request }) => sum + request.length + headerMaxBytes, 0);
+  const writer = new ByteWriter(headerMaxBytes + sizeBytes);
   writer.count(transactCode);
   writer.count(session);
   writer.count(ackedBelow);

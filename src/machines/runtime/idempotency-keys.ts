@@ -52,7 +52,10 @@ export function findIdempotencyRecord(
 }
 
 /** Whether a new record would displace one that is still within its minimum retention. */
-export function isFull({ uses: table, limits, maxBytes }: IdempotencyKeys, nowMs: number): boolean {
+export function isIdempotencyTableFull(
+  { uses: table, limits, maxBytes }: IdempotencyKeys,
+  nowMs: number,
+): boolean {
   if (table.sizeBytes + bytesPerRecord <= maxBytes) return false;
   return table.oldestAtMs === undefined || nowMs - table.oldestAtMs < limits.retentionMinMs;
 }
@@ -78,9 +81,12 @@ export const addIdempotencyRecord = (
 ): void => table.add(key, fingerprint, record);
 
 /** Returns the deduplication window: every key used within this time is still recorded. */
-export function windowMs({ limits, forgottenAtMs }: IdempotencyKeys, nowMs: number): number {
-  if (forgottenAtMs === undefined) return limits.lifetimeMs;
-  return Math.floor(Math.min(limits.lifetimeMs, nowMs - forgottenAtMs));
+export function dedupWindowMs(
+  { limits, forgottenAtMs: lastEvictedAtMs }: IdempotencyKeys,
+  nowMs: number,
+): number {
+  if (lastEvictedAtMs === undefined) return limits.lifetimeMs;
+  return Math.floor(Math.min(limits.lifetimeMs, nowMs - lastEvictedAtMs));
 }
 
 const pageRowCodec = refined(
@@ -106,19 +112,24 @@ export const idempotencySection: SnapshotRule<IdempotencyTable> = persisted({
 
 type PageRow = Omit<IdempotencyPage, 'records' | 'answersBytes'> & { readonly records: Uint8Array };
 
-const toRow = ({ records, answers, answersBytes, ...page }: IdempotencyPage): PageRow => ({
+const toRow = ({
+  records,
+  answers: resultData,
+  answersBytes,
+  ...page
+}: IdempotencyPage): PageRow => ({
   ...page,
   records: new Uint8Array(records.buffer, 0, page.count * recordBytes),
-  answers: answers.subarray(0, answersBytes),
+  answers: resultData.subarray(0, answersBytes),
 });
 
 /**
  * Converts a snapshot record to a table page. It copies the bytes, because a view into the snapshot
  * file would keep the whole file in memory.
  */
-const toPage = ({ records, answers, ...page }: PageRow): IdempotencyPage => ({
+const toPage = ({ records, answers: resultData, ...page }: PageRow): IdempotencyPage => ({
   ...page,
   records: new Uint32Array(Uint8Array.from(records).buffer),
-  answers: Uint8Array.from(answers),
-  answersBytes: answers.length,
+  answers: Uint8Array.from(resultData),
+  answersBytes: resultData.length,
 });

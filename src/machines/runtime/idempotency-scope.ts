@@ -22,8 +22,8 @@ export const scopeIdempotency = (
  * key, so scoping alone would let a crafted collision replay another user's result.
  */
 export function encodeOwnedResult(result: TransactionResult, owner: string | undefined): Buffer {
-  const encoded = encode(transactionResultCodec, result);
-  return owner === undefined ? encoded : Buffer.concat([encoded, Buffer.from(owner)]);
+  const encodedResult = encode(transactionResultCodec, result);
+  return owner === undefined ? encodedResult : Buffer.concat([encodedResult, Buffer.from(owner)]);
 }
 
 /**

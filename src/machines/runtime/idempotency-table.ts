@@ -12,8 +12,8 @@ import { murmur3 } from '../../common/codec/murmur3.ts';
  * Record layout in 32-bit words: key hash (4), request hash (2), result offset and length, then the
  * log index and time relative to the page's.
  */
-const layout = { key: 0, use: 4, answer: 6, resultBytes: 7, index: 8, at: 9, size: 10 };
-export const recordBytes = 4 * layout.size;
+const recordLayout = { key: 0, use: 4, answer: 6, resultBytes: 7, index: 8, at: 9, size: 10 };
+export const recordBytes = 4 * recordLayout.size;
 /** Approximate size of a record and its hash slots, excluding its result. */
 export const bytesPerRecord = 50;
 
@@ -26,8 +26,8 @@ const offsetBits = 10;
 const pageNumberMask = 2 ** (32 - offsetBits) - 1;
 const emptySlot = 0xffffffff;
 const shardCount = 256;
-const slotsMin = 8;
-const resultsMinBytes = 256;
+const initialSlotCount = 8;
+const resultBufferMinBytes = 256;
 /**
  * A page is closed once its results reach this size. Pages are freed whole, so without the limit a
  * thousand 64 KiB results would stay in memory until the last one expired, and would form a single
@@ -69,24 +69,24 @@ type Shard = { slots: Uint32Array; count: number };
 /** A hash table of idempotency records that also keeps them in log order, oldest first. */
 export class IdempotencyTable {
   /** Number of the oldest retained page. Page numbers only increase. */
-  #firstPage = 0;
+  #firstPageNumber = 0;
   readonly #pages: IdempotencyPage[] = [];
   readonly #shards: (Shard | undefined)[] = Array.from({ length: shardCount });
   #size = 0;
-  #answersBytes = 0;
+  #resultsBytes = 0;
 
   get size(): number {
     return this.#size;
   }
 
   get sizeBytes(): number {
-    return this.#size * bytesPerRecord + this.#answersBytes;
+    return this.#size * bytesPerRecord + this.#resultsBytes;
   }
 
   /** Log time of the oldest record. */
   get oldestAtMs(): number | undefined {
     const [page] = this.#pages;
-    return page === undefined ? undefined : page.atMs + readWord(page, page.from, layout.at);
+    return page === undefined ? undefined : page.atMs + readWord(page, page.from, recordLayout.at);
   }
 
   /** Looks up a key's record and compares its fingerprint. */
@@ -98,7 +98,7 @@ export class IdempotencyTable {
     for (let slot = hash[1] & mask; ; slot = (slot + 1) & mask) {
       const address = shard.slots[slot] ?? emptySlot;
       if (address === emptySlot) return undefined;
-      const { page, offset } = this.#resolve(address);
+      const { page, offset } = this.#resolveAddress(address);
       if (matchesKey(page, offset, hash)) return readRecord(page, offset, fingerprint);
     }
   }
@@ -111,39 +111,39 @@ export class IdempotencyTable {
 
   /** Like `add`, for a key and a fingerprint that are already hashed. */
   addHashed(key: Hash, requestHash: readonly [number, number], record: IdempotencyRecord): void {
-    const page = this.#pageFor(record);
+    const page = this.#getAppendPage(record);
     const offset = page.count;
-    if (offset * layout.size === page.records.length) grow(page);
+    if (offset * recordLayout.size === page.records.length) growPage(page);
     page.count += 1;
     const { records } = page;
-    const base = offset * layout.size;
+    const recordStart = offset * recordLayout.size;
     // Assign word by word, because `TypedArray.set` from an array would double the cost.
     const [key1, key2, key3, key4] = key;
-    records[base + layout.key] = key1;
-    records[base + layout.key + 1] = key2;
-    records[base + layout.key + 2] = key3;
-    records[base + layout.key + 3] = key4;
+    records[recordStart + recordLayout.key] = key1;
+    records[recordStart + recordLayout.key + 1] = key2;
+    records[recordStart + recordLayout.key + 2] = key3;
+    records[recordStart + recordLayout.key + 3] = key4;
     const [hash1, hash2] = requestHash;
-    records[base + layout.use] = hash1;
-    records[base + layout.use + 1] = hash2;
-    records[base + layout.answer] = page.answersBytes;
-    records[base + layout.resultBytes] = record.answer.length;
-    records[base + layout.index] = record.index - page.index;
-    records[base + layout.at] = record.atMs - page.atMs;
+    records[recordStart + recordLayout.use] = hash1;
+    records[recordStart + recordLayout.use + 1] = hash2;
+    records[recordStart + recordLayout.answer] = page.answersBytes;
+    records[recordStart + recordLayout.resultBytes] = record.answer.length;
+    records[recordStart + recordLayout.index] = record.index - page.index;
+    records[recordStart + recordLayout.at] = record.atMs - page.atMs;
     appendResult(page, record.answer);
-    this.#answersBytes += record.answer.length;
-    this.#addSlot(this.#firstPage + this.#pages.length - 1, offset);
+    this.#resultsBytes += record.answer.length;
+    this.#addSlot(this.#firstPageNumber + this.#pages.length - 1, offset);
   }
 
   dropOldest(): void {
     const [page] = this.#pages;
     if (page === undefined) return;
     this.#removeOldestSlot(page);
-    this.#answersBytes -= readWord(page, page.from, layout.resultBytes);
+    this.#resultsBytes -= readWord(page, page.from, recordLayout.resultBytes);
     page.from += 1;
     if (page.from < page.count) return;
     this.#pages.shift();
-    this.#firstPage += 1;
+    this.#firstPageNumber += 1;
   }
 
   /** Returns a point-in-time view of the pages. */
@@ -154,14 +154,15 @@ export class IdempotencyTable {
   /** Appends a page from a snapshot. */
   restore(page: IdempotencyPage): void {
     this.#pages.push(page);
-    this.#answersBytes += page.answersBytes - readWord(page, page.from, layout.answer);
-    const number = this.#firstPage + this.#pages.length - 1;
-    for (let offset = page.from; offset < page.count; offset += 1) this.#addSlot(number, offset);
+    this.#resultsBytes += page.answersBytes - readWord(page, page.from, recordLayout.answer);
+    const pageNumber = this.#firstPageNumber + this.#pages.length - 1;
+    for (let offset = page.from; offset < page.count; offset += 1)
+      this.#addSlot(pageNumber, offset);
   }
 
-  #resolve(address: number): { readonly page: IdempotencyPage; readonly offset: number } {
-    const number = ((address >>> offsetBits) - this.#firstPage) & pageNumberMask;
-    const page = this.#pages[number];
+  #resolveAddress(address: number): { readonly page: IdempotencyPage; readonly offset: number } {
+    const pageIndex = ((address >>> offsetBits) - this.#firstPageNumber) & pageNumberMask;
+    const page = this.#pages[pageIndex];
     assert(page !== undefined, 'a hash slot must point to a retained record');
     return { page, offset: address & pageMaxRecords };
   }
@@ -170,23 +171,23 @@ export class IdempotencyTable {
    * Returns the page to append the record to: the last page, or a new one if the last is full or
    * cannot encode the record's term, index or time.
    */
-  #pageFor({ term, index, atMs }: IdempotencyRecord): IdempotencyPage {
+  #getAppendPage({ term, index, atMs }: IdempotencyRecord): IdempotencyPage {
     const lastPage = this.#pages.at(-1);
-    const fits = (number: number): boolean => number >= 0 && number < emptySlot;
+    const fitsInWord = (number: number): boolean => number >= 0 && number < emptySlot;
     if (
       lastPage !== undefined &&
       lastPage.count < pageMaxRecords &&
       lastPage.answersBytes < resultsPerPageMaxBytes &&
       lastPage.term === term &&
-      fits(index - lastPage.index) &&
-      fits(atMs - lastPage.atMs)
+      fitsInWord(index - lastPage.index) &&
+      fitsInWord(atMs - lastPage.atMs)
     ) {
       return lastPage;
     }
     const page = {
       ...{ term, index, atMs, from: 0, count: 0 },
-      records: new Uint32Array(slotsMin * layout.size),
-      ...{ answers: new Uint8Array(resultsMinBytes), answersBytes: 0 },
+      records: new Uint32Array(initialSlotCount * recordLayout.size),
+      ...{ answers: new Uint8Array(resultBufferMinBytes), answersBytes: 0 },
     };
     this.#pages.push(page);
     return page;
@@ -195,51 +196,51 @@ export class IdempotencyTable {
   #addSlot(pageNumber: number, offset: number): void {
     this.#size += 1;
     const address = toAddress(pageNumber, offset);
-    const { page } = this.#resolve(address);
-    const number = readWord(page, offset, layout.key) % shardCount;
-    const shard = this.#shards[number] ?? { slots: createSlots(slotsMin), count: 0 };
-    this.#shards[number] = shard;
+    const { page } = this.#resolveAddress(address);
+    const shardIndex = readWord(page, offset, recordLayout.key) % shardCount;
+    const shard = this.#shards[shardIndex] ?? { slots: createSlots(initialSlotCount), count: 0 };
+    this.#shards[shardIndex] = shard;
     shard.count += 1;
     if (shard.count > 0.7 * shard.slots.length) this.#rehash(shard);
-    this.#put(shard.slots, address);
+    this.#insertSlot(shard.slots, address);
   }
 
   #rehash(shard: Shard): void {
     const slots = createSlots(2 * shard.slots.length);
-    for (const address of shard.slots) if (address !== emptySlot) this.#put(slots, address);
+    for (const address of shard.slots) if (address !== emptySlot) this.#insertSlot(slots, address);
     shard.slots = slots;
   }
 
-  #put(slots: Uint32Array, address: number): void {
+  #insertSlot(slots: Uint32Array, address: number): void {
     let slot = this.#getSlotHash(address) & (slots.length - 1);
     while (slots[slot] !== emptySlot) slot = (slot + 1) & (slots.length - 1);
     slots[slot] = address;
   }
 
   #getSlotHash(address: number): number {
-    const { page, offset } = this.#resolve(address);
-    return readWord(page, offset, layout.key + 1);
+    const { page, offset } = this.#resolveAddress(address);
+    return readWord(page, offset, recordLayout.key + 1);
   }
 
   /** Clears the oldest record's slot by backward-shift deletion. */
   #removeOldestSlot(page: IdempotencyPage): void {
-    const shard = this.#shards[readWord(page, page.from, layout.key) % shardCount];
+    const shard = this.#shards[readWord(page, page.from, recordLayout.key) % shardCount];
     assert(shard !== undefined, 'every record must have a hash slot');
     const { slots } = shard;
     const mask = slots.length - 1;
-    const address = toAddress(this.#firstPage, page.from);
-    let gap = this.#getSlotHash(address) & mask;
-    while (slots[gap] !== address) gap = (gap + 1) & mask;
-    for (let slot = (gap + 1) & mask; ; slot = (slot + 1) & mask) {
-      const next = slots[slot] ?? emptySlot;
-      if (next === emptySlot) break;
-      const home = this.#getSlotHash(next) & mask;
+    const address = toAddress(this.#firstPageNumber, page.from);
+    let vacantSlot = this.#getSlotHash(address) & mask;
+    while (slots[vacantSlot] !== address) vacantSlot = (vacantSlot + 1) & mask;
+    for (let slot = (vacantSlot + 1) & mask; ; slot = (slot + 1) & mask) {
+      const nextAddress = slots[slot] ?? emptySlot;
+      if (nextAddress === emptySlot) break;
+      const homeSlot = this.#getSlotHash(nextAddress) & mask;
       // An entry stays in place unless its probe sequence crosses the gap.
-      if (((slot - home) & mask) < ((slot - gap) & mask)) continue;
-      slots[gap] = next;
-      gap = slot;
+      if (((slot - homeSlot) & mask) < ((slot - vacantSlot) & mask)) continue;
+      slots[vacantSlot] = nextAddress;
+      vacantSlot = slot;
     }
-    slots[gap] = emptySlot;
+    slots[vacantSlot] = emptySlot;
     shard.count -= 1;
     this.#size -= 1;
   }
@@ -251,17 +252,17 @@ const toAddress = (pageNumber: number, offset: number): number =>
   (((pageNumber & pageNumberMask) << offsetBits) | offset) >>> 0;
 
 const readWord = (page: IdempotencyPage, offset: number, word: number): number =>
-  page.records[offset * layout.size + word] ?? 0;
+  page.records[offset * recordLayout.size + word] ?? 0;
 
 const matchesKey = (page: IdempotencyPage, offset: number, hash: Hash): boolean =>
-  readWord(page, offset, layout.key) === hash[0] &&
-  readWord(page, offset, layout.key + 1) === hash[1] &&
-  readWord(page, offset, layout.key + 2) === hash[2] &&
-  readWord(page, offset, layout.key + 3) === hash[3];
+  readWord(page, offset, recordLayout.key) === hash[0] &&
+  readWord(page, offset, recordLayout.key + 1) === hash[1] &&
+  readWord(page, offset, recordLayout.key + 2) === hash[2] &&
+  readWord(page, offset, recordLayout.key + 3) === hash[3];
 
-function grow(page: IdempotencyPage): void {
-  const countMax = Math.min(pageMaxRecords, 2 * page.count);
-  const records = new Uint32Array(countMax * layout.size);
+function growPage(page: IdempotencyPage): void {
+  const recordCapacity = Math.min(pageMaxRecords, 2 * page.count);
+  const records = new Uint32Array(recordCapacity * recordLayout.size);
   records.set(page.records);
   page.records = records;
 }
@@ -273,9 +274,9 @@ function grow(page: IdempotencyPage): void {
 function appendResult(page: IdempotencyPage, result: Uint8Array): void {
   const neededBytes = page.answersBytes + result.length;
   if (neededBytes > page.answers.length) {
-    const larger = new Uint8Array(Math.max(neededBytes, 2 * page.answers.length));
-    larger.set(page.answers);
-    page.answers = larger;
+    const largerBuffer = new Uint8Array(Math.max(neededBytes, 2 * page.answers.length));
+    largerBuffer.set(page.answers);
+    page.answers = largerBuffer;
   }
   page.answers.set(result, page.answersBytes);
   page.answersBytes = neededBytes;
@@ -286,13 +287,14 @@ function readRecord(page: IdempotencyPage, offset: number, fingerprint: string):
   const [hash1, hash2] = murmur3(fingerprint);
   // A zero hash marks a migrated record with no fingerprint. Only the empty string also hashes to
   // 0.
-  const isWildcard = read(layout.use) === 0 && read(layout.use + 1) === 0;
-  const start = read(layout.answer);
+  const isWildcard = read(recordLayout.use) === 0 && read(recordLayout.use + 1) === 0;
+  const start = read(recordLayout.answer);
   return {
     term: page.term,
-    index: page.index + read(layout.index),
-    atMs: page.atMs + read(layout.at),
-    answer: page.answers.subarray(start, start + read(layout.resultBytes)),
-    isSame: isWildcard || (hash1 === read(layout.use) && hash2 === read(layout.use + 1)),
+    index: page.index + read(recordLayout.index),
+    atMs: page.atMs + read(recordLayout.at),
+    answer: page.answers.subarray(start, start + read(recordLayout.resultBytes)),
+    isSame:
+      isWildcard || (hash1 === read(recordLayout.use) && hash2 === read(recordLayout.use + 1)),
   };
 }

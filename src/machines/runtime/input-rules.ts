@@ -17,7 +17,7 @@ export const retainedJobsMax = 1_000_000;
 /** Maximum number of characters in the name of a lock or its holder. */
 export const lockNameMaxLength = 256;
 /** Maximum number of characters in a content type. */
-export const typeMaxLength = 256;
+export const contentTypeMaxLength = 256;
 /** The characters that an HTTP header value can carry. */
 export const headerValuePattern = /^[\t\x20-\x7e\x80-\xff]+$/;
 /** The last millisecond of the year 9999. RFC 3339 cannot represent later dates. */
@@ -25,7 +25,7 @@ export const dateMaxMs = 253_402_300_799_999;
 /** Names with a special meaning in URL paths or JavaScript objects. */
 const reservedNames: ReadonlySet<string> = new Set(['.', '..', '__proto__']);
 /** IDs that would collide with a fixed HTTP route. */
-const routeIds: ReadonlySet<string> = new Set(['events']);
+const routeReservedIds: ReadonlySet<string> = new Set(['events']);
 
 export function findStringProblem(text: string, maxBytes: number): string | undefined {
   if (text === '') return 'expected a name';
@@ -42,8 +42,8 @@ export function findNameProblem(name: string, maxBytes: number): string | undefi
 
 /** Whether a job ID looks like a generated one (`j-17`) or collides with an HTTP route. */
 export const isReservedId = (id: string): boolean =>
-  parseJobNumber(id) !== undefined || routeIds.has(id);
+  parseJobNumber(id) !== undefined || routeReservedIds.has(id);
 
 /** Whether the string can be sent as a Content-Type header. */
 export const isContentType = (type: string): boolean =>
-  type.length <= typeMaxLength && headerValuePattern.test(type);
+  type.length <= contentTypeMaxLength && headerValuePattern.test(type);

@@ -16,16 +16,16 @@ export type MeteredState = {
  * The fraction of the memory quota that key history, cached results and idempotency records may
  * each use. They are capped because clients cannot delete them.
  */
-const quotaShares = { history: 1 / 8, results: 1 / 8, idempotency: 1 / 4 } as const;
+const quotaFractions = { history: 1 / 8, results: 1 / 8, idempotency: 1 / 4 } as const;
 
 /**
- * Returns the maximum bytes that one kind of state in `quotaShares` may use. Infinite while the
+ * Returns the maximum bytes that one kind of state in `quotaFractions` may use. Infinite while the
  * cluster has no memory quota.
  */
 export const quotaShareBytes = (
   { quotaBytes = Number.POSITIVE_INFINITY }: Pick<MeteredState, 'quotaBytes'>,
-  kind: keyof typeof quotaShares,
-): number => Math.ceil(quotaBytes * quotaShares[kind]);
+  kind: keyof typeof quotaFractions,
+): number => Math.ceil(quotaBytes * quotaFractions[kind]);
 
 /**
  * Returns the bytes of the memory quota reserved for key history: its size limit, not its current
@@ -37,7 +37,7 @@ export function historyReserveBytes(state: MeteredState): number {
 }
 
 /** Estimated memory of all state machines. */
-export function machinesBytes(states: States): number {
+export function totalMachineBytes(states: States): number {
   let bytes = 0;
   for (const { name, memoryBytes } of machines) bytes += memoryBytes(states[name] ?? {});
   return bytes;
@@ -51,7 +51,7 @@ export const bookkeepingBytes = (state: MeteredState): number =>
 
 /** Returns the total estimated bytes that count against the memory quota. */
 export const usedBytes = (state: MeteredState): number =>
-  machinesBytes(state.states) + bookkeepingBytes(state);
+  totalMachineBytes(state.states) + bookkeepingBytes(state);
 
 /** Usage in total and by kind. `quotaBytes` is 0 while there is no quota. */
 export const memoryMetrics = (state: MeteredState): Readonly<Record<string, number>> => ({

@@ -24,7 +24,7 @@ export type RestoredCommand =
   | { readonly type: 'putAll'; readonly data: Uint8Array };
 
 /** Prefix of a line that belongs to the same log entry as the previous line. */
-export const sameEntryMark = '&';
+export const continuationMarker = '&';
 
 const ignoredCommands = new Set([
   'NO-OP',
@@ -94,8 +94,8 @@ function stripEphemeral({ compare, success, failure }: Transaction): Transaction
 
 /** Parses a line of logs.txt, which ends with its term. Returns undefined if it is not replayed. */
 export function parseCommandLine(line: string): RestoredCommand | undefined {
-  const tokens = split(line);
-  if (tokens[0] === sameEntryMark) tokens.shift();
+  const tokens = tokenizeLine(line);
+  if (tokens[0] === continuationMarker) tokens.shift();
   const term = tokens.pop();
   if (term === undefined || !/^\d+$/.test(term)) {
     throw new UnreadableLine('the line does not end with a term number');
@@ -118,7 +118,7 @@ export function parseCommandLine(line: string): RestoredCommand | undefined {
   return transaction && { type: 'transact', transaction };
 }
 
-function split(line: string): string[] {
+function tokenizeLine(line: string): string[] {
   try {
     return tokenize(line);
   } catch (error) {
@@ -129,9 +129,9 @@ function split(line: string): string[] {
 
 function parseTransaction(name: string, tokens: readonly string[]): Transaction | undefined {
   try {
-    if (name === 'TXN') return validate(stripEphemeral(parseTxnArgument(tokens[0])));
+    if (name === 'TXN') return validateByRoundTrip(stripEphemeral(parseTxnArgument(tokens[0])));
     const operation = parseOperation(name, tokens);
-    return operation && validate(singleOperation(operation));
+    return operation && validateByRoundTrip(singleOperation(operation));
   } catch (error) {
     const isInvalidInput = error instanceof MalformedBytes || error instanceof TypeError;
     if (!isInvalidInput && !(error instanceof RangeError)) throw error;
@@ -140,37 +140,37 @@ function parseTransaction(name: string, tokens: readonly string[]): Transaction 
 }
 
 /** Validates a transaction by encoding and decoding it. Throws the codec's errors. */
-const validate = (transaction: Transaction): Transaction =>
+const validateByRoundTrip = (transaction: Transaction): Transaction =>
   decode(transactionCodec, encode(transactionCodec, transaction));
 
 function parseOperation(name: string, tokens: readonly string[]): Operation | undefined {
-  const [first = '', second = '', ...rest] = tokens;
-  const text = encodeUtf8;
-  const raw = (base64: string): ByteString => toByteString(Buffer.from(base64, 'base64'));
+  const [firstArgument = '', secondArgument = '', ...rest] = tokens;
+  const fromUtf8 = encodeUtf8;
+  const fromBase64 = (base64: string): ByteString => toByteString(Buffer.from(base64, 'base64'));
   switch (name) {
     case 'SET':
-      return put(text(first), text(second), rest);
+      return parsePut(fromUtf8(firstArgument), fromUtf8(secondArgument), rest);
     case 'SET_BASE64':
-      return put(text(first), raw(second), rest);
+      return parsePut(fromUtf8(firstArgument), fromBase64(secondArgument), rest);
     case 'SET_RAW':
-      return put(raw(first), raw(second), rest);
+      return parsePut(fromBase64(firstArgument), fromBase64(secondArgument), rest);
     case 'DEL':
-      return remove(text(first), endOfKey(text(first)));
+      return toDeleteOperation(fromUtf8(firstArgument), endOfKey(fromUtf8(firstArgument)));
     case 'DEL_RAW':
-      return remove(raw(first), endOfKey(raw(first)));
+      return toDeleteOperation(fromBase64(firstArgument), endOfKey(fromBase64(firstArgument)));
     case 'DEL_RANGE':
-      return remove(text(first), text(second));
+      return toDeleteOperation(fromUtf8(firstArgument), fromUtf8(secondArgument));
     case 'DEL_RANGE_RAW':
-      return remove(raw(first), raw(second));
+      return toDeleteOperation(fromBase64(firstArgument), fromBase64(secondArgument));
     case 'INCR':
-      return { op: 'keys.add', key: text(first), by: Number(second) };
+      return { op: 'keys.add', key: fromUtf8(firstArgument), by: Number(secondArgument) };
     case 'INCR_RAW':
-      return { op: 'keys.add', key: raw(first), by: Number(second) };
+      return { op: 'keys.add', key: fromBase64(firstArgument), by: Number(secondArgument) };
     case 'CALL':
       return {
         op: 'custom.call',
-        machine: first,
-        command: second,
+        machine: firstArgument,
+        command: secondArgument,
         input: rest[0],
         minVersion: undefined,
       };
@@ -180,7 +180,11 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
 }
 
 /** Parses a put with its TYPE and TTL options. The TTL restarts; a put with a lease is skipped. */
-function put(key: ByteString, value: ByteString, tokens: readonly string[]): Operation | undefined {
+function parsePut(
+  key: ByteString,
+  value: ByteString,
+  tokens: readonly string[],
+): Operation | undefined {
   const options = new Map<string, string>();
   for (let index = 0; index < tokens.length; index += 2) {
     options.set(tokens[index] ?? '', tokens[index + 1] ?? '');
@@ -192,7 +196,7 @@ function put(key: ByteString, value: ByteString, tokens: readonly string[]): Ope
   return { op: 'keys.put', key, value, type, ttlMs, lease: undefined, wantsPrevious: false };
 }
 
-const remove = (start: ByteString, end: ByteString): Operation => ({
+const toDeleteOperation = (start: ByteString, end: ByteString): Operation => ({
   op: 'keys.delete',
   start,
   end,
@@ -201,11 +205,11 @@ const remove = (start: ByteString, end: ByteString): Operation => ({
 
 function parseTxnArgument(text: string | undefined): Transaction {
   try {
-    const parts = parseTransactionJson(text ?? '');
-    const logged = parts as Transaction & { readonly succeeded?: boolean };
+    const parsedJson = parseTransactionJson(text ?? '');
+    const logged = parsedJson as Transaction & { readonly succeeded?: boolean };
     // The failed condition may concern a lock, lease or job, and would be stripped before replay.
     if (logged.succeeded === false) return { compare: [], success: logged.failure, failure: [] };
-    return convertLegacyTransaction(parts as LegacyTransaction) ?? logged;
+    return convertLegacyTransaction(parsedJson as LegacyTransaction) ?? logged;
   } catch {
     throw new UnreadableLine('TXN must be followed by a transaction in JSON');
   }

@@ -16,13 +16,13 @@ import {
 
 /* Encodes and dispatches queries and watches by name, so new machines need no protocol change. */
 
-type Rule = QueryRule<object, FieldCodecs, FieldCodecs> & {
+type RegisteredQuery = QueryRule<object, FieldCodecs, FieldCodecs> & {
   readonly machine: Machine;
   readonly inputCodec: Codec<unknown>;
   readonly outputCodec: Codec<unknown>;
 };
 
-const rules: ReadonlyMap<string, Rule> = new Map(
+const queriesByName: ReadonlyMap<string, RegisteredQuery> = new Map(
   machines.flatMap(machine =>
     Object.entries(machine.queries).map(([name, rule]) => [
       `${machine.name}.${name}`,
@@ -31,13 +31,13 @@ const rules: ReadonlyMap<string, Rule> = new Map(
   ),
 );
 
-function getRule(name: string): Rule {
-  const rule = rules.get(name);
+function getRule(name: string): RegisteredQuery {
+  const rule = queriesByName.get(name);
   if (rule === undefined) throw new MalformedBytes(`unknown query "${name.slice(0, 64)}"`);
   return rule;
 }
 
-export const queryNames: readonly string[] = [...rules.keys()];
+export const queryNames: readonly string[] = [...queriesByName.keys()];
 export const queryCodec = (name: string): Codec<unknown> => getRule(name).inputCodec;
 
 export const encodeQuery = <Name extends QueryName>(name: Name, query: QueryFields<Name>): Buffer =>
@@ -76,23 +76,23 @@ export function executeQuery<Name extends QueryName>(
   states: States,
   name: Name,
   query: QueryFields<Name>,
-  view: QueryContext,
+  queryContext: QueryContext,
 ): QueryResult<Name> {
   const { machine, execute } = getRule(name);
   if (execute === undefined)
     throw new RangeError(`query ${name} must be served by the host, not by a state machine`);
   const state = states[machine.name] ?? {};
-  return execute(state, query as Record<string, unknown>, view) as QueryResult<Name>;
+  return execute(state, query as Record<string, unknown>, queryContext) as QueryResult<Name>;
 }
 
-type Watchable = {
+type RegisteredFeed = {
   readonly machine: Machine;
   readonly rule: ChangeFeedRule<object, FieldCodecs, FieldCodecs>;
   readonly filterCodec: Codec<unknown>;
   readonly changeCodec: Codec<unknown>;
 };
 
-const watchables: ReadonlyMap<string, Watchable> = new Map(
+const feedsByMachine: ReadonlyMap<string, RegisteredFeed> = new Map(
   machines.flatMap(machine => {
     const { name, changes, feeds = {} } = machine;
     const named = Object.entries(feeds).map(([feed, rule]) => [`${name}.${feed}`, rule] as const);
@@ -104,45 +104,45 @@ const watchables: ReadonlyMap<string, Watchable> = new Map(
   }),
 );
 
-function getWatchable(name: string): Watchable {
-  const watchable = watchables.get(name);
-  if (watchable !== undefined) return watchable;
+function getFeed(name: string): RegisteredFeed {
+  const feed = feedsByMachine.get(name);
+  if (feed !== undefined) return feed;
   throw new MalformedBytes(`"${name.slice(0, 64)}" is not a state machine that can be watched`);
 }
 
-export const watchNames: readonly string[] = [...watchables.keys()];
-export const filterCodec = (name: string): Codec<unknown> => getWatchable(name).filterCodec;
+export const watchNames: readonly string[] = [...feedsByMachine.keys()];
+export const filterCodec = (name: string): Codec<unknown> => getFeed(name).filterCodec;
 
 export const encodeFilter = <Name extends WatchName>(
   name: Name,
   filter: WatchFilter<Name>,
-): Buffer => encode(getWatchable(name).filterCodec, filter);
+): Buffer => encode(getFeed(name).filterCodec, filter);
 
 /** Throws `MalformedBytes` for invalid bytes or an unknown machine name. */
 export const decodeFilter = <Name extends WatchName>(
   name: Name,
   bytes: Uint8Array,
-): WatchFilter<Name> => decode(getWatchable(name).filterCodec, bytes) as WatchFilter<Name>;
+): WatchFilter<Name> => decode(getFeed(name).filterCodec, bytes) as WatchFilter<Name>;
 
 export const encodeChange = <Name extends WatchName>(
   name: Name,
   change: WatchChange<Name>,
-): Buffer => encode(getWatchable(name).changeCodec, change);
+): Buffer => encode(getFeed(name).changeCodec, change);
 
 /** Throws `MalformedBytes` for invalid bytes. */
 export const decodeChange = <Name extends WatchName>(
   name: Name,
   bytes: Uint8Array,
-): WatchChange<Name> => decode(getWatchable(name).changeCodec, bytes) as WatchChange<Name>;
+): WatchChange<Name> => decode(getFeed(name).changeCodec, bytes) as WatchChange<Name>;
 
 export const watchPermission = <Name extends WatchName>(
   name: Name,
   filter: WatchFilter<Name>,
-): Permission => getWatchable(name).rule.permission(filter as Record<string, unknown>);
+): Permission => getFeed(name).rule.permission(filter as Record<string, unknown>);
 
 /** Returns the cursor of a machine's latest change. */
 export const getWatchCursor = (states: States, name: WatchName): number => {
-  const { machine, rule } = getWatchable(name);
+  const { machine, rule } = getFeed(name);
   return rule.cursor(states[machine.name] ?? {});
 };
 
@@ -152,10 +152,10 @@ export function changesAfter<Name extends WatchName>(
   name: Name,
   from: { readonly cursor: number; readonly maxBytes: number },
   filter: WatchFilter<Name>,
-  view: QueryContext,
+  queryContext: QueryContext,
 ): { readonly changes: readonly WatchChange<Name>[]; readonly through: number } {
-  const { machine, rule } = getWatchable(name);
+  const { machine, rule } = getFeed(name);
   const state = states[machine.name] ?? {};
-  const feedPage = rule.after(state, from, filter as Record<string, unknown>, view);
+  const feedPage = rule.after(state, from, filter as Record<string, unknown>, queryContext);
   return feedPage as { changes: readonly WatchChange<Name>[]; through: number };
 }

@@ -2,13 +2,13 @@ import { quotaAbortReason } from '../../common/errors/quota-error.ts';
 import { isAuthOperation } from '../auth/state.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { jobsSlot } from '../jobs/state.ts';
-import { compactTo, keysSlot, newestRevision } from '../kv/state.ts';
+import { compactToRevision, keysSlot, newestRevision } from '../kv/state.ts';
 import { servicesSlot } from '../services/state.ts';
 import {
   bookkeepingBytes,
   historyReserveBytes,
   type MeteredState,
-  machinesBytes,
+  totalMachineBytes,
 } from './memory-usage.ts';
 import type { Operation } from './registry.ts';
 import type { Transaction } from './transaction.ts';
@@ -17,16 +17,16 @@ import type { Transaction } from './transaction.ts';
  * A job's result, error or progress is accepted until memory use reaches this multiple of the
  * quota.
  */
-const jobOutputFactor = 1.25;
+const jobOutputQuotaFactor = 1.25;
 /** Job output up to this size is always accepted, so workers can drain a queue of any size. */
 const smallOutputMaxBytes = 256;
-const unlimited = Number.POSITIVE_INFINITY;
+const unlimitedFactor = Number.POSITIVE_INFINITY;
 
 /**
  * Operations that are allowed above the memory quota. They free memory, keep existing work running,
  * or only fill a table of bounded size.
  */
-const exemptOperations: ReadonlySet<Operation['op']> = new Set([
+const quotaExemptOperations: ReadonlySet<Operation['op']> = new Set([
   'custom.activate',
   'jobs.claim',
   'jobs.clean',
@@ -69,14 +69,14 @@ export function createQuotaCheck(
 ): ((draft: Draft) => void) | undefined {
   const { quotaBytes } = state;
   if (quotaBytes === undefined) return undefined;
-  const beforeBytes = machinesBytes(state.states);
+  const beforeBytes = totalMachineBytes(state.states);
   return draft => {
-    const afterBytes = machinesBytes(draft.states);
+    const afterBytes = totalMachineBytes(draft.states);
     if (afterBytes <= beforeBytes) return;
     const neededBytes = afterBytes + bookkeepingBytes(state);
-    const exceeds = (operation: Operation): boolean =>
-      neededBytes > quotaBytes * limitFactor(draft, operation);
-    if (neededBytes > quotaBytes && (draft.succeeded ? success : failure).some(exceeds)) {
+    const exceedsQuota = (operation: Operation): boolean =>
+      neededBytes > quotaBytes * getQuotaFactor(draft, operation);
+    if (neededBytes > quotaBytes && (draft.succeeded ? success : failure).some(exceedsQuota)) {
       throw new Aborted(quotaAbortReason(neededBytes, quotaBytes));
     }
     reclaimHistory(draft, historyReserveBytes(state) + Math.max(0, quotaBytes - neededBytes));
@@ -90,27 +90,27 @@ export function createQuotaCheck(
 function reclaimHistory(draft: Draft, availableBytes: number): void {
   const keys = draft.get(keysSlot);
   if (keys.history.bytes <= availableBytes) return;
-  draft.set(keysSlot, compactTo(keys, newestRevision(keys)));
+  draft.set(keysSlot, compactToRevision(keys, newestRevision(keys)));
 }
 
 /** The multiple of the quota up to which an operation may grow the state. */
-function limitFactor(draft: Draft, operation: Operation): number {
+function getQuotaFactor(draft: Draft, operation: Operation): number {
   // Credentials must remain revocable and renewable when the memory quota is used up. The auth
   // tables have their own size limits.
-  if (isAuthOperation(operation)) return unlimited;
+  if (isAuthOperation(operation)) return unlimitedFactor;
   switch (operation.op) {
     case 'jobs.finish':
-      return hasLargeOutput(operation) ? jobOutputFactor : unlimited;
+      return hasLargeOutput(operation) ? jobOutputQuotaFactor : unlimitedFactor;
     case 'jobs.settle':
-      return operation.words.some(hasLargeOutput) ? jobOutputFactor : unlimited;
+      return operation.words.some(hasLargeOutput) ? jobOutputQuotaFactor : unlimitedFactor;
     case 'jobs.configure':
       // An operator must be able to pause a queue that has jobs, or shorten its retention.
-      return draft.get(jobsSlot).table.queue(operation.queue) === undefined ? 1 : unlimited;
+      return draft.get(jobsSlot).table.queue(operation.queue) === undefined ? 1 : unlimitedFactor;
     case 'services.scale':
       // Scaling down grows the state at first: it keeps the previous plan for a rollback.
-      return addsInstances(draft) ? 1 : unlimited;
+      return addsInstances(draft) ? 1 : unlimitedFactor;
     default:
-      return exemptOperations.has(operation.op) ? unlimited : 1;
+      return quotaExemptOperations.has(operation.op) ? unlimitedFactor : 1;
   }
 }
 

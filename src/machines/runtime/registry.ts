@@ -6,7 +6,12 @@ type RegisteredMachine = (typeof list)[keyof typeof list];
 export type MachineName = RegisteredMachine['name'];
 
 /** The union of a machine's rules, each tagged with its qualified name, such as `keys.put`. */
-type Tagged<Tag extends string, Rules, Fields extends 'input' | 'output', Name extends string> = {
+type TaggedRules<
+  Tag extends string,
+  Rules,
+  Fields extends 'input' | 'output',
+  Name extends string,
+> = {
   [Rule in keyof Rules & string]: {
     readonly [T in Tag]: `${Name}.${Rule}`;
   } & (Rules[Rule] extends {
@@ -20,16 +25,16 @@ type OperationsOf<M> = M extends {
   readonly name: infer Name extends string;
   operations: infer Rules;
 }
-  ? Tagged<'op', Rules, 'input', Name>
+  ? TaggedRules<'op', Rules, 'input', Name>
   : never;
 type ResultsOf<M> = M extends { readonly name: infer Name extends string; operations: infer Rules }
-  ? Tagged<'op', Rules, 'output', Name>
+  ? TaggedRules<'op', Rules, 'output', Name>
   : never;
 type ConditionsOf<M> = M extends {
   readonly name: infer Name extends string;
   conditions: infer Rules;
 }
-  ? Tagged<'on', Rules, 'input', Name>
+  ? TaggedRules<'on', Rules, 'input', Name>
   : never;
 
 type QueriesOf<M> = M extends { readonly name: infer Name extends string; queries: infer Rules }
@@ -72,14 +77,20 @@ type FeedsOf<M> = M extends { readonly name: infer Name extends string; feeds: i
       [Feed in keyof Feeds & string]: ChangesOf<{ name: `${Name}.${Feed}`; changes: Feeds[Feed] }>;
     }[keyof Feeds & string]
   : never;
-type Watched = UnionToIntersection<ChangesOf<RegisteredMachine> | FeedsOf<RegisteredMachine>>;
+type FeedTypesByMachine = UnionToIntersection<
+  ChangesOf<RegisteredMachine> | FeedsOf<RegisteredMachine>
+>;
 
 /** A machine whose changes can be watched, or one of its further feeds. */
-export type WatchName = keyof Watched & string;
-export type WatchFilter<Name extends WatchName> = Watched[Name] extends { filter: infer Filter }
+export type WatchName = keyof FeedTypesByMachine & string;
+export type WatchFilter<Name extends WatchName> = FeedTypesByMachine[Name] extends {
+  filter: infer Filter;
+}
   ? Filter
   : never;
-export type WatchChange<Name extends WatchName> = Watched[Name] extends { change: infer Change }
+export type WatchChange<Name extends WatchName> = FeedTypesByMachine[Name] extends {
+  change: infer Change;
+}
   ? Change
   : never;
 

@@ -1,5 +1,5 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
-import { firstCommandLevel, mebibyte } from '../../common/types.ts';
+import { initialFeatureLevel, mebibyte } from '../../common/types.ts';
 import { formatDenial } from '../auth/principal.ts';
 import type { MachineDefinition } from '../contract/definition.ts';
 import { Aborted, type ApplyPoint, Draft, type States } from '../contract/draft.ts';
@@ -8,12 +8,12 @@ import { type Command, type CommandItem, decodeCommand, type Idempotency } from 
 import {
   addIdempotencyRecord,
   createIdempotencyKeys,
+  dedupWindowMs,
   evictIdempotencyRecords,
   findIdempotencyRecord,
   type IdempotencyKeys,
   type IdempotencyLimits,
-  isFull,
-  windowMs,
+  isIdempotencyTableFull,
 } from './idempotency-keys.ts';
 import { decodeOwnedResult, encodeOwnedResult, scopeIdempotency } from './idempotency-scope.ts';
 import { isLegacyCommand } from './legacy/old-command.ts';
@@ -29,7 +29,6 @@ import {
   type CachedResult,
   cacheResult,
   createSessions,
-  enterSession,
   evictResults,
   findCachedResult,
   openSession,
@@ -37,8 +36,9 @@ import {
   type Session,
   type SessionLimits,
   type Sessions,
+  touchOwnedSession,
 } from './sessions.ts';
-import { supportedLevel, type Transaction, transact } from './transaction.ts';
+import { supportedFeatureLevel, type Transaction, transact } from './transaction.ts';
 
 /** Thrown for a log entry that this version cannot apply. The server must not continue past it. */
 export class UnreadableEntry extends Error {
@@ -66,7 +66,7 @@ export const stateLimits: StateLimits = {
     maxBytes: 64 * mebibyte,
   },
   duePerEntryMax: 1000,
-  supportedLevel,
+  supportedLevel: supportedFeatureLevel,
 };
 
 /** The fields of a log entry that the state machines use. */
@@ -103,7 +103,7 @@ export type ReplicatedState = {
 
 export const createReplicatedState = (limits: StateLimits = stateLimits): ReplicatedState => ({
   appliedIndex: 0,
-  level: firstCommandLevel,
+  level: initialFeatureLevel,
   legacy: undefined,
   clock: initialClock,
   token: 0,
@@ -120,7 +120,7 @@ export const replaceState = (state: ReplicatedState, replacement: ReplicatedStat
 };
 
 /** Whether no command has been applied yet. */
-export const isUntouched = ({ clock, token, legacy }: ReplicatedState): boolean =>
+export const isInitialState = ({ clock, token, legacy }: ReplicatedState): boolean =>
   clock === initialClock && token === 0 && legacy === undefined;
 
 /** The result of one transaction, with the session and sequence number of the waiting client. */
@@ -155,7 +155,7 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
       openSession(state.sessions, entry.index).owner = command.owner;
       return [];
     case 'tick':
-      tick(state, entry, command);
+      applyTick(state, entry, command);
       return [];
     case 'raiseLevel':
       state.level = Math.max(state.level, command.level);
@@ -164,7 +164,7 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
       state.quotaBytes = command.quotaBytes;
       return [];
     case 'transact':
-      return transactAll(state, entry, command);
+      return applyTransactions(state, entry, command);
   }
 }
 
@@ -184,7 +184,7 @@ function readCommand({ index, payload }: AppliedEntry, limits: StateLimits): Com
 
 /** Applies an entry written by version 0.1. The first such entry creates the legacy state. */
 function applyToLegacyState(state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] {
-  if (state.legacy === undefined && !isUntouched(state)) {
+  if (state.legacy === undefined && !isInitialState(state)) {
     throw new UnreadableEntry(
       `log entry ${entry.index} was written by a version before 0.2 but follows entries of ` +
         'a newer version: a member is still running the old version',
@@ -193,8 +193,10 @@ function applyToLegacyState(state: ReplicatedState, entry: AppliedEntry): readon
   state.legacy ??= createLegacyState();
   state.level = 0;
   state.appliedIndex = entry.index;
-  const applied = applyLegacyEntry(state.legacy, entry);
-  return applied === undefined ? [] : [{ ...applied, result: { type: 'sessionExpired' } }];
+  const legacyOutcome = applyLegacyEntry(state.legacy, entry);
+  return legacyOutcome === undefined
+    ? []
+    : [{ ...legacyOutcome, result: { type: 'sessionExpired' } }];
 }
 
 /**
@@ -218,8 +220,8 @@ function applyBeforeUpgrade(
 }
 
 /** Converts a legacy state to the current format at the last applied index. */
-export function upgrade(state: ReplicatedState): void {
-  if (state.legacy !== undefined) installUpgradedState(state, state.legacy, firstCommandLevel);
+export function upgradeIfLegacy(state: ReplicatedState): void {
+  if (state.legacy !== undefined) installUpgradedState(state, state.legacy, initialFeatureLevel);
 }
 
 function installUpgradedState(state: ReplicatedState, legacy: LegacyState, level: number): void {
@@ -262,12 +264,12 @@ function commitDraft(state: ReplicatedState, draft: Draft): void {
 /** Advances log time and fires due timers, before the entry's command runs. */
 function advanceTime(state: ReplicatedState, entry: AppliedEntry): void {
   state.clock = advanceClock(state.clock, entry);
-  let budget = state.limits.duePerEntryMax;
-  for (const { slot, due } of machines) {
-    const nextMs = due.nextMs(state.states[slot.name] ?? {}, state.clock);
-    if (nextMs === undefined || nextMs > state.clock.nowMs || budget <= 0) continue;
+  let timerBudget = state.limits.duePerEntryMax;
+  for (const { slot, due: timerRule } of machines) {
+    const nextMs = timerRule.nextMs(state.states[slot.name] ?? {}, state.clock);
+    if (nextMs === undefined || nextMs > state.clock.nowMs || timerBudget <= 0) continue;
     const draft = createDraft(state, toApplyPoint(state, entry, 0));
-    budget -= due.fire(draft, budget);
+    timerBudget -= timerRule.fire(draft, timerBudget);
     commitDraft(state, draft);
   }
 }
@@ -275,14 +277,14 @@ function advanceTime(state: ReplicatedState, entry: AppliedEntry): void {
 /** Returns the log time of the earliest timer in any machine. */
 export function nextDueMs({ states, clock }: ReplicatedState): number | undefined {
   let earliestMs: number | undefined;
-  for (const { slot, due } of machines) {
-    const dueMs = due.nextMs(states[slot.name] ?? {}, clock);
-    if (dueMs !== undefined && dueMs < (earliestMs ?? Infinity)) earliestMs = dueMs;
+  for (const { slot, due: timerRule } of machines) {
+    const dueAtMs = timerRule.nextMs(states[slot.name] ?? {}, clock);
+    if (dueAtMs !== undefined && dueAtMs < (earliestMs ?? Infinity)) earliestMs = dueAtMs;
   }
   return earliestMs;
 }
 
-function tick(
+function applyTick(
   state: ReplicatedState,
   entry: AppliedEntry,
   { idempotencyMaxBytes, operations }: Extract<Command, { type: 'tick' }>,
@@ -295,25 +297,25 @@ function tick(
   if (type === 'done') commitDraft(state, draft);
 }
 
-function transactAll(
+function applyTransactions(
   state: ReplicatedState,
   entry: AppliedEntry,
   { session: id, owner, ackedBelow, items }: Extract<Command, { type: 'transact' }>,
 ): readonly AppliedItem[] {
-  const session = enterSession(state.sessions, id, owner);
-  const applied = items.map((item, itemIndex) => {
-    const { result, hadEffect } = transactOnce(state, entry, { session, item, itemIndex });
+  const session = touchOwnedSession(state.sessions, id, owner);
+  const appliedItems = items.map((item, itemIndex) => {
+    const { result, hadEffect } = applyUnlessDuplicate(state, entry, { session, item, itemIndex });
     return { session: id, sequence: item.sequence, result, hadEffect };
   });
   pruneResults(state.sessions, session, ackedBelow);
   evictResults(state.sessions, quotaShareBytes(state, 'results'));
-  return applied;
+  return appliedItems;
 }
 
 /**
  * Applies a transaction unless its session sequence number or idempotency key marks a duplicate.
  */
-function transactOnce(
+function applyUnlessDuplicate(
   state: ReplicatedState,
   entry: AppliedEntry,
   {
@@ -340,14 +342,15 @@ function transactOnce(
     cacheResult(state.sessions, session, item.sequence, { result: deniedResult, valueBytes: 0 });
     return { result: deniedResult, hadEffect: false };
   }
-  const duplicate = checkIdempotency(state, item.idempotency, access.owner);
+  const idempotencyOutcome = checkIdempotency(state, item.idempotency, access.owner);
   const draft = createDraft(state, toApplyPoint(state, entry, itemIndex), item.transaction);
-  const result = duplicate?.result ?? transactAndRecord(state, draft, item, access);
+  const result = idempotencyOutcome?.result ?? transactAndRecord(state, draft, item, access);
   // A result decoded from an idempotency record is a full copy, so count its whole size.
-  const valueBytes = duplicate === undefined ? draft.resultBytes : duplicate.resultBytes;
-  const cached: CachedResult = { result, valueBytes };
-  cacheResult(state.sessions, session, item.sequence, cached);
-  return { result, hadEffect: duplicate === undefined && result.type !== 'aborted' };
+  const valueBytes =
+    idempotencyOutcome === undefined ? draft.resultBytes : idempotencyOutcome.resultBytes;
+  const cachedResult: CachedResult = { result, valueBytes };
+  cacheResult(state.sessions, session, item.sequence, cachedResult);
+  return { result, hadEffect: idempotencyOutcome === undefined && result.type !== 'aborted' };
 }
 
 /** Returns a result if the idempotency key was already used or the table is full. */
@@ -361,16 +364,19 @@ function checkIdempotency(
   const record = findIdempotencyRecord(keys, key, fingerprint, nowMs);
   if (record === undefined) {
     evictIdempotencyRecords(keys, nowMs);
-    return isFull(keys, nowMs)
+    return isIdempotencyTableFull(keys, nowMs)
       ? { result: { type: 'idempotencyFull' }, resultBytes: 0 }
       : undefined;
   }
   if (!record.isSame) return { result: { type: 'keyReused' }, resultBytes: 0 };
   const { term, index, answer: encodedResult } = record;
-  const replay = { term, index, isReplay: true, windowMs: windowMs(keys, nowMs) };
+  const replayFields = { term, index, isReplay: true, windowMs: dedupWindowMs(keys, nowMs) };
   const result = decodeOwnedResult(encodedResult, owner);
   if (result === undefined) return { result: { type: 'keyReused' }, resultBytes: 0 };
-  return { result: { type: 'remembered', result, ...replay }, resultBytes: encodedResult.length };
+  return {
+    result: { type: 'remembered', result, ...replayFields },
+    resultBytes: encodedResult.length,
+  };
 }
 
 /**
@@ -398,6 +404,6 @@ function transactAndRecord(
     atMs: nowMs,
     answer: encodedResult,
   });
-  const window = windowMs(state.idempotency, nowMs);
-  return { type: 'remembered', result, term, index, isReplay: false, windowMs: window };
+  const retentionWindowMs = dedupWindowMs(state.idempotency, nowMs);
+  return { type: 'remembered', result, term, index, isReplay: false, windowMs: retentionWindowMs };
 }

@@ -1,5 +1,5 @@
 import { machines } from './registry.ts';
-import { type ReplicatedState, upgrade } from './replicated-state.ts';
+import { type ReplicatedState, upgradeIfLegacy } from './replicated-state.ts';
 import { createSessions } from './sessions.ts';
 
 /*
@@ -25,7 +25,7 @@ export const restoreBaseIndex = (index: number): number =>
  * are dropped. A legacy state is upgraded, because no version 0.1 server will read it.
  */
 export function createRestoredState(state: ReplicatedState, baseIndex: number): ReplicatedState {
-  upgrade(state);
+  upgradeIfLegacy(state);
   return {
     ...state,
     appliedIndex: baseIndex,

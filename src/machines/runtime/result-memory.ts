@@ -2,40 +2,40 @@ import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import type { OperationResult } from './registry.ts';
 import type { Result } from './result.ts';
 
-const objectBytes = 200;
-const outcomeBytes = 64;
+const objectOverheadBytes = 200;
+const bytesPerJobOutcome = 64;
 
 /** Estimated memory of a result that a session keeps for retries, without the values it returns. */
 export function resultBytes(result: Result): number {
-  if (result.type === 'remembered') return objectBytes + resultBytes(result.result);
-  if (result.type !== 'done') return 2 * objectBytes;
-  return objectBytes * (1 + result.answers.length) + sumBytes(result.answers, contentBytes);
+  if (result.type === 'remembered') return objectOverheadBytes + resultBytes(result.result);
+  if (result.type !== 'done') return 2 * objectOverheadBytes;
+  return objectOverheadBytes * (1 + result.answers.length) + sumBytes(result.answers, contentBytes);
 }
 
-function contentBytes(answer: OperationResult): number {
-  switch (answer.op) {
+function contentBytes(operationResult: OperationResult): number {
+  switch (operationResult.op) {
     case 'keys.put':
     case 'keys.add':
-      return answer.item.key.length + stringBytes(answer.item.type);
+      return operationResult.item.key.length + stringBytes(operationResult.item.type);
     case 'keys.delete':
-      return answer.previous.length * objectBytes;
+      return operationResult.previous.length * objectOverheadBytes;
     case 'keys.range':
-      return answer.items.length * objectBytes;
+      return operationResult.items.length * objectOverheadBytes;
     case 'custom.call':
       // The text may take two bytes per character, of which the session counts one.
-      return answer.result?.length ?? 0;
+      return operationResult.result?.length ?? 0;
     case 'jobs.add':
     case 'jobs.addDeduplicated':
-      return answer.jobs.length * outcomeBytes;
+      return operationResult.jobs.length * bytesPerJobOutcome;
     case 'jobs.clean':
-      return sumBytes(answer.ids, stringBytes);
+      return sumBytes(operationResult.ids, stringBytes);
     case 'jobs.settle':
     case 'jobs.steer':
-      return answer.outcomes.length * outcomeBytes;
+      return operationResult.outcomes.length * bytesPerJobOutcome;
     case 'services.deploy':
     case 'services.scale':
     case 'services.rollBack':
-      return answer.placed.length * objectBytes;
+      return operationResult.placed.length * objectOverheadBytes;
     default:
       return 0;
   }

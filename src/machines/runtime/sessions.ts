@@ -50,21 +50,22 @@ export const createSessions = (limits: SessionLimits): Sessions => ({
   valueBytes: 0,
 });
 
-export function openSession(sessions: Sessions, id: number, floor = 0): Session {
+export function openSession(sessions: Sessions, id: number, sequenceFloor = 0): Session {
   const session = {
     owner: undefined,
     answers: new Map<number, CachedResult>(),
-    floor,
+    floor: sequenceFloor,
     valueBytes: 0,
   };
   sessions.byId.set(id, session);
   sessions.newest = session;
   if (sessions.byId.size <= sessions.limits.sessionsMax) return session;
-  const [oldest] = sessions.byId;
-  if (oldest === undefined) return session;
-  sessions.byId.delete(oldest[0]);
-  sessions.valueBytes -= oldest[1].valueBytes;
-  for (const cached of oldest[1].answers.values()) sessions.resultsBytes -= cachedBytes(cached);
+  const [oldestEntry] = sessions.byId;
+  if (oldestEntry === undefined) return session;
+  sessions.byId.delete(oldestEntry[0]);
+  sessions.valueBytes -= oldestEntry[1].valueBytes;
+  for (const cachedResult of oldestEntry[1].answers.values())
+    sessions.resultsBytes -= cachedResultBytes(cachedResult);
   return session;
 }
 
@@ -83,7 +84,7 @@ function touchSession(sessions: Sessions, id: number): Session | undefined {
  * Like `touchSession`, but returns undefined for another owner's session. A session from before the
  * cluster was secured is adopted by its first verified sender.
  */
-export function enterSession(
+export function touchOwnedSession(
   sessions: Sessions,
   id: number,
   owner: string | undefined,
@@ -108,13 +109,13 @@ export function cacheResult(
   sessions: Sessions,
   session: Session | undefined,
   sequence: number,
-  cached: CachedResult,
+  cachedResult: CachedResult,
 ): void {
   if (session === undefined) return;
-  session.answers.set(sequence, cached);
-  session.valueBytes += cached.valueBytes;
-  sessions.valueBytes += cached.valueBytes;
-  sessions.resultsBytes += cachedBytes(cached);
+  session.answers.set(sequence, cachedResult);
+  session.valueBytes += cachedResult.valueBytes;
+  sessions.valueBytes += cachedResult.valueBytes;
+  sessions.resultsBytes += cachedResultBytes(cachedResult);
 }
 
 /** Drops the results that the client has acknowledged, and any that exceed the limits. */
@@ -138,7 +139,7 @@ export function pruneResults(
 
 function dropResult(sessions: Sessions, session: Session, sequence: number): void {
   const { valueBytes = 0 } = session.answers.get(sequence) ?? {};
-  sessions.resultsBytes -= cachedBytes(session.answers.get(sequence));
+  sessions.resultsBytes -= cachedResultBytes(session.answers.get(sequence));
   session.answers.delete(sequence);
   session.valueBytes -= valueBytes;
   sessions.valueBytes -= valueBytes;
@@ -162,9 +163,9 @@ function enforceValueLimit(sessions: Sessions): void {
 export function evictResults(sessions: Sessions, maxBytes: number): void {
   if (sessions.resultsBytes <= maxBytes) return;
   for (const session of sessions.byId.values()) {
-    for (const evicted of session.answers.keys()) {
+    for (const sequenceToEvict of session.answers.keys()) {
       if (sessions.resultsBytes <= maxBytes / 2) return;
-      dropResult(sessions, session, evicted);
+      dropResult(sessions, session, sequenceToEvict);
     }
   }
 }
@@ -174,27 +175,30 @@ const sessionOverheadBytes = 280;
 export const sessionsMemoryBytes = ({ byId, resultsBytes }: Sessions): number =>
   byId.size * sessionOverheadBytes + resultsBytes;
 
-const cachedBytes = (cached: CachedResult | undefined): number =>
-  cached === undefined ? 0 : cached.valueBytes + resultBytes(cached.result);
+const cachedResultBytes = (cachedResult: CachedResult | undefined): number =>
+  cachedResult === undefined ? 0 : cachedResult.valueBytes + resultBytes(cachedResult.result);
 
-const resultRow = fields({ sequence: count(), valueBytes: count(), result: resultCodec });
+const resultRowCodec = fields({ sequence: count(), valueBytes: count(), result: resultCodec });
 
 /** Stores the client sessions in snapshots, one record per session, least recently used first. */
 export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =>
   persisted({
-    row: fields({ id: count(), floor: count(), answers: list(resultRow) }),
+    row: fields({ id: count(), floor: count(), answers: list(resultRowCodec) }),
     capture: ({ byId }) =>
-      [...byId].map(([id, { floor, answers }]) => ({
+      [...byId].map(([id, { floor: sequenceFloor, answers: cachedResults }]) => ({
         id,
-        floor,
-        answers: [...answers].map(([sequence, cached]) => ({ sequence, ...cached })),
+        floor: sequenceFloor,
+        answers: [...cachedResults].map(([sequence, cachedResult]) => ({
+          sequence,
+          ...cachedResult,
+        })),
       })),
     restore: rows => {
       const sessions = createSessions(limits);
-      for (const { id, floor, answers } of rows) {
-        const session = openSession(sessions, id, floor);
-        for (const { sequence, ...cached } of answers) {
-          cacheResult(sessions, session, sequence, cached);
+      for (const { id, floor: sequenceFloor, answers: cachedResults } of rows) {
+        const session = openSession(sessions, id, sequenceFloor);
+        for (const { sequence, ...cachedResult } of cachedResults) {
+          cacheResult(sessions, session, sequence, cachedResult);
         }
       }
       return sessions;

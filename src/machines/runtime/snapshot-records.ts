@@ -3,7 +3,7 @@ import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 import { count, fields, optional, UnknownVariant } from '../../common/codec/codecs.ts';
 import { withoutInvitations } from '../auth/machine.ts';
-import { authState } from '../auth/state.ts';
+import { getAuthState } from '../auth/state.ts';
 import { type DerivedRule, persisted, type SnapshotRule } from '../contract/machine.ts';
 import { keys } from '../kv/machine.ts';
 import { idempotencySection } from './idempotency-keys.ts';
@@ -32,7 +32,7 @@ import {
  */
 
 /** The machine code reserved for the runtime's own sections. */
-const runtimeCode = 0;
+const runtimeMachineCode = 0;
 const nameMaxBytes = 64;
 /**
  * Limits on the number of items and on the bytes in one snapshot record. An item is never split
@@ -41,8 +41,8 @@ const nameMaxBytes = 64;
 const recordMaxRows = 1000;
 const recordMaxBytes = 64 * 1024;
 
-type Rule = SnapshotRule<unknown> | DerivedRule<object, unknown>;
-type Sections = readonly (readonly [name: string, rule: Rule])[];
+type SectionRule = SnapshotRule<unknown> | DerivedRule<object, unknown>;
+type Sections = readonly (readonly [name: string, rule: SectionRule])[];
 
 const head = fields({
   appliedIndex: count(),
@@ -54,20 +54,20 @@ const head = fields({
   idempotencyMaxBytes: count(),
   forgottenAtMs: optional(count()),
 });
-type Head = ReturnType<typeof head.read>;
+type StateHeader = ReturnType<typeof head.read>;
 
 /**
  * The snapshot's header section. It is the only required section; any other missing section is
  * treated as empty.
  */
-const headSection = persisted({
+const headerSection = persisted({
   row: head,
-  capture: (value: Head) => [value],
+  capture: (value: StateHeader) => [value],
   restore: rows => {
-    const [only] = rows;
-    if (only === undefined || rows.length > 1)
+    const [onlyRow] = rows;
+    if (onlyRow === undefined || rows.length > 1)
       throw new MalformedBytes('the snapshot must contain exactly one state header');
-    return only;
+    return onlyRow;
   },
 });
 
@@ -82,7 +82,7 @@ const quotaSection = persisted({
 });
 
 const runtimeSections = ({ sessions }: StateLimits): Sections => [
-  ['head', headSection as SnapshotRule<unknown>],
+  ['head', headerSection as SnapshotRule<unknown>],
   ['sessions', sessionsSection(sessions) as SnapshotRule<unknown>],
   ['uses', idempotencySection as SnapshotRule<unknown>],
   ['quota', quotaSection as SnapshotRule<unknown>],
@@ -91,20 +91,20 @@ const runtimeSections = ({ sessions }: StateLimits): Sections => [
 
 function runtimeValues(state: ReplicatedState): Readonly<Record<string, unknown>> {
   const { appliedIndex, level, clock, token, sessions, idempotency } = state;
-  const { maxBytes: idempotencyMaxBytes, forgottenAtMs, uses } = idempotency;
+  const { maxBytes: idempotencyMaxBytes, forgottenAtMs, uses: idempotencyTable } = idempotency;
   const header = { appliedIndex, level, ...clock, token, idempotencyMaxBytes, forgottenAtMs };
   const sessionOwners = listSessionOwners(sessions);
-  return { head: header, sessions, uses, quota: state.quotaBytes, sessionOwners };
+  return { head: header, sessions, uses: idempotencyTable, quota: state.quotaBytes, sessionOwners };
 }
 
-const machineSections = machines.map(({ code, slot, since, parts }) => ({
+const machineSections = machines.map(({ code, slot, since, parts: sections }) => ({
   code,
   slot,
   since,
-  parts: Object.entries(parts) as unknown as Sections,
+  parts: Object.entries(sections) as unknown as Sections,
 }));
 
-const isPersisted = (rule: Rule): rule is SnapshotRule<unknown> => 'row' in rule;
+const isPersisted = (rule: SectionRule): rule is SnapshotRule<unknown> => 'row' in rule;
 
 /**
  * Returns the current state as snapshot records. They are encoded lazily, but later changes to the
@@ -112,7 +112,7 @@ const isPersisted = (rule: Rule): rule is SnapshotRule<unknown> => 'row' in rule
  */
 export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
   assert(state.legacy === undefined, 'a legacy state cannot be captured in a snapshot');
-  const captured: {
+  const capturedSections: {
     code: number;
     name: string;
     rule: SnapshotRule<unknown>;
@@ -120,21 +120,22 @@ export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
   }[] = [];
   const captureSections = (
     code: number,
-    parts: Sections,
+    sections: Sections,
     values: Readonly<Record<string, unknown>>,
   ): void => {
-    for (const [name, rule] of parts) {
-      if (isPersisted(rule)) captured.push({ code, name, rule, rows: rule.capture(values[name]) });
+    for (const [name, rule] of sections) {
+      if (isPersisted(rule))
+        capturedSections.push({ code, name, rule, rows: rule.capture(values[name]) });
     }
   };
-  captureSections(runtimeCode, runtimeSections(state.limits), runtimeValues(state));
-  for (const { code, slot, since, parts } of machineSections) {
+  captureSections(runtimeMachineCode, runtimeSections(state.limits), runtimeValues(state));
+  for (const { code, slot, since, parts: sections } of machineSections) {
     // Omit machines above the cluster's feature level, so that older members can read the snapshot.
     if (since > state.level) continue;
-    captureSections(code, parts, state.states[slot.name] as Readonly<Record<string, unknown>>);
+    captureSections(code, sections, state.states[slot.name] as Readonly<Record<string, unknown>>);
   }
   return (function* records(): Generator<Uint8Array> {
-    for (const part of captured) yield* encodeSection(part);
+    for (const section of capturedSections) yield* encodeSection(section);
   })();
 }
 
@@ -143,7 +144,7 @@ export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
  * for new servers.
  */
 export function captureBackup(state: ReplicatedState): Iterable<Uint8Array> {
-  const auth = withoutInvitations(authState(state.states));
+  const auth = withoutInvitations(getAuthState(state.states));
   return captureState({ ...state, states: { ...state.states, auth } });
 }
 
@@ -187,7 +188,7 @@ export function countKeysInRecord(record: Uint8Array): number {
 /** Rebuilds the replicated state from snapshot records. */
 export class StateBuilder {
   readonly #limits: StateLimits;
-  readonly #rows = new Map<string, unknown[]>();
+  readonly #rowsBySection = new Map<string, unknown[]>();
   #legacyBuilder: LegacyStateBuilder | undefined;
 
   constructor(limits: StateLimits = stateLimits) {
@@ -209,14 +210,14 @@ export class StateBuilder {
       throw new UnknownVariant(`unknown snapshot section "${name}" of state machine ${code}`);
     }
     const rows = this.#getRows(code, name);
-    for (let remaining = reader.count(); remaining > 0; remaining -= 1)
+    for (let remainingRows = reader.count(); remainingRows > 0; remainingRows -= 1)
       rows.push(rule.row.read(reader));
     reader.end();
   }
 
   /** The snapshot's feature level. Available once the first record has been added. */
   get level(): number {
-    const [head] = this.#getRows(runtimeCode, 'head') as readonly Head[];
+    const [head] = this.#getRows(runtimeMachineCode, 'head') as readonly StateHeader[];
     return head?.level ?? 0;
   }
 
@@ -229,11 +230,11 @@ export class StateBuilder {
     const {
       head: header,
       sessions,
-      uses,
+      uses: idempotencyTable,
       quota,
       sessionOwners,
-    } = this.#restoreMachine(runtimeCode) as {
-      readonly head: Head;
+    } = this.#restoreMachine(runtimeMachineCode) as {
+      readonly head: StateHeader;
       readonly sessionOwners: SessionOwners;
       readonly quota: number | undefined;
       readonly sessions: ReplicatedState['sessions'];
@@ -248,7 +249,7 @@ export class StateBuilder {
       ...emptyState,
       ...{ appliedIndex, level, clock, token, sessions },
       quotaBytes: quota,
-      idempotency: { ...emptyState.idempotency, maxBytes, forgottenAtMs, uses },
+      idempotency: { ...emptyState.idempotency, maxBytes, forgottenAtMs, uses: idempotencyTable },
       states: Object.fromEntries(
         machineSections.map(({ code, slot }) => [slot.name, this.#restoreMachine(code)]),
       ),
@@ -256,14 +257,14 @@ export class StateBuilder {
   }
 
   #getSections(code: number): Sections {
-    if (code === runtimeCode) return runtimeSections(this.#limits);
+    if (code === runtimeMachineCode) return runtimeSections(this.#limits);
     return machineSections.find(machine => machine.code === code)?.parts ?? [];
   }
 
   #getRows(code: number, name: string): unknown[] {
     const key = `${code} ${name}`;
-    const rows = this.#rows.get(key) ?? [];
-    this.#rows.set(key, rows);
+    const rows = this.#rowsBySection.get(key) ?? [];
+    this.#rowsBySection.set(key, rows);
     return rows;
   }
 
@@ -273,7 +274,7 @@ export class StateBuilder {
     for (const [name, rule] of this.#getSections(code)) {
       if (!isPersisted(rule)) continue;
       values[name] = rule.restore(this.#getRows(code, name));
-      this.#rows.delete(`${code} ${name}`);
+      this.#rowsBySection.delete(`${code} ${name}`);
     }
     for (const [name, rule] of this.#getSections(code)) {
       if (!isPersisted(rule)) values[name] = rule.derive(values);

@@ -19,7 +19,7 @@ import { type Condition, machines, type Operation, type OperationResult } from '
 /** Maximum total number of operations and conditions in one transaction. */
 export const operationsMax = 1000;
 /** Size of each machine's range of operation and condition codes. Part of the log format. */
-const rulesPerMachine = 128;
+const codesPerMachine = 128;
 
 /** Atomically runs `success` if every condition holds, and `failure` otherwise. */
 export type Transaction = {
@@ -49,19 +49,25 @@ export type TransactionResult =
    */
   | { readonly type: 'aborted'; readonly place: number | undefined; readonly reason: string };
 
-type Rules<Rule> = ReadonlyMap<string, Rule & { readonly number: number; readonly since: number }>;
+type IndexedRules<Rule> = ReadonlyMap<
+  string,
+  Rule & { readonly number: number; readonly since: number }
+>;
 
 /**
  * Indexes all machines' operations or conditions by qualified name, and assigns their log codes.
  */
 function indexRules<Rule extends { readonly code: number; readonly since?: number }>(
-  pick: (machine: (typeof machines)[number]) => Readonly<Record<string, Rule>>,
-): Rules<Rule> {
+  getRules: (machine: (typeof machines)[number]) => Readonly<Record<string, Rule>>,
+): IndexedRules<Rule> {
   return new Map(
     machines.flatMap(machine =>
-      Object.entries(pick(machine)).map(([name, rule]) => {
-        const number = rulesPerMachine * machine.code + rule.code;
-        return [`${machine.name}.${name}`, { number, ...rule, since: rule.since ?? machine.since }];
+      Object.entries(getRules(machine)).map(([name, rule]) => {
+        const logCode = codesPerMachine * machine.code + rule.code;
+        return [
+          `${machine.name}.${name}`,
+          { number: logCode, ...rule, since: rule.since ?? machine.since },
+        ];
       }),
     ),
   );
@@ -124,7 +130,7 @@ export const transactionResultVariants: Record<TransactionResult['type'], Varian
 };
 
 /** Returns the feature level that a server needs to apply the transaction. */
-export function requiredLevel({ compare, success, failure }: Transaction): number {
+export function requiredFeatureLevel({ compare, success, failure }: Transaction): number {
   let level = 0;
   for (const { on } of compare as readonly { readonly on: string }[])
     level = Math.max(level, getRule(conditionRules, on).since);
@@ -136,7 +142,7 @@ export function requiredLevel({ compare, success, failure }: Transaction): numbe
 }
 
 /** The highest feature level that this version supports. */
-export const supportedLevel = Math.max(
+export const supportedFeatureLevel = Math.max(
   quotaLevel,
   ...machines.map(({ since }) => since),
   ...[...operationRules.values(), ...conditionRules.values()].map(({ since }) => since),
@@ -186,8 +192,9 @@ export function transact(
   // Index of the current operation. Undefined while the conditions are evaluated.
   let operationIndex: number | undefined;
   try {
-    draft.succeeded = compare.length === 0 || compare.every(condition => holds(draft, condition));
-    const answers = (draft.succeeded ? success : failure).map((operation, index) => {
+    draft.succeeded =
+      compare.length === 0 || compare.every(condition => conditionHolds(draft, condition));
+    const results = (draft.succeeded ? success : failure).map((operation, index) => {
       operationIndex = index;
       hooks?.before(draft, operation, index);
       const result = applyOperation(draft, operation);
@@ -195,7 +202,7 @@ export function transact(
       return result;
     });
     draft.checkQuota();
-    return { type: 'done', succeeded: draft.succeeded, answers };
+    return { type: 'done', succeeded: draft.succeeded, answers: results };
   } catch (error) {
     if (!(error instanceof Aborted)) throw error;
     draft.abort();
@@ -203,7 +210,7 @@ export function transact(
   }
 }
 
-const holds = (draft: Draft, condition: Condition): boolean =>
+const conditionHolds = (draft: Draft, condition: Condition): boolean =>
   getRule(conditionRules, (condition as { on: string }).on).holds(draft, condition);
 
 /**

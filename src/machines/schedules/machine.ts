@@ -5,7 +5,7 @@ import type { Draft, Slot, States } from '../contract/draft.ts';
 import { machine, noLeases, noTimers, operation, persisted, query } from '../contract/machine.ts';
 import { type Action, needs, type Permission } from '../contract/permission.ts';
 import { addJob } from '../jobs/add.ts';
-import { isTerminal, queueName } from '../jobs/job.ts';
+import { isTerminal, queueNameCodec } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { scheduleWeigher } from './memory.ts';
 import {
@@ -13,7 +13,7 @@ import {
   runHistoryMax,
   type ScheduleRecord,
   scheduleFields,
-  scheduleId,
+  scheduleIdCodec,
   scheduleRecordCodec,
 } from './schedule.ts';
 
@@ -38,9 +38,9 @@ const needsSchedule = (action: Action<'queues'>, id: string, states: States): Pe
     (states[schedulesSlot.name] as SchedulesState).schedules.get(id)?.queue,
   );
 
-const put = operation({
+const putSchedule = operation({
   code: 1,
-  input: { id: scheduleId, ...scheduleFields },
+  input: { id: scheduleIdCodec, ...scheduleFields },
   output: { isNew: flag },
   permission: ({ id, queue }, states) =>
     needs.all([
@@ -52,18 +52,30 @@ const put = operation({
     const { id, timing, queue, type, group, payload, priority } = input;
     const { ttlMs, rules, missed, overlap } = input;
     const { schedules } = draft.get(schedulesSlot);
-    const existing = schedules.get(id);
-    draft.require(existing !== undefined || schedules.size < schedulesMax, 'tooManySchedules');
-    const { fires = [] } = existing ?? {};
+    const existingSchedule = schedules.get(id);
+    draft.require(
+      existingSchedule !== undefined || schedules.size < schedulesMax,
+      'tooManySchedules',
+    );
+    const { fires: runs = [] } = existingSchedule ?? {};
     const job = { queue, type, group, payload, priority, ttlMs, rules };
     // If the cron pattern or interval changed, the schedule starts now and fires no past
     // occurrences. Otherwise it keeps its progress, so an application can register its schedules at
     // every startup without resetting them.
-    const isSameTiming = existing !== undefined && isSameRecurrence(existing.timing, timing);
-    const throughMs = isSameTiming ? existing.throughMs : draft.at.wallMs;
-    const scheduled = { id, timing, ...job, missed, overlap, throughMs, fires };
-    draft.set(schedulesSlot, { schedules: schedules.with(id, scheduled) });
-    return { isNew: existing === undefined };
+    const isSameTiming =
+      existingSchedule !== undefined && isSameRecurrence(existingSchedule.timing, timing);
+    const processedThroughMs = isSameTiming ? existingSchedule.throughMs : draft.at.wallMs;
+    const schedule = {
+      id,
+      timing,
+      ...job,
+      missed,
+      overlap,
+      throughMs: processedThroughMs,
+      fires: runs,
+    };
+    draft.set(schedulesSlot, { schedules: schedules.with(id, schedule) });
+    return { isNew: existingSchedule === undefined };
   },
   text: ({ id, queue, type }) =>
     `SCHEDULE ${quoteToken(id)} ${quoteToken(queue)} ${quoteToken(type)}`,
@@ -74,9 +86,9 @@ const isSameRecurrence = (a: Recurrence, b: Recurrence): boolean =>
     ? b.type === 'every' && b.everyMs === a.everyMs
     : b.type === 'cron' && b.pattern === a.pattern && b.timezone === a.timezone;
 
-const remove = operation({
+const removeSchedule = operation({
   code: 2,
-  input: { id: scheduleId },
+  input: { id: scheduleIdCodec },
   output: { wasThere: flag },
   permission: ({ id }, states) => needsSchedule('manage', id, states),
   apply: (draft, { id }) => {
@@ -94,51 +106,55 @@ const remove = operation({
 const fire = operation({
   code: 3,
   input: {
-    id: scheduleId,
+    id: scheduleIdCodec,
     slotsMs: list(count(), { max: occurrencesPerFireMax }),
     throughMs: count(),
   },
   output: { jobs: count() },
   permission: needs.server,
-  apply: (draft, { id, slotsMs, throughMs }) => {
+  apply: (draft, { id, slotsMs: occurrencesMs, throughMs: processedThroughMs }) => {
     const { schedules } = draft.get(schedulesSlot);
-    const existing = schedules.get(id);
-    if (existing === undefined || throughMs <= existing.throughMs) return { jobs: 0 };
-    const dueSlotsMs = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);
-    let { fires } = existing;
-    for (const slotMs of dueSlotsMs) {
-      const job = mayRun(draft, { ...existing, fires })
-        ? addScheduledJob(draft, existing)
+    const existingSchedule = schedules.get(id);
+    if (existingSchedule === undefined || processedThroughMs <= existingSchedule.throughMs)
+      return { jobs: 0 };
+    const dueTimesMs = occurrencesMs.filter(
+      scheduledAtMs =>
+        scheduledAtMs > existingSchedule.throughMs && scheduledAtMs <= processedThroughMs,
+    );
+    let { fires: runs } = existingSchedule;
+    for (const scheduledAtMs of dueTimesMs) {
+      const job = mayRun(draft, { ...existingSchedule, fires: runs })
+        ? addScheduledJob(draft, existingSchedule)
         : undefined;
-      fires = appendRun(fires, { slotMs, job });
+      runs = appendRun(runs, { slotMs: scheduledAtMs, job });
     }
-    const scheduled = { ...existing, throughMs, fires };
-    draft.set(schedulesSlot, { schedules: schedules.with(id, scheduled) });
-    return { jobs: dueSlotsMs.length };
+    const schedule = { ...existingSchedule, throughMs: processedThroughMs, fires: runs };
+    draft.set(schedulesSlot, { schedules: schedules.with(id, schedule) });
+    return { jobs: dueTimesMs.length };
   },
-  text: ({ id, slotsMs }) => `FIRE ${quoteToken(id)} ${slotsMs.join(' ')}`,
+  text: ({ id, slotsMs: occurrencesMs }) => `FIRE ${quoteToken(id)} ${occurrencesMs.join(' ')}`,
 });
 
 /** Appends to the bounded run history. The last run that created a job is always retained. */
 function appendRun(
-  fires: ScheduleRecord['fires'],
+  runs: ScheduleRecord['fires'],
   fire: ScheduleRecord['fires'][number],
 ): ScheduleRecord['fires'] {
-  const allFires = [...fires, fire];
-  if (allFires.length <= runHistoryMax) return allFires;
-  const isNeeded = allFires.findLastIndex(({ job }) => job !== undefined) === 0;
-  return allFires.toSpliced(isNeeded ? 1 : 0, 1);
+  const allRuns = [...runs, fire];
+  if (allRuns.length <= runHistoryMax) return allRuns;
+  const mustKeepOldest = allRuns.findLastIndex(({ job }) => job !== undefined) === 0;
+  return allRuns.toSpliced(mustKeepOldest ? 1 : 0, 1);
 }
 
-function mayRun(draft: Draft, { overlap, fires }: ScheduleRecord): boolean {
+function mayRun(draft: Draft, { overlap, fires: runs }: ScheduleRecord): boolean {
   if (overlap === 'allow') return true;
-  const lastFire = fires.findLast(({ job }) => job !== undefined);
-  const job = draft.get(jobsSlot).table.get(lastFire?.job ?? 0);
+  const lastRun = runs.findLast(({ job }) => job !== undefined);
+  const job = draft.get(jobsSlot).table.get(lastRun?.job ?? 0);
   return job === undefined || isTerminal(job);
 }
 
-const addScheduledJob = (draft: Draft, scheduled: ScheduleRecord): number => {
-  const { queue, type, group, payload, priority, ttlMs, rules } = scheduled;
+const addScheduledJob = (draft: Draft, schedule: ScheduleRecord): number => {
+  const { queue, type, group, payload, priority, ttlMs, rules } = schedule;
   const jobTiming = { delayMs: 0, startsAtMs: 0, ttlMs, after: undefined };
   return addJob(draft, {
     name: undefined,
@@ -152,19 +168,19 @@ const addScheduledJob = (draft: Draft, scheduled: ScheduleRecord): number => {
   });
 };
 
-const pageMax = 1000;
+const pageMaxSchedules = 1000;
 
 /** Lists schedules in ID order, starting at `start`. */
 const listSchedules = query({
-  input: { start: optional(scheduleId), limit: count({ min: 1, max: pageMax }) },
-  output: { schedules: list(scheduleRecordCodec), next: optional(scheduleId), count: count() },
+  input: { start: optional(scheduleIdCodec), limit: count({ min: 1, max: pageMaxSchedules }) },
+  output: { schedules: list(scheduleRecordCodec), next: optional(scheduleIdCodec), count: count() },
   permission: () => needs.queue('read', ''),
   execute: ({ schedules }: SchedulesState, { start, limit }) => {
     const pageRecords: ScheduleRecord[] = [];
-    for (const [id, scheduled] of schedules.entries(start)) {
+    for (const [id, schedule] of schedules.entries(start)) {
       if (pageRecords.length === limit)
         return { schedules: pageRecords, next: id, count: schedules.size };
-      pageRecords.push(scheduled);
+      pageRecords.push(schedule);
     }
     return { schedules: pageRecords, next: undefined, count: schedules.size };
   },
@@ -172,7 +188,7 @@ const listSchedules = query({
 
 /** Like `list`, for the schedules of one queue. */
 const inQueue = query({
-  input: { queue: queueName, ...listSchedules.input },
+  input: { queue: queueNameCodec, ...listSchedules.input },
   output: listSchedules.output,
   permission: ({ queue }) => needs.queue('read', queue),
   execute: ({ schedules }: SchedulesState, { queue, start = '', limit }) => {
@@ -182,8 +198,8 @@ const inQueue = query({
   },
 });
 
-const get = query({
-  input: { id: scheduleId },
+const getScheduleQuery = query({
+  input: { id: scheduleIdCodec },
   output: { found: optional(scheduleRecordCodec) },
   permission: ({ id }, states) => needsSchedule('read', id, states),
   execute: ({ schedules }: SchedulesState, { id }) => ({ found: schedules.get(id) }),
@@ -193,9 +209,9 @@ const get = query({
 export const schedules = machine(schedulesSlot, {
   code: 5,
   since: 2,
-  operations: { put, remove, fire },
+  operations: { put: putSchedule, remove: removeSchedule, fire },
   conditions: {},
-  queries: { list: listSchedules, inQueue, get },
+  queries: { list: listSchedules, inQueue, get: getScheduleQuery },
   // Only the leader evaluates cron patterns, because time zone data may differ between servers.
   due: noTimers,
   leaseEnded: noLeases,
@@ -204,7 +220,9 @@ export const schedules = machine(schedulesSlot, {
       row: fields({ scheduled: scheduleRecordCodec }),
       capture: (schedules: PersistentMap<ScheduleRecord>) => toRows(schedules),
       restore: rows =>
-        PersistentMap.fromSorted(rows.map(({ scheduled }) => [scheduled.id, scheduled] as const)),
+        PersistentMap.fromSorted(
+          rows.map(({ scheduled: schedule }) => [schedule.id, schedule] as const),
+        ),
     }),
   },
   changes: undefined,
@@ -216,5 +234,5 @@ export const schedules = machine(schedulesSlot, {
 function* toRows(
   schedules: PersistentMap<ScheduleRecord>,
 ): Generator<{ readonly scheduled: ScheduleRecord }> {
-  for (const [, scheduled] of schedules.entries()) yield { scheduled };
+  for (const [, schedule] of schedules.entries()) yield { scheduled: schedule };
 }

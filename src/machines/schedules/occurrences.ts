@@ -11,8 +11,8 @@ export function nextOccurrence(
   return calendar.next(timing.pattern, timing.timezone, atMs);
 }
 
-const firstSpanMs = 60_000;
-const growth = 8;
+const initialWindowMs = 60_000;
+const windowGrowthFactor = 8;
 
 /**
  * Returns the latest `max` occurrences in `(throughMs, nowMs]`. It searches backwards in growing
@@ -20,27 +20,28 @@ const growth = 8;
  */
 export function occurrencesBetween(
   timing: Recurrence,
-  { throughMs, nowMs }: { readonly throughMs: number; readonly nowMs: number },
-  max: number,
+  { throughMs: processedThroughMs, nowMs }: { readonly throughMs: number; readonly nowMs: number },
+  occurrencesMax: number,
   calendar: Calendar,
 ): number[] {
   if (timing.type === 'every') {
     const { everyMs } = timing;
-    const count = Math.max(0, Math.floor((nowMs - throughMs) / everyMs));
-    const resultCount = Math.min(count, max);
+    const count = Math.max(0, Math.floor((nowMs - processedThroughMs) / everyMs));
+    const resultCount = Math.min(count, occurrencesMax);
     return Array.from(
       { length: resultCount },
-      (_, n) => throughMs + (count - resultCount + n + 1) * everyMs,
+      (_, n) => processedThroughMs + (count - resultCount + n + 1) * everyMs,
     );
   }
-  for (let spanMs = firstSpanMs; ; spanMs *= growth) {
+  for (let windowMs = initialWindowMs; ; windowMs *= windowGrowthFactor) {
     const timesMs: number[] = [];
-    const fromMs = Math.max(throughMs, nowMs - spanMs);
+    const fromMs = Math.max(processedThroughMs, nowMs - windowMs);
     for (let atMs: number | undefined = fromMs; ; ) {
       atMs = nextOccurrence(timing, atMs, calendar);
       if (atMs === undefined || atMs > nowMs) break;
       timesMs.push(atMs);
     }
-    if (timesMs.length >= max || fromMs === throughMs) return timesMs.slice(-max);
+    if (timesMs.length >= occurrencesMax || fromMs === processedThroughMs)
+      return timesMs.slice(-occurrencesMax);
   }
 }

@@ -14,11 +14,11 @@ import {
   nameMaxBytes,
   payloadMaxBytes,
   priorityMax,
-  queueName,
+  queueNameCodec,
   ruleOverridesCodec,
 } from '../jobs/job.ts';
 
-export const scheduleId = text({ min: 1, max: nameMaxBytes });
+export const scheduleIdCodec = text({ min: 1, max: nameMaxBytes });
 
 /** When a schedule fires, by the leader's wall clock. */
 export type Recurrence =
@@ -40,8 +40,8 @@ const timingCodec = oneOf<Recurrence>('type', {
 /** A schedule's definition: its timing and the job to create. */
 export const scheduleFields = {
   timing: timingCodec,
-  queue: queueName,
-  type: queueName,
+  queue: queueNameCodec,
+  type: queueNameCodec,
   group: text({ max: nameMaxBytes }),
   payload: byteString({ min: 1, max: payloadMaxBytes }),
   priority: optional(count({ max: priorityMax })),
@@ -62,7 +62,7 @@ export const scheduleRunCodec = fields({
 });
 
 export const scheduleRecordCodec = fields({
-  id: scheduleId,
+  id: scheduleIdCodec,
   ...scheduleFields,
   /** Occurrences up to this time are processed, so none fires twice after a leader change. */
   throughMs: count(),

@@ -17,7 +17,14 @@ import { isTerminating, messageMaxBytes } from './instance.ts';
 import { resetFailures } from './lifecycle.ts';
 import { requirePortsAvailable } from './published-ports.ts';
 import { type Deployment, type Plan, servicesSlot, sourceMaxBytes } from './state.ts';
-import { nodeName, replicasMax, serviceName, type Unit, unitCodec, unitsMax } from './unit.ts';
+import {
+  nodeNameCodec,
+  replicasMax,
+  serviceNameCodec,
+  type Unit,
+  unitCodec,
+  unitsPerDeploymentMax,
+} from './unit.ts';
 import { changeFleet } from './update.ts';
 
 const deploymentsMax = 1000;
@@ -28,10 +35,10 @@ export const requester = text({ max: 100 });
 /** The placement of a deployment's first 100 instances. */
 const placementsCodec = list(
   fields({
-    unit: serviceName,
-    instance: serviceName,
+    unit: serviceNameCodec,
+    instance: serviceNameCodec,
     /** Undefined if the instance is pending; `message` gives the reason. */
-    node: optional(nodeName),
+    node: optional(nodeNameCodec),
     /** The node's load level at the time of placement. */
     level: count(),
     message: byteString({ max: messageMaxBytes }),
@@ -41,19 +48,19 @@ const placementsCodec = list(
 
 function listPlacements(draft: Draft, name: string): ValueOf<typeof placementsCodec> {
   const { instances, nodes } = draft.get(servicesSlot);
-  const found: ValueOf<typeof placementsCodec>[number][] = [];
+  const placements: ValueOf<typeof placementsCodec>[number][] = [];
   for (const [id, { deployment, unit, node, message, state }] of instances.entries()) {
-    if (deployment !== name || isTerminating({ state }) || found.length === 100) continue;
+    if (deployment !== name || isTerminating({ state }) || placements.length === 100) continue;
     const level = nodes.get(node ?? '')?.standing?.level ?? 0;
-    found.push({ unit, instance: id, node, level, message });
+    placements.push({ unit, instance: id, node, level, message });
   }
-  return found;
+  return placements;
 }
 
 /** The desired state of a deployment. */
 export const deploymentSpecFields = {
-  name: serviceName,
-  units: list(unitCodec, { max: unitsMax }),
+  name: serviceNameCodec,
+  units: list(unitCodec, { max: unitsPerDeploymentMax }),
   source: byteString({ max: sourceMaxBytes }),
   by: requester,
 };
@@ -72,38 +79,46 @@ export function applyDeployment(
   fleet: Fleet,
   { name, units, source, by: requester }: DeploymentSpec,
 ): boolean {
-  const existing = fleet.deployment(name);
+  const existingDeployment = fleet.deployment(name);
   if (new Set(units.map(unit => unit.name)).size < units.length) throw new Aborted('doubleUnit');
   const otherDeployments = fleet.deployments().filter(other => other.name !== name);
   if (otherDeployments.length >= deploymentsMax) throw new Aborted('tooManyDeployments');
   requirePortsAvailable(fleet, name, units);
   for (const { driver } of units) requireDriver(fleet, driver);
   // Also reuse versions from the previous plan: on a rollback, its instances may still be running.
-  const knownUnits = [existing?.plan, existing?.before].flatMap(plan => plan?.units ?? []);
+  const existingUnits = [existingDeployment?.plan, existingDeployment?.before].flatMap(
+    plan => plan?.units ?? [],
+  );
   const plan: Plan = {
     source,
     units: units.map(unit => {
-      const matchingUnit = knownUnits.find(other => isSameUnitSpec(other.unit, unit));
+      const matchingUnit = existingUnits.find(other => isSameUnitSpec(other.unit, unit));
       return { unit, version: matchingUnit?.version ?? fleet.nextToken() };
     }),
   };
   enforceInstanceLimit(fleet, name, plan);
-  if (existing !== undefined && isSamePlan(existing.plan, plan)) return false;
+  if (existingDeployment !== undefined && isSamePlan(existingDeployment.plan, plan)) return false;
   const changedAtMs = fleet.at.wallMs;
-  fleet.setDeployment(name, { name, plan, before: existing?.plan, by: requester, changedAtMs });
+  fleet.setDeployment(name, {
+    name,
+    plan,
+    before: existingDeployment?.plan,
+    by: requester,
+    changedAtMs,
+  });
   resetFailures(fleet, ({ deployment }) => deployment === name);
   return true;
 }
 
 /** Aborts if every agent has reported its drivers and none supports this one. */
 function requireDriver(fleet: Fleet, driver: string): void {
-  const statuses = fleet
+  const nodeStatuses = fleet
     .nodes()
     .flatMap(({ standing }) => (standing === undefined ? [] : standing));
   const haveAllReported =
-    statuses.length > 0 && statuses.every(({ drivers }) => drivers.length > 0);
-  if (!haveAllReported || statuses.some(({ drivers }) => drivers.includes(driver))) return;
-  const notes = statuses.flatMap(({ driverNotes }) => driverNotes);
+    nodeStatuses.length > 0 && nodeStatuses.every(({ drivers }) => drivers.length > 0);
+  if (!haveAllReported || nodeStatuses.some(({ drivers }) => drivers.includes(driver))) return;
+  const notes = nodeStatuses.flatMap(({ driverNotes }) => driverNotes);
   const { note = '' } = notes.find(entry => entry.driver === driver) ?? {};
   throw new Aborted(`noDriver ${driver} ${note}`.trimEnd());
 }
@@ -112,8 +127,8 @@ function requireDriver(fleet: Fleet, driver: string): void {
 function enforceInstanceLimit(fleet: Fleet, name: string, plan: Plan): void {
   const otherDeployments = fleet.deployments().filter(other => other.name !== name);
   const plans = [...otherDeployments.map(other => other.plan), plan];
-  const count = plans.reduce((sum, entry) => sum + countReplicas(entry), 0);
-  if (count > instancesMax) throw new Aborted('tooManyInstances');
+  const replicaCount = plans.reduce((sum, entry) => sum + countReplicas(entry), 0);
+  if (replicaCount > instancesMax) throw new Aborted('tooManyInstances');
 }
 
 const countReplicas = ({ units }: Plan): number =>
@@ -121,15 +136,15 @@ const countReplicas = ({ units }: Plan): number =>
 
 /** Whether two units (groups of co-located services) are equal apart from their replica count. */
 function isSameUnitSpec(unit: Unit, other: Unit): boolean {
-  const normalized = { ...other, replicas: unit.replicas };
-  return encode(unitCodec, unit).equals(encode(unitCodec, normalized));
+  const otherWithSameReplicas = { ...other, replicas: unit.replicas };
+  return encode(unitCodec, unit).equals(encode(unitCodec, otherWithSameReplicas));
 }
 
 const isSamePlan = (plan: Plan, other: Plan): boolean =>
   plan.units.length === other.units.length &&
   plan.units.every(({ unit, version }, index) => {
-    const counterpart = other.units[index];
-    return counterpart?.version === version && counterpart.unit.replicas === unit.replicas;
+    const otherUnit = other.units[index];
+    return otherUnit?.version === version && otherUnit.unit.replicas === unit.replicas;
   });
 
 export const deploy = operation({
@@ -147,24 +162,24 @@ export const deploy = operation({
 });
 
 /** Removes a deployment and stops its instances. */
-export const remove = operation({
+export const removeDeployment = operation({
   code: 2,
-  input: { name: serviceName, by: requester },
+  input: { name: serviceNameCodec, by: requester },
   output: { wasThere: flag },
   permission: needs.deployServices,
   isAudited: true,
   apply: (draft, { name }) => {
-    const wasThere = draft.get(servicesSlot).deployments.has(name);
-    if (wasThere) changeFleet(draft, fleet => fleet.setDeployment(name, undefined));
-    return { wasThere };
+    const didExist = draft.get(servicesSlot).deployments.has(name);
+    if (didExist) changeFleet(draft, fleet => fleet.setDeployment(name, undefined));
+    return { wasThere: didExist };
   },
   text: ({ name, by: requestedBy }) => `UNDEPLOY ${quoteToken(name)} BY ${quoteToken(requestedBy)}`,
 });
 
 function requireDeployment(fleet: Fleet, name: string): Deployment {
-  const existing = fleet.deployment(name);
-  if (existing === undefined) throw new Aborted('deploymentNotFound');
-  return existing;
+  const existingDeployment = fleet.deployment(name);
+  if (existingDeployment === undefined) throw new Aborted('deploymentNotFound');
+  return existingDeployment;
 }
 
 /**
@@ -177,7 +192,7 @@ function changeUnits(
   change: (fleet: Fleet, unit: Plan['units'][number]) => Plan['units'][number],
 ): void {
   changeFleet(draft, fleet => {
-    const { plan, before } = requireDeployment(fleet, name);
+    const { plan, before: previousPlan } = requireDeployment(fleet, name);
     const isSelected = ({ services }: Unit): boolean =>
       service === undefined || services.includes(service);
     if (!plan.units.some(({ unit }) => isSelected(unit))) throw new Aborted('serviceNotFound');
@@ -190,18 +205,18 @@ function changeUnits(
     );
     const changedAtMs = fleet.at.wallMs;
     fleet.setDeployment(name, {
-      ...{ name, before: isRescaled ? plan : before, by: requestedBy, changedAtMs },
+      ...{ name, before: isRescaled ? plan : previousPlan, by: requestedBy, changedAtMs },
       plan: updatedPlan,
     });
     resetFailures(fleet, ({ deployment }) => deployment === name);
   });
 }
 
-const scale = operation({
+const scaleOperation = operation({
   code: 3,
   input: {
-    name: serviceName,
-    service: serviceName,
+    name: serviceNameCodec,
+    service: serviceNameCodec,
     replicas: count({ max: replicasMax }),
     by: requester,
   },
@@ -221,9 +236,9 @@ const scale = operation({
 });
 
 /** Performs a rolling restart by assigning a new version, which replaces the instances. */
-const restart = operation({
+const restartOperation = operation({
   code: 4,
-  input: { name: serviceName, service: optional(serviceName), by: requester },
+  input: { name: serviceNameCodec, service: optional(serviceNameCodec), by: requester },
   output: {},
   permission: needs.deployServices,
   isAudited: true,
@@ -238,18 +253,18 @@ const restart = operation({
 /** Swaps the current and previous plans, so a second rollback undoes the first. */
 const rollBack = operation({
   code: 5,
-  input: { name: serviceName, by: requester },
+  input: { name: serviceNameCodec, by: requester },
   output: { placed: placementsCodec },
   permission: needs.deployServices,
   isAudited: true,
   apply: (draft, { name, by: requestedBy }) => {
     changeFleet(draft, fleet => {
-      const { before } = requireDeployment(fleet, name);
-      if (before === undefined) throw new Aborted('nothingBefore');
+      const { before: previousPlan } = requireDeployment(fleet, name);
+      if (previousPlan === undefined) throw new Aborted('nothingBefore');
       applyDeployment(fleet, {
         name,
-        units: before.units.map(({ unit }) => unit),
-        source: before.source,
+        units: previousPlan.units.map(({ unit }) => unit),
+        source: previousPlan.source,
         by: requestedBy,
       });
     });
@@ -258,4 +273,10 @@ const rollBack = operation({
   text: ({ name, by: requestedBy }) => `ROLLBACK ${quoteToken(name)} BY ${quoteToken(requestedBy)}`,
 });
 
-export const deploymentOperations = { deploy, remove, scale, restart, rollBack };
+export const deploymentOperations = {
+  deploy,
+  remove: removeDeployment,
+  scale: scaleOperation,
+  restart: restartOperation,
+  rollBack,
+};

@@ -13,10 +13,10 @@ import { decisionCodec, type ServicesState } from './state.ts';
  * Work limit of a dry run: the number of instances examined, summed over all simulated steps. The
  * server's event loop is blocked during the run.
  */
-const visitsMax = 20_000;
+const instanceVisitsMax = 20_000;
 
 /** Simulates a deployment without changing the state, assuming that every instance starts. */
-export const plan = query({
+export const dryRunQuery = query({
   input: deploymentSpecFields,
   output: {
     isChanged: flag,
@@ -28,18 +28,20 @@ export const plan = query({
   },
   permission: needs.deployServices,
   execute: (state: ServicesState, spec, { nowMs, wallMs }: QueryContext) => {
-    let token = Number.MAX_SAFE_INTEGER / 2;
+    let lastToken = Number.MAX_SAFE_INTEGER / 2;
     const fleet = new Fleet(state, { nowMs, wallMs, term: 0 }, () => {
-      token += 1;
-      return token;
+      lastToken += 1;
+      return lastToken;
     });
     try {
       const isChanged = applyDeployment(fleet, spec);
       const instancesBefore = listInstances(fleet, spec.name);
       const isComplete = simulateRollout(fleet, spec.name);
       const replicaKeys = new Set(listInstances(fleet, spec.name).map(replicaKey));
-      const ends = instancesBefore.filter(instance => !replicaKeys.has(replicaKey(instance)));
-      return { isChanged, decisions: fleet.decisions, ends, isWhole: isComplete };
+      const stoppedInstances = instancesBefore.filter(
+        instance => !replicaKeys.has(replicaKey(instance)),
+      );
+      return { isChanged, decisions: fleet.decisions, ends: stoppedInstances, isWhole: isComplete };
     } catch (error) {
       if (error instanceof Aborted) throw new QueryRefused('tooLarge', error.reason);
       throw error;
@@ -56,13 +58,17 @@ const startingStates: readonly InstanceState[] = ['starting', 'running'];
 
 /** Simulates successful starts and stops. Returns whether the rollout finished within the limit. */
 function simulateRollout(fleet: Fleet, name: string): boolean {
-  for (let visits = 0; visits < visitsMax; visits += fleet.instances().length) {
+  for (
+    let instanceVisits = 0;
+    instanceVisits < instanceVisitsMax;
+    instanceVisits += fleet.instances().length
+  ) {
     reconcile(fleet);
-    const inTransition = listInstances(fleet, name).filter(
+    const instancesInTransition = listInstances(fleet, name).filter(
       instance => isTerminating(instance) || startingStates.includes(instance.state),
     );
-    if (inTransition.length === 0) return true;
-    for (const { id } of inTransition) {
+    if (instancesInTransition.length === 0) return true;
+    for (const { id } of instancesInTransition) {
       const instance = fleet.instance(id);
       if (instance === undefined) continue;
       if (isTerminating(instance)) fleet.remove(instance);

@@ -19,9 +19,9 @@ import {
   decisionHistoryMax,
   earliestDueMs,
   leaderHistoryMax,
-  numberKey,
   reasonMaxBytes,
   type ServicesState,
+  toSortableKey,
 } from './state.ts';
 import type { Unit } from './unit.ts';
 
@@ -61,10 +61,10 @@ export class Fleet {
   /** Resource usage per node, computed lazily and then updated incrementally. */
   #usageByNode: Map<string, NodeUsage> | undefined;
   /** Maps an instance ID to its replacement's ID. Computed lazily, then updated incrementally. */
-  #successors: Map<string, string> | undefined;
+  #replacementIds: Map<string, string> | undefined;
   /** IDs of obsolete instances by deployment, computed lazily. See `isObsolete`. */
-  readonly #obsolete = new Map<string, readonly string[]>();
-  #all: readonly Instance[] | undefined;
+  readonly #obsoleteIds = new Map<string, readonly string[]>();
+  #cachedInstances: readonly Instance[] | undefined;
 
   constructor(
     state: ServicesState,
@@ -99,8 +99,11 @@ export class Fleet {
 
   /** Returns all instances in ID order. */
   instances(): readonly Instance[] {
-    this.#all ??= Array.from(this.#state.instances.entries(), ([, instance]) => instance);
-    return this.#all;
+    this.#cachedInstances ??= Array.from(
+      this.#state.instances.entries(),
+      ([, instance]) => instance,
+    );
+    return this.#cachedInstances;
   }
 
   node(name: string): ServiceNode | undefined {
@@ -114,10 +117,10 @@ export class Fleet {
   setDeployment(name: string, deployment: Deployment | undefined): void {
     const { deployments } = this.#state;
     this.touched.add(name);
-    const changed =
+    const updatedDeployments =
       deployment === undefined ? deployments.without(name) : deployments.with(name, deployment);
-    this.#state = { ...this.#state, deployments: changed };
-    this.#obsolete.delete(name);
+    this.#state = { ...this.#state, deployments: updatedDeployments };
+    this.#obsoleteIds.delete(name);
   }
 
   /**
@@ -125,8 +128,8 @@ export class Fleet {
    * Starting a new instance before it stops would run that service twice on the same volume.
    */
   findConflictingInstance({ deployment, unit }: DesiredUnit): Instance | undefined {
-    const all = this.#listObsolete(deployment).map(id => this.instance(id));
-    return all.find(instance => {
+    const obsoleteInstances = this.#listObsolete(deployment).map(id => this.instance(id));
+    return obsoleteInstances.find(instance => {
       if (instance === undefined || !mayBeRunning(instance) || !this.isObsolete(instance))
         return false;
       return instance.services.some(service => unit.services.includes(service));
@@ -134,12 +137,14 @@ export class Fleet {
   }
 
   #listObsolete(name: string): readonly string[] {
-    const existing = this.#obsolete.get(name);
-    if (existing !== undefined) return existing;
-    const members = this.instances().filter(({ deployment }) => deployment === name);
-    const found = members.filter(instance => this.isObsolete(instance)).map(({ id }) => id);
-    this.#obsolete.set(name, found);
-    return found;
+    const cachedIds = this.#obsoleteIds.get(name);
+    if (cachedIds !== undefined) return cachedIds;
+    const deploymentInstances = this.instances().filter(({ deployment }) => deployment === name);
+    const obsoleteIds = deploymentInstances
+      .filter(instance => this.isObsolete(instance))
+      .map(({ id }) => id);
+    this.#obsoleteIds.set(name, obsoleteIds);
+    return obsoleteIds;
   }
 
   /** Whether the deployment no longer has a unit (service group) with this instance's services. */
@@ -176,16 +181,20 @@ export class Fleet {
 
   /** Inserts or updates an instance. */
   set(instance: Instance): void {
-    const before = this.instance(instance.id);
-    const hasStateChanged = before?.state !== instance.state;
-    const changed = hasStateChanged ? { ...instance, changedAtMs: this.at.wallMs } : instance;
+    const previousInstance = this.instance(instance.id);
+    const hasStateChanged = previousInstance?.state !== instance.state;
+    const updatedInstance = hasStateChanged
+      ? { ...instance, changedAtMs: this.at.wallMs }
+      : instance;
     this.touched.add(instance.deployment);
-    this.#adjustUsage(before, -1);
-    this.#adjustUsage(changed, 1);
-    if (before?.replaces !== undefined) this.#successors?.delete(before.replaces);
-    if (changed.replaces !== undefined) this.#successors?.set(changed.replaces, changed.id);
-    const instances = this.#state.instances.with(instance.id, changed);
-    this.#all = undefined;
+    this.#adjustUsage(previousInstance, -1);
+    this.#adjustUsage(updatedInstance, 1);
+    if (previousInstance?.replaces !== undefined)
+      this.#replacementIds?.delete(previousInstance.replaces);
+    if (updatedInstance.replaces !== undefined)
+      this.#replacementIds?.set(updatedInstance.replaces, updatedInstance.id);
+    const instances = this.#state.instances.with(instance.id, updatedInstance);
+    this.#cachedInstances = undefined;
     this.#state = { ...this.#state, instances, changes: this.#state.changes + 1 };
   }
 
@@ -193,9 +202,9 @@ export class Fleet {
   remove(instance: Instance): void {
     this.#adjustUsage(instance, -1);
     this.touched.add(instance.deployment);
-    if (instance.replaces !== undefined) this.#successors?.delete(instance.replaces);
+    if (instance.replaces !== undefined) this.#replacementIds?.delete(instance.replaces);
     const instances = this.#state.instances.without(instance.id);
-    this.#all = undefined;
+    this.#cachedInstances = undefined;
     this.#state = { ...this.#state, instances, changes: this.#state.changes + 1 };
     const successor = this.findSuccessor(instance);
     if (successor !== undefined) this.set({ ...successor, replaces: undefined });
@@ -203,12 +212,12 @@ export class Fleet {
 
   /** Returns the instance that is replacing this one, if any. */
   findSuccessor({ id }: Instance): Instance | undefined {
-    this.#successors ??= new Map(
+    this.#replacementIds ??= new Map(
       this.instances().flatMap(instance =>
         instance.replaces === undefined ? [] : [[instance.replaces, instance.id]],
       ),
     );
-    return this.instance(this.#successors.get(id) ?? '');
+    return this.instance(this.#replacementIds.get(id) ?? '');
   }
 
   /** Creates a pending instance for one replica, without storing or placing it. */
@@ -239,47 +248,53 @@ export class Fleet {
 
   /** Scores the nodes for a replica without placing it. */
   scoreNodes(
-    desired: DesiredUnit,
+    desiredUnit: DesiredUnit,
     replica: number,
     { after, ...hints }: PlacementHints = {},
   ): PlacementResult {
     this.#getUsage();
     this.#adjustUsage(after, -1);
-    const found = this.#scoreWithHints(desired, replica, hints);
+    const placement = this.#scoreWithHints(desiredUnit, replica, hints);
     this.#adjustUsage(after, 1);
-    return found;
+    return placement;
   }
 
   #scoreWithHints(
-    desired: DesiredUnit,
+    desiredUnit: DesiredUnit,
     replica: number,
     { prefers, avoids, only, excludes }: Omit<PlacementHints, 'after'>,
   ): PlacementResult {
-    if (only !== undefined) return this.#scoreCandidates(desired, replica, node => node === only);
+    if (only !== undefined)
+      return this.#scoreCandidates(desiredUnit, replica, node => node === only);
     if (excludes !== undefined)
-      return this.#scoreCandidates(desired, replica, node => node !== excludes);
+      return this.#scoreCandidates(desiredUnit, replica, node => node !== excludes);
     if (prefers !== undefined || avoids !== undefined) {
       const isPreferred = (node: string): boolean => node === prefers || avoids !== undefined;
-      const found = this.#scoreCandidates(
-        desired,
+      const placement = this.#scoreCandidates(
+        desiredUnit,
         replica,
         node => isPreferred(node) && node !== avoids,
       );
-      if (found.best !== undefined) return found;
+      if (placement.best !== undefined) return placement;
     }
-    return this.#scoreCandidates(desired, replica, () => true);
+    return this.#scoreCandidates(desiredUnit, replica, () => true);
   }
 
   /** Assigns an idle instance to the best node, or leaves it pending with the reason. */
-  place(desired: DesiredUnit, instance: Instance, why: string, hints: PlacementHints = {}): void {
-    const conflicting = this.findConflictingInstance(desired);
-    const { scores, best } =
-      conflicting === undefined
-        ? this.scoreNodes(desired, instance.replica, hints)
+  place(
+    desiredUnit: DesiredUnit,
+    instance: Instance,
+    reason: string,
+    hints: PlacementHints = {},
+  ): void {
+    const conflictingInstance = this.findConflictingInstance(desiredUnit);
+    const { scores, best: bestNode } =
+      conflictingInstance === undefined
+        ? this.scoreNodes(desiredUnit, instance.replica, hints)
         : { scores: [], best: undefined };
     const { id, message, comesFrom, starts } = instance;
-    const from = instance.node ?? this.instance(instance.replaces ?? '')?.node ?? comesFrom;
-    const { version, unit } = desired;
+    const sourceNode = instance.node ?? this.instance(instance.replaces ?? '')?.node ?? comesFrom;
+    const { version, unit } = desiredUnit;
     const { needs, services } = unit;
     const idleInstance = {
       ...instance,
@@ -289,23 +304,26 @@ export class Fleet {
       addresses: [],
       comesFrom: undefined,
     };
-    if (best === undefined) {
-      const reasons =
-        conflicting === undefined ? encodeMessage(formatRejections(scores)) : conflictMessage;
+    if (bestNode === undefined) {
+      const pendingMessage =
+        conflictingInstance === undefined
+          ? encodeMessage(formatRejections(scores))
+          : conflictMessage;
       // Prefer the conflicting instance's node, which holds the volume.
       const followsVolume = unit.order === 'stopFirst' && instance.prefers === undefined;
-      const prefers = followsVolume ? conflicting?.node : instance.prefers;
-      const isAlreadyRecorded = this.instance(id)?.state === 'pending' && message === reasons;
+      const prefers = followsVolume ? conflictingInstance?.node : instance.prefers;
+      const isAlreadyRecorded =
+        this.instance(id)?.state === 'pending' && message === pendingMessage;
       if (isAlreadyRecorded && instance.version === version) return;
       const pendingInstance = {
         ...idleInstance,
         node: undefined,
         prefers,
         dueAtMs: 0,
-        message: reasons,
+        message: pendingMessage,
       };
       this.set({ ...pendingInstance, state: 'pending' });
-      this.recordDecision(instance, { from, to: undefined, why, scores });
+      this.recordDecision(instance, { from: sourceNode, to: undefined, why: reason, scores });
       return;
     }
     const epoch = this.#nextToken();
@@ -315,13 +333,13 @@ export class Fleet {
     const retainedMessage = instance.state === 'pending' ? encodeUtf8('') : message;
     const placedInstance = {
       ...idleInstance,
-      node: best,
+      node: bestNode,
       epoch,
       message: retainedMessage,
       starts: starts + 1,
     };
     this.set({ ...placedInstance, state: 'starting', dueAtMs });
-    this.recordDecision(instance, { from, to: best, why, scores });
+    this.recordDecision(instance, { from: sourceNode, to: bestNode, why: reason, scores });
   }
 
   /** Records a placement decision in the bounded history. */
@@ -329,12 +347,12 @@ export class Fleet {
     { deployment, unit, id }: Instance,
     details: Pick<Decision, 'from' | 'to' | 'why' | 'scores'>,
   ): void {
-    const number = this.#state.decided + 1;
+    const decisionNumber = this.#state.decided + 1;
     const { wallMs: atMs, term } = this.at;
-    const why = truncateUtf8(details.why, reasonMaxBytes);
+    const reason = truncateUtf8(details.why, reasonMaxBytes);
     const { driver = '-' } = this.plannedFor({ deployment, unit })?.unit ?? {};
     const decision = {
-      number,
+      number: decisionNumber,
       atMs,
       term,
       deployment,
@@ -342,14 +360,14 @@ export class Fleet {
       driver,
       instance: id,
       ...details,
-      why,
+      why: reason,
     };
     this.decisions.push(decision);
-    const all = this.#state.decisions.with(numberKey(number), decision);
+    const decisionHistory = this.#state.decisions.with(toSortableKey(decisionNumber), decision);
     this.#state = {
       ...this.#state,
-      decisions: trimOldest(all, decisionHistoryMax),
-      decided: number,
+      decisions: trimOldest(decisionHistory, decisionHistoryMax),
+      decided: decisionNumber,
     };
   }
 
@@ -365,19 +383,19 @@ export class Fleet {
   /** Records the leader of the current term. */
   setLeader(node: string): void {
     const { term } = this.at;
-    if (this.#state.leaders.has(numberKey(term))) return;
-    const leaders = this.#state.leaders.with(numberKey(term), { term, node });
+    if (this.#state.leaders.has(toSortableKey(term))) return;
+    const leaders = this.#state.leaders.with(toSortableKey(term), { term, node });
     this.#state = { ...this.#state, leaders: trimOldest(leaders, leaderHistoryMax) };
   }
 
   #scoreCandidates(
-    desired: DesiredUnit,
+    desiredUnit: DesiredUnit,
     replica: number,
     isCandidate: (node: string) => boolean,
   ): PlacementResult {
     const usageByNode = this.#getUsage();
     const getUsage = (node: string): NodeUsage => usageByNode.get(node) ?? emptyUsage();
-    const request = { ...desired, replica, isCandidate };
+    const request = { ...desiredUnit, replica, isCandidate };
     return scoreNodes(this.nodes(), getUsage, request, this.policy.weights);
   }
 
@@ -392,17 +410,17 @@ export class Fleet {
   #adjustUsage(instance: Instance | undefined, sign: 1 | -1): void {
     if (instance?.node === undefined || !mayBeRunning(instance)) return;
     const node = this.node(instance.node);
-    const counts = this.#usageByNode?.get(instance.node);
-    if (node !== undefined && counts !== undefined) adjustUsage(counts, instance, node, sign);
+    const nodeUsage = this.#usageByNode?.get(instance.node);
+    if (node !== undefined && nodeUsage !== undefined) adjustUsage(nodeUsage, instance, node, sign);
   }
 }
 
 const conflictMessage = encodeUtf8('what ran its services before has to end first');
 
 /** Drops the oldest entry if the map has more than `max` entries. */
-function trimOldest<Value extends object>(all: PersistentMap<Value>, max: number) {
-  const [[oldest] = ['']] = all.size > max ? all.entries() : [];
-  return all.without(oldest);
+function trimOldest<Value extends object>(history: PersistentMap<Value>, max: number) {
+  const [[oldestKey] = ['']] = history.size > max ? history.entries() : [];
+  return history.without(oldestKey);
 }
 
 /** Encodes an instance message, truncated to the size limit. */
@@ -412,7 +430,7 @@ export const encodeMessage = (text: string) => encodeUtf8(truncateUtf8(text, mes
 export const formatRejections = (scores: readonly NodeScore[]): string =>
   scores.length === 0
     ? 'no server runs services'
-    : scores.map(({ node, why }) => `${node}: ${why}`).join('; ');
+    : scores.map(({ node, why: reason }) => `${node}: ${reason}`).join('; ');
 
 export const desiredUnitKey = ({ deployment, unit }: DesiredUnit): string =>
   unitKey({ deployment, unit: unit.name });

@@ -16,16 +16,16 @@ const nouns =
   'mill mint moss oak olive onyx orchard otter owl pebble pepper pine plum pond poplar prairie ' +
   'quarry quartz raven reef ridge river robin saddle sail sparrow spruce squirrel stone summit ' +
   'swan thistle tiger tulip valley violet walnut willow wren';
-const words = { adjectives: adjectives.split(' '), nouns: nouns.split(' ') };
+const wordLists = { adjectives: adjectives.split(' '), nouns: nouns.split(' ') };
 
 /** Derives an unused name deterministically from a number. */
-export function generateInstanceName(number: number, isTaken: (name: string) => boolean): string {
-  for (let counter = number; ; counter += 1) {
-    const adjective = words.adjectives[counter % words.adjectives.length];
-    const noun = words.nouns[(counter * 7) % words.nouns.length];
-    const digits = Math.floor(counter / words.adjectives.length) % 10;
+export function generateInstanceName(seed: number, isTaken: (name: string) => boolean): string {
+  for (let counter = seed; ; counter += 1) {
+    const adjective = wordLists.adjectives[counter % wordLists.adjectives.length];
+    const noun = wordLists.nouns[(counter * 7) % wordLists.nouns.length];
+    const suffixDigit = Math.floor(counter / wordLists.adjectives.length) % 10;
     // After 1000 collisions, use the full counter as the suffix to guarantee a free name.
-    const suffix = counter - number < 1000 ? digits : counter;
+    const suffix = counter - seed < 1000 ? suffixDigit : counter;
     const name = `${adjective}-${noun}-${suffix}`;
     if (!isTaken(name)) return name;
   }

@@ -8,7 +8,13 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
-import { nodeName, resourcesCodec, serviceName, type Unit, unitsMax } from './unit.ts';
+import {
+  nodeNameCodec,
+  resourcesCodec,
+  serviceNameCodec,
+  type Unit,
+  unitsPerDeploymentMax,
+} from './unit.ts';
 
 export const messageMaxBytes = 4 * 1024;
 
@@ -42,49 +48,49 @@ export type InstanceState = (typeof instanceStates)[number];
 export const localAddressCodec = text({ min: 1, max: 300 });
 /** The node-local address of a service's port while the instance runs. */
 export const addressCodec = fields({
-  service: serviceName,
+  service: serviceNameCodec,
   port: count({ min: 1, max: 65_535 }),
   address: localAddressCodec,
 });
 export const addressesMax = 1000;
-export const addresses = list(addressCodec, { max: addressesMax });
+export const addressesCodec = list(addressCodec, { max: addressesMax });
 
 export const instanceCodec = fields({
   /** A generated name such as `brave-otter-3`. */
-  id: serviceName,
-  deployment: serviceName,
-  unit: serviceName,
+  id: serviceNameCodec,
+  deployment: serviceNameCodec,
+  unit: serviceNameCodec,
   /** Zero-based index among the replicas of the instance's services. */
   replica: count(),
   /** The version of the specification that the instance runs. */
   version: count(),
   /** The services that the instance runs. A later deployment may group them differently. */
-  services: list(serviceName, { max: unitsMax }),
+  services: list(serviceNameCodec, { max: unitsPerDeploymentMax }),
   state: enumeration(...instanceStates),
   /** Undefined while the instance is not assigned to a node. */
-  node: optional(nodeName),
+  node: optional(nodeNameCodec),
   /** Fencing token that increases with every start. Reports with an older epoch are ignored. */
   epoch: count(),
   needs: resourcesCodec,
   /** The preferred node for placement. */
-  prefers: optional(nodeName),
+  prefers: optional(nodeNameCodec),
   /**
    * Time on the replicated clock at which the instance's current state times out, or at which a
    * failed replacement may be retried. 0 if no timer is set.
    */
   dueAtMs: count(),
   /** ID of the instance being replaced, until that instance is removed. */
-  replaces: optional(serviceName),
+  replaces: optional(serviceNameCodec),
   /**
    * The node of the replaced instance, if that instance is stopped before this one starts.
    * `message` gives the reason for the replacement.
    */
-  comesFrom: optional(nodeName),
+  comesFrom: optional(nodeNameCodec),
   /** Consecutive failures of this instance or of its attempted replacements. */
   failures: count(),
   /** Number of times the instance has been assigned to a node. */
   starts: count(),
-  addresses,
+  addresses: addressesCodec,
   /** Explains why the instance is pending, has exited, or could not be replaced. */
   message: byteString({ max: messageMaxBytes }),
   /** Wall-clock time of the last state change. */

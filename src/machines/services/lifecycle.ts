@@ -10,7 +10,7 @@ const backoffMaxMs = 60_000;
 /** An instance that stays healthy for this long has its failure count reset. */
 const stableAfterMs = backoffMaxMs;
 /** After this many consecutive failures, the instance is tried on another node. */
-const failuresPerNode = 3;
+const failuresPerNodeMax = 3;
 /**
  * After a node's agent has stopped an instance on its own, how long to wait for that agent to
  * reconnect or announce its shutdown before rescheduling.
@@ -27,8 +27,8 @@ export function getDesiredUnit(fleet: Fleet, instance: Instance): DesiredUnit | 
   return plannedUnit && { deployment: instance.deployment, ...plannedUnit };
 }
 
-const restartBackoffMs = (failures: number): number =>
-  Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(failures - 1, 10));
+const restartBackoffMs = (failureCount: number): number =>
+  Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(failureCount - 1, 10));
 
 /** Marks an instance healthy and drains the instance that it replaces. */
 export function markHealthy(
@@ -76,28 +76,28 @@ export function handleExit(
   instance: Instance,
   { message, isSuccess }: { readonly message: ByteString; readonly isSuccess: boolean },
 ): void {
-  const desired = getDesiredUnit(fleet, instance);
+  const desiredUnit = getDesiredUnit(fleet, instance);
   if (
     isTerminating(instance) ||
-    desired === undefined ||
+    desiredUnit === undefined ||
     fleet.findSuccessor(instance) !== undefined
   ) {
     fleet.remove(instance);
     return;
   }
-  const { restart } = desired.unit;
-  const isDone = isSuccess && restart !== 'always' && instance.state !== 'overdue';
+  const { restart } = desiredUnit.unit;
+  const hasCompleted = isSuccess && restart !== 'always' && instance.state !== 'overdue';
   const predecessor =
     instance.replaces === undefined ? undefined : fleet.instance(instance.replaces);
   if (predecessor !== undefined && !isTerminating(predecessor)) {
-    if (!isDone) {
+    if (!hasCompleted) {
       abandonReplacement(fleet, instance, predecessor, decodeUtf8(message));
       return;
     }
     // The replacement completed successfully before it was ever reported healthy.
-    drain(fleet, predecessor, getDrainMs(desired.unit));
+    drain(fleet, predecessor, getDrainMs(desiredUnit.unit));
   }
-  const isFinal = restart === 'never' || isDone;
+  const isFinal = restart === 'never' || hasCompleted;
   const endedInstance = { ...instance, addresses: [], message };
   if (isFinal) {
     fleet.set({ ...endedInstance, state: 'stopped', dueAtMs: 0 });
@@ -105,9 +105,9 @@ export function handleExit(
   }
   const wasStable =
     instance.state === 'healthy' && fleet.at.wallMs - instance.changedAtMs >= stableAfterMs;
-  const failures = wasStable ? 1 : instance.failures + 1;
-  const dueAtMs = fleet.at.nowMs + restartBackoffMs(failures);
-  fleet.set({ ...endedInstance, state: 'failed', failures, dueAtMs });
+  const failureCount = wasStable ? 1 : instance.failures + 1;
+  const dueAtMs = fleet.at.nowMs + restartBackoffMs(failureCount);
+  fleet.set({ ...endedInstance, state: 'failed', failures: failureCount, dueAtMs });
 }
 
 /** Whether the instance is unhealthy and has a recovery deadline. */
@@ -122,27 +122,32 @@ function abandonReplacement(
   message: string,
 ): void {
   fleet.remove(instance);
-  const failures = predecessor.failures + 1;
+  const failureCount = predecessor.failures + 1;
   const dueAtMs = isWaitingToRecover(predecessor)
     ? predecessor.dueAtMs
-    : fleet.at.nowMs + restartBackoffMs(failures);
-  const why = truncateUtf8(`migration failed: ${message}`, reasonMaxBytes);
-  fleet.set({ ...predecessor, failures, dueAtMs, message: encodeMessage(why) });
-  fleet.recordDecision(instance, { from: instance.node, to: predecessor.node, why, scores: [] });
+    : fleet.at.nowMs + restartBackoffMs(failureCount);
+  const reason = truncateUtf8(`migration failed: ${message}`, reasonMaxBytes);
+  fleet.set({ ...predecessor, failures: failureCount, dueAtMs, message: encodeMessage(reason) });
+  fleet.recordDecision(instance, {
+    from: instance.node,
+    to: predecessor.node,
+    why: reason,
+    scores: [],
+  });
 }
 
 /** Handles the expiry of an instance's timer. */
 export function fireInstanceTimer(fleet: Fleet, instance: Instance): void {
-  const desired = getDesiredUnit(fleet, instance);
+  const desiredUnit = getDesiredUnit(fleet, instance);
   switch (instance.state) {
     case 'failed': {
-      if (desired === undefined) break;
+      if (desiredUnit === undefined) break;
       // An instance with `stopFirst` update order stays on its node, because it may have a volume
       // there.
-      const isMovable = desired.unit.order === 'startFirst';
-      const shouldChangeNode = isMovable && instance.failures % failuresPerNode === 0;
+      const isMovable = desiredUnit.unit.order === 'startFirst';
+      const shouldChangeNode = isMovable && instance.failures % failuresPerNodeMax === 0;
       const hints = shouldChangeNode ? { avoids: instance.node } : { prefers: instance.node };
-      fleet.place(desired, instance, 'it had ended', hints);
+      fleet.place(desiredUnit, instance, 'it had ended', hints);
       return;
     }
     case 'starting':
@@ -171,30 +176,37 @@ export function markNodeLost(fleet: Fleet, node: ServiceNode): void {
 }
 
 /** Handles an instance that stopped because of its node, rather than by failing itself. */
-export function evictInstance(fleet: Fleet, instance: Instance, why: string): void {
+export function evictInstance(fleet: Fleet, instance: Instance, reason: string): void {
   if (!mayBeRunning(instance)) return;
-  const desired = getDesiredUnit(fleet, instance);
+  const desiredUnit = getDesiredUnit(fleet, instance);
   const predecessor =
     instance.replaces === undefined ? undefined : fleet.instance(instance.replaces);
-  const isGone =
-    isTerminating(instance) || desired === undefined || fleet.findSuccessor(instance) !== undefined;
-  if (isGone) fleet.remove(instance);
+  const isNoLongerNeeded =
+    isTerminating(instance) ||
+    desiredUnit === undefined ||
+    fleet.findSuccessor(instance) !== undefined;
+  if (isNoLongerNeeded) fleet.remove(instance);
   else if (predecessor !== undefined && !isTerminating(predecessor))
-    abandonReplacement(fleet, instance, predecessor, why);
-  else reschedule(fleet, desired, instance, why);
+    abandonReplacement(fleet, instance, predecessor, reason);
+  else reschedule(fleet, desiredUnit, instance, reason);
 }
 
 /** Restarts an instance immediately, or waits briefly for its node if it may have data there. */
-function reschedule(fleet: Fleet, desired: DesiredUnit, instance: Instance, why: string): void {
+function reschedule(
+  fleet: Fleet,
+  desiredUnit: DesiredUnit,
+  instance: Instance,
+  reason: string,
+): void {
   const { agentEpoch = 0, isLost = true } = fleet.node(instance.node ?? '') ?? {};
   // If the node's agent has restarted, it can run the instance again right away. An agent that is
   // still shutting down or has lost its lease cannot.
   const hasAgentRestarted = agentEpoch > instance.epoch;
-  if (hasAgentRestarted || isLost || desired.unit.order === 'startFirst') {
+  if (hasAgentRestarted || isLost || desiredUnit.unit.order === 'startFirst') {
     fleet.place(
-      desired,
+      desiredUnit,
       instance,
-      why,
+      reason,
       hasAgentRestarted ? { prefers: instance.node } : { avoids: instance.node },
     );
     return;
@@ -202,5 +214,11 @@ function reschedule(fleet: Fleet, desired: DesiredUnit, instance: Instance, why:
   // Wait for the node before moving the instance. After a few seconds without a leader, all nodes
   // stop their instances, but they soon reconnect.
   const dueAtMs = fleet.at.nowMs + reconnectGraceMs;
-  fleet.set({ ...instance, state: 'failed', addresses: [], dueAtMs, message: encodeMessage(why) });
+  fleet.set({
+    ...instance,
+    state: 'failed',
+    addresses: [],
+    dueAtMs,
+    message: encodeMessage(reason),
+  });
 }

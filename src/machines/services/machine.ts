@@ -25,16 +25,16 @@ import {
   earliestDueMs,
   initialBalance,
   leaderCodec,
-  numberKey,
   policyCodec,
   type ServicesState,
   servicesSlot,
+  toSortableKey,
 } from './state.ts';
 
 function lastDecisionNumber(decisions: PersistentMap<Decision>): number {
-  let last = 0;
-  for (const [, { number }] of decisions.entries()) last = number;
-  return last;
+  let lastNumber = 0;
+  for (const [, { number }] of decisions.entries()) lastNumber = number;
+  return lastNumber;
 }
 
 /** The orchestrator's state machine: deployments, instances, nodes and placement decisions. */
@@ -53,9 +53,9 @@ export const services = machine(servicesSlot, {
     deployments: persistedMap<Deployment>(deploymentCodec, ({ name }) => name),
     instances: persistedMap<Instance>(instanceCodec, ({ id }) => id),
     nodes: persistedMap<ServiceNode>(nodeCodec, ({ name }) => name),
-    decisions: persistedMap<Decision>(decisionCodec, ({ number }) => numberKey(number)),
+    decisions: persistedMap<Decision>(decisionCodec, ({ number }) => toSortableKey(number)),
     decided: derived(({ decisions }: ServicesState) => lastDecisionNumber(decisions)),
-    leaders: persistedMap(leaderCodec, ({ term }) => numberKey(term)),
+    leaders: persistedMap(leaderCodec, ({ term }) => toSortableKey(term)),
     policy: persistedValue(policyCodec, defaultPolicy),
     balance: persistedValue(balanceCodec, initialBalance),
     changes: persistedValue(count(), 0),

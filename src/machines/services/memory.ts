@@ -4,21 +4,21 @@ import type { Instance } from './instance.ts';
 import type { Decision, Deployment, Plan, ServicesState } from './state.ts';
 import type { Unit } from './unit.ts';
 
-const recordBytes = 600;
+const recordOverheadBytes = 600;
 /** Estimated memory of one port, constraint, address, node score or leader record. */
 const listItemBytes = 160;
-const nodeBytes = 8192;
+const bytesPerNode = 8192;
 
 /** Estimated memory of all deployments, instances, nodes and placement decisions. */
 export const servicesMemoryBytes = (state: ServicesState): number =>
   state.deployments.weigh(deploymentWeigher) +
   state.instances.weigh(instanceWeigher) +
   state.decisions.weigh(decisionWeigher) +
-  state.nodes.size * nodeBytes +
+  state.nodes.size * bytesPerNode +
   state.leaders.size * listItemBytes;
 
 const unitBytes = ({ content, services, publishes, constraints }: Unit): number =>
-  recordBytes +
+  recordOverheadBytes +
   content.length +
   sumBytes(services, stringBytes) +
   (publishes.length + constraints.length) * listItemBytes;
@@ -27,17 +27,17 @@ const planBytes = (plan: Plan | undefined): number =>
   plan ? plan.source.length + sumBytes(plan.units, ({ unit }) => unitBytes(unit)) : 0;
 
 const deploymentWeigher = new TreeWeigher<Deployment>(
-  ({ plan, before }) => recordBytes + planBytes(plan) + planBytes(before),
+  ({ plan, before }) => recordOverheadBytes + planBytes(plan) + planBytes(before),
 );
 
 const instanceWeigher = new TreeWeigher<Instance>(
   ({ message, services, addresses }) =>
-    recordBytes +
+    recordOverheadBytes +
     message.length +
     sumBytes(services, stringBytes) +
     addresses.length * listItemBytes,
 );
 
 const decisionWeigher = new TreeWeigher<Decision>(
-  ({ scores }) => recordBytes + scores.length * listItemBytes,
+  ({ scores }) => recordOverheadBytes + scores.length * listItemBytes,
 );

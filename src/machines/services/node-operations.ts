@@ -13,7 +13,7 @@ import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { requester } from './deploy.ts';
 import { type Fleet, formatRejections } from './fleet.ts';
-import { addresses, type Instance, mayBeRunning, messageMaxBytes } from './instance.ts';
+import { addressesCodec, type Instance, mayBeRunning, messageMaxBytes } from './instance.ts';
 import {
   evictInstance,
   fireInstanceTimer,
@@ -24,11 +24,11 @@ import {
   markUnhealthy,
   resetFailures,
 } from './lifecycle.ts';
-import { newNode, nodeStatusCodec, type ServiceNode } from './node.ts';
+import { createNode, nodeStatusCodec, type ServiceNode } from './node.ts';
 import { rebalance } from './rebalance.ts';
 import { replaceInstance } from './reconcile.ts';
 import { policyChangeCodec, policyCodec, servicesSlot } from './state.ts';
-import { nodeName, serviceName } from './unit.ts';
+import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 import { changeFleet } from './update.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
@@ -43,13 +43,13 @@ function requireMovable(fleet: Fleet, instance: Instance, to: string | undefined
 }
 
 /** Moves an instance to the node `to`, or else to the best other node. */
-const move = operation({
+const moveInstance = operation({
   code: 6,
   input: {
     /** If set, the instance must belong to this deployment. */
-    deployment: optional(serviceName),
-    instance: serviceName,
-    to: optional(nodeName),
+    deployment: optional(serviceNameCodec),
+    instance: serviceNameCodec,
+    to: optional(nodeNameCodec),
     by: requester,
   },
   output: {},
@@ -58,16 +58,16 @@ const move = operation({
   apply: (draft, { deployment, instance: id, to, by: requestedBy }) => {
     changeFleet(draft, fleet => {
       const instance = fleet.instance(id);
-      const desired = instance && getDesiredUnit(fleet, instance);
+      const desiredUnit = instance && getDesiredUnit(fleet, instance);
       const matchesDeployment = deployment === undefined || instance?.deployment === deployment;
-      if (instance === undefined || desired === undefined || !matchesDeployment) {
+      if (instance === undefined || desiredUnit === undefined || !matchesDeployment) {
         throw new Aborted('instanceNotFound');
       }
       requireMovable(fleet, instance, to);
-      if (fleet.findConflictingInstance(desired) !== undefined) throw new Aborted('notSettled');
+      if (fleet.findConflictingInstance(desiredUnit) !== undefined) throw new Aborted('notSettled');
       const hints = to === undefined ? { excludes: instance.node } : { only: to };
-      if (!replaceInstance(fleet, desired, instance, `${requestedBy} moves it`, hints)) {
-        const { scores } = fleet.scoreNodes(desired, instance.replica, hints);
+      if (!replaceInstance(fleet, desiredUnit, instance, `${requestedBy} moves it`, hints)) {
+        const { scores } = fleet.scoreNodes(desiredUnit, instance.replica, hints);
         throw new Aborted(`nowhereToGo ${formatRejections(scores)}`);
       }
     });
@@ -80,30 +80,30 @@ const move = operation({
 /** Cordons, drains or reopens a node. */
 const markNode = operation({
   code: 7,
-  input: { node: nodeName, as: enumeration('open', 'cordoned', 'draining'), by: requester },
+  input: { node: nodeNameCodec, as: enumeration('open', 'cordoned', 'draining'), by: requester },
   output: {},
   permission: needs.adminOrServer,
   isAudited: true,
-  apply: (draft, { node: name, as }) => {
+  apply: (draft, { node: name, as: nodeState }) => {
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
       if (node === undefined) throw new Aborted('nodeNotFound');
-      const isDraining = as === 'draining';
-      fleet.setNode({ ...node, isCordoned: as !== 'open', isDraining });
+      const isDraining = nodeState === 'draining';
+      fleet.setNode({ ...node, isCordoned: nodeState !== 'open', isDraining });
       // The drain was cancelled, so failed attempts to move instances no longer matter.
       if (node.isDraining && !isDraining) resetFailures(fleet, instance => instance.node === name);
     });
     return {};
   },
-  text: ({ node, as, by: requestedBy }) =>
-    `NODE ${quoteToken(node)} ${as.toUpperCase()} BY ${quoteToken(requestedBy)}`,
+  text: ({ node, as: nodeState, by: requestedBy }) =>
+    `NODE ${quoteToken(node)} ${nodeState.toUpperCase()} BY ${quoteToken(requestedBy)}`,
 });
 
 /**
  * A node's latest gossip update as seen by the leader: its version and the node status it carried.
  */
 const nodeHeartbeatCodec = fields({
-  name: nodeName,
+  name: nodeNameCodec,
   incarnation: count(),
   sequence: count(),
   standing: optional(nodeStatusCodec),
@@ -114,11 +114,11 @@ const nodeHeartbeatCodec = fields({
  * Such a node has already stopped its instances: it measures its lease from when it produced the
  * update, which is before the log recorded it.
  */
-const renew = operation({
+const renewNodeLeases = operation({
   code: 8,
   input: {
     nodes: list(nodeHeartbeatCodec, { max: 1000 }),
-    leader: nodeName,
+    leader: nodeNameCodec,
     /**
      * Set if the leader could not receive gossip recently. Restarts the grace period of every live
      * node.
@@ -127,20 +127,25 @@ const renew = operation({
   },
   output: {},
   permission: needs.server,
-  apply: (draft, { nodes, leader, isFirst }) => {
+  apply: (draft, { nodes, leader, isFirst: restartsGracePeriod }) => {
     changeFleet(draft, fleet => {
       fleet.setLeader(leader);
       for (const heartbeat of nodes) recordHeartbeat(fleet, heartbeat);
-      const names = new Set(nodes.map(({ name }) => name));
+      const memberNames = new Set(nodes.map(({ name }) => name));
       for (const node of fleet.nodes())
-        checkNodeLiveness(fleet, node, { isFirst, isMember: names.has(node.name) });
+        checkNodeLiveness(fleet, node, {
+          isFirst: restartsGracePeriod,
+          isMember: memberNames.has(node.name),
+        });
       rebalance(fleet);
     });
     return {};
   },
   text: ({ nodes }) => {
-    const loads = nodes.map(({ name, standing }) => `${quoteToken(name)}:${standing?.level ?? 0}`);
-    return `HEARD ${loads.join(' ')}`;
+    const loadLabels = nodes.map(
+      ({ name, standing: nodeStatus }) => `${quoteToken(name)}:${nodeStatus?.level ?? 0}`,
+    );
+    return `HEARD ${loadLabels.join(' ')}`;
   },
 });
 
@@ -148,33 +153,36 @@ type NodeHeartbeat = Pick<ServiceNode, 'name' | 'incarnation' | 'sequence' | 'st
 
 function recordHeartbeat(
   fleet: Fleet,
-  { name, incarnation, sequence, standing }: NodeHeartbeat,
+  { name, incarnation, sequence, standing: nodeStatus }: NodeHeartbeat,
 ): void {
-  const existing = fleet.node(name) ?? newNode(name);
+  const existingNode = fleet.node(name) ?? createNode(name);
   // A lost node may return with an empty disk, which resets its restart counter (`incarnation`).
   const isNewer =
-    incarnation === existing.incarnation
-      ? sequence > existing.sequence
-      : incarnation > existing.incarnation || existing.isLost;
+    incarnation === existingNode.incarnation
+      ? sequence > existingNode.sequence
+      : incarnation > existingNode.incarnation || existingNode.isLost;
   if (!isNewer) return;
   // Renew the lease only if the node runs an agent. Without one, nothing is certain to stop the
   // node's old instances.
-  const isRunning = standing !== undefined;
+  const hasAgent = nodeStatus !== undefined;
   const { nowMs: renewedAtMs, wallMs: heardAtMs } = fleet.at;
-  const renewalFields = isRunning ? { renewedAtMs, heardAtMs, isLost: false } : {};
-  fleet.setNode({ ...existing, incarnation, sequence, standing, ...renewalFields });
+  const renewalFields = hasAgent ? { renewedAtMs, heardAtMs, isLost: false } : {};
+  fleet.setNode({ ...existingNode, incarnation, sequence, standing: nodeStatus, ...renewalFields });
 }
 
 function checkNodeLiveness(
   fleet: Fleet,
   node: ServiceNode,
-  { isFirst, isMember }: { readonly isFirst: boolean; readonly isMember: boolean },
+  {
+    isFirst: restartsGracePeriod,
+    isMember,
+  }: { readonly isFirst: boolean; readonly isMember: boolean },
 ): void {
   const { nowMs } = fleet.at;
   const silentMs = nowMs - node.renewedAtMs;
   const { graceMs, settlesAtMs } = fleet.policy;
   const isOverdue = silentMs >= graceMs && nowMs >= settlesAtMs;
-  if (isFirst && !node.isLost) fleet.setNode({ ...node, renewedAtMs: nowMs });
+  if (restartsGracePeriod && !node.isLost) fleet.setNode({ ...node, renewedAtMs: nowMs });
   else if (!node.isLost && isOverdue) markNodeLost(fleet, node);
   else if (node.isLost && !isMember && silentMs >= dayMs && !hasInstances(fleet, node)) {
     fleet.removeNode(node.name);
@@ -185,10 +193,10 @@ const hasInstances = (fleet: Fleet, { name }: ServiceNode): boolean =>
   fleet.instances().some(({ node }) => node === name);
 
 /** An agent's status report for an instance. Reports with a stale epoch are ignored. */
-const report = operation({
+const reportInstanceStatus = operation({
   code: 9,
   input: {
-    instance: serviceName,
+    instance: serviceNameCodec,
     epoch: count(),
     /**
      * The instance's reported status. `givenUp` means that the agent stopped it because of a
@@ -197,25 +205,26 @@ const report = operation({
     is: enumeration('running', 'healthy', 'unhealthy', 'ended', 'givenUp'),
     /** For `ended`, whether the instance exited successfully. */
     isSuccess: flag,
-    addresses,
+    addresses: addressesCodec,
     message: byteString({ max: messageMaxBytes }),
   },
   output: { isCurrent: flag },
   permission: needs.server,
   apply: (draft, input) => {
-    const existing = draft.get(servicesSlot).instances.get(input.instance);
+    const reportedInstance = draft.get(servicesSlot).instances.get(input.instance);
     // A delayed report may arrive after the instance has exited.
-    const isCurrent = existing?.epoch === input.epoch && mayBeRunning(existing);
+    const isCurrent = reportedInstance?.epoch === input.epoch && mayBeRunning(reportedInstance);
     if (!isCurrent) return { isCurrent };
     changeFleet(draft, fleet => {
-      if (input.is === 'ended') handleExit(fleet, existing, input);
+      if (input.is === 'ended') handleExit(fleet, reportedInstance, input);
       else if (input.is === 'givenUp')
-        evictInstance(fleet, existing, `${existing.node} gives it up`);
+        evictInstance(fleet, reportedInstance, `${reportedInstance.node} gives it up`);
       // Health reports do not affect an instance that must stop.
-      else if (['draining', 'stopping', 'overdue'].includes(existing.state)) return;
-      else if (input.is === 'healthy') markHealthy(fleet, existing, input.addresses);
-      else if (input.is === 'unhealthy') markUnhealthy(fleet, existing, input.message);
-      else if (existing.state === 'starting') fleet.set({ ...existing, state: 'running' });
+      else if (['draining', 'stopping', 'overdue'].includes(reportedInstance.state)) return;
+      else if (input.is === 'healthy') markHealthy(fleet, reportedInstance, input.addresses);
+      else if (input.is === 'unhealthy') markUnhealthy(fleet, reportedInstance, input.message);
+      else if (reportedInstance.state === 'starting')
+        fleet.set({ ...reportedInstance, state: 'running' });
     });
     return { isCurrent: true };
   },
@@ -228,14 +237,14 @@ const report = operation({
  */
 const registerAgent = operation({
   code: 11,
-  input: { node: nodeName },
+  input: { node: nodeNameCodec },
   output: { epoch: count() },
   permission: needs.server,
   apply: (draft, { node: name }) => {
     const epoch = draft.nextToken();
     changeFleet(draft, fleet => {
-      const existing = fleet.node(name) ?? { ...newNode(name), renewedAtMs: fleet.at.nowMs };
-      fleet.setNode({ ...existing, agentEpoch: epoch });
+      const existingNode = fleet.node(name) ?? { ...createNode(name), renewedAtMs: fleet.at.nowMs };
+      fleet.setNode({ ...existingNode, agentEpoch: epoch });
     });
     return { epoch };
   },
@@ -247,7 +256,7 @@ const registerAgent = operation({
  */
 const deregisterAgent = operation({
   code: 12,
-  input: { node: nodeName, epoch: count() },
+  input: { node: nodeNameCodec, epoch: count() },
   output: { isCurrent: flag },
   permission: needs.server,
   apply: (draft, { node: name, epoch }) =>
@@ -263,14 +272,14 @@ const deregisterAgent = operation({
 
 /** Returns a copy with the defined properties of `change` applied. */
 const mergeDefined = <Base extends object>(
-  existing: Base,
+  base: Base,
   change: { readonly [Key in keyof Base]?: Base[Key] | undefined },
 ): Base => ({
-  ...existing,
+  ...base,
   ...Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined)),
 });
 
-const configure = operation({
+const configurePlacement = operation({
   code: 10,
   input: { change: policyChangeCodec, by: requester },
   output: { policy: policyCodec },
@@ -315,11 +324,11 @@ export function fireInstanceTimers(draft: Draft, limit: number): number {
 }
 
 export const nodeOperations = {
-  move,
+  move: moveInstance,
   mark: markNode,
-  renew,
-  report,
-  configure,
+  renew: renewNodeLeases,
+  report: reportInstanceStatus,
+  configure: configurePlacement,
   begin: registerAgent,
   leave: deregisterAgent,
 };

@@ -1,7 +1,7 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, list, optional, text } from '../../common/codec/codecs.ts';
 import { loadLevelMax } from '../../common/types.ts';
-import { nodeName, resourcesCodec, serviceName } from './unit.ts';
+import { nodeNameCodec, resourcesCodec, serviceNameCodec } from './unit.ts';
 
 /** Maximum number of published ports across all deployments. */
 export const publishedPortsMax = 500;
@@ -30,10 +30,10 @@ export const nodeStatusCodec = fields({
    */
   shownEpoch: count(),
   /** The drivers that the node's agent can use. */
-  drivers: list(serviceName, { max: 10 }),
+  drivers: list(serviceNameCodec, { max: 10 }),
   /** For each configured driver, its version or the reason it is unavailable. */
-  driverNotes: list(fields({ driver: serviceName, note: text({ max: 100 }) }), { max: 10 }),
-  labels: list(fields({ label: serviceName, value: serviceName }), { max: 50 }),
+  driverNotes: list(fields({ driver: serviceNameCodec, note: text({ max: 100 }) }), { max: 10 }),
+  labels: list(fields({ label: serviceNameCodec, value: serviceNameCodec }), { max: 50 }),
   door: optional(agentEndpointCodec),
   /** The published ports that the node has bound. Another server on its host may hold the rest. */
   listensOn: list(count({ min: 1, max: 65_535 }), { max: publishedPortsMax }),
@@ -42,7 +42,7 @@ export type NodeStatus = ValueOf<typeof nodeStatusCodec>;
 
 /** A server in its role as a node that runs services. */
 export const nodeCodec = fields({
-  name: nodeName,
+  name: nodeNameCodec,
   /**
    * The node's restart counter. Together with `sequence`, it identifies the node's latest gossip
    * update recorded in the log.
@@ -67,7 +67,7 @@ export const nodeCodec = fields({
 });
 export type ServiceNode = ValueOf<typeof nodeCodec>;
 
-export const newNode = (name: string): ServiceNode => ({
+export const createNode = (name: string): ServiceNode => ({
   name,
   incarnation: 0,
   sequence: 0,

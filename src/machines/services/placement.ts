@@ -4,17 +4,17 @@ import { count, fields, list, optional, text } from '../../common/codec/codecs.t
 import { murmur3 } from '../../common/codec/murmur3.ts';
 import { type Instance, isTerminating } from './instance.ts';
 import type { ServiceNode } from './node.ts';
-import { type Constraint, nodeName, type Unit } from './unit.ts';
+import { type Constraint, nodeNameCodec, type Unit } from './unit.ts';
 
-export const weight = count({ max: 1000 });
+export const weightCodec = count({ max: 1000 });
 /** The weights of the placement score. The node with the lowest score wins. */
 export const weightsCodec = fields({
   /** Penalty per load level (1 to 10). */
-  level: weight,
+  level: weightCodec,
   /** Penalty per recently placed instance that the reported load does not include yet. */
-  recent: weight,
+  recent: weightCodec,
   /** Penalty per replica of the same services that is already on the node. */
-  same: weight,
+  same: weightCodec,
 });
 export type Weights = ValueOf<typeof weightsCodec>;
 
@@ -22,12 +22,12 @@ export type Weights = ValueOf<typeof weightsCodec>;
  * A node gets no new instances if its last heartbeat is this much older than the newest heartbeat
  * of any node, because it may be failing.
  */
-const silentMaxMs = 3000;
+const heartbeatLagMaxMs = 3000;
 const reasonMaxBytes = 200;
 
 /** A node's placement score, with an explanation. */
 export const scoreCodec = fields({
-  node: nodeName,
+  node: nodeNameCodec,
   /** Undefined if the node is not eligible. */
   score: optional(count()),
   why: text({ max: reasonMaxBytes }),
@@ -50,14 +50,14 @@ export const unitKey = ({ deployment, unit }: Pick<Instance, 'deployment' | 'uni
 export function adjustUsage(
   usage: NodeUsage,
   instance: Instance,
-  { standing }: ServiceNode,
+  { standing: nodeStatus }: ServiceNode,
   sign: 1 | -1,
 ) {
   usage.cpuMille += sign * instance.needs.cpuMille;
   usage.memoryMib += sign * instance.needs.memoryMib;
   // A terminating instance still reserves resources, but no longer counts towards the score.
   if (isTerminating(instance)) return;
-  if (instance.epoch > (standing?.shownEpoch ?? 0)) usage.recent += sign;
+  if (instance.epoch > (nodeStatus?.shownEpoch ?? 0)) usage.recent += sign;
   const key = unitKey(instance);
   usage.units.set(key, (usage.units.get(key) ?? 0) + sign);
 }
@@ -96,13 +96,13 @@ export function scoreNodes(
 ): PlacementResult {
   const latestHeartbeatMs = Math.max(...nodes.map(({ renewedAtMs }) => renewedAtMs));
   const nodeScores: NodeScore[] = [];
-  let best:
+  let bestCandidate:
     | { readonly node: string; readonly score: number; readonly tieBreaker: number }
     | undefined;
   for (const node of nodes) {
     const usage = getUsage(node.name);
     const isCandidate = request.isCandidate(node.name);
-    const isSilent = node.isLost || latestHeartbeatMs - node.renewedAtMs > silentMaxMs;
+    const isSilent = node.isLost || latestHeartbeatMs - node.renewedAtMs > heartbeatLagMaxMs;
     const rejection = isCandidate
       ? findRejectionReason(node, usage, request.unit, isSilent)
       : 'it is to run elsewhere';
@@ -114,31 +114,31 @@ export function scoreNodes(
       });
       continue;
     }
-    const { score, why } = scoreNode(node, usage, request, weights);
-    nodeScores.push({ node: node.name, score, why });
+    const { score, why: reason } = scoreNode(node, usage, request, weights);
+    nodeScores.push({ node: node.name, score, why: reason });
     const [tieBreaker] = murmur3(
       `${request.deployment}/${request.unit.name}/${request.replica}/${node.name}`,
     );
     const isBetter =
-      best === undefined ||
-      score < best.score ||
-      (score === best.score && tieBreaker < best.tieBreaker);
-    if (isBetter) best = { node: node.name, score, tieBreaker };
+      bestCandidate === undefined ||
+      score < bestCandidate.score ||
+      (score === bestCandidate.score && tieBreaker < bestCandidate.tieBreaker);
+    if (isBetter) bestCandidate = { node: node.name, score, tieBreaker };
   }
-  return { scores: nodeScores, best: best?.node };
+  return { scores: nodeScores, best: bestCandidate?.node };
 }
 
 function scoreNode(
-  { standing }: ServiceNode,
+  { standing: nodeStatus }: ServiceNode,
   usage: NodeUsage,
   { deployment, unit }: PlacementRequest,
   weights: Weights,
 ): { readonly score: number; readonly why: string } {
-  const level = standing?.level ?? 0;
+  const loadLevel = nodeStatus?.level ?? 0;
   const sameUnitCount = usage.units.get(unitKey({ deployment, unit: unit.name })) ?? 0;
   const score =
-    weights.level * level + weights.recent * usage.recent + weights.same * sameUnitCount;
-  return { score, why: `load ${level}, ${usage.recent} new, ${sameUnitCount} of the same` };
+    weights.level * loadLevel + weights.recent * usage.recent + weights.same * sameUnitCount;
+  return { score, why: `load ${loadLevel}, ${usage.recent} new, ${sameUnitCount} of the same` };
 }
 
 /**
@@ -151,15 +151,17 @@ function findRejectionReason(
   unit: Unit,
   isSilent: boolean,
 ): string | undefined {
-  const { standing } = node;
+  const { standing: nodeStatus } = node;
   if (isSilent) return 'nothing is heard of it';
-  if (standing === undefined) return 'it runs no services';
+  if (nodeStatus === undefined) return 'it runs no services';
   if (node.isDraining) return 'it drains';
   if (node.isCordoned) return 'it is cordoned';
-  if (!standing.drivers.includes(unit.driver)) return `it has no driver ${unit.driver}`;
-  const unmet = unit.constraints.find(constraint => !satisfiesConstraint(node, constraint));
-  if (unmet !== undefined) return `it is not ${formatConstraint(unmet)}`;
-  const { capacity } = standing;
+  if (!nodeStatus.drivers.includes(unit.driver)) return `it has no driver ${unit.driver}`;
+  const unmetConstraint = unit.constraints.find(
+    constraint => !satisfiesConstraint(node, constraint),
+  );
+  if (unmetConstraint !== undefined) return `it is not ${formatConstraint(unmetConstraint)}`;
+  const { capacity } = nodeStatus;
   if (unit.needs.cpuMille > capacity.cpuMille - usage.cpuMille && unit.needs.cpuMille > 0) {
     return `of its ${capacity.cpuMille / 1000} CPUs too much is taken`;
   }
@@ -172,12 +174,12 @@ function findRejectionReason(
 const nodeNameLabels: readonly string[] = ['node.id', 'node.name', 'node.hostname'];
 
 function satisfiesConstraint(
-  { name, standing }: ServiceNode,
+  { name, standing: nodeStatus }: ServiceNode,
   { label, value, isEqual }: Constraint,
 ): boolean {
   const labelValue = nodeNameLabels.includes(label)
     ? name
-    : standing?.labels.find(entry => entry.label === label)?.value;
+    : nodeStatus?.labels.find(entry => entry.label === label)?.value;
   return (labelValue === value) === isEqual;
 }
 

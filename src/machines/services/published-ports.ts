@@ -7,14 +7,14 @@ import type { Fleet } from './fleet.ts';
 import { type Instance, localAddressCodec } from './instance.ts';
 import { agentEndpointCodec, publishedPortsMax } from './node.ts';
 import type { ServicesState } from './state.ts';
-import { nodeName, publishedPortCodec, serviceName, type Unit } from './unit.ts';
+import { nodeNameCodec, publishedPortCodec, serviceNameCodec, type Unit } from './unit.ts';
 
 /*
  * Published ports: every server listens on them and proxies connections to the service's instances.
  */
 
 /** The lowest port that a service may publish. Lower ports are privileged. */
-const lowestPort = 1024;
+const publishedPortMin = 1024;
 
 /** Aborts if a published port is privileged or already taken, or if there are too many. */
 export function requirePortsAvailable(fleet: Fleet, name: string, units: readonly Unit[]): void {
@@ -25,7 +25,7 @@ export function requirePortsAvailable(fleet: Fleet, name: string, units: readonl
     ),
   );
   for (const port of units.flatMap(({ publishes }) => publishes.map(getPort))) {
-    if (port < lowestPort) throw new Aborted(`lowPort ${port}`);
+    if (port < publishedPortMin) throw new Aborted(`lowPort ${port}`);
     // Ports conflict even on different addresses, because either may be a wildcard address.
     if (usedPorts.has(port)) throw new Aborted(`doublePort ${port}`);
     usedPorts.add(port);
@@ -38,29 +38,31 @@ const getPort = ({ port }: Unit['publishes'][number]): number => port;
 const routeCodec = fields({
   published: publishedPortCodec,
   /** The healthy instances and their node-local addresses. */
-  targets: list(fields({ instance: serviceName, node: nodeName, address: localAddressCodec })),
+  targets: list(
+    fields({ instance: serviceNameCodec, node: nodeNameCodec, address: localAddressCodec }),
+  ),
 });
 export type PublishedRoute = ValueOf<typeof routeCodec>;
 
 /** Returns the routing table for published ports. */
-export const routes = query({
+export const routesQuery = query({
   input: {},
   output: {
     routes: list(routeCodec),
     /** The agent endpoints through which instances on other nodes are reached. */
-    doors: list(fields({ node: nodeName, door: agentEndpointCodec })),
+    doors: list(fields({ node: nodeNameCodec, door: agentEndpointCodec })),
     changes: count(),
   },
   permission: needs.readServices,
   execute: ({ deployments, instances, nodes, changes }: ServicesState) => {
-    const healthy = Array.from(instances.entries(), ([, instance]) => instance).filter(
+    const healthyInstances = Array.from(instances.entries(), ([, instance]) => instance).filter(
       ({ state }) => state === 'healthy',
     );
     const publishedRoutes: PublishedRoute[] = [];
     for (const [name, { plan }] of deployments.entries()) {
       for (const { unit } of plan.units) {
         if (unit.publishes.length === 0) continue;
-        const unitInstances = healthy.filter(
+        const unitInstances = healthyInstances.filter(
           instance => instance.deployment === name && instance.unit === unit.name,
         );
         for (const published of unit.publishes) {
@@ -71,9 +73,9 @@ export const routes = query({
         }
       }
     }
-    const endpoints = Array.from(nodes.entries(), ([node, { standing }]) => ({
+    const endpoints = Array.from(nodes.entries(), ([node, { standing: nodeStatus }]) => ({
       node,
-      door: standing?.door,
+      door: nodeStatus?.door,
     }));
     return {
       routes: publishedRoutes,

@@ -2,32 +2,32 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { plan } from './dry-run.ts';
+import { dryRunQuery } from './dry-run.ts';
 import { instanceCodec, mayBeRunning } from './instance.ts';
 import { nodeCodec, nodeStatusCodec } from './node.ts';
-import { routes } from './published-ports.ts';
+import { routesQuery } from './published-ports.ts';
 import { decisionCodec, deploymentCodec, policyCodec, type ServicesState } from './state.ts';
-import { nodeName, serviceName } from './unit.ts';
+import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 
-const pageMax = 1000;
+const pageMaxItems = 1000;
 
 /** Lists deployments in name order, starting at `start`, without their instances. */
 const listDeployments = query({
-  input: { start: optional(serviceName), limit: count({ min: 1, max: pageMax }) },
-  output: { deployments: list(deploymentCodec), next: optional(serviceName) },
+  input: { start: optional(serviceNameCodec), limit: count({ min: 1, max: pageMaxItems }) },
+  output: { deployments: list(deploymentCodec), next: optional(serviceNameCodec) },
   permission: needs.readServices,
   execute: ({ deployments }: ServicesState, { start, limit }) => {
-    const found = [];
+    const pageDeployments = [];
     for (const [name, deployment] of deployments.entries(start)) {
-      if (found.length === limit) return { deployments: found, next: name };
-      found.push(deployment);
+      if (pageDeployments.length === limit) return { deployments: pageDeployments, next: name };
+      pageDeployments.push(deployment);
     }
-    return { deployments: found, next: undefined };
+    return { deployments: pageDeployments, next: undefined };
   },
 });
 
-const get = query({
-  input: { name: serviceName },
+const getDeploymentQuery = query({
+  input: { name: serviceNameCodec },
   output: { found: optional(deploymentCodec), instances: list(instanceCodec) },
   permission: needs.readServices,
   execute: ({ deployments, instances }: ServicesState, { name }) => ({
@@ -38,7 +38,7 @@ const get = query({
 
 /** Lists all instances, or those on one node. */
 const listInstances = query({
-  input: { node: optional(nodeName) },
+  input: { node: optional(nodeNameCodec) },
   output: { instances: list(instanceCodec) },
   permission: needs.readServices,
   execute: ({ instances }: ServicesState, { node }) => ({
@@ -50,8 +50,8 @@ const nodes = query({
   input: {},
   output: { nodes: list(nodeCodec), policy: policyCodec },
   permission: () => needs.any([needs.readServices(), needs.monitor()]),
-  execute: ({ nodes: existing, policy }: ServicesState) => ({
-    nodes: listValues(existing),
+  execute: ({ nodes: nodesByName, policy }: ServicesState) => ({
+    nodes: listValues(nodesByName),
     policy,
   }),
 });
@@ -59,14 +59,14 @@ const nodes = query({
 /** Lists recent placement decisions, newest first, optionally for one deployment or instance. */
 const decisions = query({
   input: {
-    deployment: optional(serviceName),
-    instance: optional(serviceName),
-    limit: count({ min: 1, max: pageMax }),
+    deployment: optional(serviceNameCodec),
+    instance: optional(serviceNameCodec),
+    limit: count({ min: 1, max: pageMaxItems }),
   },
   output: { decisions: list(decisionCodec) },
   permission: needs.readServices,
-  execute: ({ decisions: existing }: ServicesState, { deployment, instance, limit }) => ({
-    decisions: listValues(existing)
+  execute: ({ decisions: decisionHistory }: ServicesState, { deployment, instance, limit }) => ({
+    decisions: listValues(decisionHistory)
       .filter(entry => deployment === undefined || entry.deployment === deployment)
       .filter(entry => instance === undefined || entry.instance === instance)
       .slice(-limit)
@@ -77,7 +77,7 @@ const decisions = query({
 const assignmentCodec = fields({
   instance: instanceCodec,
   /** Undefined if the instance's specification has changed or been removed. */
-  driver: optional(serviceName),
+  driver: optional(serviceNameCodec),
   /** The input for the driver. Set only if the agent should start the instance. */
   run: optional(fields({ content: byteString(), mayOverlap: flag })),
 });
@@ -92,14 +92,14 @@ export function listAssignments(
     .filter(entry => entry.node === node && mayBeRunning(entry))
     .map(instance => {
       const { plan } = deployments.get(instance.deployment) ?? {};
-      const found = plan?.units.find(
+      const plannedUnit = plan?.units.find(
         ({ unit, version }) => unit.name === instance.unit && version === instance.version,
       );
-      if (found === undefined) return { instance, driver: undefined, run: undefined };
-      const { driver, content, mayOverlap } = found.unit;
+      if (plannedUnit === undefined) return { instance, driver: undefined, run: undefined };
+      const { driver, content, mayOverlap } = plannedUnit.unit;
       // The content can be large and is needed only to start the instance.
-      const isNeeded = instance.state === 'starting';
-      return { instance, driver, run: isNeeded ? { content, mayOverlap } : undefined };
+      const needsContent = instance.state === 'starting';
+      return { instance, driver, run: needsContent ? { content, mayOverlap } : undefined };
     });
 }
 
@@ -108,8 +108,8 @@ export function listAssignments(
  * them. The server handles this query outside the state machine, because the lease depends on when
  * this server produced its gossip updates, which is not replicated.
  */
-const assignments = query({
-  input: { node: nodeName, standing: nodeStatusCodec },
+const assignmentsQuery = query({
+  input: { node: nodeNameCodec, standing: nodeStatusCodec },
   output: {
     duties: list(assignmentCodec),
     /** Lease duration. The agent must measure it from when it sent the request. */
@@ -136,12 +136,12 @@ const listValues = <Value extends object>(map: {
 export const serviceQueries = {
   ...{
     list: listDeployments,
-    get,
+    get: getDeploymentQuery,
     instances: listInstances,
     nodes,
     decisions,
-    plan,
-    duties: assignments,
+    plan: dryRunQuery,
+    duties: assignmentsQuery,
   },
-  ...{ routes, ballot: refreshLoads },
+  ...{ routes: routesQuery, ballot: refreshLoads },
 };

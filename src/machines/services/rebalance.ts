@@ -9,35 +9,48 @@ const reversalCooldownFactor = 10;
 
 /** Moves one instance from the most to the least loaded node if the imbalance has persisted. */
 export function rebalance(fleet: Fleet): void {
-  const { levels, afterMs, quietMs } = fleet.policy.balancing;
+  const {
+    levels: loadGapThreshold,
+    afterMs: imbalanceMinMs,
+    quietMs: cooldownMs,
+  } = fleet.policy.balancing;
   const { nowMs } = fleet.at;
-  const { unevenSinceMs, last } = fleet.balance;
-  const [high, low] = findLoadExtremes(fleet.nodes());
-  if (high === undefined || low === undefined || levels === 0 || getLoadGap(high, low) < levels) {
-    if (unevenSinceMs !== undefined) fleet.setBalance({ unevenSinceMs: undefined, last });
+  const { unevenSinceMs: imbalanceSinceMs, last: lastMove } = fleet.balance;
+  const [mostLoadedNode, leastLoadedNode] = findLoadExtremes(fleet.nodes());
+  if (
+    mostLoadedNode === undefined ||
+    leastLoadedNode === undefined ||
+    loadGapThreshold === 0 ||
+    getLoadGap(mostLoadedNode, leastLoadedNode) < loadGapThreshold
+  ) {
+    if (imbalanceSinceMs !== undefined)
+      fleet.setBalance({ unevenSinceMs: undefined, last: lastMove });
     return;
   }
-  if (unevenSinceMs === undefined) fleet.setBalance({ unevenSinceMs: nowMs, last });
-  const sinceLastMoveMs = nowMs - (last?.atMs ?? Number.NEGATIVE_INFINITY);
-  const isReversal = last?.from === low.name && last.to === high.name;
-  const isCoolingDown = sinceLastMoveMs < quietMs * (isReversal ? reversalCooldownFactor : 1);
-  if (nowMs - (unevenSinceMs ?? nowMs) < afterMs || isCoolingDown) return;
-  const moveCandidate = bestToMove(fleet, high, low);
+  if (imbalanceSinceMs === undefined) fleet.setBalance({ unevenSinceMs: nowMs, last: lastMove });
+  const sinceLastMoveMs = nowMs - (lastMove?.atMs ?? Number.NEGATIVE_INFINITY);
+  const isReversal = lastMove?.from === leastLoadedNode.name && lastMove.to === mostLoadedNode.name;
+  const isCoolingDown = sinceLastMoveMs < cooldownMs * (isReversal ? reversalCooldownFactor : 1);
+  if (nowMs - (imbalanceSinceMs ?? nowMs) < imbalanceMinMs || isCoolingDown) return;
+  const moveCandidate = chooseInstanceToMove(fleet, mostLoadedNode, leastLoadedNode);
   if (moveCandidate === undefined) return;
-  const why = `${high.name} has load ${getLoadLevel(high)}, ${low.name} ${getLoadLevel(low)}`;
-  replaceInstance(fleet, moveCandidate.desired, moveCandidate.instance, why, { only: low.name });
-  const move = { from: high.name, to: low.name, atMs: nowMs };
+  const reason = `${mostLoadedNode.name} has load ${getLoadLevel(mostLoadedNode)}, ${leastLoadedNode.name} ${getLoadLevel(leastLoadedNode)}`;
+  replaceInstance(fleet, moveCandidate.desired, moveCandidate.instance, reason, {
+    only: leastLoadedNode.name,
+  });
+  const move = { from: mostLoadedNode.name, to: leastLoadedNode.name, atMs: nowMs };
   fleet.setBalance({ unevenSinceMs: undefined, last: move });
 }
 
-const getLoadLevel = ({ standing }: ServiceNode): number => standing?.level ?? 0;
-const getLoadGap = (high: ServiceNode, low: ServiceNode): number =>
-  getLoadLevel(high) - getLoadLevel(low);
+const getLoadLevel = ({ standing: nodeStatus }: ServiceNode): number => nodeStatus?.level ?? 0;
+const getLoadGap = (mostLoadedNode: ServiceNode, leastLoadedNode: ServiceNode): number =>
+  getLoadLevel(mostLoadedNode) - getLoadLevel(leastLoadedNode);
 
 /** Returns the most loaded node and the least loaded uncordoned node. Ties go to the first. */
 function findLoadExtremes(nodes: readonly ServiceNode[]): (ServiceNode | undefined)[] {
   const activeNodes = nodes.filter(
-    ({ isLost, isDraining, standing }) => !isLost && !isDraining && standing !== undefined,
+    ({ isLost, isDraining, standing: nodeStatus }) =>
+      !isLost && !isDraining && nodeStatus !== undefined,
   );
   const schedulableNodes = activeNodes.filter(({ isCordoned }) => !isCordoned);
   return [
@@ -47,35 +60,41 @@ function findLoadExtremes(nodes: readonly ServiceNode[]): (ServiceNode | undefin
 }
 
 /** Picks the best instance to move, or none if moving would merely reverse the imbalance. */
-function bestToMove(
+function chooseInstanceToMove(
   fleet: Fleet,
-  high: ServiceNode,
-  low: ServiceNode,
+  mostLoadedNode: ServiceNode,
+  leastLoadedNode: ServiceNode,
 ): { readonly instance: Instance; readonly desired: DesiredUnit } | undefined {
   const candidates = fleet
     .instances()
-    .filter(instance => instance.node === high.name && mayBeRunning(instance));
+    .filter(instance => instance.node === mostLoadedNode.name && mayBeRunning(instance));
   // This overestimates an instance's load, because some of the node's load has other causes.
-  const share = Math.ceil((getLoadLevel(high) - 1) / candidates.length);
-  if (2 * share - getLoadGap(high, low) >= fleet.policy.balancing.levels) return undefined;
+  const loadPerInstance = Math.ceil((getLoadLevel(mostLoadedNode) - 1) / candidates.length);
+  if (
+    2 * loadPerInstance - getLoadGap(mostLoadedNode, leastLoadedNode) >=
+    fleet.policy.balancing.levels
+  )
+    return undefined;
   let bestCandidate: { instance: Instance; desired: DesiredUnit; score: number } | undefined;
   for (const instance of candidates) {
-    const desired = getDesiredUnit(fleet, instance);
-    if (desired === undefined || !isMovable(fleet, instance, desired)) continue;
-    const { scores } = fleet.scoreNodes(desired, instance.replica, { only: low.name });
-    const score = scores.find(({ node }) => node === low.name)?.score;
+    const desiredUnit = getDesiredUnit(fleet, instance);
+    if (desiredUnit === undefined || !isMovable(fleet, instance, desiredUnit)) continue;
+    const { scores } = fleet.scoreNodes(desiredUnit, instance.replica, {
+      only: leastLoadedNode.name,
+    });
+    const score = scores.find(({ node }) => node === leastLoadedNode.name)?.score;
     if (score !== undefined && score < (bestCandidate?.score ?? Number.POSITIVE_INFINITY)) {
-      bestCandidate = { instance, desired, score };
+      bestCandidate = { instance, desired: desiredUnit, score };
     }
   }
   return bestCandidate;
 }
 
 /** Whether the instance can move without downtime and is not part of another replacement. */
-const isMovable = (fleet: Fleet, instance: Instance, desired: DesiredUnit): boolean =>
+const isMovable = (fleet: Fleet, instance: Instance, desiredUnit: DesiredUnit): boolean =>
   instance.state === 'healthy' &&
-  instance.version === desired.version &&
+  instance.version === desiredUnit.version &&
   instance.replaces === undefined &&
-  desired.unit.order === 'startFirst' &&
-  fleet.findConflictingInstance(desired) === undefined &&
+  desiredUnit.unit.order === 'startFirst' &&
+  fleet.findConflictingInstance(desiredUnit) === undefined &&
   fleet.findSuccessor(instance) === undefined;

@@ -32,27 +32,27 @@ const transitionalStates: readonly InstanceState[] = [
  */
 export function reconcile(fleet: Fleet): void {
   const instances = fleet.instances();
-  const dirty = new Set(fleet.touched);
+  const dirtyDeployments = new Set(fleet.touched);
   for (const instance of instances)
-    if (needsReconcile(fleet, instance)) dirty.add(instance.deployment);
-  if (dirty.size === 0) return;
-  const byUnit = groupBy(
-    instances.filter(instance => dirty.has(instance.deployment)),
+    if (needsReconcile(fleet, instance)) dirtyDeployments.add(instance.deployment);
+  if (dirtyDeployments.size === 0) return;
+  const instancesByUnit = groupBy(
+    instances.filter(instance => dirtyDeployments.has(instance.deployment)),
     unitKey,
   );
   // Sort by name, so that the result does not depend on the order of the changes.
-  for (const deployment of [...dirty].sort(byName)) {
+  for (const deployment of [...dirtyDeployments].sort(compareNames)) {
     for (const { unit, version } of fleet.deployment(deployment)?.plan.units ?? []) {
-      const desired = { deployment, unit, version };
-      reconcileUnit(fleet, desired, byUnit.get(desiredUnitKey(desired)) ?? []);
-      byUnit.delete(desiredUnitKey(desired));
+      const desiredUnit = { deployment, unit, version };
+      reconcileUnit(fleet, desiredUnit, instancesByUnit.get(desiredUnitKey(desiredUnit)) ?? []);
+      instancesByUnit.delete(desiredUnitKey(desiredUnit));
     }
   }
-  for (const instances of byUnit.values())
+  for (const instances of instancesByUnit.values())
     for (const instance of instances) stopInstance(fleet, instance);
 }
 
-const byName = (a: string, b: string): number => (a < b ? -1 : 1);
+const compareNames = (a: string, b: string): number => (a < b ? -1 : 1);
 
 /** Whether an instance needs reconciling even though its deployment has not changed. */
 function needsReconcile(fleet: Fleet, instance: Instance): boolean {
@@ -64,29 +64,34 @@ function needsReconcile(fleet: Fleet, instance: Instance): boolean {
   );
 }
 
-function reconcileUnit(fleet: Fleet, desired: DesiredUnit, instances: readonly Instance[]): void {
-  const { replicas } = desired.unit;
-  const byReplica = groupBy(instances, ({ replica }) => replica);
-  const budget = new RolloutBudget(desired, instances);
+function reconcileUnit(
+  fleet: Fleet,
+  desiredUnit: DesiredUnit,
+  instances: readonly Instance[],
+): void {
+  const { replicas } = desiredUnit.unit;
+  const instancesByReplica = groupBy(instances, ({ replica }) => replica);
+  const rolloutBudget = new RolloutBudget(desiredUnit, instances);
   for (let replica = 0; replica < replicas; replica += 1) {
-    const [instance, ...others] = byReplica.get(replica) ?? [];
-    byReplica.delete(replica);
+    const [instance, ...otherInstances] = instancesByReplica.get(replica) ?? [];
+    instancesByReplica.delete(replica);
     if (instance === undefined) {
-      fleet.place(desired, fleet.createInstance(desired, replica), 'it is wanted');
-      budget.used += 1;
-    } else if (others.length > 0) cancelOutdatedReplacement(fleet, desired, [instance, ...others]);
-    else if (reconcileReplica(fleet, desired, instance, budget.isExhausted(instance)))
-      budget.used += 1;
+      fleet.place(desiredUnit, fleet.createInstance(desiredUnit, replica), 'it is wanted');
+      rolloutBudget.used += 1;
+    } else if (otherInstances.length > 0)
+      cancelOutdatedReplacement(fleet, desiredUnit, [instance, ...otherInstances]);
+    else if (reconcileReplica(fleet, desiredUnit, instance, rolloutBudget.isExhausted(instance)))
+      rolloutBudget.used += 1;
   }
-  for (const surplus of byReplica.values())
-    for (const instance of surplus) retire(fleet, desired, instance);
+  for (const surplusInstances of instancesByReplica.values())
+    for (const instance of surplusInstances) retireReplica(fleet, desiredUnit, instance);
 }
 
 /** Limits concurrent replacements in a rolling update, so that most replicas keep serving. */
 class RolloutBudget {
   readonly #version: number;
-  readonly #limit: number;
-  readonly #inFlight: number;
+  readonly #concurrencyLimit: number;
+  readonly #inFlightCount: number;
   readonly #failingCount: number;
   used = 0;
 
@@ -98,16 +103,17 @@ class RolloutBudget {
     );
     // With stop-first order, failing instances of the new version count against the budget.
     // Otherwise a broken version would take down every replica.
-    const failing =
+    const failingInstances =
       unit.order === 'stopFirst'
         ? instances.filter(
             instance => instance.version === version && failingStates.includes(instance.state),
           )
         : [];
     this.#version = version;
-    this.#limit = Math.max(1, Math.floor(unit.replicas * rolloutFraction));
-    this.#inFlight = countReplicas(instancesInTransition);
-    this.#failingCount = countReplicas([...instancesInTransition, ...failing]) - this.#inFlight;
+    this.#concurrencyLimit = Math.max(1, Math.floor(unit.replicas * rolloutFraction));
+    this.#inFlightCount = countReplicas(instancesInTransition);
+    this.#failingCount =
+      countReplicas([...instancesInTransition, ...failingInstances]) - this.#inFlightCount;
   }
 
   /**
@@ -116,7 +122,7 @@ class RolloutBudget {
    */
   isExhausted({ version }: Instance): boolean {
     const failingCount = version === this.#version ? 0 : this.#failingCount;
-    return this.used + this.#inFlight + failingCount >= this.#limit;
+    return this.used + this.#inFlightCount + failingCount >= this.#concurrencyLimit;
   }
 }
 
@@ -124,9 +130,9 @@ class RolloutBudget {
 function cancelOutdatedReplacement(
   fleet: Fleet,
   { version }: DesiredUnit,
-  pair: readonly Instance[],
+  replicaInstances: readonly Instance[],
 ): void {
-  for (const instance of pair) {
+  for (const instance of replicaInstances) {
     const predecessor = fleet.instance(instance.replaces ?? '');
     const isReplacing = predecessor !== undefined && !isTerminating(predecessor);
     if (isReplacing && instance.version !== version) stopInstance(fleet, instance);
@@ -139,33 +145,38 @@ function cancelOutdatedReplacement(
  */
 function reconcileReplica(
   fleet: Fleet,
-  desired: DesiredUnit,
+  desiredUnit: DesiredUnit,
   instance: Instance,
-  isBusy: boolean,
+  isBudgetExhausted: boolean,
 ): boolean {
   if (instance.state === 'pending') {
-    const why = instance.comesFrom === undefined ? 'it waits' : decodeUtf8(instance.message);
-    fleet.place(desired, instance, why, { prefers: instance.prefers });
+    const reason = instance.comesFrom === undefined ? 'it waits' : decodeUtf8(instance.message);
+    fleet.place(desiredUnit, instance, reason, { prefers: instance.prefers });
     // An instance may stay pending indefinitely, so it must not block the rollout.
     return fleet.instance(instance.id)?.state !== 'pending';
   }
-  const why = findReplacementReason(fleet, desired, instance);
+  const why = findReplacementReason(fleet, desiredUnit, instance);
   if (why === undefined || isTerminating(instance)) return false;
   if (!mayBeRunning(instance)) {
-    if (instance.version === desired.version) return false;
-    fleet.place(desired, { ...instance, failures: 0 }, why, localityHints(desired, instance));
+    if (instance.version === desiredUnit.version) return false;
+    fleet.place(
+      desiredUnit,
+      { ...instance, failures: 0 },
+      why,
+      localityHints(desiredUnit, instance),
+    );
     return true;
   }
   if (!servingStates.includes(instance.state) || fleet.isObsolete(instance)) {
-    replaceImmediately(fleet, desired, instance, why);
+    replaceImmediately(fleet, desiredUnit, instance, why);
     return true;
   }
   // Delay the replacement during the backoff after a failed attempt. An unhealthy instance's
   // recovery deadline, which uses the same timer, does not delay it.
-  const isWaiting =
+  const isInBackoff =
     instance.dueAtMs > 0 && (instance.state !== 'unhealthy' || instance.failures > 0);
-  if (isBusy || isWaiting) return false;
-  return replaceInstance(fleet, desired, instance, why);
+  if (isBudgetExhausted || isInBackoff) return false;
+  return replaceInstance(fleet, desiredUnit, instance, why);
 }
 
 function findReplacementReason(
@@ -188,20 +199,22 @@ const localityHints = ({ unit }: DesiredUnit, instance: Instance): PlacementHint
  */
 export function replaceInstance(
   fleet: Fleet,
-  desired: DesiredUnit,
+  desiredUnit: DesiredUnit,
   instance: Instance,
-  why: string,
-  hints: PlacementHints = localityHints(desired, instance),
+  reason: string,
+  hints: PlacementHints = localityHints(desiredUnit, instance),
 ): boolean {
-  const { scores, best } = fleet.scoreNodes(desired, instance.replica, hints);
-  if (best === undefined) recordBlockedReason(fleet, instance, formatRejections(scores));
-  if (best === undefined || fleet.findConflictingInstance(desired) !== undefined) return false;
-  if (desired.unit.order === 'stopFirst') stopThenStart(fleet, desired, instance, why, best);
+  const { scores, best: bestNode } = fleet.scoreNodes(desiredUnit, instance.replica, hints);
+  if (bestNode === undefined) recordBlockedReason(fleet, instance, formatRejections(scores));
+  if (bestNode === undefined || fleet.findConflictingInstance(desiredUnit) !== undefined)
+    return false;
+  if (desiredUnit.unit.order === 'stopFirst')
+    stopThenStart(fleet, desiredUnit, instance, reason, bestNode);
   else
     fleet.place(
-      desired,
-      { ...fleet.createInstance(desired, instance.replica, instance), prefers: best },
-      why,
+      desiredUnit,
+      { ...fleet.createInstance(desiredUnit, instance.replica, instance), prefers: bestNode },
+      reason,
       hints,
     );
   return true;
@@ -217,29 +230,29 @@ function recordBlockedReason(fleet: Fleet, instance: Instance, reasons: string):
 /** Replaces an instance that is obsolete or not serving, without waiting for its successor. */
 function replaceImmediately(
   fleet: Fleet,
-  desired: DesiredUnit,
+  desiredUnit: DesiredUnit,
   instance: Instance,
-  why: string,
+  reason: string,
 ): void {
-  if (desired.unit.order === 'stopFirst') stopThenStart(fleet, desired, instance, why);
+  if (desiredUnit.unit.order === 'stopFirst') stopThenStart(fleet, desiredUnit, instance, reason);
   else stopInstance(fleet, instance);
 }
 
 /** Stops an instance and queues its successor, by default on the same node to reuse its volume. */
 function stopThenStart(
   fleet: Fleet,
-  desired: DesiredUnit,
+  desiredUnit: DesiredUnit,
   instance: Instance,
-  why: string,
+  reason: string,
   prefers = instance.node,
 ): void {
-  const successor = { ...fleet.createInstance(desired, instance.replica, instance), prefers };
-  fleet.set({ ...successor, comesFrom: instance.node, message: encodeMessage(why) });
+  const successor = { ...fleet.createInstance(desiredUnit, instance.replica, instance), prefers };
+  fleet.set({ ...successor, comesFrom: instance.node, message: encodeMessage(reason) });
   stopInstance(fleet, instance);
 }
 
 /** Removes a surplus replica after a scale-down, first draining any connections it may have. */
-function retire(fleet: Fleet, { unit }: DesiredUnit, instance: Instance): void {
+function retireReplica(fleet: Fleet, { unit }: DesiredUnit, instance: Instance): void {
   const mayHaveConnections = unit.publishes.length > 0 && unit.replicas > 0;
   if (mayHaveConnections && instance.state === 'healthy') drain(fleet, instance, getDrainMs(unit));
   else if (!mayHaveConnections || instance.state !== 'draining') stopInstance(fleet, instance);

@@ -5,8 +5,8 @@ import { loadLevelMax } from '../../common/types.ts';
 import type { Slot } from '../contract/draft.ts';
 import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
-import { scores, weight, weightsCodec } from './placement.ts';
-import { nodeName, serviceName, unitCodec, unitsMax } from './unit.ts';
+import { scores, weightCodec, weightsCodec } from './placement.ts';
+import { nodeNameCodec, serviceNameCodec, unitCodec, unitsPerDeploymentMax } from './unit.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 export const sourceMaxBytes = 1024 * 1024;
@@ -17,14 +17,14 @@ export const planCodec = fields({
   units: list(
     // Changing `version` replaces the running instances.
     fields({ version: count(), unit: unitCodec }),
-    { max: unitsMax },
+    { max: unitsPerDeploymentMax },
   ),
   source: byteString({ max: sourceMaxBytes }),
 });
 export type Plan = ValueOf<typeof planCodec>;
 
 export const deploymentCodec = fields({
-  name: serviceName,
+  name: serviceNameCodec,
   plan: planCodec,
   /** The previous plan, for rollback. */
   before: optional(planCodec),
@@ -42,24 +42,24 @@ export const decisionCodec = fields({
   atMs: count(),
   /** Term of the log entry. `leaders` maps it to the leader's name. */
   term: count(),
-  deployment: serviceName,
-  unit: serviceName,
-  driver: serviceName,
-  instance: serviceName,
-  from: optional(nodeName),
+  deployment: serviceNameCodec,
+  unit: serviceNameCodec,
+  driver: serviceNameCodec,
+  instance: serviceNameCodec,
+  from: optional(nodeNameCodec),
   /** The chosen node, or undefined if none was eligible. */
-  to: optional(nodeName),
+  to: optional(nodeNameCodec),
   why: text({ max: reasonMaxBytes }),
   scores,
 });
 export type Decision = ValueOf<typeof decisionCodec>;
 
-const levels = count({ max: loadLevelMax });
+const loadGapCodec = count({ max: loadLevelMax });
 const delayCodec = count({ max: dayMs });
 /** Settings for automatic load rebalancing. */
 const balancingCodec = fields({
   /** The difference in load levels that triggers a move. 0 disables rebalancing. */
-  levels,
+  levels: loadGapCodec,
   /** How long the imbalance must persist before a move. */
   afterMs: delayCodec,
   /** Cooldown after a move, because reported loads take time to reflect it. */
@@ -69,14 +69,14 @@ const balancingCodec = fields({
 /** When the current load imbalance began and the last rebalancing move, on the replicated clock. */
 export const balanceCodec = fields({
   unevenSinceMs: optional(count()),
-  last: optional(fields({ from: nodeName, to: nodeName, atMs: count() })),
+  last: optional(fields({ from: nodeNameCodec, to: nodeNameCodec, atMs: count() })),
 });
 export type Balance = ValueOf<typeof balanceCodec>;
 
 const timeoutCodec = count({ min: 100, max: dayMs });
 
 /** The leader of a term, as recorded by that leader. */
-export const leaderCodec = fields({ term: count(), node: nodeName });
+export const leaderCodec = fields({ term: count(), node: nodeNameCodec });
 type TermLeader = ValueOf<typeof leaderCodec>;
 
 export const policyCodec = fields({
@@ -101,12 +101,12 @@ export const policyChangeCodec = fields({
   fenceMs: optional(timeoutCodec),
   graceMs: optional(timeoutCodec),
   weights: fields({
-    level: optional(weight),
-    recent: optional(weight),
-    same: optional(weight),
+    level: optional(weightCodec),
+    recent: optional(weightCodec),
+    same: optional(weightCodec),
   }),
   balancing: fields({
-    levels: optional(levels),
+    levels: optional(loadGapCodec),
     afterMs: optional(delayCodec),
     quietMs: optional(delayCodec),
   }),
@@ -135,11 +135,11 @@ export type ServicesState = {
   /** Instances by ID. */
   readonly instances: PersistentMap<Instance>;
   readonly nodes: PersistentMap<ServiceNode>;
-  /** Recent placement decisions, keyed by `numberKey`. */
+  /** Recent placement decisions, keyed by `toSortableKey`. */
   readonly decisions: PersistentMap<Decision>;
   /** Total number of decisions ever made. */
   readonly decided: number;
-  /** The leaders of recent terms, keyed by `numberKey`. */
+  /** The leaders of recent terms, keyed by `toSortableKey`. */
   readonly leaders: PersistentMap<TermLeader>;
   readonly policy: Policy;
   readonly balance: Balance;
@@ -168,13 +168,13 @@ export const servicesSlot: Slot<ServicesState, 'services'> = {
 export const decisionHistoryMax = 10_000;
 export const leaderHistoryMax = 1000;
 /** Encodes a number as a string that sorts in numeric order. */
-export const numberKey = (number: number): string => number.toString(16).padStart(14, '0');
+export const toSortableKey = (number: number): string => number.toString(16).padStart(14, '0');
 
 /** Returns when the earliest instance timer is due on the replicated clock, if there is one. */
 export function earliestDueMs(instances: readonly Instance[]): number | undefined {
-  let firstMs = Number.POSITIVE_INFINITY;
+  let earliestMs = Number.POSITIVE_INFINITY;
   for (const { dueAtMs } of instances) {
-    if (dueAtMs > 0) firstMs = Math.min(firstMs, dueAtMs);
+    if (dueAtMs > 0) earliestMs = Math.min(earliestMs, dueAtMs);
   }
-  return firstMs === Number.POSITIVE_INFINITY ? undefined : firstMs;
+  return earliestMs === Number.POSITIVE_INFINITY ? undefined : earliestMs;
 }

@@ -10,16 +10,20 @@ import {
 } from '../../common/codec/codecs.ts';
 
 export const nameMaxBytes = 100;
-export const serviceName = text({ min: 1, max: nameMaxBytes });
-export const nodeName = serviceName;
+export const serviceNameCodec = text({ min: 1, max: nameMaxBytes });
+export const nodeNameCodec = serviceNameCodec;
 export const replicasMax = 1000;
-export const unitsMax = 200;
-export const contentMaxBytes = 64 * 1024;
+export const unitsPerDeploymentMax = 200;
+export const driverConfigMaxBytes = 64 * 1024;
 export const constraintsMax = 50;
 const dayMs = 24 * 60 * 60 * 1000;
 
 /** A label that a node must or must not have. `node.id` and `node.name` match the node's name. */
-export const constraintCodec = fields({ label: serviceName, value: serviceName, isEqual: flag });
+export const constraintCodec = fields({
+  label: serviceNameCodec,
+  value: serviceNameCodec,
+  isEqual: flag,
+});
 export type Constraint = ValueOf<typeof constraintCodec>;
 
 /** CPU (in thousandths of a core) and memory to reserve. 0 means no reservation. */
@@ -28,9 +32,9 @@ export const resourcesCodec = fields({ cpuMille: count(), memoryMib: count() });
 /** A port that every server listens on and proxies to the service's instances. */
 export const publishedPortCodec = fields({
   /** The address that the servers bind to. */
-  host: serviceName,
+  host: serviceNameCodec,
   port: count({ min: 1, max: 65_535 }),
-  service: serviceName,
+  service: serviceNameCodec,
   /** The service's own port. */
   target: count({ min: 1, max: 65_535 }),
 });
@@ -39,13 +43,13 @@ export type PublishedPort = ValueOf<typeof publishedPortCodec>;
 /** One or more services that are always scheduled together on one node, like a Kubernetes pod. */
 export const unitCodec = fields({
   /** The unit's name, unique within the deployment. */
-  name: serviceName,
+  name: serviceNameCodec,
   /** The names of the services in the unit. */
-  services: list(serviceName, { max: unitsMax }),
+  services: list(serviceNameCodec, { max: unitsPerDeploymentMax }),
   /** The driver that runs the unit, such as `process`. */
-  driver: serviceName,
+  driver: serviceNameCodec,
   /** Driver-specific configuration, opaque to the state machine. */
-  content: byteString({ max: contentMaxBytes }),
+  content: byteString({ max: driverConfigMaxBytes }),
   replicas: count({ max: replicasMax }),
   publishes: list(publishedPortCodec, { max: 1000 }),
   needs: resourcesCodec,

@@ -66,17 +66,17 @@ export type AgentStateStore = {
   /** State saved by the previous agent, if there was one. */
   readonly memory: AgentState | undefined;
   /** Persists state for the next agent. */
-  readonly keepMemory: (memory: AgentState) => void;
+  readonly keepMemory: (savedState: AgentState) => void;
 };
 
 const pollIntervalMs = 500;
 /** How long a newly started instance takes to show up in the measured CPU and memory load. */
-const loadDelayMs = 2000;
+const loadVisibleAfterMs = 2000;
 /**
  * Time limit for each phase of agent shutdown (stop, then kill), even if a service has a longer
  * stop grace period.
  */
-const closeMaxMs = 15_000;
+const shutdownPhaseMaxMs = 15_000;
 const closePollMs = 50;
 const registerTimeoutMs = 5000;
 const finalReportTimeoutMs = 1000;
@@ -84,7 +84,7 @@ const finalReportTimeoutMs = 1000;
  * The minimum remaining node lease needed to start an instance. With less, the instance might come
  * up after the lease has expired.
  */
-const leaseMinMs = 500;
+const startLeaseMinMs = 500;
 const stoppingStates: readonly InstanceState[] = ['stopping', 'overdue'];
 
 /**
@@ -116,15 +116,15 @@ export class Agent {
   #isPolling = false;
   #isClosing = false;
   #isStopped = false;
-  #cancelTimers: (() => void)[] = [];
+  #timerCancellers: (() => void)[] = [];
 
   constructor(options: AgentOptions) {
     this.#options = options;
-    const { boot, memory, now } = options;
+    const { boot, memory: savedState, now } = options;
     // Discard a lease saved before a reboot. The monotonic clock restarts at boot, so an expiry
     // saved at ten days of uptime would lie ten days in the future.
-    const isSameBoot = memory?.boot === boot;
-    this.#state = isSameBoot ? memory : { boot, leaseEndsAtMs: now(), overlapping: [] };
+    const isSameBoot = savedState?.boot === boot;
+    this.#state = isSameBoot ? savedState : { boot, leaseEndsAtMs: now(), overlapping: [] };
     this.#pendingDrivers = new Set(options.drivers.values());
   }
 
@@ -133,9 +133,11 @@ export class Agent {
    * up in the machine's measured load.
    */
   get shownEpoch(): number {
-    const cutoffMs = this.#options.now() - loadDelayMs;
-    const warmTasks = [...this.#tasks.values()].filter(({ beganAtMs }) => beganAtMs <= cutoffMs);
-    return Math.max(0, ...warmTasks.map(({ epoch }) => epoch));
+    const cutoffMs = this.#options.now() - loadVisibleAfterMs;
+    const tasksInMeasuredLoad = [...this.#tasks.values()].filter(
+      ({ beganAtMs }) => beganAtMs <= cutoffMs,
+    );
+    return Math.max(0, ...tasksInMeasuredLoad.map(({ epoch }) => epoch));
   }
 
   /** IDs of the instances that are starting or running. */
@@ -165,18 +167,18 @@ export class Agent {
 
   async #adoptFrom(driver: Driver): Promise<void> {
     try {
-      for (const running of await driver.listRunning()) {
+      for (const runningInstance of await driver.listRunning()) {
         const mayOverlap = this.#state.overlapping.includes(
-          taskKey(running.instance, running.epoch),
+          taskKey(runningInstance.instance, runningInstance.epoch),
         );
-        const task = this.#add(running, mayOverlap);
-        task.adopt(running);
+        const task = this.#addTask(runningInstance, mayOverlap);
+        task.adopt(runningInstance);
         if (this.#isClosing) task.giveUp('stop');
       }
       this.#pendingDrivers.delete(driver);
       this.#killIfLeaseExpired();
     } catch {
-      this.#schedule(pollIntervalMs, () => this.#adoptFrom(driver).catch(() => undefined));
+      this.#scheduleTimer(pollIntervalMs, () => this.#adoptFrom(driver).catch(() => undefined));
     }
   }
 
@@ -185,7 +187,7 @@ export class Agent {
       epoch => {
         this.#registeredEpoch = epoch;
       },
-      () => this.#schedule(pollIntervalMs, () => this.#register()),
+      () => this.#scheduleTimer(pollIntervalMs, () => this.#register()),
     );
   }
 
@@ -227,10 +229,10 @@ export class Agent {
       while (!isDone() && this.#options.now() < deadlineMs) await wait(closePollMs);
     };
     // Also wait for slow drivers that have not yet listed their instances.
-    await waitUntil(closeMaxMs, () => !this.isBusy);
+    await waitUntil(shutdownPhaseMaxMs, () => !this.isBusy);
     // Kill instances that are still running, or they would run alongside their replacements.
     for (const task of this.#tasks.values()) if (task.isAlive) task.kill();
-    await waitUntil(closeMaxMs, () => this.instances.length === 0);
+    await waitUntil(shutdownPhaseMaxMs, () => this.instances.length === 0);
     // An agent started only to clean up after its predecessor may not have registered yet.
     await waitUntil(registerTimeoutMs, () => this.#isRegistered);
     let isLeaveSettled = this.isBusy || !this.#isRegistered;
@@ -249,7 +251,7 @@ export class Agent {
   /** Stops the agent but leaves its instances running for the next agent to adopt. */
   stop(): void {
     this.#isStopped = true;
-    for (const cancel of this.#cancelTimers) cancel();
+    for (const cancel of this.#timerCancellers) cancel();
   }
 
   /** Polls for assignments immediately instead of waiting for the next interval. */
@@ -261,15 +263,15 @@ export class Agent {
     if (this.#isStopped) return;
     await this.#poll().catch(() => undefined);
     for (const task of this.#tasks.values()) task.check().catch(() => undefined);
-    this.#schedule(pollIntervalMs, () => this.#pollLoop().catch(() => undefined));
+    this.#scheduleTimer(pollIntervalMs, () => this.#pollLoop().catch(() => undefined));
   }
 
-  #schedule(delayMs: number, run: () => void): void {
+  #scheduleTimer(delayMs: number, run: () => void): void {
     const cancel = this.#options.after(delayMs, () => {
-      this.#cancelTimers = this.#cancelTimers.filter(other => other !== cancel);
+      this.#timerCancellers = this.#timerCancellers.filter(other => other !== cancel);
       if (!this.#isStopped) run();
     });
-    this.#cancelTimers.push(cancel);
+    this.#timerCancellers.push(cancel);
   }
 
   async #poll(): Promise<void> {
@@ -288,8 +290,8 @@ export class Agent {
     this.#reconcile();
   }
 
-  #saveState(changed: Partial<AgentState>): void {
-    this.#state = { ...this.#state, ...changed };
+  #saveState(changes: Partial<AgentState>): void {
+    this.#state = { ...this.#state, ...changes };
     try {
       this.#options.keepMemory(this.#state);
     } catch {
@@ -302,7 +304,7 @@ export class Agent {
   #watchLease(): void {
     const remainingMs = this.#state.leaseEndsAtMs - this.#options.now();
     this.#killIfLeaseExpired();
-    this.#schedule(remainingMs > 0 ? remainingMs : pollIntervalMs, () => this.#watchLease());
+    this.#scheduleTimer(remainingMs > 0 ? remainingMs : pollIntervalMs, () => this.#watchLease());
   }
 
   #killIfLeaseExpired(): void {
@@ -311,13 +313,13 @@ export class Agent {
   }
 
   #reconcile(): void {
-    const assignedIds = new Set<string>();
+    const assignedTaskKeys = new Set<string>();
     for (const assignment of this.#assignments) {
-      assignedIds.add(taskKey(assignment.instance.id, assignment.instance.epoch));
+      assignedTaskKeys.add(taskKey(assignment.instance.id, assignment.instance.epoch));
       this.#reconcileInstance(assignment);
     }
     for (const [key, task] of this.#tasks) {
-      if (assignedIds.has(key)) continue;
+      if (assignedTaskKeys.has(key)) continue;
       if (task.isAlive) task.stop();
       else this.#tasks.delete(key);
     }
@@ -327,11 +329,13 @@ export class Agent {
     const { id, epoch, state } = assignment.instance;
     const task = this.#tasks.get(taskKey(id, epoch));
     if (task === undefined) {
-      const isNew = state === 'starting' && epoch > this.#registeredEpoch && !this.#isClosing;
-      if (isNew && assignment.run !== undefined) this.#start(assignment, assignment.run);
+      const isNewAssignment =
+        state === 'starting' && epoch > this.#registeredEpoch && !this.#isClosing;
+      if (isNewAssignment && assignment.run !== undefined)
+        this.#startInstance(assignment, assignment.run);
       // The instance is not running here: it exited while no agent was watching, or never started.
       else if (this.#hasListedInstances(assignment.driver))
-        this.#report(assignment, {
+        this.#reportState(assignment, {
           state: 'ended',
           isSuccess: false,
           isGivenUp: state === 'starting',
@@ -341,33 +345,48 @@ export class Agent {
       return;
     }
     if (stoppingStates.includes(state)) task.stop();
-    if (!isReported(task.state, state)) this.#report(assignment, task);
+    if (!isReported(task.state, state)) this.#reportState(assignment, task);
   }
 
-  #start(
+  #startInstance(
     { instance, driver: name = '' }: Assignment,
     { content, mayOverlap }: NonNullable<Assignment['run']>,
   ): void {
     const { id, epoch, deployment, unit, replica } = instance;
     const driver = this.#options.drivers.get(name);
-    const isBusy = [...this.#tasks.values()].some(other => other.instance === id && other.isAlive);
+    const hasLiveTask = [...this.#tasks.values()].some(
+      other => other.instance === id && other.isAlive,
+    );
     const isDriverPending = driver !== undefined && this.#pendingDrivers.has(driver);
     const remainingMs = this.#state.leaseEndsAtMs - this.#options.now();
-    if (isBusy || isDriverPending || remainingMs < leaseMinMs) return;
-    if (mayOverlap) this.#saveState({ overlapping: [...this.#overlapping, taskKey(id, epoch)] });
-    const task = this.#add({ instance: id, epoch }, mayOverlap);
-    const work = { instance: id, epoch, deployment, unit, replica, content: decodeUtf8(content) };
-    task.start(driver, work).catch(() => undefined);
+    if (hasLiveTask || isDriverPending || remainingMs < startLeaseMinMs) return;
+    if (mayOverlap)
+      this.#saveState({ overlapping: [...this.#overlappingTaskKeys, taskKey(id, epoch)] });
+    const task = this.#addTask({ instance: id, epoch }, mayOverlap);
+    const instanceSpec = {
+      instance: id,
+      epoch,
+      deployment,
+      unit,
+      replica,
+      content: decodeUtf8(content),
+    };
+    task.start(driver, instanceSpec).catch(() => undefined);
   }
 
   /** Keys of the running tasks that are allowed to continue after the node's lease expires. */
-  get #overlapping(): readonly string[] {
+  get #overlappingTaskKeys(): readonly string[] {
     return [...this.#tasks].flatMap(([key, task]) => (task.mayOverlap && task.isAlive ? key : []));
   }
 
-  #add(start: { readonly instance: string; readonly epoch: number }, mayOverlap: boolean): Task {
+  #addTask(
+    runId: { readonly instance: string; readonly epoch: number },
+    mayOverlap: boolean,
+  ): Task {
     const beganAtMs = this.#options.now();
-    const task = new Task(start, { mayOverlap, beganAtMs }, changed => this.#onTaskChange(changed));
+    const task = new Task(runId, { mayOverlap, beganAtMs }, changedTask =>
+      this.#onTaskChange(changedTask),
+    );
     this.#tasks.set(taskKey(task.instance, task.epoch), task);
     return task;
   }
@@ -377,10 +396,10 @@ export class Agent {
     const assignment = this.#assignments.find(
       ({ instance: { id, epoch } }) => id === task.instance && epoch === task.epoch,
     );
-    if (assignment !== undefined && !this.#isStopped) this.#report(assignment, task);
+    if (assignment !== undefined && !this.#isStopped) this.#reportState(assignment, task);
   }
 
-  #report(
+  #reportState(
     { instance: { id, epoch } }: Assignment,
     {
       state,
@@ -393,9 +412,9 @@ export class Agent {
     const key = `${taskKey(id, epoch)} ${state}`;
     if (state === 'starting' || this.#reportsInFlight.has(key)) return;
     this.#reportsInFlight.add(key);
-    const is = state === 'ended' && isGivenUp ? 'givenUp' : state;
+    const reportedState = state === 'ended' && isGivenUp ? 'givenUp' : state;
     this.#options.backend
-      .report({ instance: id, epoch, is, isSuccess, addresses, message })
+      .report({ instance: id, epoch, is: reportedState, isSuccess, addresses, message })
       .catch(() => undefined)
       .finally(() => this.#reportsInFlight.delete(key));
   }

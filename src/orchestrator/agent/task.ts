@@ -17,7 +17,7 @@ export class Task implements RunId {
   #isKilled = false;
   message = '';
   readonly #onChange: (task: Task) => void;
-  #running: RunningInstance | undefined;
+  #runningInstance: RunningInstance | undefined;
   /** Aborted when the task is asked to stop, which may happen while it is still starting. */
   readonly #abortController = new AbortController();
 
@@ -34,45 +34,45 @@ export class Task implements RunId {
   }
 
   get addresses(): RunningInstance['addresses'] {
-    return this.#running?.addresses ?? [];
+    return this.#runningInstance?.addresses ?? [];
   }
 
   get isAlive(): boolean {
     return this.state !== 'ended';
   }
 
-  async start(driver: Driver | undefined, work: InstanceSpec): Promise<void> {
+  async start(driver: Driver | undefined, instanceSpec: InstanceSpec): Promise<void> {
     try {
       if (driver === undefined) throw new Error('the driver is no longer available on this server');
-      this.adopt(await driver.start(work, this.#abortController.signal));
+      this.adopt(await driver.start(instanceSpec, this.#abortController.signal));
     } catch (error) {
-      this.#end({ isSuccess: false, message: (error as Error).message });
+      this.#recordExit({ isSuccess: false, message: (error as Error).message });
     }
   }
 
   /** Tracks a running instance, whether this agent or an earlier one started it. */
-  adopt(running: RunningInstance): void {
-    this.#running = running;
-    if (this.#abortController.signal.aborted) running.kill();
+  adopt(runningInstance: RunningInstance): void {
+    this.#runningInstance = runningInstance;
+    if (this.#abortController.signal.aborted) runningInstance.kill();
     else this.#setState('running');
-    running.ended.then(
-      end => this.#end(end),
-      (error: Error) => this.#end({ isSuccess: false, message: error.message }),
+    runningInstance.ended.then(
+      exitResult => this.#recordExit(exitResult),
+      (error: Error) => this.#recordExit({ isSuccess: false, message: error.message }),
     );
   }
 
   /** Sends the stop signal at most once, since a second signal could cut the grace period short. */
   stop(): void {
-    if (!this.#abortController.signal.aborted) this.#running?.stop();
+    if (!this.#abortController.signal.aborted) this.#runningInstance?.stop();
     this.#abort();
   }
 
   /** Kills the instance at most once. The driver is responsible for retrying. */
   kill(): void {
     this.#abort();
-    if (this.#running === undefined || this.#isKilled) return;
+    if (this.#runningInstance === undefined || this.#isKilled) return;
     this.#isKilled = true;
-    this.#running.kill();
+    this.#runningInstance.kill();
   }
 
   /** Stops or kills the task without counting it as failed, so that another node can run it. */
@@ -87,15 +87,18 @@ export class Task implements RunId {
 
   /** Runs the health check and updates the task's state. */
   async check(): Promise<void> {
-    if (this.#running === undefined) return;
-    const problem = await this.#running.check().catch((error: Error) => error.message);
+    if (this.#runningInstance === undefined) return;
+    const healthProblem = await this.#runningInstance
+      .check()
+      .catch((error: Error) => error.message);
     // A task that is stopping is expected to fail its health check.
-    if (problem === undefined || !this.isAlive || this.#abortController.signal.aborted) return;
-    this.message = problem;
-    this.#setState(problem === '' ? 'healthy' : 'unhealthy');
+    if (healthProblem === undefined || !this.isAlive || this.#abortController.signal.aborted)
+      return;
+    this.message = healthProblem;
+    this.#setState(healthProblem === '' ? 'healthy' : 'unhealthy');
   }
 
-  #end({ isSuccess, message }: ExitResult): void {
+  #recordExit({ isSuccess, message }: ExitResult): void {
     this.isSuccess = isSuccess;
     this.message = message;
     this.#setState('ended');
@@ -111,9 +114,9 @@ export class Task implements RunId {
 const terminatingStates: readonly InstanceState[] = ['draining', 'stopping', 'overdue'];
 
 /** Returns true if the replicated state already reflects the task's state, so no report is due. */
-export const isReported = (state: TaskState, replicated: InstanceState): boolean =>
+export const isReported = (state: TaskState, replicatedState: InstanceState): boolean =>
   state === 'starting' ||
-  state === replicated ||
-  (state === 'running' && replicated !== 'starting') ||
+  state === replicatedState ||
+  (state === 'running' && replicatedState !== 'starting') ||
   // The health of a terminating instance is irrelevant; only its exit is reported.
-  (state !== 'ended' && terminatingStates.includes(replicated));
+  (state !== 'ended' && terminatingStates.includes(replicatedState));

@@ -10,34 +10,38 @@ export type AllowList = {
   readonly mounts: readonly string[];
 };
 /** A command, image or host path, with its location in the compose file. */
-type Reference = { readonly path: readonly PropertyKey[]; readonly name: string | undefined };
+type NamedReference = { readonly path: readonly PropertyKey[]; readonly name: string | undefined };
 
 /**
  * Rejects commands, images and mounts that are not allowed. This only gives the user early
  * feedback: each server checks again against its own configuration and file system.
  */
-export function checkAllowed(document: ComposeDocument, allow: AllowList, reject: Reject): void {
+export function checkAllowed(
+  document: ComposeDocument,
+  allowList: AllowList,
+  reject: Reject,
+): void {
   const services = Object.entries(document.services);
   const rejectDisallowed = (
     kind: 'commands' | 'images' | 'mounts',
-    references: readonly Reference[],
-    isAllowed: (name: string, allowed: readonly string[]) => boolean,
+    references: readonly NamedReference[],
+    isAllowed: (name: string, allowedEntries: readonly string[]) => boolean,
   ): void => {
-    const disallowed = references.find(
-      ({ name }) => name !== undefined && !isAllowed(name, allow[kind]),
+    const disallowedReference = references.find(
+      ({ name }) => name !== undefined && !isAllowed(name, allowList[kind]),
     );
-    if (disallowed === undefined) return;
-    const allowedNames = allow[kind].slice(0, 10).join(', ') || 'none';
-    const message = `is ${disallowed.name}, which violates the rule "allowed ${kind}": the servers allow `;
-    reject(disallowed.path, `${message}${allowedNames}`);
+    if (disallowedReference === undefined) return;
+    const allowedNames = allowList[kind].slice(0, 10).join(', ') || 'none';
+    const message = `is ${disallowedReference.name}, which violates the rule "allowed ${kind}": the servers allow `;
+    reject(disallowedReference.path, `${message}${allowedNames}`);
   };
   if (document.ServiceType === 'Process') {
-    rejectDisallowed('commands', services.flatMap(listPrograms), (name, allowed) =>
-      allowed.some(entry => matchesCommand(name, entry)),
+    rejectDisallowed('commands', services.flatMap(listPrograms), (name, allowedEntries) =>
+      allowedEntries.some(entry => matchesCommand(name, entry)),
     );
     return;
   }
-  const toImageReference = ([name, { image }]: NamedService): Reference => ({
+  const toImageReference = ([name, { image }]: NamedService): NamedReference => ({
     ...{ path: ['services', name, 'image'], name: image },
   });
   rejectDisallowed('images', services.map(toImageReference), isImageAllowed);
@@ -48,22 +52,25 @@ export function checkAllowed(document: ComposeDocument, allow: AllowList, reject
 function listPrograms([
   name,
   { entrypoint, command = [], healthcheck },
-]: NamedService): Reference[] {
+]: NamedService): NamedReference[] {
   const key = entrypoint === undefined ? 'command' : 'entrypoint';
   const [program] = [...(entrypoint ?? []), ...command];
-  const [kind, check] = healthcheck?.test ?? [];
+  const [kind, checkProgram] = healthcheck?.test ?? [];
   return [
     { path: ['services', name, key], name: program },
-    { path: ['services', name, 'healthcheck', 'test'], name: kind === 'CMD' ? check : undefined },
+    {
+      path: ['services', name, 'healthcheck', 'test'],
+      name: kind === 'CMD' ? checkProgram : undefined,
+    },
   ];
 }
 
-const listBindMounts = ([name, { volumes }]: NamedService): Reference[] =>
+const listBindMounts = ([name, { volumes }]: NamedService): NamedReference[] =>
   volumes.flatMap(({ type, source }) =>
     type === 'bind' ? { path: ['services', name, 'volumes'], name: source } : [],
   );
 
-const listFiles = ({ secrets, configs }: ComposeDocument): Reference[] =>
+const listFiles = ({ secrets, configs }: ComposeDocument): NamedReference[] =>
   Object.entries({ secrets, configs }).flatMap(([key, files]) =>
     Object.entries(files).map(([name, { file }]) => ({ path: [key, name, 'file'], name: file })),
   );

@@ -1,24 +1,24 @@
 import { z } from 'zod';
 
-const wordPattern = /(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+/gs;
-const partPattern = /\\(.)|"((?:[^"\\]|\\.)*)"|'([^']*)'/gs;
+const argumentPattern = /(?:[^\s"'\\]|\\.|"(?:[^"\\]|\\.)*"|'[^']*')+/gs;
+const quotedPartPattern = /\\(.)|"((?:[^"\\]|\\.)*)"|'([^']*)'/gs;
 
 /**
  * Splits a command line using shell quoting rules. Returns undefined for an unclosed quote.
  * The `shlex` package is not a substitute: it keeps the backslash of `\$` inside double quotes.
  */
 function splitCommand(line: string): readonly string[] | undefined {
-  if (line.replaceAll(wordPattern, '').trim() !== '') return undefined;
-  return (line.match(wordPattern) ?? []).map(argument =>
+  if (line.replaceAll(argumentPattern, '').trim() !== '') return undefined;
+  return (line.match(argumentPattern) ?? []).map(argument =>
     argument.replaceAll(
-      partPattern,
-      (_, plain?: string, double?: string, single?: string) =>
-        plain ?? single ?? double?.replaceAll(/\\(["\\$`])/g, '$1') ?? '',
+      quotedPartPattern,
+      (_, escapedChar?: string, doubleQuotedText?: string, singleQuotedText?: string) =>
+        escapedChar ?? singleQuotedText ?? doubleQuotedText?.replaceAll(/\\(["\\$`])/g, '$1') ?? '',
     ),
   );
 }
 
-const error = 'expected the program and its arguments, such as ["node", "server.js"]';
+const commandError = 'expected the program and its arguments, such as ["node", "server.js"]';
 const argument = z.string({ error: 'expected a string' }).refine(text => !text.includes('\0'), {
   error: 'expected a string without NUL characters',
 });
@@ -28,7 +28,7 @@ export const commandSchema = z
   .preprocess(
     value => (typeof value === 'string' ? (splitCommand(value) ?? value) : value),
     z
-      .array(argument, { error: `${error}, or a string in which every quote is closed` })
+      .array(argument, { error: `${commandError}, or a string in which every quote is closed` })
       .max(10_000),
   )
-  .refine(args => args[0] !== undefined && args[0] !== '', { error });
+  .refine(args => args[0] !== undefined && args[0] !== '', { error: commandError });

@@ -6,15 +6,16 @@ import {
   nameMaxBytes,
   replicasMax,
 } from '../../machines/services/unit.ts';
-import { ignored, keys, supported } from './keys.ts';
-import { cpus, memory } from './quantities.ts';
+import { composeObject, ignoredKey, supportedKey } from './keys.ts';
+import { cpusSchema, memorySchema } from './quantities.ts';
 
 /* Schemas for the keys under a service's `deploy` section. */
 
 const constraintPattern = /^([\w.-]+)\s*(==|!=)\s*(.+)$/;
 const constraintError = 'expected a comparison such as "node.labels.disk == fast"';
-const isName = (text: string): boolean => text !== '' && Buffer.byteLength(text) <= nameMaxBytes;
-const constraint = z
+const isValidName = (text: string): boolean =>
+  text !== '' && Buffer.byteLength(text) <= nameMaxBytes;
+const constraintSchema = z
   .string({ error: constraintError })
   .max(2 * nameMaxBytes, { error: constraintError })
   .regex(constraintPattern, { error: constraintError })
@@ -26,48 +27,48 @@ const constraint = z
       isEqual: operator === '==',
     };
   })
-  .refine(({ label, value }) => [label, value].every(isName), { error: constraintError });
+  .refine(({ label, value }) => [label, value].every(isValidName), { error: constraintError });
 
-export const replicas = boundedInteger('an integer', 0, replicasMax);
+export const replicasSchema = boundedInteger('an integer', 0, replicasMax);
 
-const oneAtATime = 'instances are always replaced one at a time';
-const onFailure = 'with `start-first`, the old instance stays when the new one fails';
-const backoff = 'the restart delay doubles from 1 s up to one minute';
+const oneAtATimeNote = 'instances are always replaced one at a time';
+const updateFailureNote = 'with `start-first`, the old instance stays when the new one fails';
+const restartBackoffNote = 'the restart delay doubles from 1 s up to one minute';
 
-export const deployKeys = keys({
-  mode: supported(
+export const deploySchema = composeObject({
+  mode: supportedKey(
     z.literal('replicated', { error: 'expected "replicated"' }).optional(),
     'only `replicated`',
   ),
-  replicas: supported(replicas.optional()),
-  resources: supported(
-    keys({
-      limits: supported(
-        keys({
-          cpus: supported(cpus.optional()),
-          memory: supported(memory.optional()),
-          pids: ignored('only CPU and memory limits are supported'),
+  replicas: supportedKey(replicasSchema.optional()),
+  resources: supportedKey(
+    composeObject({
+      limits: supportedKey(
+        composeObject({
+          cpus: supportedKey(cpusSchema.optional()),
+          memory: supportedKey(memorySchema.optional()),
+          pids: ignoredKey('only CPU and memory limits are supported'),
         }).optional(),
       ),
-      reservations: ignored('the limits are also used as reservations'),
+      reservations: ignoredKey('the limits are also used as reservations'),
     }).optional(),
   ),
-  placement: supported(
-    keys({
-      constraints: supported(
+  placement: supportedKey(
+    composeObject({
+      constraints: supportedKey(
         z
-          .array(constraint, { error: 'expected a list of comparisons' })
+          .array(constraintSchema, { error: 'expected a list of comparisons' })
           .max(constraintsMax)
           .default([]),
         'labels, `node.id`; `==` and `!=`',
       ),
-      preferences: ignored('instances are spread across nodes automatically'),
-      max_replicas_per_node: ignored('instances are spread across nodes automatically'),
+      preferences: ignoredKey('instances are spread across nodes automatically'),
+      max_replicas_per_node: ignoredKey('instances are spread across nodes automatically'),
     }).optional(),
   ),
-  update_config: supported(
-    keys({
-      order: supported(
+  update_config: supportedKey(
+    composeObject({
+      order: supportedKey(
         z
           .enum(['start-first', 'stop-first'], {
             error: 'expected "start-first" or "stop-first"',
@@ -75,28 +76,28 @@ export const deployKeys = keys({
           .optional(),
         'defaults to `stop-first` with volumes, writable bind mounts and one-off services',
       ),
-      parallelism: ignored(oneAtATime),
-      delay: ignored(oneAtATime),
-      failure_action: ignored(onFailure),
-      monitor: ignored('the old instance stays until the new one is healthy'),
-      max_failure_ratio: ignored(onFailure),
+      parallelism: ignoredKey(oneAtATimeNote),
+      delay: ignoredKey(oneAtATimeNote),
+      failure_action: ignoredKey(updateFailureNote),
+      monitor: ignoredKey('the old instance stays until the new one is healthy'),
+      max_failure_ratio: ignoredKey(updateFailureNote),
     }).optional(),
   ),
-  restart_policy: supported(
-    keys({
-      condition: supported(
+  restart_policy: supportedKey(
+    composeObject({
+      condition: supportedKey(
         z
           .enum(['any', 'on-failure', 'none'], {
             error: 'expected "any", "on-failure" or "none"',
           })
           .optional(),
       ),
-      delay: ignored(backoff),
-      max_attempts: ignored('restarts are unlimited'),
-      window: ignored(backoff),
+      delay: ignoredKey(restartBackoffNote),
+      max_attempts: ignoredKey('restarts are unlimited'),
+      window: ignoredKey(restartBackoffNote),
     }).optional(),
   ),
-  rollback_config: ignored(oneAtATime),
-  labels: ignored('deploy labels are not used'),
-  endpoint_mode: ignored('every server proxies published ports'),
+  rollback_config: ignoredKey(oneAtATimeNote),
+  labels: ignoredKey('deploy labels are not used'),
+  endpoint_mode: ignoredKey('every server proxies published ports'),
 });

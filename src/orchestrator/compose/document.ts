@@ -31,16 +31,16 @@ export type ParsedDocument = {
 /** Limit on lexer tokens, including whitespace. Each blocks the event loop for about 10 µs. */
 const lexemesMax = 50_000;
 /** The YAML library recurses once per nesting level and would overflow the stack. */
-const depthMax = 50;
+const nestingDepthMax = 50;
 const aliasesMax = 100;
 /** Limit on the number of values after aliases are expanded. */
-const valuesMax = 50_000;
+const expandedValuesMax = 50_000;
 /** Rejected as a key to prevent prototype pollution. */
 const reservedKey = '__proto__';
 
-const hint = 'Fix the compose file; docs/reference/compose.md lists every key.';
+const composeFixHint = 'Fix the compose file; docs/reference/compose.md lists every key.';
 const parseError = (message: string): BadDeployment =>
-  new BadDeployment('unreadable', message, hint);
+  new BadDeployment('unreadable', message, composeFixHint);
 
 /** Parses YAML or JSON. Throws a BadDeployment if the text is invalid or too large. */
 export function readDocument(text: string): ParsedDocument {
@@ -48,30 +48,36 @@ export function readDocument(text: string): ParsedDocument {
     const { line, column } = positionAt(text, offset);
     return `line ${line}, column ${column}: `;
   };
-  const document = parse(text, locateOffset);
-  keepLongNumbers(document);
+  const document = parseYaml(text, locateOffset);
+  keepLongIntegersAsText(document);
   checkNodes(document, locateOffset);
   const locate = (path: Path): string => locateOffset(findOffset(document, path));
-  return { value: expand(toPlainData(document), locate), locate };
+  return { value: expandAndInterpolate(toPlainData(document), locate), locate };
 }
 
-function parse(text: string, locateOffset: (offset: number) => string): Document {
+function parseYaml(text: string, locateOffset: (offset: number) => string): Document {
   const composer = new Composer({
     schema: 'core',
     merge: true,
     // The library's duplicate check takes quadratic time, so `checkMapKeys` does it instead.
     uniqueKeys: false,
   });
-  const [document, second] = composer.compose(tokenize(text, locateOffset), true, text.length);
+  const [document, secondDocument] = composer.compose(
+    tokenize(text, locateOffset),
+    true,
+    text.length,
+  );
   // Treat warnings as errors, because the library only warns about unknown tags.
   const problem = document?.errors[0] ?? document?.warnings[0];
   if (problem !== undefined) {
-    const message = problem.message.replace(/^[A-Z](?=[a-z])/, first => first.toLowerCase());
+    const message = problem.message.replace(/^[A-Z](?=[a-z])/, firstLetter =>
+      firstLetter.toLowerCase(),
+    );
     throw parseError(`${locateOffset(problem.pos[0])}invalid YAML or JSON: ${message}`);
   }
-  if (second !== undefined) {
+  if (secondDocument !== undefined) {
     throw parseError(
-      `${locateOffset(second.range[0])}found a second YAML document; send one at a time`,
+      `${locateOffset(secondDocument.range[0])}found a second YAML document; send one at a time`,
     );
   }
   const isEmpty = isScalar(document?.contents) && document.contents.value === null;
@@ -81,16 +87,20 @@ function parse(text: string, locateOffset: (offset: number) => string): Document
 
 function* tokenize(text: string, locateOffset: (offset: number) => string): Generator<CST.Token> {
   const parser = new Parser();
-  let count = 0;
+  let tokenCount = 0;
   for (const lexeme of new Lexer().lex(text)) {
     yield* parser.next(lexeme);
-    count += 1;
-    if (count > lexemesMax) {
-      throw new BadDeployment('tooLarge', `the document has more than ${lexemesMax} tokens`, hint);
+    tokenCount += 1;
+    if (tokenCount > lexemesMax) {
+      throw new BadDeployment(
+        'tooLarge',
+        `the document has more than ${lexemesMax} tokens`,
+        composeFixHint,
+      );
     }
-    if (parser.stack.length > depthMax) {
+    if (parser.stack.length > nestingDepthMax) {
       throw parseError(
-        `${locateOffset(parser.offset)}the document is nested deeper than ${depthMax} levels`,
+        `${locateOffset(parser.offset)}the document is nested deeper than ${nestingDepthMax} levels`,
       );
     }
   }
@@ -98,7 +108,7 @@ function* tokenize(text: string, locateOffset: (offset: number) => string): Gene
 }
 
 /** Keeps unsafe integers as strings, so that an ID such as 1234567890123456789 loses no digits. */
-function keepLongNumbers(document: Document): void {
+function keepLongIntegersAsText(document: Document): void {
   visit(document, {
     Scalar: (_, scalar) => {
       const { value, source } = scalar;
@@ -108,11 +118,11 @@ function keepLongNumbers(document: Document): void {
 }
 
 function checkNodes(document: Document, locateOffset: (offset: number) => string): void {
-  let aliases = 0;
+  let aliasCount = 0;
   visit(document, {
     Alias: () => {
-      aliases += 1;
-      if (aliases > aliasesMax)
+      aliasCount += 1;
+      if (aliasCount > aliasesMax)
         throw parseError(`the document has more than ${aliasesMax} aliases`);
     },
     Map: (_, map) => checkMapKeys(map, locateOffset),
@@ -145,22 +155,23 @@ function toPlainData(document: Document): unknown {
 /**
  * Deep-copies the data, so that aliased values are no longer shared, and interpolates variables.
  */
-function expand(data: unknown, locate: (path: Path) => string): unknown {
-  let count = 0;
-  const copy = (value: unknown, path: Path): unknown => {
-    count += 1;
-    if (count > valuesMax) throw parseError(`aliases expand to more than ${valuesMax} values`);
-    if (path.length > depthMax) throw parseError(`${locate(path)}an alias refers to itself`);
+function expandAndInterpolate(data: unknown, locate: (path: Path) => string): unknown {
+  let valueCount = 0;
+  const copyValue = (value: unknown, path: Path): unknown => {
+    valueCount += 1;
+    if (valueCount > expandedValuesMax)
+      throw parseError(`aliases expand to more than ${expandedValuesMax} values`);
+    if (path.length > nestingDepthMax) throw parseError(`${locate(path)}an alias refers to itself`);
     if (typeof value === 'string') return interpolate(value, () => locate(path));
-    if (Array.isArray(value)) return value.map((item, index) => copy(item, [...path, index]));
+    if (Array.isArray(value)) return value.map((item, index) => copyValue(item, [...path, index]));
     if (typeof value !== 'object' || value === null) return value;
     const members = Object.entries(value).map(([name, item]) => [
       name,
-      copy(item, [...path, name]),
+      copyValue(item, [...path, name]),
     ]);
     return Object.fromEntries(members);
   };
-  return copy(data, []);
+  return copyValue(data, []);
 }
 
 /** Returns the source offset of the value at `path`, or of its nearest existing ancestor. */

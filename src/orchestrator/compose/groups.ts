@@ -16,17 +16,18 @@ export function groupServices({
   if (document['x-split'] === 'service') return entries.map(entry => [entry]);
   const groupByKey = new Map<string, Set<string>>();
   /** Merges the groups of two keys, such as `service web` and `volume data`. */
-  const join = (key: string, other: string): void => {
-    const [into = new Set([key]), from = new Set([other])] = [
+  const mergeGroups = (key: string, otherKey: string): void => {
+    const [targetGroup = new Set([key]), sourceGroup = new Set([otherKey])] = [
       groupByKey.get(key),
-      groupByKey.get(other),
+      groupByKey.get(otherKey),
     ];
-    for (const name of from) into.add(name);
-    for (const name of into) groupByKey.set(name, into);
+    for (const name of sourceGroup) targetGroup.add(name);
+    for (const name of targetGroup) groupByKey.set(name, targetGroup);
   };
   for (const [name, service] of entries) {
-    join(`service ${name}`, `service ${name}`);
-    for (const link of listLinks(service)) join(`service ${name}`, link);
+    mergeGroups(`service ${name}`, `service ${name}`);
+    for (const colocationKey of listColocationKeys(service))
+      mergeGroups(`service ${name}`, colocationKey);
   }
   const groups = new Map<Set<string> | undefined, NamedService[]>();
   for (const entry of entries) {
@@ -36,7 +37,7 @@ export function groupServices({
   return [...groups.values()];
 }
 
-const listLinks = (service: ComposeService): readonly string[] => [
+const listColocationKeys = (service: ComposeService): readonly string[] => [
   ...Object.keys(service.depends_on).map(name => `service ${name}`),
   ...listNamedVolumes(service).map(name => `volume ${name}`),
   // The default network is shared by all services, so it does not force them onto one server.

@@ -15,14 +15,14 @@ export const getKeySupport = (schema: z.ZodType): KeySupport | undefined =>
   supportRegistry.get(schema);
 
 /** Reasons why a key is always refused, regardless of the server configuration. */
-const rules = {
+const refusalRules = {
   'no privileges': 'services must run unprivileged',
   'host isolation': 'services must be isolated from the host',
   'self-contained': 'servers receive only this file and run all of it',
 } as const;
 
 /** Marks a key as supported, with an optional note for the documentation. */
-export function supported<Schema extends z.ZodType>(
+export function supportedKey<Schema extends z.ZodType>(
   schema: Schema,
   note = 'as in compose',
 ): Schema {
@@ -42,32 +42,32 @@ export class IgnoredKey {
 }
 
 /** Marks a key as accepted but without effect. */
-export const ignored = (reason: string) =>
+export const ignoredKey = (reason: string) =>
   z
     .unknown()
     .transform(() => new IgnoredKey(reason))
     .optional()
     .register(supportRegistry, { status: 'ignored', note: reason });
 
-const isOff = (value: unknown): boolean =>
+const isUnsetOrEmpty = (value: unknown): boolean =>
   value === undefined || value === false || (Array.isArray(value) && value.length === 0);
 
 /** Marks a key as forbidden, unless its value is harmless (by default: unset, false or empty). */
-export const refused = (rule: keyof typeof rules, isHarmless = isOff) =>
+export const refusedKey = (rule: keyof typeof refusalRules, isHarmless = isUnsetOrEmpty) =>
   z
     .unknown()
     .superRefine((value, context) => {
-      const message = `which violates the rule "${rule}": ${rules[rule]}`;
+      const message = `which violates the rule "${rule}": ${refusalRules[rule]}`;
       if (!isHarmless(value)) context.addIssue({ code: 'custom', message });
     })
     .optional()
-    .register(supportRegistry, { status: 'refused', note: `${rule}: ${rules[rule]}` });
+    .register(supportRegistry, { status: 'refused', note: `${rule}: ${refusalRules[rule]}` });
 
 export const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Builds a strict object schema that drops null values and unknown `x-` extension keys. */
-export const keys = <Shape extends z.core.$ZodLooseShape>(shape: Shape) =>
+export const composeObject = <Shape extends z.core.$ZodLooseShape>(shape: Shape) =>
   z.preprocess(
     value => (isObject(value) ? dropNullAndExtensionKeys(value, shape) : value),
     z.strictObject(shape),
@@ -79,7 +79,8 @@ const dropNullAndExtensionKeys = (
 ): object =>
   Object.fromEntries(
     Object.entries(value).filter(
-      ([name, inner]) => inner !== null && (Object.hasOwn(shape, name) || !name.startsWith('x-')),
+      ([name, memberValue]) =>
+        memberValue !== null && (Object.hasOwn(shape, name) || !name.startsWith('x-')),
     ),
   );
 
@@ -87,7 +88,7 @@ const dropNullAndExtensionKeys = (
 export function collectWarnings(value: unknown, path = ''): readonly string[] {
   if (value instanceof IgnoredKey) return [`"${path}" is ignored: ${value.reason}`];
   if (typeof value !== 'object' || value === null) return [];
-  return Object.entries(value).flatMap(([name, inner]) =>
-    collectWarnings(inner, path === '' ? name : `${path}.${name}`),
+  return Object.entries(value).flatMap(([name, memberValue]) =>
+    collectWarnings(memberValue, path === '' ? name : `${path}.${name}`),
   );
 }

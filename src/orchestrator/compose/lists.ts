@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { isObject } from './keys.ts';
 
-const textError = 'expected a string';
+const stringError = 'expected a string';
 const valueError = 'expected a value: variables are not inherited from your environment';
 const value = z
   .union([z.string(), z.number(), z.boolean()], { error: valueError })
@@ -9,10 +9,10 @@ const value = z
   .refine(text => !text.includes('\0'), { error: 'expected a string without NUL characters' });
 
 /** Builds a schema that accepts `{NAME: value}` or `["NAME=value"]`. */
-export const variables = (error: string) =>
+export const variableMapSchema = (error: string) =>
   z.preprocess(
     input => (Array.isArray(input) ? parsePairs(input) : input),
-    z.record(z.string().regex(/^[^=\0]+$/, { error: textError }), value, { error }),
+    z.record(z.string().regex(/^[^=\0]+$/, { error: stringError }), value, { error }),
   );
 
 function parsePairs(lines: readonly unknown[]): unknown {
@@ -35,7 +35,7 @@ export const stringOrList = (error: string) =>
 /** Builds a schema for a list whose items may use Compose's short or long syntax. */
 export const shortOrLongList = <Schema extends z.ZodType>(
   error: string,
-  expand: (short: string) => object | undefined,
+  expandShortSyntax: (shortSyntax: string) => object | undefined,
   schema: Schema,
 ) =>
   z
@@ -44,7 +44,7 @@ export const shortOrLongList = <Schema extends z.ZodType>(
         .preprocess(
           input => {
             const isShort = typeof input === 'string' || typeof input === 'number';
-            return isShort ? expand(String(input)) : input;
+            return isShort ? expandShortSyntax(String(input)) : input;
           },
           z.custom<unknown>(isObject, { error }),
         )

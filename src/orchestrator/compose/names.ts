@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import { composeName } from '../spec/field-rules.ts';
+import { composeNameSchema } from '../spec/field-rules.ts';
 
 /** Builds a schema for a map whose keys must be valid Compose names. */
 export const namedMap = <Schema extends z.ZodType>(schema: Schema, error: string) =>
   z.record(z.string(), schema, { error }).superRefine((members, context) => {
     for (const name of Object.keys(members)) {
-      const message = composeName.safeParse(name).error?.issues[0]?.message;
+      const message = composeNameSchema.safeParse(name).error?.issues[0]?.message;
       if (message !== undefined) context.addIssue({ code: 'custom', path: [name], message });
     }
   });

@@ -15,26 +15,26 @@ export function checkProcesses({ services }: ComposeDocument, reject: Reject): v
 
 function checkProcess([name, service]: NamedService, reject: Reject): void {
   const pathTo = (...path: readonly string[]) => ['services', name, ...path];
-  const containerKey = containerOnlyKeys.find(key => isSet(service[key]));
-  if (containerKey !== undefined) {
+  const containerOnlyKey = containerOnlyKeys.find(key => isSet(service[key]));
+  if (containerOnlyKey !== undefined) {
     const message =
       'is only for containers: a process has no image, mounts, networks or user of its own';
-    reject(pathTo(containerKey), message);
+    reject(pathTo(containerOnlyKey), message);
   }
   if (service.command === undefined && service.entrypoint === undefined) {
     reject(pathTo('command'), 'is missing, expected the program and its arguments');
   }
-  const variable = Object.keys(service.environment).find(entry =>
+  const unsafeVariable = Object.keys(service.environment).find(entry =>
     unsafeVariablePattern.test(entry),
   );
-  if (variable !== undefined) {
+  if (unsafeVariable !== undefined) {
     reject(
-      pathTo('environment', variable),
+      pathTo('environment', unsafeVariable),
       'is not allowed, because it can change which code runs',
     );
   }
-  const folder = service.working_dir ?? '.';
-  if (folder.startsWith('/') || folder.split('/').includes('..')) {
+  const workingDir = service.working_dir ?? '.';
+  if (workingDir.startsWith('/') || workingDir.split('/').includes('..')) {
     reject(
       pathTo('working_dir'),
       'is outside the directory of the instance: expected a relative path such as "data"',

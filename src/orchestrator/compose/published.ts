@@ -13,8 +13,8 @@ export type PortRules = {
 };
 
 /** Lower ports are privileged. */
-const firstPort = 1024;
-const loopback = '127.0.0.1';
+const unprivilegedPortMin = 1024;
+const loopbackHost = '127.0.0.1';
 
 export const listPublishedPorts = ([name, { ports }]: NamedService): readonly PublishedPort[] =>
   ports.flatMap(({ host_ip: host, published = [], target }) =>
@@ -26,15 +26,18 @@ export const listPublishedPorts = ([name, { ports }]: NamedService): readonly Pu
 
 /** Rejects published ports that are privileged, reserved, duplicated or on a disallowed address. */
 export function checkPorts({ services }: ComposeDocument, rules: PortRules, reject: Reject): void {
-  const owners = new Map<number, string>();
+  const serviceByPort = new Map<number, string>();
   for (const entry of Object.entries(services)) {
     const path = ['services', entry[0], 'ports'];
-    for (const published of listPublishedPorts(entry)) {
-      const owner = owners.get(published.port);
-      const conflict = owner === undefined ? undefined : `, which ${owner} already publishes`;
-      const problem = conflict ?? findViolation(published, rules);
-      if (problem !== undefined) reject(path, `publishes ${published.port}${problem}`);
-      owners.set(published.port, entry[0]);
+    for (const publishedPort of listPublishedPorts(entry)) {
+      const publishingService = serviceByPort.get(publishedPort.port);
+      const conflictMessage =
+        publishingService === undefined
+          ? undefined
+          : `, which ${publishingService} already publishes`;
+      const problem = conflictMessage ?? findViolation(publishedPort, rules);
+      if (problem !== undefined) reject(path, `publishes ${publishedPort.port}${problem}`);
+      serviceByPort.set(publishedPort.port, entry[0]);
     }
   }
 }
@@ -43,10 +46,11 @@ function findViolation(
   { host, port }: PublishedPort,
   { takenPorts, addresses }: PortRules,
 ): string | undefined {
-  if (port < firstPort)
-    return `, which violates the rule "free port": expected ${firstPort} or more`;
+  if (port < unprivilegedPortMin)
+    return `, which violates the rule "free port": expected ${unprivilegedPortMin} or more`;
   if (takenPorts.has(port))
     return ', which violates the rule "free port": the cluster uses this port';
-  if ([loopback, ...addresses].map(canonicalHost).includes(canonicalHost(host))) return undefined;
-  return ` on ${host}, which violates the rule "loopback": expected ${loopback}`;
+  if ([loopbackHost, ...addresses].map(canonicalHost).includes(canonicalHost(host)))
+    return undefined;
+  return ` on ${host}, which violates the rule "loopback": expected ${loopbackHost}`;
 }

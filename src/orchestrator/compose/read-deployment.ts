@@ -5,12 +5,12 @@ import type { Unit } from '../../machines/services/unit.ts';
 import { type AllowList, checkAllowed } from './allowed.ts';
 import { BadDeployment } from './bad-deployment.ts';
 import { type ParsedDocument, readDocument } from './document.ts';
-import { type ComposeDocument, documentKeys } from './document-keys.ts';
+import { type ComposeDocument, composeDocumentSchema } from './document-keys.ts';
 import { collectWarnings } from './keys.ts';
 import { checkProcesses } from './processes.ts';
 import { checkPorts, type PortRules } from './published.ts';
 import { checkReferences, type Reject } from './references.ts';
-import { tooLarge, toUnits } from './units.ts';
+import { createTooLargeError, toUnits } from './units.ts';
 
 export type ParsedDeployment = {
   /** The file's top-level `name`, if it has one. */
@@ -21,7 +21,7 @@ export type ParsedDeployment = {
   readonly warnings: readonly string[];
 };
 
-const hint = 'Fix the compose file; docs/reference/compose.md lists every key.';
+const composeFixHint = 'Fix the compose file; docs/reference/compose.md lists every key.';
 const warningsMax = 100;
 
 export type DeploymentRules = PortRules & {
@@ -31,12 +31,12 @@ export type DeploymentRules = PortRules & {
 
 /** Parses and validates a compose file in YAML or JSON. Throws a BadDeployment if it is invalid. */
 export function readDeployment(source: Uint8Array, rules: DeploymentRules): ParsedDeployment {
-  if (source.length > sourceMaxBytes) throw tooLarge('the document', sourceMaxBytes);
-  const parsed = readDocument(decodeUtf8(source));
-  const document = validate(parsed);
+  if (source.length > sourceMaxBytes) throw createTooLargeError('the document', sourceMaxBytes);
+  const parsedDocument = readDocument(decodeUtf8(source));
+  const document = validateDocument(parsedDocument);
   const reject: Reject = (path, problem) => {
     const message = `"${path.join('.')}" ${problem}`;
-    throw new BadDeployment('wrong', `${parsed.locate(path)}${message}`, hint);
+    throw new BadDeployment('wrong', `${parsedDocument.locate(path)}${message}`, composeFixHint);
   };
   checkReferences(document, reject);
   checkPorts(document, rules, reject);
@@ -62,16 +62,16 @@ function decodeUtf8(source: Uint8Array): string {
   }
 }
 
-function validate({ value, locate }: ParsedDocument): ComposeDocument {
-  const validatedDocument = validateValue(documentKeys, value, {
+function validateDocument({ value, locate }: ParsedDocument): ComposeDocument {
+  const validation = validateValue(composeDocumentSchema, value, {
     describePath: path => (path === '' ? 'the document' : `"${path}"`),
     noun: 'key',
   });
-  if (validatedDocument.type === 'right') return validatedDocument.value;
+  if (validation.type === 'right') return validation.value;
   throw new BadDeployment(
     'wrong',
-    `${locate(validatedDocument.path)}${validatedDocument.problem}`,
-    hint,
+    `${locate(validation.path)}${validation.problem}`,
+    composeFixHint,
   );
 }
 

@@ -8,8 +8,13 @@ export type Reject = (path: readonly PropertyKey[], problem: string) => never;
 export function checkReferences(document: ComposeDocument, reject: Reject): void {
   const { services } = document;
   for (const [name, service] of Object.entries(services)) {
-    for (const { key, among: definitions, used } of listReferences(service, document)) {
-      const undefinedReference = used.find(reference => !Object.hasOwn(definitions, reference));
+    for (const { key, among: definitions, used: referencedNames } of listReferences(
+      service,
+      document,
+    )) {
+      const undefinedReference = referencedNames.find(
+        reference => !Object.hasOwn(definitions, reference),
+      );
       if (undefinedReference === undefined) continue;
       const message = `refers to ${JSON.stringify(undefinedReference)}, which is not in the top-level ${key}`;
       reject(['services', name, key], message);
@@ -47,15 +52,16 @@ export const isStateful = ({ volumes }: ComposeService): boolean =>
   );
 
 function rejectCycles(services: ComposeDocument['services'], reject: Reject): void {
-  const finished = new Set<string>();
+  const checkedServices = new Set<string>();
   const visit = (name: string, path: readonly string[]): void => {
     if (path.includes(name)) {
       const cycle = [...path.slice(path.indexOf(name)), name].join(' -> ');
       reject(['services', name, 'depends_on'], `has a dependency cycle: ${cycle}`);
     }
-    if (finished.has(name)) return;
-    for (const next of Object.keys(services[name]?.depends_on ?? {})) visit(next, [...path, name]);
-    finished.add(name);
+    if (checkedServices.has(name)) return;
+    for (const dependency of Object.keys(services[name]?.depends_on ?? {}))
+      visit(dependency, [...path, name]);
+    checkedServices.add(name);
   };
   for (const name of Object.keys(services)) visit(name, []);
 }

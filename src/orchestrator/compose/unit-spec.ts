@@ -7,13 +7,13 @@ import type { ComposeService } from './service-keys.ts';
 
 /* Converts a group of co-located Compose services into the specification that a driver runs. */
 
-const conditions = {
+const specConditionByComposeName = {
   service_started: 'started',
   service_healthy: 'healthy',
   service_completed_successfully: 'completed',
 } as const;
 /** The shell for `CMD-SHELL` health checks. It runs inside the container, never on the host. */
-const shell = ['/bin/sh', '-c'];
+const shellPrefix = ['/bin/sh', '-c'];
 const unique = <Value>(values: Iterable<Value>): Value[] => [...new Set(values)];
 
 /**
@@ -26,9 +26,9 @@ export function toUnitSpec(
 ): z.input<typeof unitSpecSchema> {
   const services = group.map(([name, service]) => ({
     ...toServiceSpec([name, service], document),
-    after: Object.entries(service.depends_on).flatMap(([other, { condition }]) =>
-      group.some(([member]) => member === other)
-        ? [{ service: other, is: conditions[condition] }]
+    after: Object.entries(service.depends_on).flatMap(([dependency, { condition }]) =>
+      group.some(([member]) => member === dependency)
+        ? [{ service: dependency, is: specConditionByComposeName[condition] }]
         : [],
     ),
     networks: resolveNetworks(service, document, group.length),
@@ -47,10 +47,10 @@ export function toUnitSpec(
 function resolveNetworks(
   { networks }: ComposeService,
   { ServiceType: type }: ComposeDocument,
-  count: number,
+  serviceCount: number,
 ): string[] {
   const names = Object.keys(networks);
-  return names.length === 0 && count > 1 && type !== 'Process' ? ['default'] : names;
+  return names.length === 0 && serviceCount > 1 && type !== 'Process' ? ['default'] : names;
 }
 
 function toServiceSpec(
@@ -87,18 +87,18 @@ function toHealthCheck(check: ComposeService['healthcheck']): ServiceSpec['healt
   if (check === undefined || check.disable || kind === undefined || kind === 'NONE')
     return undefined;
   return {
-    command: kind === 'CMD' ? args : [...shell, ...args],
+    command: kind === 'CMD' ? args : [...shellPrefix, ...args],
     ...{ intervalMs: check.interval, timeoutMs: check.timeout, retries: check.retries },
     startMs: check.start_period,
   };
 }
 
 const resolveFiles = (
-  used: ComposeService['secrets'],
+  references: ComposeService['secrets'],
   definitions: ComposeDocument['secrets'],
   folder: string,
 ) =>
-  used.map(({ source, target = source }) => ({
+  references.map(({ source, target = source }) => ({
     source: definitions[source]?.file ?? '',
     target: target.startsWith('/') ? target : `${folder}${target}`,
   }));

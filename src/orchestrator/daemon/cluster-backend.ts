@@ -8,32 +8,36 @@ import type { AgentBackend, Report } from '../agent/agent.ts';
 
 const readTimeoutMs = 1000;
 const writeTimeoutMs = 10_000;
-const local = { consistency: 'local' } as const;
+const localReadOptions = { consistency: 'local' } as const;
 
 /** Connects an agent to the cluster. Reads go to the local server and writes go to the leader. */
 export class ClusterAgentBackend implements AgentBackend {
   readonly #client: ClusterClient;
-  readonly #node: string;
+  readonly #nodeName: string;
   readonly #getStatus: () => NodeStatus;
   /** The highest log index observed so far. Reads must reflect at least this index. */
-  #seenIndex = 0;
+  #highestSeenIndex = 0;
 
   constructor(client: ClusterClient, node: string, getStatus: () => NodeStatus) {
     this.#client = client;
-    this.#node = node;
+    this.#nodeName = node;
     this.#getStatus = getStatus;
   }
 
   async getAssignments(): Promise<QueryResult<'services.duties'>> {
-    const query = { node: this.#node, standing: this.#getStatus() };
-    const options = { ...local, server: this.#node, minIndex: this.#seenIndex };
-    const read = await this.#client.query('services.duties', query, options, readTimeoutMs);
-    this.#seenIndex = Math.max(this.#seenIndex, read.view.appliedIndex);
-    return read.answer;
+    const query = { node: this.#nodeName, standing: this.#getStatus() };
+    const options = {
+      ...localReadOptions,
+      server: this.#nodeName,
+      minIndex: this.#highestSeenIndex,
+    };
+    const queryResult = await this.#client.query('services.duties', query, options, readTimeoutMs);
+    this.#highestSeenIndex = Math.max(this.#highestSeenIndex, queryResult.view.appliedIndex);
+    return queryResult.answer;
   }
 
   async register(): Promise<number> {
-    const response = await this.#submit({ op: 'services.begin', node: this.#node });
+    const response = await this.#submit({ op: 'services.begin', node: this.#nodeName });
     if (response?.op !== 'services.begin')
       throw new Error('the cluster does not support services yet');
     return response.epoch;
@@ -45,13 +49,13 @@ export class ClusterAgentBackend implements AgentBackend {
   }
 
   async leave(epoch: number): Promise<void> {
-    await this.#submit({ op: 'services.leave', node: this.#node, epoch });
+    await this.#submit({ op: 'services.leave', node: this.#nodeName, epoch });
   }
 
   async #submit(operation: Operation): Promise<OperationResult | undefined> {
     const options = { timeoutMs: writeTimeoutMs, idempotency: undefined };
     const { result, index } = await this.#client.transact(singleOperation(operation), options);
-    this.#seenIndex = Math.max(this.#seenIndex, index);
+    this.#highestSeenIndex = Math.max(this.#highestSeenIndex, index);
     return result.type === 'done' ? result.answers[0] : undefined;
   }
 }
@@ -59,7 +63,7 @@ export class ClusterAgentBackend implements AgentBackend {
 /** Shortens an exit message, keeping the first line (the exit reason) and the end of the output. */
 function truncateMessage(message: string, maxBytes: number): string {
   const [reason = '', ...output] = message.split('\n');
-  const first = truncateUtf8(reason, maxBytes / 2);
-  const remainingBytes = maxBytes - Buffer.byteLength(first) - 1;
-  return [first, tailUtf8(output.join('\n'), remainingBytes)].join('\n').trimEnd();
+  const truncatedReason = truncateUtf8(reason, maxBytes / 2);
+  const remainingBytes = maxBytes - Buffer.byteLength(truncatedReason) - 1;
+  return [truncatedReason, tailUtf8(output.join('\n'), remainingBytes)].join('\n').trimEnd();
 }

@@ -4,7 +4,7 @@ import type { PublishedPorts } from '../proxy/published-ports.ts';
 
 const pollIntervalMs = 500;
 /** Delay before querying routes again if the local server has not applied the latest change yet. */
-const lagRetryMs = 10;
+const laggingRetryDelayMs = 10;
 const localTimeoutMs = 500;
 const fallbackTimeoutMs = 2000;
 /** How long to bypass the local server after a failed query. */
@@ -13,26 +13,26 @@ const localBackoffMs = 5000;
 /** Keeps the targets of the published ports in sync with the replicated routing table. */
 export class RouteFollower {
   readonly #client: ClusterClient;
-  readonly #node: string;
+  readonly #nodeName: string;
   readonly #ports: PublishedPorts;
   #isPolling = false;
   /** The latest routing table version (a count of changes) announced through `wake`. */
-  #announcedChanges = 0;
-  #appliedChanges = -1;
-  #seenIndex = 0;
+  #announcedVersion = 0;
+  #appliedVersion = -1;
+  #highestSeenIndex = 0;
   #retryLocalAtMs = 0;
   readonly #timer: NodeJS.Timeout;
 
   constructor(client: ClusterClient, node: string, ports: PublishedPorts) {
     this.#client = client;
-    this.#node = node;
+    this.#nodeName = node;
     this.#ports = ports;
     this.#timer = setInterval(() => this.#poll(), pollIntervalMs);
   }
 
   /** Reloads the routing table until its version (a count of changes) reaches `changes`. */
   wake(changes: number): void {
-    this.#announcedChanges = Math.max(this.#announcedChanges, changes);
+    this.#announcedVersion = Math.max(this.#announcedVersion, changes);
     this.#poll();
   }
 
@@ -43,26 +43,26 @@ export class RouteFollower {
   #poll(): void {
     if (this.#isPolling) return;
     this.#isPolling = true;
-    this.#refresh()
+    this.#refreshRoutes()
       .catch(() => undefined)
       .finally(() => {
         this.#isPolling = false;
-        if (this.#appliedChanges < this.#announcedChanges)
-          setTimeout(() => this.#poll(), lagRetryMs);
+        if (this.#appliedVersion < this.#announcedVersion)
+          setTimeout(() => this.#poll(), laggingRetryDelayMs);
       });
   }
 
-  async #refresh(): Promise<void> {
+  async #refreshRoutes(): Promise<void> {
     const { answer, view } = await this.#queryRoutes();
-    this.#seenIndex = Math.max(this.#seenIndex, view.appliedIndex);
-    this.#appliedChanges = answer.changes;
+    this.#highestSeenIndex = Math.max(this.#highestSeenIndex, view.appliedIndex);
+    this.#appliedVersion = answer.changes;
     const { credentials } = this.#client;
-    const agents = new Map(answer.doors.map(({ node, door: agent }) => [node, agent]));
+    const agentsByNode = new Map(answer.doors.map(({ node, door: agent }) => [node, agent]));
     const routes = answer.routes.map(({ published: { host, port }, targets }) => ({
       place: { host, port },
       targets: targets.flatMap(({ node, address }) => {
-        if (node === this.#node) return { address, door: undefined };
-        const agent = agents.get(node);
+        if (node === this.#nodeName) return { address, door: undefined };
+        const agent = agentsByNode.get(node);
         // Skip instances on a remote node that has no agent to tunnel through. Their addresses are
         // local to that node and would reach an unrelated process here.
         return agent === undefined ? [] : { address, door: { ...agent, node, credentials } };
@@ -73,10 +73,10 @@ export class RouteFollower {
 
   /** Queries the local server, or any other if it is down, so that the proxy keeps working. */
   async #queryRoutes(): Promise<Read<'services.routes'>> {
-    const options: ReadOptions = { consistency: 'local', minIndex: this.#seenIndex };
+    const options: ReadOptions = { consistency: 'local', minIndex: this.#highestSeenIndex };
     if (performance.now() >= this.#retryLocalAtMs) {
       try {
-        const localOptions = { ...options, server: this.#node };
+        const localOptions = { ...options, server: this.#nodeName };
         return await this.#client.query('services.routes', {}, localOptions, localTimeoutMs);
       } catch {
         this.#retryLocalAtMs = performance.now() + localBackoffMs;

@@ -13,14 +13,14 @@ type DriverName = NonNullable<Workloads['drivers']>[number];
 
 const probeIntervalMs = 10_000;
 const queryTimeoutMs = 5000;
-const noteMaxBytes = 100;
+const driverNoteMaxBytes = 100;
 
 /**
  * Creates the drivers. The process and Docker drivers exist even when disabled, because instances
  * they started earlier may still be running.
  */
 export function createDrivers(
-  { drivers: enabled, allow }: Workloads,
+  { drivers: enabledDrivers, allow }: Workloads,
   owner: ResourceOwner,
   deploymentExists: (deployment: string) => Promise<boolean>,
 ): ReadonlyMap<DriverName, Driver> {
@@ -30,37 +30,37 @@ export function createDrivers(
     ['process', new ProcessDriver({ folder, node, commands })],
     ['docker', new DockerDriver({ home: owner, allow, hasDeployment: deploymentExists })],
   ]);
-  if (enabled?.includes('kubernetes') === true) {
+  if (enabledDrivers?.includes('kubernetes') === true) {
     drivers.set('kubernetes', new KubernetesDriver({ home: owner, images }));
   }
-  if (enabled?.includes('mock') === true) drivers.set('mock', new MockDriver());
+  if (enabledDrivers?.includes('mock') === true) drivers.set('mock', new MockDriver());
   return drivers;
 }
 
 /** Returns the configured drivers, or by default those that have entries on the allow list. */
 export function getEnabledDrivers({ drivers, allow }: Workloads): readonly DriverName[] {
   if (drivers !== undefined) return drivers;
-  const containers = allow.images.length === 0 ? [] : (['docker'] as const);
+  const containerDrivers = allow.images.length === 0 ? [] : (['docker'] as const);
   // If nothing is allowed, enable the process driver so that its status explains what is missing.
-  const hasProcesses = allow.commands.length > 0 || containers.length === 0;
-  return [...(hasProcesses ? (['process'] as const) : []), ...containers];
+  const enablesProcessDriver = allow.commands.length > 0 || containerDrivers.length === 0;
+  return [...(enablesProcessDriver ? (['process'] as const) : []), ...containerDrivers];
 }
 
 export async function hasDeployment(client: ClusterClient, name: string): Promise<boolean> {
-  const leaseRead = { consistency: 'lease' } as const;
-  const { answer } = await client.query('services.get', { name }, leaseRead, queryTimeoutMs);
+  const leaseReadOptions = { consistency: 'lease' } as const;
+  const { answer } = await client.query('services.get', { name }, leaseReadOptions, queryTimeoutMs);
   return answer.found !== undefined;
 }
 
 /** Tracks which drivers are available, since a container engine may start after the server. */
 export class DriverMonitor {
   readonly #drivers: readonly (readonly [string, Driver])[];
-  readonly #problems = new Map<string, string | undefined>();
-  readonly #notes = new Map<string, string>();
+  readonly #problemByDriver = new Map<string, string | undefined>();
+  readonly #noteByDriver = new Map<string, string>();
   readonly #timer: NodeJS.Timeout;
 
-  constructor(drivers: ReadonlyMap<DriverName, Driver>, enabled: readonly DriverName[]) {
-    this.#drivers = [...drivers].filter(([name]) => enabled.includes(name));
+  constructor(drivers: ReadonlyMap<DriverName, Driver>, enabledDrivers: readonly DriverName[]) {
+    this.#drivers = [...drivers].filter(([name]) => enabledDrivers.includes(name));
     this.#timer = setInterval(() => this.#probeAll(), probeIntervalMs).unref();
     this.#probeAll();
   }
@@ -68,12 +68,14 @@ export class DriverMonitor {
   get names(): string[] {
     return this.#drivers
       .map(([name]) => name)
-      .filter(name => this.#problems.has(name) && this.#problems.get(name) === undefined);
+      .filter(
+        name => this.#problemByDriver.has(name) && this.#problemByDriver.get(name) === undefined,
+      );
   }
 
   /** Each driver's version, or the reason it is unavailable. */
   get notes(): NodeStatus['driverNotes'] {
-    return Array.from(this.#notes, ([driver, note]) => ({ driver, note }));
+    return Array.from(this.#noteByDriver, ([driver, note]) => ({ driver, note }));
   }
 
   stop(): void {
@@ -87,9 +89,12 @@ export class DriverMonitor {
 
   async #probe(name: string, driver: Driver): Promise<void> {
     const problem = await driver.checkAvailability();
-    if (this.#problems.has(name) && this.#problems.get(name) === problem) return;
-    this.#notes.set(name, truncateUtf8(problem ?? (await driver.version()), noteMaxBytes));
-    this.#problems.set(name, problem);
+    if (this.#problemByDriver.has(name) && this.#problemByDriver.get(name) === problem) return;
+    this.#noteByDriver.set(
+      name,
+      truncateUtf8(problem ?? (await driver.version()), driverNoteMaxBytes),
+    );
+    this.#problemByDriver.set(name, problem);
     if (problem !== undefined) process.stderr.write(`driver ${name} is unavailable: ${problem}\n`);
   }
 }

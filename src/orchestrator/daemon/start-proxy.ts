@@ -20,7 +20,7 @@ type ProxyOptions = Pick<AgentServerOptions, 'logs' | 'isLocalInstance'> & {
   readonly credentials: CredentialStore;
 };
 
-const checkTimeoutMs = 5000;
+const authCheckTimeoutMs = 5000;
 
 /** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
 export async function startProxy(
@@ -28,18 +28,18 @@ export async function startProxy(
   { nodes, workloads, localServer }: LoadedConfiguration,
   { client, credentials, ...options }: ProxyOptions,
 ): Promise<ServiceProxy> {
-  const addresses = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
+  const allowedHosts = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
   // Never bind a server's port, even if it is free: that server may be restarting.
   const serverPorts = new Set(Object.values(nodes).map(({ port }) => port));
-  const bind = localServer?.bind;
-  if (bind?.port !== undefined) serverPorts.add(bind.port);
+  const bindAddress = localServer?.bind;
+  if (bindAddress?.port !== undefined) serverPorts.add(bindAddress.port);
   const ports = new PublishedPorts(
-    ({ host, port }) => addresses.includes(canonicalHost(host)) && !serverPorts.has(port),
+    ({ host, port }) => allowedHosts.includes(canonicalHost(host)) && !serverPorts.has(port),
   );
-  const follower = new RouteFollower(client, node, ports);
+  const routeFollower = new RouteFollower(client, node, ports);
   const { host: configuredHost = 'localhost' } = nodes[node] ?? {};
   const host = resolveLocalhost(configuredHost);
-  const bindHost = resolveLocalhost(bind?.host ?? host);
+  const bindHost = resolveLocalhost(bindAddress?.host ?? host);
   const security = createAgentSecurity(client, credentials);
   const server = await AgentServer.start({ ...options, host, bindHost, security }).catch(
     (error: Error) => {
@@ -49,9 +49,9 @@ export async function startProxy(
   );
   return {
     status: () => ({ door: server?.endpoint, listensOn: ports.listensOn }),
-    wake: changes => follower.wake(changes),
+    wake: changes => routeFollower.wake(changes),
     close: () => {
-      follower.close();
+      routeFollower.close();
       ports.close();
       server?.close();
     },
@@ -63,14 +63,14 @@ const createAgentSecurity = (
   credentials: CredentialStore,
 ): AgentSecurity => ({
   credentials,
-  authorizeLogs: token => client.withToken(token).authorize('services.read', checkTimeoutMs),
+  authorizeLogs: token => client.withToken(token).authorize('services.read', authCheckTimeoutMs),
   listRevokedSerials: async () => {
-    const read = await client.query(
+    const queryResult = await client.query(
       'auth.revokedSerials',
       {},
       { consistency: 'local' },
-      checkTimeoutMs,
+      authCheckTimeoutMs,
     );
-    return read.answer.serials;
+    return queryResult.answer.serials;
   },
 });

@@ -4,30 +4,32 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { tryLock } from '../../common/platform/flock.ts';
 import type { AgentState, AgentStateStore } from '../agent/agent.ts';
-import { overwrite } from '../drivers/overwrite.ts';
+import { overwriteInPlace } from '../drivers/overwrite.ts';
 import { readStartTime } from '../drivers/process/process-record.ts';
-import { bootId } from '../drivers/process/process-table.ts';
+import { readBootId } from '../drivers/process/process-table.ts';
 
 /* Files in which an agent persists state for its successor. */
 
 /** How long to wait for a killed agent's file lock, which is released shortly after it dies. */
 const lockTimeoutMs = 2000;
 
-type Owner = { readonly pid: number; readonly startedAt: string | undefined };
+type AgentProcess = { readonly pid: number; readonly startedAt: string | undefined };
 
 /** Makes this process the server's only agent, killing an agent left over from a crashed server. */
-export async function takeOver(folder: string): Promise<void> {
+export async function replacePreviousAgent(folder: string): Promise<void> {
   const path = join(folder, 'agent.json');
-  const write = (owner: Owner): void => overwrite(path, JSON.stringify(owner));
-  const { pid = 0, startedAt } = (readJson(path) ?? {}) as Partial<Owner>;
+  const writePidFile = (agentProcess: AgentProcess): void =>
+    overwriteInPlace(path, JSON.stringify(agentProcess));
+  const { pid = 0, startedAt } = (readJson(path) ?? {}) as Partial<AgentProcess>;
   // Check that the file is writable first. If this agent killed its predecessor and then failed, no
   // agent would remain to stop the running services.
-  write({ pid, startedAt });
-  const isAlive = (): boolean => startedAt !== undefined && readStartTime(pid) === startedAt;
-  if (isAlive()) process.kill(pid, 'SIGKILL');
-  while (isAlive()) await wait(10);
+  writePidFile({ pid, startedAt });
+  const isPredecessorAlive = (): boolean =>
+    startedAt !== undefined && readStartTime(pid) === startedAt;
+  if (isPredecessorAlive()) process.kill(pid, 'SIGKILL');
+  while (isPredecessorAlive()) await wait(10);
   await lockUntilExit(folder);
-  write({ pid: process.pid, startedAt: readStartTime(process.pid) });
+  writePidFile({ pid: process.pid, startedAt: readStartTime(process.pid) });
 }
 
 /**
@@ -49,9 +51,9 @@ async function lockUntilExit(folder: string): Promise<void> {
 export function loadAgentState(folder: string): AgentStateStore {
   const path = join(folder, 'memory.json');
   return {
-    boot: bootId(),
+    boot: readBootId(),
     memory: readJson(path) as AgentState | undefined,
-    keepMemory: memory => overwrite(path, JSON.stringify(memory)),
+    keepMemory: memory => overwriteInPlace(path, JSON.stringify(memory)),
   };
 }
 

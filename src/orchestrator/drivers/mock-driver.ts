@@ -23,19 +23,22 @@ export class MockDriver implements Driver {
   }
 
   async start({ content }: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
-    const { startMs, endsAfterMs, fails } = parseFaults(content);
+    const { startMs, endsAfterMs, fails: failingPhase } = parseFaults(content);
     await wait(startMs, undefined, { signal });
-    if (fails === 'start') throw new Error('simulated start failure');
-    let end = (_: ExitResult): void => undefined;
+    if (failingPhase === 'start') throw new Error('simulated start failure');
+    let resolveExit = (_: ExitResult): void => undefined;
     const ended = new Promise<ExitResult>(resolve => {
-      end = resolve;
+      resolveExit = resolve;
     });
-    const stop = (): void => end({ isSuccess: true, message: 'stopped on request' });
+    const stop = (): void => resolveExit({ isSuccess: true, message: 'stopped on request' });
     if (endsAfterMs > 0) {
-      setTimeout(() => end({ isSuccess: false, message: 'simulated crash' }), endsAfterMs).unref();
+      setTimeout(
+        () => resolveExit({ isSuccess: false, message: 'simulated crash' }),
+        endsAfterMs,
+      ).unref();
     }
     const check = async (): Promise<string> =>
-      fails === 'health' ? 'simulated health check failure' : '';
+      failingPhase === 'health' ? 'simulated health check failure' : '';
     return { addresses: [], ended, stop, kill: stop, check };
   }
 }
@@ -45,11 +48,11 @@ function parseFaults(content: string): typeof noFaults {
   const {
     MOCK_START_MS: startMs,
     MOCK_ENDS_AFTER_MS: endsAfterMs,
-    MOCK_FAILS: fails,
+    MOCK_FAILS: failingPhase,
   } = service?.environment ?? {};
   return {
     startMs: Number(startMs ?? noFaults.startMs),
     endsAfterMs: Number(endsAfterMs ?? noFaults.endsAfterMs),
-    fails: fails ?? noFaults.fails,
+    fails: failingPhase ?? noFaults.fails,
   };
 }

@@ -7,11 +7,11 @@ export function buildServiceEnvironment(
   { name, environment, ports: declaredPorts }: ServiceSpec,
   { node, ports }: { readonly node: string; readonly ports: readonly number[] },
 ): Readonly<Record<string, string>> {
-  const [first] = ports;
+  const [firstPort] = ports;
   const portVariables = declaredPorts.map((port, index) => [`PORT_${port}`, String(ports[index])]);
   return {
     ...environment,
-    ...(first === undefined ? {} : { PORT: String(first) }),
+    ...(firstPort === undefined ? {} : { PORT: String(firstPort) }),
     ...Object.fromEntries(portVariables),
     SERVICE_NAME: name,
     SERVICE_INSTANCE: instance,

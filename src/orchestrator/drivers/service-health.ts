@@ -11,7 +11,7 @@ type HealthPolicy = Pick<
 
 const defaultStartIntervalMs = 500;
 /** Applies to services that define no health check. */
-const defaultPolicy: HealthPolicy = {
+const defaultHealthPolicy: HealthPolicy = {
   intervalMs: 2000,
   retries: 2,
   startMs: 0,
@@ -28,11 +28,11 @@ export class ServiceHealth {
   readonly #probe: () => Promise<string | undefined>;
   readonly #now: () => number;
   readonly #startedAtMs: number;
-  #probedAtMs = Number.NEGATIVE_INFINITY;
+  #lastProbeAtMs = Number.NEGATIVE_INFINITY;
   #isProbing = false;
-  #wasHealthy = false;
+  #hasBeenHealthy = false;
   #failedSinceMs: number | undefined;
-  #result: string | undefined;
+  #lastResult: string | undefined;
 
   /** `probe` resolves with '' if healthy, undefined if unknown, or else the failure reason. */
   constructor(policy: HealthPolicy, probe: () => Promise<string | undefined>, now: () => number) {
@@ -48,32 +48,35 @@ export class ServiceHealth {
    */
   async check(): Promise<string | undefined> {
     const { intervalMs, startIntervalMs = defaultStartIntervalMs } = this.#policy;
-    const currentIntervalMs = this.#wasHealthy ? intervalMs : Math.min(intervalMs, startIntervalMs);
-    if (this.#isProbing || this.#now() - this.#probedAtMs < currentIntervalMs) return this.#result;
+    const currentIntervalMs = this.#hasBeenHealthy
+      ? intervalMs
+      : Math.min(intervalMs, startIntervalMs);
+    if (this.#isProbing || this.#now() - this.#lastProbeAtMs < currentIntervalMs)
+      return this.#lastResult;
     this.#isProbing = true;
-    this.#probedAtMs = this.#now();
+    this.#lastProbeAtMs = this.#now();
     try {
       const problem = await this.#probe();
-      if (problem !== undefined) this.#record(problem);
+      if (problem !== undefined) this.#recordProbeResult(problem);
     } finally {
       this.#isProbing = false;
     }
-    return this.#result;
+    return this.#lastResult;
   }
 
-  #record(problem: string): void {
+  #recordProbeResult(problem: string): void {
     const { intervalMs, retries, startMs } = this.#policy;
     if (problem === '') {
-      this.#wasHealthy = true;
+      this.#hasBeenHealthy = true;
       this.#failedSinceMs = undefined;
-      this.#result = '';
+      this.#lastResult = '';
       return;
     }
-    this.#failedSinceMs ??= this.#probedAtMs;
-    const isPersistent = this.#wasHealthy
-      ? this.#probedAtMs - this.#failedSinceMs >= (retries - 1) * intervalMs
+    this.#failedSinceMs ??= this.#lastProbeAtMs;
+    const isFailurePersistent = this.#hasBeenHealthy
+      ? this.#lastProbeAtMs - this.#failedSinceMs >= (retries - 1) * intervalMs
       : this.#now() - this.#startedAtMs >= startMs + retries * intervalMs;
-    if (isPersistent) this.#result = problem;
+    if (isFailurePersistent) this.#lastResult = problem;
   }
 }
 
@@ -90,5 +93,5 @@ export function createDefaultHealth(
   const uptimeProbe = async (): Promise<string> =>
     now() - startedAtMs >= minUptimeMs ? '' : 'the service has only just started';
   const tcpProbe = address && (() => probeTcp(address, holdMs));
-  return new ServiceHealth(defaultPolicy, tcpProbe || uptimeProbe, now);
+  return new ServiceHealth(defaultHealthPolicy, tcpProbe || uptimeProbe, now);
 }

@@ -2,19 +2,19 @@ import type { ServiceSpec } from '../spec/unit-spec.ts';
 
 /* Determines the order in which the services of an instance start, from their dependencies. */
 
-type Dependent = Pick<ServiceSpec, 'name' | 'after'>;
+type ServiceWithDependencies = Pick<ServiceSpec, 'name' | 'after'>;
 
 /** Sorts services after their dependencies, otherwise keeping the given order. */
-export function startOrder<Service extends Dependent>(
+export function sortByDependencies<Service extends ServiceWithDependencies>(
   services: readonly Service[],
 ): readonly Service[] {
   const orderedServices = new Set<Service>();
   const visit = (service: Service, path: readonly string[]): void => {
-    const { name, after } = service;
+    const { name, after: dependencies } = service;
     if (path.includes(name)) {
       throw new Error(`the services ${[...path, name].join(', ')} form a dependency cycle`);
     }
-    for (const { service: dependency } of after) {
+    for (const { service: dependency } of dependencies) {
       const requiredService = services.find(entry => entry.name === dependency);
       if (requiredService === undefined)
         throw new Error(`${name} depends on unknown service ${dependency}`);
@@ -30,7 +30,10 @@ export function startOrder<Service extends Dependent>(
  * Whether this is an init service, meaning that another service waits for it to complete. An init
  * service may exit successfully. Any other service that exits stops the whole instance.
  */
-export const isInitService = (services: readonly Dependent[], name: string): boolean =>
-  services.some(({ after }) =>
-    after.some(entry => entry.service === name && entry.is === 'completed'),
+export const isInitService = (
+  services: readonly ServiceWithDependencies[],
+  name: string,
+): boolean =>
+  services.some(({ after: dependencies }) =>
+    dependencies.some(entry => entry.service === name && entry.is === 'completed'),
   );

@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import { parseAddress } from '../../common/addresses.ts';
 
-const connectMaxMs = 1000;
+const connectTimeoutMs = 1000;
 /**
  * How long a connection to a container must stay open. Some engines proxy ports: they accept every
  * connection and close it if the container is not listening.
@@ -12,16 +12,16 @@ export const connectionHoldMs = 100;
 
 /** Resolves with '' if a connection opens and stays open for `holdMs`, or else with the reason. */
 export async function probeTcp(address: string, holdMs: number): Promise<string> {
-  const socket = connect({ ...parseAddress(address), timeout: connectMaxMs });
+  const socket = connect({ ...parseAddress(address), timeout: connectTimeoutMs });
   const rejectOn = async (event: string, message: string): Promise<never> => {
     await once(socket, event);
     throw new Error(message);
   };
-  const closed = rejectOn('close', 'the connection was closed immediately');
-  closed.catch(() => undefined);
+  const closeRejection = rejectOn('close', 'the connection was closed immediately');
+  closeRejection.catch(() => undefined);
   try {
     await Promise.race([once(socket, 'connect'), rejectOn('timeout', 'the connection timed out')]);
-    if (holdMs > 0) await Promise.race([wait(holdMs), once(socket, 'data'), closed]);
+    if (holdMs > 0) await Promise.race([wait(holdMs), once(socket, 'data'), closeRejection]);
     return '';
   } catch (error) {
     return `${address}: ${(error as Error).message}`;
@@ -33,6 +33,6 @@ export async function probeTcp(address: string, holdMs: number): Promise<string>
 /** Closes gracefully. Closing with unread data sends a reset, which crashes some servers. */
 function closeGracefully(socket: Socket): void {
   socket.on('error', () => undefined);
-  socket.setTimeout(connectMaxMs, () => socket.destroy());
+  socket.setTimeout(connectTimeoutMs, () => socket.destroy());
   socket.resume().end();
 }

@@ -7,26 +7,28 @@ import type { Driver, RunningInstance } from '../spec/driver.ts';
  * in the instance's directory from before the start until the instance exits.
  */
 export function withUnitFiles(driver: Driver, folder: string): Driver {
-  const unitPath = (instance: string): string => join(folder, instance, 'unit.json');
-  const removeFile = (instance: string): void => rmSync(unitPath(instance), { force: true });
+  const getUnitFilePath = (instance: string): string => join(folder, instance, 'unit.json');
+  const removeFile = (instance: string): void => rmSync(getUnitFilePath(instance), { force: true });
   const removeOnExit = <Handle extends RunningInstance>(
     instance: string,
-    running: Handle,
+    runningInstance: Handle,
   ): Handle => {
-    const end = (): void => removeFile(instance);
-    running.ended.then(end, end);
-    return running;
+    const onExit = (): void => removeFile(instance);
+    runningInstance.ended.then(onExit, onExit);
+    return runningInstance;
   };
   return {
     checkAvailability: () => driver.checkAvailability(),
     version: () => driver.version(),
     async listRunning() {
-      return (await driver.listRunning()).map(running => removeOnExit(running.instance, running));
+      return (await driver.listRunning()).map(runningInstance =>
+        removeOnExit(runningInstance.instance, runningInstance),
+      );
     },
     async start(spec, signal) {
       const { instance, content } = spec;
       mkdirSync(join(folder, instance), { recursive: true, mode: 0o700 });
-      writeFileSync(unitPath(instance), content, { mode: 0o600 });
+      writeFileSync(getUnitFilePath(instance), content, { mode: 0o600 });
       try {
         return removeOnExit(instance, await driver.start(spec, signal));
       } catch (error) {

@@ -9,12 +9,12 @@ export const discardedPrefix = '.discarded-';
  * Renames a path out of the way and deletes it in the background, because deleting a large tree
  * would block the agent. Throws if the rename fails.
  */
-export function discard(path: string, folder: string): void {
+export function discardPath(path: string, folder: string): void {
   const trashPath = join(folder, `${discardedPrefix}${randomUUID()}`);
   renameSync(path, trashPath);
-  removeLater(trashPath);
+  removeInBackground(trashPath);
 }
 
-export function removeLater(path: string): void {
+export function removeInBackground(path: string): void {
   rm(path, { recursive: true, force: true }).catch(() => undefined);
 }

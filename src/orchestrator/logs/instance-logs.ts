@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { mebibyte } from '../../common/types.ts';
 import type { Driver, InstanceSpec } from '../spec/driver.ts';
 import { unitSpecSchema } from '../spec/unit-spec.ts';
-import { discard, discardedPrefix, removeLater } from './discard.ts';
-import { instanceLogPath, rotatedPaths } from './log-files.ts';
+import { discardedPrefix, discardPath, removeInBackground } from './discard.ts';
+import { instanceLogPath, listRotatedPaths } from './log-files.ts';
 
 /* Maps log files to deployments and services, even after the cluster has removed the instance. */
 
@@ -18,8 +18,8 @@ const recordSchema = z.object({
   deployment: z.string(),
   services: z.array(z.string()),
 });
-type LogOwner = z.output<typeof recordSchema>;
-const recordPattern = /\.output\.json$/;
+type LogRecord = z.output<typeof recordSchema>;
+const recordFilePattern = /\.output\.json$/;
 
 /** Selects the instances whose logs to read. */
 export type LogSelector = {
@@ -30,14 +30,14 @@ export type LogSelector = {
 
 export class InstanceLogs {
   readonly #folder: string;
-  readonly #records: Map<string, LogOwner>;
+  readonly #records: Map<string, LogRecord>;
 
   constructor(folder: string) {
     this.#folder = folder;
     this.#records = new Map(readRecords(folder).map(record => [record.instance, record]));
     // Finish any deletions that the previous agent left incomplete.
     for (const name of existsSync(folder) ? readdirSync(folder) : []) {
-      if (name.startsWith(discardedPrefix)) removeLater(join(folder, name));
+      if (name.startsWith(discardedPrefix)) removeInBackground(join(folder, name));
     }
   }
 
@@ -48,7 +48,7 @@ export class InstanceLogs {
       version: () => driver.version(),
       listRunning: () => driver.listRunning(),
       start: async (spec, signal) => {
-        this.#record(spec);
+        this.#writeRecord(spec);
         return driver.start(spec, signal);
       },
     };
@@ -73,35 +73,35 @@ export class InstanceLogs {
    *
    * @param active instances that still exist in the cluster and may be restarted here.
    */
-  sweep(active: ReadonlySet<string>): void {
-    const ended = [...this.#records.keys()]
-      .filter(instance => !active.has(instance))
-      .map(instance => ({ instance, ...this.#stat(instance) }))
+  sweep(activeInstances: ReadonlySet<string>): void {
+    const endedInstances = [...this.#records.keys()]
+      .filter(instance => !activeInstances.has(instance))
+      .map(instance => ({ instance, ...this.#statLogs(instance) }))
       .sort((a, b) => b.writtenAtMs - a.writtenAtMs);
-    let sizeBytes = 0;
-    for (const entry of ended) {
-      sizeBytes += entry.sizeBytes;
-      const isOld = Date.now() - entry.writtenAtMs > retentionMs;
-      if (isOld || sizeBytes > retentionMaxBytes) this.#remove(entry.instance);
+    let totalBytes = 0;
+    for (const entry of endedInstances) {
+      totalBytes += entry.sizeBytes;
+      const isPastRetention = Date.now() - entry.writtenAtMs > retentionMs;
+      if (isPastRetention || totalBytes > retentionMaxBytes) this.#remove(entry.instance);
       else this.#keepOnlyLogs(entry.instance);
     }
   }
 
   /** Deletes everything in the instance's directory except its log files. */
   #keepOnlyLogs(instance: string): void {
-    const home = join(this.#folder, instance);
-    const output = this.logPath(instance);
-    const logNames = [output, ...rotatedPaths(output)].map(path => basename(path));
-    const names = existsSync(home) ? readdirSync(home) : [];
-    for (const name of names) if (!logNames.includes(name)) this.#discard(join(home, name));
+    const instanceDir = join(this.#folder, instance);
+    const logFile = this.logPath(instance);
+    const logNames = [logFile, ...listRotatedPaths(logFile)].map(path => basename(path));
+    const names = existsSync(instanceDir) ? readdirSync(instanceDir) : [];
+    for (const name of names) if (!logNames.includes(name)) this.#discard(join(instanceDir, name));
   }
 
   #discard(path: string): void {
     try {
-      discard(path, this.#folder);
+      discardPath(path, this.#folder);
     } catch {
       // The rename failed because the path is missing or not writable, so delete it in place.
-      removeLater(path);
+      removeInBackground(path);
     }
   }
 
@@ -115,9 +115,9 @@ export class InstanceLogs {
     return join(this.#folder, `${instance}.output.json`);
   }
 
-  #stat(instance: string): { readonly sizeBytes: number; readonly writtenAtMs: number } {
+  #statLogs(instance: string): { readonly sizeBytes: number; readonly writtenAtMs: number } {
     const path = this.logPath(instance);
-    const files = [this.#recordPath(instance), path, ...rotatedPaths(path)];
+    const files = [this.#recordPath(instance), path, ...listRotatedPaths(path)];
     const stats = files.flatMap(file => statSync(file, { throwIfNoEntry: false }) ?? []);
     return {
       sizeBytes: stats.reduce((sum, { size }) => sum + size, 0),
@@ -125,20 +125,21 @@ export class InstanceLogs {
     };
   }
 
-  #record({ instance, deployment, content }: InstanceSpec): void {
+  #writeRecord({ instance, deployment, content }: InstanceSpec): void {
     const services = unitSpecSchema.parse(JSON.parse(content)).services.map(({ name }) => name);
     // Instance IDs are eventually reused, so delete the logs of another deployment's instance.
-    const previous = this.#records.get(instance);
-    if (previous !== undefined && previous.deployment !== deployment) this.#remove(instance);
-    const record: LogOwner = { instance, deployment, services };
+    const previousRecord = this.#records.get(instance);
+    if (previousRecord !== undefined && previousRecord.deployment !== deployment)
+      this.#remove(instance);
+    const record: LogRecord = { instance, deployment, services };
     writeFileSync(this.#recordPath(instance), JSON.stringify(record), { mode: 0o600 });
     this.#records.set(instance, record);
   }
 }
 
-function readRecords(folder: string): LogOwner[] {
+function readRecords(folder: string): LogRecord[] {
   if (!existsSync(folder)) return [];
-  const names = readdirSync(folder).filter(name => recordPattern.test(name));
+  const names = readdirSync(folder).filter(name => recordFilePattern.test(name));
   return names.flatMap(name => {
     try {
       const record = recordSchema.parse(JSON.parse(readFileSync(join(folder, name), 'utf8')));

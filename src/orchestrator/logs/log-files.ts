@@ -15,23 +15,24 @@ import { mebibyte } from '../../common/types.ts';
 
 /* Rotation and reading of service log files. */
 
-const fileMaxBytes = 2 * mebibyte;
+const rotateAtBytes = 2 * mebibyte;
 /** The most bytes kept when a log is rotated. Only a service that logs very heavily exceeds it. */
-const copyMaxBytes = 4 * mebibyte;
-const filesMax = 5;
+const rotatedMaxBytes = 4 * mebibyte;
+const logFilesMax = 5;
 const tailBytes = 8 * 1024;
 const tailLines = 20;
 
 /**
  * Rotates a full log by copying and truncating it, because the service keeps the file open. Lines
- * written between the two steps are lost. At most the last `copyMaxBytes` are kept.
+ * written between the two steps are lost. At most the last `rotatedMaxBytes` are kept.
  */
-export function rotate(path: string): void {
+export function rotateLogIfFull(path: string): void {
   try {
     const { size = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {};
-    if (size < fileMaxBytes) return;
-    // If the copy fails, for example on a full disk, keep the log until it exceeds `copyMaxBytes`.
-    if (tryArchiveTail(path) || size > copyMaxBytes) truncateSync(path);
+    if (size < rotateAtBytes) return;
+    // If the copy fails, for example on a full disk, keep the log until it exceeds
+    // `rotatedMaxBytes`.
+    if (tryArchiveTail(path) || size > rotatedMaxBytes) truncateSync(path);
   } catch {
     // The file was removed externally.
   }
@@ -39,17 +40,17 @@ export function rotate(path: string): void {
 
 /** Copies the log's tail to `.1`. Returns false, leaving older files as they are, if that fails. */
 function tryArchiveTail(path: string): boolean {
-  const copy = `${path}.new`;
+  const tempPath = `${path}.new`;
   try {
-    writeFileSync(copy, readEnd(path, copyMaxBytes), { mode: 0o600 });
+    writeFileSync(tempPath, readFileTail(path, rotatedMaxBytes), { mode: 0o600 });
   } catch {
-    rmSync(copy, { force: true });
+    rmSync(tempPath, { force: true });
     return false;
   }
-  for (let index = filesMax - 1; index > 1; index -= 1) {
+  for (let index = logFilesMax - 1; index > 1; index -= 1) {
     if (existsSync(`${path}.${index - 1}`)) renameSync(`${path}.${index - 1}`, `${path}.${index}`);
   }
-  renameSync(copy, `${path}.1`);
+  renameSync(tempPath, `${path}.1`);
   return true;
 }
 
@@ -57,12 +58,12 @@ function tryArchiveTail(path: string): boolean {
 export const instanceLogPath = (folder: string, instance: string): string =>
   join(folder, instance, 'output.log');
 /** Returns the paths of the rotated log files, newest first. */
-export const rotatedPaths = (path: string): string[] =>
-  Array.from({ length: filesMax - 1 }, (_, index) => `${path}.${index + 1}`);
+export const listRotatedPaths = (path: string): string[] =>
+  Array.from({ length: logFilesMax - 1 }, (_, index) => `${path}.${index + 1}`);
 
 /** Returns the last lines of a log, for use in exit messages. */
-export const lastLines = (path: string): string =>
-  readEnd(path, tailBytes)
+export const readLastLines = (path: string): string =>
+  readFileTail(path, tailBytes)
     .toString()
     // The tail may begin in the middle of a character.
     .replace(/^\uFFFD+/, '')
@@ -72,12 +73,12 @@ export const lastLines = (path: string): string =>
     .join('\n');
 
 /** Reads up to `maxBytes` from the end of a file. A missing file reads as empty. */
-export const readEnd = (path: string, maxBytes: number): Buffer =>
-  readFrom(path, ({ size }) => size - maxBytes, maxBytes);
+export const readFileTail = (path: string, maxBytes: number): Buffer =>
+  readFileRange(path, ({ size }) => size - maxBytes, maxBytes);
 
-export function readFrom(
+export function readFileRange(
   path: string,
-  getPosition: (file: { readonly size: number }) => number,
+  getPosition: (fd: { readonly size: number }) => number,
   maxBytes: number,
 ): Buffer {
   if (!existsSync(path)) return Buffer.alloc(0);
@@ -93,5 +94,5 @@ export function readFrom(
 }
 
 /** Returns the file's modification time, or 0 if it does not exist. */
-export const lastWrittenAtMs = (path: string): number =>
+export const getLastWriteMs = (path: string): number =>
   statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0;

@@ -1,12 +1,12 @@
 import { statSync } from 'node:fs';
 import { mebibyte } from '../../common/types.ts';
-import { readEnd, readFrom, rotatedPaths } from './log-files.ts';
+import { listRotatedPaths, readFileRange, readFileTail } from './log-files.ts';
 
 const readMaxBytes = mebibyte;
 const fileMaxBytes = 4 * mebibyte;
 /** Longer lines are split. */
 const lineMaxBytes = 64 * 1024;
-const newline = 10;
+const newlineByte = 10;
 
 /** Reads an instance's log line by line, following it across rotations. */
 export class LogReader {
@@ -30,29 +30,29 @@ export class LogReader {
   tail(count: number): string[] {
     const { size = 0 } = statSync(this.#path, { throwIfNoEntry: false }) ?? {};
     const start = Math.max(0, size - fileMaxBytes);
-    const end = readFrom(this.#path, () => start, size - start);
-    this.#position = start + end.length;
-    let lines = this.#splitLines(end);
-    for (const path of rotatedPaths(this.#path)) {
+    const tailBytes = readFileRange(this.#path, () => start, size - start);
+    this.#position = start + tailBytes.length;
+    let lines = this.#splitLines(tailBytes);
+    for (const path of listRotatedPaths(this.#path)) {
       if (lines.length >= count) break;
-      const rotated = readEnd(path, fileMaxBytes).toString();
-      if (rotated !== '') lines = [...rotated.replace(/\n$/, '').split('\n'), ...lines];
+      const rotatedText = readFileTail(path, fileMaxBytes).toString();
+      if (rotatedText !== '') lines = [...rotatedText.replace(/\n$/, '').split('\n'), ...lines];
     }
     return count === 0 ? [] : lines.slice(-count);
   }
 
   /** Returns the lines written since the previous read. */
   readNew(): string[] {
-    const rotated = getInode(this.#rotatedPath);
+    const rotatedInode = getInode(this.#rotatedPath);
     let missedLines: string[] = [];
-    if (rotated !== this.#rotatedInode) {
+    if (rotatedInode !== this.#rotatedInode) {
       missedLines = this.#splitLines(
-        readFrom(this.#rotatedPath, () => this.#position, fileMaxBytes),
+        readFileRange(this.#rotatedPath, () => this.#position, fileMaxBytes),
       );
-      this.#rotatedInode = rotated;
+      this.#rotatedInode = rotatedInode;
       this.#position = 0;
     }
-    const bytes = readFrom(this.#path, () => this.#position, readMaxBytes);
+    const bytes = readFileRange(this.#path, () => this.#position, readMaxBytes);
     this.#position += bytes.length;
     return [...missedLines, ...this.#splitLines(bytes)];
   }
@@ -64,18 +64,24 @@ export class LogReader {
 
   #splitLines(bytes: Buffer): string[] {
     const buffer = Buffer.concat([this.#partialLine, bytes]);
-    const isLong = buffer.length - buffer.lastIndexOf(newline) > lineMaxBytes;
-    const end = isLong ? completeLength(buffer) : buffer.lastIndexOf(newline) + 1;
-    this.#partialLine = buffer.subarray(end);
-    return end === 0 ? [] : buffer.toString('utf8', 0, end).replace(/\n$/, '').split('\n');
+    const isLineTooLong = buffer.length - buffer.lastIndexOf(newlineByte) > lineMaxBytes;
+    const completeEnd = isLineTooLong
+      ? completeUtf8Length(buffer)
+      : buffer.lastIndexOf(newlineByte) + 1;
+    this.#partialLine = buffer.subarray(completeEnd);
+    return completeEnd === 0
+      ? []
+      : buffer.toString('utf8', 0, completeEnd).replace(/\n$/, '').split('\n');
   }
 }
 
 /** The length of `bytes` without an incomplete UTF-8 character at the end. */
-function completeLength(bytes: Buffer): number {
+function completeUtf8Length(bytes: Buffer): number {
   // Look in the last three bytes for a UTF-8 lead byte whose character runs past the end. 0xc0,
   // 0xe0 and 0xf0 are the lowest lead bytes of two-, three- and four-byte characters.
-  const index = [0xc0, 0xe0, 0xf0].findIndex((lead, back) => (bytes.at(-1 - back) ?? 0) >= lead);
+  const index = [0xc0, 0xe0, 0xf0].findIndex(
+    (leadByteMin, distanceFromEnd) => (bytes.at(-1 - distanceFromEnd) ?? 0) >= leadByteMin,
+  );
   return bytes.length - (index + 1);
 }
 

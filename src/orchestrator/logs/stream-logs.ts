@@ -14,16 +14,16 @@ const pollIntervalMs = 250;
 export async function* streamLogs(
   logs: InstanceLogs,
   selector: LogSelector,
-  { tail, follows }: { readonly tail: number; readonly follows: boolean },
+  { tail, follows: shouldFollow }: { readonly tail: number; readonly follows: boolean },
 ): AsyncGenerator<string> {
   const readers = new Map<string, LogReader>();
   for (const instance of logs.find(selector)) {
     const reader = new LogReader(logs.logPath(instance));
     readers.set(instance, reader);
     const lines = reader.tail(tail);
-    yield toJsonLines(instance, follows ? lines : [...lines, ...reader.partialLine()]);
+    yield toJsonLines(instance, shouldFollow ? lines : [...lines, ...reader.partialLine()]);
   }
-  while (follows) {
+  while (shouldFollow) {
     for (const instance of logs.find(selector)) {
       const reader = readers.get(instance) ?? new LogReader(logs.logPath(instance));
       readers.set(instance, reader);

@@ -17,7 +17,7 @@ export type AgentSecurity = {
   readonly recheckMs?: number;
 };
 
-export type Refusal = { readonly status: 401 | 403 | 503; readonly message: string };
+export type AccessRefusal = { readonly status: 401 | 403 | 503; readonly message: string };
 
 const defaultRecheckMs = 1000;
 const plaintextResponse =
@@ -35,7 +35,7 @@ export class AgentGuard {
    */
   readonly sharedToken = randomBytes(18).toString('base64url');
   readonly #security: AgentSecurity;
-  readonly #recheckMs: number;
+  readonly #recheckIntervalMs: number;
   readonly #acceptor: TlsAcceptor;
   readonly #sharedTokenSockets = new WeakSet<Socket>();
   /**
@@ -48,7 +48,7 @@ export class AgentGuard {
 
   constructor(security: AgentSecurity, admit: (socket: Socket) => void) {
     this.#security = security;
-    this.#recheckMs = security.recheckMs ?? defaultRecheckMs;
+    this.#recheckIntervalMs = security.recheckMs ?? defaultRecheckMs;
     this.#acceptor = new TlsAcceptor(security.credentials, {
       admit: ({ socket }) => admit(socket),
       // Log nothing here: the connecting side reports its failed connection.
@@ -57,8 +57,8 @@ export class AgentGuard {
       plaintextResponse,
       isRevoked: ({ serial }) => this.#revokedSerials?.has(serial) === true,
     });
-    this.#timer = setInterval(() => this.#refreshRevoked(), this.#recheckMs).unref();
-    this.#refreshRevoked();
+    this.#timer = setInterval(() => this.#refreshRevokedSerials(), this.#recheckIntervalMs).unref();
+    this.#refreshRevokedSerials();
     this.#unsubscribe = security.credentials.onChange(({ mode }) => {
       if (mode !== 'require') return;
       for (const { socket } of this.#acceptor.connections()) {
@@ -91,7 +91,7 @@ export class AgentGuard {
   async checkLogs(
     request: IncomingMessage,
     response: ServerResponse,
-  ): Promise<Refusal | undefined> {
+  ): Promise<AccessRefusal | undefined> {
     if (this.#admitSharedToken(request)) return undefined;
     if (this.#acceptor.connectionOf(request.socket)?.isTls !== true) {
       return { status: 403, message: "wrong agent token; a user's token needs TLS" };
@@ -99,7 +99,8 @@ export class AgentGuard {
     const token = /^Bearer +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1];
     if (token === undefined) return { status: 401, message: 'a bearer token is required' };
     const refusal = await this.#authorize(token);
-    if (refusal === undefined) this.#recheck(token, response).catch(() => response.destroy());
+    if (refusal === undefined)
+      this.#reauthorizePeriodically(token, response).catch(() => response.destroy());
     return refusal;
   }
 
@@ -116,7 +117,7 @@ export class AgentGuard {
     return true;
   }
 
-  async #authorize(token: string): Promise<Refusal | undefined> {
+  async #authorize(token: string): Promise<AccessRefusal | undefined> {
     try {
       await this.#security.authorizeLogs(token);
       return undefined;
@@ -132,9 +133,9 @@ export class AgentGuard {
    * Reauthorizes the token periodically until the response ends. Rejects if access is denied, and
    * also if no server responds, because the token may have been revoked.
    */
-  async #recheck(token: string, response: ServerResponse): Promise<void> {
+  async #reauthorizePeriodically(token: string, response: ServerResponse): Promise<void> {
     for (;;) {
-      await wait(this.#recheckMs, undefined, { ref: false });
+      await wait(this.#recheckIntervalMs, undefined, { ref: false });
       if (response.writableEnded || response.req.socket.destroyed) return;
       await this.#security.authorizeLogs(token);
     }
@@ -144,7 +145,7 @@ export class AgentGuard {
    * Reloads the revoked certificate serials. A failure keeps the previous list, so that published
    * ports work while the servers are down.
    */
-  #refreshRevoked(): void {
+  #refreshRevokedSerials(): void {
     if (this.#security.credentials.current.mode === 'off') return;
     this.#security.listRevokedSerials().then(
       serials => {

@@ -17,7 +17,7 @@ export type RemoteAgent = AgentEndpoint & { readonly node: string };
 const tlsOptionsCache = new WeakMap<TlsMaterial, Map<string, ClientTlsOptions>>();
 
 /** Options for `http.request` to an agent. A user's token is sent only over TLS. */
-export function agentRequestOptions(
+export function buildAgentRequestOptions(
   agent: RemoteAgent,
   credentials: Credentials | undefined,
   {
@@ -42,8 +42,8 @@ export function agentRequestOptions(
 }
 
 function getTlsOptions(tls: TlsMaterial, name: string): ClientTlsOptions {
-  const byServer = tlsOptionsCache.get(tls) ?? new Map<string, ClientTlsOptions>();
-  const options = byServer.get(name) ?? clientTlsOptions(tls, { kind: 'server', name });
-  tlsOptionsCache.set(tls, byServer.set(name, options));
+  const optionsByServer = tlsOptionsCache.get(tls) ?? new Map<string, ClientTlsOptions>();
+  const options = optionsByServer.get(name) ?? clientTlsOptions(tls, { kind: 'server', name });
+  tlsOptionsCache.set(tls, optionsByServer.set(name, options));
   return options;
 }

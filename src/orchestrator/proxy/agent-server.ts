@@ -8,7 +8,7 @@ import type { AgentEndpoint } from '../../machines/services/node.ts';
 import type { InstanceLogs } from '../logs/instance-logs.ts';
 import { streamLogs } from '../logs/stream-logs.ts';
 import { AgentGuard, type AgentSecurity } from './agent-guard.ts';
-import { dial, refusalHeader, withHead } from './dial.ts';
+import { dial, refusalHeader, unshiftHead } from './dial.ts';
 import { pipeSockets } from './pipe-sockets.ts';
 
 export type AgentServerOptions = {
@@ -23,7 +23,7 @@ export type AgentServerOptions = {
 
 const connectionsMax = 2000;
 /** Response header with the number of matching instances that have logs on this node. */
-export const countHeader = 'x-instances';
+export const instanceCountHeader = 'x-instances';
 
 /**
  * The agent's HTTP server, which gives other members instance logs and CONNECT tunnels to
@@ -60,12 +60,14 @@ export class AgentServer {
     server.on('connect', (request: IncomingMessage, socket: Socket, head: Buffer) => {
       socket.on('error', () => undefined);
       const address = request.url ?? '';
-      const reason =
+      const refusalReason =
         guard.checkTunnel(request) ?? (isLocalInstance(address) ? undefined : 'no such instance');
-      if (reason === undefined) {
-        serveTunnel(withHead(socket, head), address).catch(() => socket.destroy());
+      if (refusalReason === undefined) {
+        serveTunnel(unshiftHead(socket, head), address).catch(() => socket.destroy());
       } else
-        socket.end(`HTTP/1.1 403 Forbidden\r\n${refusalHeader}: ${reason}\r\n\r\n`).destroySoon();
+        socket
+          .end(`HTTP/1.1 403 Forbidden\r\n${refusalHeader}: ${refusalReason}\r\n\r\n`)
+          .destroySoon();
     });
     // An HTTP server enforces its header and request timeouts only after this event.
     server.emit('listening');
@@ -91,11 +93,11 @@ export class AgentServer {
 }
 
 async function serveTunnel(socket: Socket, address: string): Promise<void> {
-  const instance = await dial({ address, door: undefined });
+  const instanceSocket = await dial({ address, door: undefined });
   // The guard may have closed the connection meanwhile.
-  if (socket.destroyed) instance.destroy();
+  if (socket.destroyed) instanceSocket.destroy();
   socket.write('HTTP/1.1 200 OK\r\n\r\n');
-  pipeSockets(socket, instance);
+  pipeSockets(socket, instanceSocket);
 }
 
 async function serveLogs(
@@ -110,8 +112,11 @@ async function serveLogs(
     service: getParam('service'),
     instance: getParam('instance'),
   };
-  const follows = getParam('follow') !== undefined;
-  response.writeHead(200, { [countHeader]: logs.find(selector).length }).flushHeaders();
-  const lines = streamLogs(logs, selector, { tail: Number(getParam('tail') ?? 0), follows });
+  const shouldFollow = getParam('follow') !== undefined;
+  response.writeHead(200, { [instanceCountHeader]: logs.find(selector).length }).flushHeaders();
+  const lines = streamLogs(logs, selector, {
+    tail: Number(getParam('tail') ?? 0),
+    follows: shouldFollow,
+  });
   await pipeline(Readable.from(lines), response);
 }

@@ -3,10 +3,10 @@ import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { isLoopback, parseAddress } from '../../common/addresses.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
-import { agentRequestOptions, type RemoteAgent } from './agent-request.ts';
+import { buildAgentRequestOptions, type RemoteAgent } from './agent-request.ts';
 
 /** An instance address to which connections can be proxied. */
-export type Target = {
+export type ProxyTarget = {
   /** The address as seen from the instance's own machine. */
   readonly address: string;
   /** Endpoint of the agent that runs the instance, or undefined if the instance is on this node. */
@@ -21,10 +21,10 @@ type TunnelAgent = RemoteAgent & {
 /** Response header with the reason why a tunnel was refused. */
 export const refusalHeader = 'x-refusal';
 
-const connectMaxMs = 2000;
+const connectTimeoutMs = 2000;
 
 /** Connects to an instance, directly or through its agent. Rejects on failure or timeout. */
-export async function dial({ address, door: agent }: Target): Promise<Socket> {
+export async function dial({ address, door: agent }: ProxyTarget): Promise<Socket> {
   const isLocal = agent === undefined || isLoopback(parseAddress(agent.address).host);
   return isLocal ? openSocket(address) : openTunnel(address, agent);
 }
@@ -32,7 +32,7 @@ export async function dial({ address, door: agent }: Target): Promise<Socket> {
 async function openSocket(address: string): Promise<Socket> {
   const socket = connect({ ...parseAddress(address), allowHalfOpen: true });
   try {
-    await once(socket, 'connect', { signal: AbortSignal.timeout(connectMaxMs) });
+    await once(socket, 'connect', { signal: AbortSignal.timeout(connectTimeoutMs) });
     return socket;
   } catch (error) {
     socket.destroy();
@@ -42,10 +42,12 @@ async function openSocket(address: string): Promise<Socket> {
 
 /** Tunnels through the remote agent, because instances listen only on their machine's loopback. */
 export async function openTunnel(address: string, agent: TunnelAgent): Promise<Socket> {
-  const options = agentRequestOptions(agent, agent.credentials?.current, { allowHalfOpen: true });
+  const options = buildAgentRequestOptions(agent, agent.credentials?.current, {
+    allowHalfOpen: true,
+  });
   const connectRequest = request({ ...options, method: 'CONNECT', path: address });
   const [{ statusCode, headers }, socket, head] = await sendConnect(connectRequest);
-  if (statusCode === 200) return withHead(socket, head);
+  if (statusCode === 200) return unshiftHead(socket, head);
   socket.destroy();
   const reason = headers[refusalHeader] ?? `HTTP ${statusCode}`;
   throw new Error(`the agent at ${agent.address} refused a tunnel to ${address}: ${reason}`);
@@ -55,7 +57,9 @@ async function sendConnect(
   connectRequest: ClientRequest,
 ): Promise<[IncomingMessage, Socket, Buffer]> {
   try {
-    const response = once(connectRequest, 'connect', { signal: AbortSignal.timeout(connectMaxMs) });
+    const response = once(connectRequest, 'connect', {
+      signal: AbortSignal.timeout(connectTimeoutMs),
+    });
     connectRequest.end();
     return (await response) as [IncomingMessage, Socket, Buffer];
   } catch (error) {
@@ -65,7 +69,7 @@ async function sendConnect(
 }
 
 /** Pushes bytes that arrived together with the HTTP headers back onto the socket. */
-export function withHead(socket: Socket, head: Buffer): Socket {
+export function unshiftHead(socket: Socket, head: Buffer): Socket {
   if (head.length > 0) socket.unshift(head);
   return socket;
 }

@@ -7,8 +7,8 @@ import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import type { LogSelector } from '../logs/instance-logs.ts';
 import type { LogLine } from '../logs/stream-logs.ts';
-import { agentRequestOptions, type RemoteAgent } from './agent-request.ts';
-import { countHeader } from './agent-server.ts';
+import { buildAgentRequestOptions, type RemoteAgent } from './agent-request.ts';
+import { instanceCountHeader } from './agent-server.ts';
 
 export type LogRequest = LogSelector & {
   /** Number of most recent lines to return for each instance. */
@@ -28,9 +28,9 @@ export type ServiceLogs = {
 };
 
 const responseTimeoutMs = 2000;
-const reopenAfterMs = 1000;
+const reconnectDelayMs = 1000;
 /** The longest pause within an agent's response, unless the caller follows the logs. */
-const idleMaxMs = 10_000;
+const idleTimeoutMs = 10_000;
 
 class AgentTimeoutError extends Error {}
 
@@ -41,47 +41,57 @@ class AgentTimeoutError extends Error {}
 export async function readLogs(client: ClusterClient, options: LogRequest): Promise<ServiceLogs> {
   const agents = await listAgents(client);
   const failures: string[] = [];
-  const sources = await Promise.all(
+  const agentResponses = await Promise.all(
     Array.from(agents, async ([node, agent]) => ({
       node,
-      answer: await open(client, agent, options).catch((error: Error): undefined => {
+      answer: await openAgentLogs(client, agent, options).catch((error: Error): undefined => {
         failures.push(`${node} (${describeTlsError(error) ?? error.message})`);
       }),
     })),
   );
-  const counts = sources.map(({ answer }) => Number(answer?.headers[countHeader] ?? 0));
-  const count = counts.reduce((sum, value) => sum + value, 0);
-  const text = new PassThrough();
-  const disconnected = new AbortController();
-  text.once('close', () => disconnected.abort());
-  const copy = createCopier(text, count, disconnected.signal, options.follows);
-  const follow = async ({ node, answer }: (typeof sources)[number]): Promise<void> => {
-    await copy(answer);
-    while (options.follows && !disconnected.signal.aborted) {
+  const instanceCounts = agentResponses.map(({ answer }) =>
+    Number(answer?.headers[instanceCountHeader] ?? 0),
+  );
+  const count = instanceCounts.reduce((sum, value) => sum + value, 0);
+  const outputStream = new PassThrough();
+  const disconnectController = new AbortController();
+  outputStream.once('close', () => disconnectController.abort());
+  const copyResponse = createCopier(
+    outputStream,
+    count,
+    disconnectController.signal,
+    options.follows,
+  );
+  const followAgent = async ({ node, answer }: (typeof agentResponses)[number]): Promise<void> => {
+    await copyResponse(answer);
+    while (options.follows && !disconnectController.signal.aborted) {
       // Reconnect: the agent may have restarted on a new endpoint and adopted its instances.
-      await wait(reopenAfterMs);
-      const current = await listAgents(client).catch(error => {
+      await wait(reconnectDelayMs);
+      const currentAgents = await listAgents(client).catch(error => {
         if (isAccessError(error)) throw error;
         return agents;
       });
-      const agent = current.get(node);
-      await copy(
-        agent && (await open(client, agent, { ...options, tail: 0 }).catch(() => undefined)),
+      const agent = currentAgents.get(node);
+      await copyResponse(
+        agent &&
+          (await openAgentLogs(client, agent, { ...options, tail: 0 }).catch(() => undefined)),
       );
     }
   };
   const copyAll = async (): Promise<void> => {
-    if (options.follows) await Promise.all(sources.map(follow));
-    else for (const source of sources) await copy(source.answer);
+    if (options.follows) await Promise.all(agentResponses.map(followAgent));
+    else for (const source of agentResponses) await copyResponse(source.answer);
     // The reader may have disconnected before all responses were consumed.
-    for (const { answer } of sources) answer?.destroy();
+    for (const { answer } of agentResponses) answer?.destroy();
   };
   copyAll().then(
-    () => text.end(),
-    error => text.destroy(isAccessError(error) ? error : undefined),
+    () => outputStream.end(),
+    error => outputStream.destroy(isAccessError(error) ? error : undefined),
   );
-  const silent = sources.filter(({ answer }) => answer === undefined).map(({ node }) => node);
-  return { text, count, silent, failures };
+  const unresponsiveNodes = agentResponses
+    .filter(({ answer }) => answer === undefined)
+    .map(({ node }) => node);
+  return { text: outputStream, count, silent: unresponsiveNodes, failures };
 }
 
 async function listAgents(client: ClusterClient): Promise<ReadonlyMap<string, RemoteAgent>> {
@@ -98,27 +108,29 @@ async function listAgents(client: ClusterClient): Promise<ReadonlyMap<string, Re
   return new Map(endpoints);
 }
 
-async function open(
+async function openAgentLogs(
   client: ClusterClient,
   agent: RemoteAgent,
   options: LogRequest,
 ): Promise<IncomingMessage> {
-  const { deployment, service, instance, tail, follows } = options;
-  const params = { deployment, service, instance, tail, follow: follows ? 1 : undefined };
+  const { deployment, service, instance, tail, follows: shouldFollow } = options;
+  const params = { deployment, service, instance, tail, follow: shouldFollow ? 1 : undefined };
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(params)) {
     if (value !== undefined) search.set(name, String(value));
   }
   const userToken = client.hasUser ? client.options.security?.token : undefined;
-  const connection = agentRequestOptions(agent, client.credentials?.current, { userToken });
-  const request = get({ ...connection, path: `/outputs?${search}` });
+  const requestOptions = buildAgentRequestOptions(agent, client.credentials?.current, {
+    userToken,
+  });
+  const request = get({ ...requestOptions, path: `/outputs?${search}` });
   // Errors after the response has started reach the reader through the response stream.
   request.on('error', () => undefined);
   try {
     const signal = AbortSignal.timeout(responseTimeoutMs);
     const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
     // A followed log may be idle indefinitely, so only TCP can detect an agent that is gone.
-    request.setSocketKeepAlive(true, idleMaxMs);
+    request.setSocketKeepAlive(true, idleTimeoutMs);
     if (response.statusCode === 200) return response;
     throw new Error(`the agent at ${agent.address} responded with HTTP ${response.statusCode}`);
   } catch (error) {
@@ -127,21 +139,29 @@ async function open(
   }
 }
 
-/** Returns a function that copies an agent's response to `text` until either side disconnects. */
-function createCopier(text: PassThrough, count: number, signal: AbortSignal, follows: boolean) {
-  const names = new Set<string>();
+/**
+ * Returns a function that copies an agent's response to `outputStream` until either side
+ * disconnects.
+ */
+function createCopier(
+  outputStream: PassThrough,
+  count: number,
+  signal: AbortSignal,
+  shouldFollow: boolean,
+) {
+  const seenInstances = new Set<string>();
   return async (response: IncomingMessage | undefined): Promise<void> => {
     if (response === undefined || signal.aborted) return;
     try {
-      for await (const line of readLines(addAbortSignal(signal, response), follows)) {
+      for await (const line of readLines(addAbortSignal(signal, response), shouldFollow)) {
         const { instance, line: content } = JSON.parse(line) as LogLine;
-        names.add(instance);
-        const needsPrefix = Math.max(count, names.size) > 1;
-        const formatted = `${needsPrefix ? `${instance} | ` : ''}${content}\n`;
-        if (!text.write(formatted)) await once(text, 'drain', { signal });
+        seenInstances.add(instance);
+        const needsPrefix = Math.max(count, seenInstances.size) > 1;
+        const formattedLine = `${needsPrefix ? `${instance} | ` : ''}${content}\n`;
+        if (!outputStream.write(formattedLine)) await once(outputStream, 'drain', { signal });
       }
     } catch (error) {
-      reportTimeout(error, text);
+      reportTimeout(error, outputStream);
     }
   };
 }
@@ -150,25 +170,25 @@ function createCopier(text: PassThrough, count: number, signal: AbortSignal, fol
  * Writes an agent timeout to the log stream. Ignores other errors, which mean that the reader or
  * the agent disconnected.
  */
-function reportTimeout(error: unknown, text: PassThrough): void {
-  if (error instanceof AgentTimeoutError) text.write(`gossip-raft: ${error.message}\n`);
+function reportTimeout(error: unknown, outputStream: PassThrough): void {
+  if (error instanceof AgentTimeoutError) outputStream.write(`gossip-raft: ${error.message}\n`);
 }
 
-async function* readLines(stream: Readable, follows: boolean): AsyncGenerator<string> {
-  const message = `these logs are incomplete: an agent sent nothing for ${idleMaxMs} ms`;
+async function* readLines(stream: Readable, shouldFollow: boolean): AsyncGenerator<string> {
+  const message = `these logs are incomplete: an agent sent nothing for ${idleTimeoutMs} ms`;
   const startTimer = () =>
-    follows
+    shouldFollow
       ? undefined
-      : setTimeout(() => stream.destroy(new AgentTimeoutError(message)), idleMaxMs);
-  let rest = '';
+      : setTimeout(() => stream.destroy(new AgentTimeoutError(message)), idleTimeoutMs);
+  let partialLine = '';
   let timer = startTimer();
   stream.setEncoding('utf8');
   try {
     for await (const chunk of stream) {
       // Time spent waiting for a slow reader does not count against the agent.
       clearTimeout(timer);
-      const lines = `${rest}${chunk}`.split('\n');
-      rest = lines.pop() ?? '';
+      const lines = `${partialLine}${chunk}`.split('\n');
+      partialLine = lines.pop() ?? '';
       yield* lines;
       timer = startTimer();
     }

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 
 /** Idle timeout for flushing buffered data to one socket after the other has closed. */
-const flushMaxMs = 30_000;
+const flushTimeoutMs = 30_000;
 /** TCP keep-alive delay, which detects a peer that vanished without closing. */
 const keepAliveDelayMs = 60_000;
 
@@ -18,7 +18,7 @@ export function pipeSockets(first: Socket, second: Socket): void {
     from.setKeepAlive(true, keepAliveDelayMs);
     from.on('error', () => undefined);
     from.once('close', () => {
-      to.setTimeout(flushMaxMs, () => to.destroy());
+      to.setTimeout(flushTimeoutMs, () => to.destroy());
       to.destroySoon();
     });
     from.pipe(to);

@@ -2,20 +2,20 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Endpoint } from '../../common/addresses.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
-import { dial, type Target } from './dial.ts';
+import { dial, type ProxyTarget } from './dial.ts';
 import { pipeSockets } from './pipe-sockets.ts';
 
 const connectionsMax = 2000;
 /** How long an inbound connection waits for an instance to accept it. */
 const connectTimeoutMs = 5000;
-const retryMs = 50;
+const retryDelayMs = 50;
 const warningIntervalMs = 60_000;
 
 /** Listens on one published port and proxies each connection to a healthy instance. */
 export class PublishedPort {
   readonly #listenAddress: Endpoint;
-  #targets: readonly Target[] = [];
-  #nextTarget = 0;
+  #targets: readonly ProxyTarget[] = [];
+  #nextTargetIndex = 0;
   #nextWarningAtMs = 0;
   #server: Server | undefined;
 
@@ -47,7 +47,7 @@ export class PublishedPort {
   }
 
   /** Sets the targets for new connections. Existing connections are unaffected. */
-  setTargets(targets: readonly Target[]): void {
+  setTargets(targets: readonly ProxyTarget[]): void {
     this.#targets = targets;
   }
 
@@ -56,28 +56,29 @@ export class PublishedPort {
     this.#server = undefined;
   }
 
-  async #serve(inbound: Socket): Promise<void> {
+  async #serve(inboundSocket: Socket): Promise<void> {
     const deadlineMs = performance.now() + connectTimeoutMs;
-    while (!inbound.destroyed && performance.now() < deadlineMs) {
-      const outbound = await this.#dialAny();
-      if (outbound !== undefined) {
-        pipeSockets(inbound, outbound);
+    while (!inboundSocket.destroyed && performance.now() < deadlineMs) {
+      const outboundSocket = await this.#dialAny();
+      if (outboundSocket !== undefined) {
+        pipeSockets(inboundSocket, outboundSocket);
         return;
       }
       // The targets may be stale, so wait briefly for a route update.
-      await wait(retryMs);
+      await wait(retryDelayMs);
     }
-    inbound.resetAndDestroy();
+    inboundSocket.resetAndDestroy();
   }
 
   /** Connects to the targets in round-robin order, skipping those that fail. */
   async #dialAny(): Promise<Socket | undefined> {
     const targets = this.#targets;
-    const first = this.#nextTarget;
-    this.#nextTarget += 1;
+    const firstTargetIndex = this.#nextTargetIndex;
+    this.#nextTargetIndex += 1;
     for (let index = 0; index < targets.length; index += 1) {
-      const target = targets[(first + index) % targets.length];
-      const socket = target && (await dial(target).catch(error => this.#warn(target, error)));
+      const target = targets[(firstTargetIndex + index) % targets.length];
+      const socket =
+        target && (await dial(target).catch(error => this.#warnAboutTlsError(target, error)));
       if (socket !== undefined) return socket;
     }
     return undefined;
@@ -87,7 +88,7 @@ export class PublishedPort {
    * Logs certificate problems, which an operator must fix. Other connection failures are normal
    * while instances move between nodes.
    */
-  #warn({ door: agent }: Target, error: unknown): undefined {
+  #warnAboutTlsError({ door: agent }: ProxyTarget, error: unknown): undefined {
     const reason = describeTlsError(error);
     if (reason === undefined || performance.now() < this.#nextWarningAtMs) return;
     this.#nextWarningAtMs = performance.now() + warningIntervalMs;

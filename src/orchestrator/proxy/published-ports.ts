@@ -1,11 +1,11 @@
 import { type Endpoint, encodeAddress } from '../../common/addresses.ts';
-import type { Target } from './dial.ts';
+import type { ProxyTarget } from './dial.ts';
 import { PublishedPort } from './published-port.ts';
 
 /** A published listen address and the instances that serve it. */
-export type PortRoute = { readonly place: Endpoint; readonly targets: readonly Target[] };
+export type PortRoute = { readonly place: Endpoint; readonly targets: readonly ProxyTarget[] };
 
-const retryMs = 200;
+const bindRetryMs = 200;
 
 /**
  * The published ports of this node. When several nodes share a machine, one binds each port and the
@@ -18,7 +18,7 @@ export class PublishedPorts {
 
   constructor(mayListen: (endpoint: Endpoint) => boolean) {
     this.#mayListen = mayListen;
-    this.#retryTimer = setInterval(() => this.#listen(), retryMs);
+    this.#retryTimer = setInterval(() => this.#listen(), bindRetryMs);
   }
 
   get listensOn(): number[] {

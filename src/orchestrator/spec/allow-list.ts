@@ -4,23 +4,25 @@ import { basename, dirname, join, relative, resolve } from 'node:path';
 /* Allow-list checks for commands, images and host paths. Anything not listed is denied. */
 
 /** Matches a program against an allow-list entry, by full path or by bare name. */
-export const matchesCommand = (program: string, allowed: string): boolean =>
-  allowed === program || (!program.includes('/') && basename(allowed) === program);
+export const matchesCommand = (program: string, allowedEntry: string): boolean =>
+  allowedEntry === program || (!program.includes('/') && basename(allowedEntry) === program);
 
 /** Matches an image against the allow list. An entry without a tag allows every tag. */
-export function isImageAllowed(image: string, allowed: readonly string[]): boolean {
-  const normalized = withoutRegistry(image);
-  const [repository = ''] = normalized.split('@');
-  const untagged = repository.replace(/:[^/:]*$/, '');
-  return allowed.map(withoutRegistry).some(entry => entry === normalized || entry === untagged);
+export function isImageAllowed(image: string, allowedImages: readonly string[]): boolean {
+  const normalizedImage = withoutRegistry(image);
+  const [repository = ''] = normalizedImage.split('@');
+  const untaggedImage = repository.replace(/:[^/:]*$/, '');
+  return allowedImages
+    .map(withoutRegistry)
+    .some(entry => entry === normalizedImage || entry === untaggedImage);
 }
 
 /** Engines treat `nginx` and `docker.io/library/nginx` as the same image. */
 const withoutRegistry = (image: string): string => image.replace(/^docker\.io\/(library\/)?/, '');
 
 /** Whether the exact path is on the allow list. A listed directory does not allow its contents. */
-export const isPathListed = (path: string, allowed: readonly string[]): boolean =>
-  allowed.some(entry => resolve(entry) === resolve(path));
+export const isPathListed = (path: string, allowedPaths: readonly string[]): boolean =>
+  allowedPaths.some(entry => resolve(entry) === resolve(path));
 
 /** Checks lexically whether the path is the given directory or inside it. */
 const isWithin = (path: string, folder: string): boolean => {
@@ -37,23 +39,27 @@ const isWithin = (path: string, folder: string): boolean => {
  */
 export function resolveAllowedPath(
   path: string,
-  allowed: readonly string[],
+  allowedPaths: readonly string[],
   sockets: readonly string[],
 ): string {
   const pathError = (reason: string): Error => new Error(`the path ${path} ${reason}`);
-  if (!isPathListed(path, allowed)) throw pathError('is not allowed on this server');
-  const normalized = resolve(path);
-  if (resolveExisting([normalized]).length === 0) throw pathError('does not exist on this server');
-  const trail = tracePath(normalized);
-  const outer = resolveExisting(allowed).find(folder =>
-    trail.some(step => step !== folder && isWithin(step, folder)),
+  if (!isPathListed(path, allowedPaths)) throw pathError('is not allowed on this server');
+  const normalizedPath = resolve(path);
+  if (resolveExisting([normalizedPath]).length === 0)
+    throw pathError('does not exist on this server');
+  const traversedPaths = tracePath(normalizedPath);
+  const enclosingAllowedDir = resolveExisting(allowedPaths).find(folder =>
+    traversedPaths.some(
+      componentPath => componentPath !== folder && isWithin(componentPath, folder),
+    ),
   );
-  if (outer !== undefined) throw pathError(`is inside ${outer}, which services may change`);
-  const [real] = trail;
-  if (resolveExisting(sockets).some(socket => isWithin(socket, real))) {
+  if (enclosingAllowedDir !== undefined)
+    throw pathError(`is inside ${enclosingAllowedDir}, which services may change`);
+  const [realPath] = traversedPaths;
+  if (resolveExisting(sockets).some(socket => isWithin(socket, realPath))) {
     throw pathError('leads to the socket of a container engine');
   }
-  return real;
+  return realPath;
 }
 
 /** Resolves a path, and also returns every directory and symlink traversed on the way. */
@@ -61,9 +67,13 @@ function tracePath(path: string): readonly [end: string, ...before: string[]] {
   const folder = dirname(path);
   if (folder === path) return [path];
   const parents = tracePath(folder);
-  const step = join(parents[0], basename(path));
-  if (!lstatSync(step).isSymbolicLink()) return [step, ...parents];
-  return [...tracePath(resolve(parents[0], readlinkSync(step))), step, ...parents];
+  const componentPath = join(parents[0], basename(path));
+  if (!lstatSync(componentPath).isSymbolicLink()) return [componentPath, ...parents];
+  return [
+    ...tracePath(resolve(parents[0], readlinkSync(componentPath))),
+    componentPath,
+    ...parents,
+  ];
 }
 
 /** Returns the real paths, skipping those that do not exist. */

@@ -6,60 +6,60 @@ import { z } from 'zod';
  * units. It is stored as JSON in the replicated state, so its keys must not be renamed.
  */
 
-const name = z.string().min(1);
-const port = z.number().int().min(1).max(65_535);
-const milliseconds = z
+const nameSchema = z.string().min(1);
+const portSchema = z.number().int().min(1).max(65_535);
+const millisecondsSchema = z
   .number()
   .int()
   .min(0)
   .max(24 * 60 * 60 * 1000);
-const strings = z.array(z.string());
+const stringListSchema = z.array(z.string());
 
 const healthSchema = z.strictObject({
   /** The program and its arguments. Exit code 0 means healthy. */
-  command: strings.min(1),
-  intervalMs: milliseconds,
-  timeoutMs: milliseconds,
+  command: stringListSchema.min(1),
+  intervalMs: millisecondsSchema,
+  timeoutMs: millisecondsSchema,
   retries: z.number().int().min(1),
   /** Start period during which failed checks are not counted. */
-  startMs: milliseconds,
+  startMs: millisecondsSchema,
 });
 
 const mountSchema = z.strictObject({
   kind: z.enum(['volume', 'folder']),
   /** A volume name, or a host path if `kind` is 'folder' (a bind mount). */
-  source: name,
-  target: name,
+  source: nameSchema,
+  target: nameSchema,
   isReadOnly: z.boolean(),
 });
 
 export const serviceSpecSchema = z.strictObject({
-  name,
+  name: nameSchema,
   /** Used only by container drivers. */
-  image: name.optional(),
-  entrypoint: strings.optional(),
+  image: nameSchema.optional(),
+  entrypoint: stringListSchema.optional(),
   /** The program and its arguments, run without a shell. Empty uses a container's default. */
-  command: strings.default([]),
+  command: stringListSchema.default([]),
   environment: z.record(z.string(), z.string()).default({}),
   /** The ports that the service exposes. */
-  ports: z.array(port).default([]),
+  ports: z.array(portSchema).default([]),
   /** Dependencies, each with the condition (`is`) it must reach before this service starts. */
   after: z
-    .array(z.strictObject({ service: name, is: z.enum(['started', 'healthy', 'completed']) }))
+    .array(z.strictObject({ service: nameSchema, is: z.enum(['started', 'healthy', 'completed']) }))
     .default([]),
   health: healthSchema.optional(),
-  stopGraceMs: milliseconds.default(10_000),
-  stopSignal: name.default('SIGTERM'),
-  user: name.optional(),
-  workingFolder: name.optional(),
+  stopGraceMs: millisecondsSchema.default(10_000),
+  stopSignal: nameSchema.default('SIGTERM'),
+  user: nameSchema.optional(),
+  workingFolder: nameSchema.optional(),
   isReadOnly: z.boolean().default(false),
   hasInit: z.boolean().default(false),
   /** Mount points of tmpfs file systems. */
-  memoryFolders: strings.default([]),
+  memoryFolders: stringListSchema.default([]),
   mounts: z.array(mountSchema).default([]),
-  networks: strings.default([]),
+  networks: stringListSchema.default([]),
   /** Secrets and configs: allowed host files, mounted read-only. */
-  files: z.array(z.strictObject({ source: name, target: name })).default([]),
+  files: z.array(z.strictObject({ source: nameSchema, target: nameSchema })).default([]),
   labels: z.record(z.string(), z.string()).default({}),
   /** CPU limit in thousandths of a CPU. For this and `memoryMib`, 0 means unlimited. */
   cpuMille: z.number().int().min(0).default(0),
@@ -69,7 +69,7 @@ export type ServiceSpec = z.output<typeof serviceSpecSchema>;
 
 export const unitSpecSchema = z.strictObject({
   services: z.array(serviceSpecSchema).min(1),
-  volumes: strings.default([]),
-  networks: strings.default([]),
+  volumes: stringListSchema.default([]),
+  networks: stringListSchema.default([]),
 });
 export type UnitSpec = z.output<typeof unitSpecSchema>;

@@ -1,12 +1,12 @@
 import { z } from 'zod';
 import { validateInput } from '../../api/core/validate.ts';
 import {
-  boundedName,
+  boundedNameSchema,
+  existingJobIdSchema,
   integerBetween,
-  jobCursor,
-  jobId,
-  jobType,
-  milliseconds,
+  jobCursorSchema,
+  jobTypeSchema,
+  millisecondsSchema,
 } from '../../api/jobs/job-fields.ts';
 import { newJobsSchema } from '../../api/jobs/new-jobs.ts';
 import { queueSettingsSchema } from '../../api/jobs/queue-settings.ts';
@@ -32,14 +32,14 @@ import {
  * Accepts any value here. The field is validated later, by the request schemas that the gateway
  * also uses.
  */
-const checkedLater = z.unknown().optional();
-const allowNames = (fields: object): Record<string, typeof checkedLater> =>
-  Object.fromEntries(Object.keys(fields).map(name => [name, checkedLater]));
+const deferredCheckSchema = z.unknown().optional();
+const allowFieldNames = (fields: object): Record<string, typeof deferredCheckSchema> =>
+  Object.fromEntries(Object.keys(fields).map(name => [name, deferredCheckSchema]));
 
 /** Checked by `resolveAccess`, because a schema's message would quote the token. */
-const accessFields = { token: checkedLater, ca: checkedLater };
+const accessFields = { token: deferredCheckSchema, ca: deferredCheckSchema };
 
-const limitMs = z
+const timeLimitSchema = z
   .custom(value => typeof value === 'number' && value >= 0, {
     error: 'expected milliseconds (0 or more, or Infinity)',
   })
@@ -59,9 +59,9 @@ export const clusterSchema = z.custom(
 
 export const queueOptionsSchema = optionsSchema(
   {
-    requestTimeoutMs: limitMs,
-    patienceMs: limitMs,
-    defaultJobOptions: checkedLater,
+    requestTimeoutMs: timeLimitSchema,
+    patienceMs: timeLimitSchema,
+    defaultJobOptions: deferredCheckSchema,
     ...accessFields,
   },
   { ...queueAdvice, timeoutMs: 'use "requestTimeoutMs"' },
@@ -70,7 +70,7 @@ export const queueOptionsSchema = optionsSchema(
   error: 'but "requestTimeoutMs" is also set; remove "patienceMs"',
 });
 export const flowOptionsSchema = optionsSchema(
-  { requestTimeoutMs: limitMs, ...accessFields },
+  { requestTimeoutMs: timeLimitSchema, ...accessFields },
   queueAdvice,
 );
 export const queueEventsOptionsSchema = optionsSchema(accessFields, queueEventsAdvice).optional();
@@ -82,16 +82,19 @@ export const finishedOptionsSchema = optionsSchema({
     })
     .optional(),
 });
-export const closeOptionsSchema = optionsSchema({ graceMs: limitMs }, { force: 'use graceMs: 0' });
+export const closeOptionsSchema = optionsSchema(
+  { graceMs: timeLimitSchema },
+  { force: 'use graceMs: 0' },
+);
 export const pauseOptionsSchema = optionsSchema({
   wait: z.boolean({ error: 'expected true or false' }).optional(),
 });
 export const workerOptionsSchema = optionsSchema(
   {
-    concurrency: checkedLater,
-    name: checkedLater,
-    leaseMs: checkedLater,
-    lockDuration: checkedLater,
+    concurrency: deferredCheckSchema,
+    name: deferredCheckSchema,
+    leaseMs: deferredCheckSchema,
+    lockDuration: deferredCheckSchema,
     autorun: z.boolean({ error: 'expected true or false' }).optional(),
     abortGraceMs: timeoutSchema.optional(),
     ...accessFields,
@@ -109,16 +112,16 @@ export const jsonValueSchema = z
   })
   .optional();
 
-const backoff = optionsSchema(
-  allowNames(retryPolicyFields.backoff.unwrap().shape),
+const backoffOptionsSchema = optionsSchema(
+  allowFieldNames(retryPolicyFields.backoff.unwrap().shape),
   backoffAdvice,
 ).optional();
 const { queue: _queue, type: _type, payload: _payload, ...jobFields } = newJobsSchema.element.shape;
 const jobOptionFields = {
-  ...allowNames(jobFields),
-  backoff,
+  ...allowFieldNames(jobFields),
+  backoff: backoffOptionsSchema,
   deduplication: optionsSchema(
-    { id: checkedLater, throttleMs: checkedLater, debounceMs: checkedLater },
+    { id: deferredCheckSchema, throttleMs: deferredCheckSchema, debounceMs: deferredCheckSchema },
     deduplicationAdvice,
   ).optional(),
   runAt: z
@@ -130,7 +133,7 @@ const jobOptionFields = {
 export const jobOptionsSchema = optionsSchema(jobOptionFields, jobAdvice);
 export const bulkJobsSchema = z.array(
   optionsSchema(
-    { type: checkedLater, data: jsonValueSchema, ...jobOptionFields },
+    { type: deferredCheckSchema, data: jsonValueSchema, ...jobOptionFields },
     { ...jobAdvice, ...spellingAdvice, payload: 'use "data"' },
   ),
 );
@@ -139,8 +142,8 @@ const { deduplication: _deduplication, ...flowJobFields } = jobOptionFields;
 export const flowListSchema = z.array(z.unknown(), { error: 'expected an array' });
 export const flowNodeSchema = optionsSchema(
   {
-    queue: checkedLater,
-    type: jobType,
+    queue: deferredCheckSchema,
+    type: jobTypeSchema,
     data: jsonValueSchema,
     children: flowListSchema.optional(),
     ...flowJobFields,
@@ -155,13 +158,13 @@ export const flowNodeSchema = optionsSchema(
 );
 
 const templateFields = {
-  ...allowNames(retryPolicyFields),
-  backoff,
-  group: checkedLater,
-  ttlMs: checkedLater,
+  ...allowFieldNames(retryPolicyFields),
+  backoff: backoffOptionsSchema,
+  group: deferredCheckSchema,
+  ttlMs: deferredCheckSchema,
 };
 const defaultJobOptionsSchema = optionsSchema(
-  { ...templateFields, delayMs: checkedLater },
+  { ...templateFields, delayMs: deferredCheckSchema },
   jobAdvice,
 );
 
@@ -174,33 +177,33 @@ export function assertDefaultJobOptions(options: object | undefined): void {
   });
 }
 
-export const scheduleIdSchema = boundedName(nameMaxBytes);
+export const scheduleIdSchema = boundedNameSchema(nameMaxBytes);
 export const scheduleOptionsSchema = optionsSchema(
   {
     ...templateFields,
-    ...allowNames({ cron: 0, timezone: 0, everyMs: 0, missed: 0, overlap: 0 }),
-    type: jobType,
+    ...allowFieldNames({ cron: 0, timezone: 0, everyMs: 0, missed: 0, overlap: 0 }),
+    type: jobTypeSchema,
     data: jsonValueSchema,
   },
   { ...scheduleAdvice, attempts: spellingAdvice.attempts },
 );
 
-const filterFields = { state: z.enum(jobStates).optional(), type: jobType.optional() };
+const filterFields = { state: z.enum(jobStates).optional(), type: jobTypeSchema.optional() };
 export const jobFilterSchema = optionsSchema(filterFields);
 export const listOptionsSchema = optionsSchema({
   ...filterFields,
   limit: integerBetween(1, 1000).optional(),
-  cursor: jobCursor.nullish(),
+  cursor: jobCursorSchema.nullish(),
 });
 
-const olderThanMs = milliseconds(0).optional();
+const olderThanMs = millisecondsSchema(0).optional();
 export const cleanOptionsSchema = optionsSchema({
   state: removableState,
   olderThanMs,
   limit: integerBetween(1, Number.MAX_SAFE_INTEGER).optional(),
 });
 export const bullMqCleanSchema = z.object({
-  graceMs: milliseconds(0),
+  graceMs: millisecondsSchema(0),
   limit: z.custom(
     value => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) >= 0),
     {
@@ -222,10 +225,13 @@ export const promoteAllSchema = optionsSchema({
 
 const settingNamesSchema = optionsSchema(
   {
-    ...allowNames(queueSettingsSchema.shape),
-    rate: optionsSchema({ count: checkedLater, perMs: checkedLater }, rateAdvice).nullish(),
+    ...allowFieldNames(queueSettingsSchema.shape),
+    rate: optionsSchema(
+      { count: deferredCheckSchema, perMs: deferredCheckSchema },
+      rateAdvice,
+    ).nullish(),
     defaults: optionsSchema(
-      { ...allowNames(retryPolicyFields), backoff },
+      { ...allowFieldNames(retryPolicyFields), backoff: backoffOptionsSchema },
       { ...queueAdvice, attempts: spellingAdvice.attempts },
     ).nullish(),
   },
@@ -260,7 +266,7 @@ export function assertRequestFields(
 const jobIdSchema = z
   .string({ error: 'expected a job ID (a string)' })
   .refine(id => !['', '.', '..'].includes(id), { error: 'expected a job ID' })
-  .pipe(jobId);
+  .pipe(existingJobIdSchema);
 
 export function assertJobId(call: string, id: unknown): void {
   assertArgument(call, 'id', jobIdSchema, id);

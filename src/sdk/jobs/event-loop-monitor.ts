@@ -7,10 +7,10 @@ export class EventLoopMonitor {
   readonly #timer: NodeJS.Timeout;
 
   constructor(onStall: (ms: number) => void) {
-    let dueMs = performance.now() + checkIntervalMs;
+    let expectedAtMs = performance.now() + checkIntervalMs;
     this.#timer = setInterval(() => {
-      const lagMs = performance.now() - dueMs;
-      dueMs = performance.now() + checkIntervalMs;
+      const lagMs = performance.now() - expectedAtMs;
+      expectedAtMs = performance.now() + checkIntervalMs;
       if (lagMs >= stallThresholdMs) onStall(lagMs);
     }, checkIntervalMs);
     this.#timer.unref();

@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { queueName } from '../../api/jobs/job-fields.ts';
+import { queueNameSchema } from '../../api/jobs/job-fields.ts';
 import type { JobInput } from '../../api/jobs/new-jobs.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
@@ -136,6 +136,6 @@ function parseNode(call: string, path: string, flow: FlowJob): Node {
     node = { ...translateJobOptions(call, opts, true), ...renamed };
   }
   assertRequestFields(call, path, flowNodeSchema, node);
-  assertRequestFields(call, `${path}.queue`, queueName, (node as Node).queue);
+  assertRequestFields(call, `${path}.queue`, queueNameSchema, (node as Node).queue);
   return node as Node;
 }

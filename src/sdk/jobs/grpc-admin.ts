@@ -1,9 +1,9 @@
 import type { ResultFor } from '../../api/core/operation-result.ts';
 import { validateInput } from '../../api/core/validate.ts';
 import { serializeParents, toJobSummary } from '../../api/jobs/job-body.ts';
-import { formatJobCursor, jobCursor } from '../../api/jobs/job-fields.ts';
+import { formatJobCursor, jobCursorSchema } from '../../api/jobs/job-fields.ts';
 import { requireLogged, toLogBody, toLogOperation } from '../../api/jobs/job-log.ts';
-import { jobNotFound, scheduleNotFound } from '../../api/jobs/job-problems.ts';
+import { jobNotFoundProblem, scheduleNotFound } from '../../api/jobs/job-problems.ts';
 import {
   cleanSchema,
   requireRemoved,
@@ -33,14 +33,14 @@ const schedulesPerPage = 100;
 
 export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
   async list({ queue, state, type, limit, cursor }) {
-    const from = cursor === undefined ? firstPosition : validateInput(jobCursor, cursor);
+    const from = cursor === undefined ? firstPosition : validateInput(jobCursorSchema, cursor);
     const filter = { queue, state, type, worker: undefined };
     const { jobs, next } = await query('jobs.list', { ...filter, limit, from });
     return { jobs: jobs.map(toJobSummary), cursor: next ? formatJobCursor(next) : null };
   },
   async dependencies(id, from) {
     const { found } = await query('jobs.parents', { id, from });
-    if (found === undefined) throw jobNotFound(id);
+    if (found === undefined) throw jobNotFoundProblem(id);
     return JSON.parse(serializeParents(found));
   },
   remove: async id => requireRemoved(id, await execute({ op: 'jobs.delete', id })),

@@ -6,7 +6,7 @@ import { validateInput } from '../../api/core/validate.ts';
 import { toAddOperation } from '../../api/jobs/add-operation.ts';
 import { type JobBody, serializeJob, toAddedJobs, toClaimedJob } from '../../api/jobs/job-body.ts';
 import { serializeDetailedJobEvent } from '../../api/jobs/job-events.ts';
-import { jobNotFound, wrongState } from '../../api/jobs/job-problems.ts';
+import { jobNotFoundProblem, wrongStateProblem } from '../../api/jobs/job-problems.ts';
 import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import {
   type QueueSettingsInput,
@@ -42,7 +42,7 @@ import {
 import { createGrpcAdmin } from './grpc-admin.ts';
 import { waitAtMost } from './time-limit.ts';
 
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 /** Delay before reopening a failed watch. */
 const reopenDelayMs = 300;
 const concurrentReadsMax = 50;
@@ -57,7 +57,8 @@ export class GrpcBackend implements JobBackend {
   readonly admin: AdminBackend = createGrpcAdmin({
     execute: operation => this.#execute<Operation['op']>(operation) as never,
     query: async (name, fields) => {
-      const read = (timeoutMs: number) => this.#client.query(name, fields, leaseRead, timeoutMs);
+      const read = (timeoutMs: number) =>
+        this.#client.query(name, fields, leaseReadOptions, timeoutMs);
       return (await this.#read(this.#timeoutMs, read)).answer;
     },
   });
@@ -99,11 +100,11 @@ export class GrpcBackend implements JobBackend {
 
   async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
     const deadlineMs = performance.now() + limitMs;
-    const finished = waitMs === 0 ? undefined : await this.#waitUntilFinished(id, waitMs);
+    const finishedResult = waitMs === 0 ? undefined : await this.#waitUntilFinished(id, waitMs);
     const job =
-      finished === undefined
+      finishedResult === undefined
         ? await this.#findJob(id, deadlineMs - performance.now())
-        : finished.job;
+        : finishedResult.job;
     return job && (JSON.parse(serializeJob(job)) as JobBody);
   }
 
@@ -120,7 +121,7 @@ export class GrpcBackend implements JobBackend {
 
   async #findJob(id: string, limitMs: number): Promise<FoundJob | undefined> {
     const { answer } = await this.#read(Math.min(limitMs, this.#timeoutMs), timeoutMs =>
-      this.#client.query('jobs.get', { id }, leaseRead, timeoutMs),
+      this.#client.query('jobs.get', { id }, leaseReadOptions, timeoutMs),
     );
     return answer.found;
   }
@@ -146,16 +147,16 @@ export class GrpcBackend implements JobBackend {
   async applyAction(id: string, action: Exclude<AdminAction, 'remove'>): Promise<void> {
     const { outcomes } = await this.#execute({ op: 'jobs.steer', action, ids: [id] });
     const [{ type, state } = { type: 'notFound', state: undefined }] = outcomes;
-    if (type === 'notFound') throw jobNotFound(id);
+    if (type === 'notFound') throw jobNotFoundProblem(id);
     if (type === 'unfit' && !(action === 'cancel' && state === 'cancelled')) {
-      throw wrongState(state, action);
+      throw wrongStateProblem(state, action);
     }
   }
 
   async queue(name: string): Promise<QueueBody> {
     const query = { queue: name };
     const { answer } = await this.#read(this.#timeoutMs, timeoutMs =>
-      this.#client.query('jobs.queues', query, leaseRead, timeoutMs),
+      this.#client.query('jobs.queues', query, leaseReadOptions, timeoutMs),
     );
     const [queue] = answer.queues;
     if (queue === undefined) throw new Error('the response does not contain the requested queue');
@@ -203,7 +204,12 @@ export class GrpcBackend implements JobBackend {
   }
 
   async checkHeld(jobs: readonly JobToken[]): Promise<readonly HoldState[]> {
-    const { answer } = await this.#client.query('jobs.held', { jobs }, leaseRead, this.#timeoutMs);
+    const { answer } = await this.#client.query(
+      'jobs.held',
+      { jobs },
+      leaseReadOptions,
+      this.#timeoutMs,
+    );
     return answer.standings;
   }
 
@@ -214,8 +220,13 @@ export class GrpcBackend implements JobBackend {
   ): () => void {
     let isClosed = false;
     let close = (): void => undefined;
-    const open = async (): Promise<void> => {
-      const { answer } = await this.#client.query('jobs.newest', {}, leaseRead, this.#timeoutMs);
+    const openWatch = async (): Promise<void> => {
+      const { answer } = await this.#client.query(
+        'jobs.newest',
+        {},
+        leaseReadOptions,
+        this.#timeoutMs,
+      );
       if (isClosed) return;
       const watch = this.#client.watch({
         // The plain feed has the same fields, without the optional details.
@@ -226,17 +237,18 @@ export class GrpcBackend implements JobBackend {
           for (const [state, event] of changes.map(serializeDetailedJobEvent))
             onEvent({ state, ...event } as never);
         },
-        onEnd: retry,
+        onEnd: reportAndReopen,
       });
       close = () => watch.close();
       onOpen?.();
     };
-    const retry = (error: ClusterError): void => {
+    const reportAndReopen = (error: ClusterError): void => {
       if (isClosed) return;
       onError(error);
-      if (!isAccessError(error) && !isClosed) setTimeout(() => open().catch(retry), reopenDelayMs);
+      if (!isAccessError(error) && !isClosed)
+        setTimeout(() => openWatch().catch(reportAndReopen), reopenDelayMs);
     };
-    open().catch(retry);
+    openWatch().catch(reportAndReopen);
     return () => {
       isClosed = true;
       close();

@@ -26,15 +26,15 @@ export type HandlerOutcome<Result> =
       readonly request: { readonly action: 'complete'; readonly result: unknown };
     };
 
-export function fromReturned<Result>(result: Result): HandlerOutcome<Result> {
+export function outcomeFromResult<Result>(result: Result): HandlerOutcome<Result> {
   try {
     // Send a plain copy of the result, so that its getters and toJSON methods do not run again when
     // the request is batched or retried.
     const json = serializeWithinLimit(result, { maxBytes: resultMaxBytes, fieldName: '"result"' });
-    const copy: unknown = json === undefined ? undefined : JSON.parse(decodeUtf8(json));
-    return { result, request: { action: 'complete', result: copy } };
-  } catch (thrown) {
-    return fromUnstorableResult(thrown);
+    const plainResult: unknown = json === undefined ? undefined : JSON.parse(decodeUtf8(json));
+    return { result, request: { action: 'complete', result: plainResult } };
+  } catch (thrownValue) {
+    return unstorableResultOutcome(thrownValue);
   }
 }
 
@@ -42,32 +42,34 @@ export function fromReturned<Result>(result: Result): HandlerOutcome<Result> {
  * Fails a job permanently because its result cannot be stored. The handler succeeded, so a retry
  * would repeat its side effects and fail the same way.
  */
-export function fromUnstorableResult(thrown: unknown): FailedOutcome {
-  const { error, request } = fromThrown(thrown);
+export function unstorableResultOutcome(thrownValue: unknown): FailedOutcome {
+  const { error, request } = outcomeFromError(thrownValue);
   const message = toStorableText(`the result cannot be stored: ${request.error}`);
   return { error, request: { action: 'fail', error: message, retry: false } };
 }
 
-export function fromThrown(thrown: unknown): FailedOutcome {
+export function outcomeFromError(thrownValue: unknown): FailedOutcome {
   try {
-    const isError = thrown instanceof Error;
-    const message = toStorableText(describe(isError ? thrown.message || thrown.name : thrown));
+    const isError = thrownValue instanceof Error;
+    const message = toStorableText(
+      describeThrownValue(isError ? thrownValue.message || thrownValue.name : thrownValue),
+    );
     return {
-      error: isError ? thrown : new Error(message, { cause: thrown }),
+      error: isError ? thrownValue : new Error(message, { cause: thrownValue }),
       request: {
         action: 'fail',
         error: message,
-        retry: !(thrown instanceof UnrecoverableError),
-        delayMs: thrown instanceof RetryError ? clampDelay(thrown.delayMs) : undefined,
+        retry: !(thrownValue instanceof UnrecoverableError),
+        delayMs: thrownValue instanceof RetryError ? clampDelay(thrownValue.delayMs) : undefined,
       },
     };
   } catch {
     // A getter or a proxy trap threw.
-    return fromThrown(new Error('the thrown value cannot be read', { cause: thrown }));
+    return outcomeFromError(new Error('the thrown value cannot be read', { cause: thrownValue }));
   }
 }
 
-function describe(value: unknown): string {
+function describeThrownValue(value: unknown): string {
   if (typeof value === 'string' && value !== '') return value;
   // Use only the message. Other fields of a thrown object may contain secrets, such as the headers
   // of a failed request.

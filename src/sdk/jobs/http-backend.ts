@@ -30,7 +30,7 @@ import {
 import { createHttpAdmin } from './http-admin.ts';
 import { HttpEvents } from './http-events.ts';
 
-const retryMs = 200;
+const retryDelayMs = 200;
 /**
  * Claim long polls are short because a closing worker waits for them: aborting one could strand a
  * job that was just claimed until its lease expires.
@@ -39,12 +39,12 @@ const claimWaitMaxMs = 2000;
 /** Maximum duration of one long poll. It is below nginx's default read timeout of 60 s. */
 const longPollMaxMs = 30_000;
 /** An unanswered attempt is abandoned after this time, plus the duration of its long poll. */
-const attemptMaxMs = 30_000;
+const attemptTimeoutMs = 30_000;
 /**
  * Timeout of one attempt to report on claimed jobs. It is short enough to retry a lease renewal on
  * another connection before a default lease expires.
  */
-const settleAttemptMaxMs = 10_000;
+const settleAttemptTimeoutMs = 10_000;
 /** With several gateways, an attempt that is unanswered for this long moves to the next one. */
 const failoverMs = 6000;
 const gatewayDeadlineMaxMs = 5000;
@@ -57,7 +57,7 @@ const gatewayDeadlineShare = 0.9;
  * Polling interval for waits shorter than a second. The gateway's long poll supports only whole
  * seconds.
  */
-const pollMs = 100;
+const shortWaitPollMs = 100;
 
 type GatewayRequest = {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -66,7 +66,9 @@ type GatewayRequest = {
   /** Duration of the long poll: how long the gateway may wait before it responds. */
   readonly waitMs?: number;
   readonly attemptMs?: number;
-  /** A long write that takes no idempotency key, so it is never repeated after an unknown outcome. */
+  /**
+   * A long write that takes no idempotency key, so it is never repeated after an unknown outcome.
+   */
   readonly isBulk?: boolean;
 };
 
@@ -109,12 +111,16 @@ export class HttpBackend implements JobBackend {
 
   async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
     const deadlineMs = performance.now() + limitMs;
-    const seconds = Math.floor(Math.min(waitMs, longPollMaxMs) / 1000);
-    if (seconds === 0 && waitMs > 0) await wait(Math.min(waitMs, pollMs));
-    const read = { method: 'GET', path: jobPath(id) } as const;
-    const longPoll = { ...read, path: `${read.path}?wait=${seconds}`, waitMs: 1000 * seconds };
+    const waitSeconds = Math.floor(Math.min(waitMs, longPollMaxMs) / 1000);
+    if (waitSeconds === 0 && waitMs > 0) await wait(Math.min(waitMs, shortWaitPollMs));
+    const plainRead = { method: 'GET', path: jobPath(id) } as const;
+    const longPoll = {
+      ...plainRead,
+      path: `${plainRead.path}?wait=${waitSeconds}`,
+      waitMs: 1000 * waitSeconds,
+    };
     try {
-      return (await this.#request(longPoll, { deadlineMs, retry: read })) as JobBody;
+      return (await this.#request(longPoll, { deadlineMs, retry: plainRead })) as JobBody;
     } catch (error) {
       if (error instanceof RequestProblem && error.code === 'jobNotFound') return undefined;
       throw error;
@@ -154,7 +160,7 @@ export class HttpBackend implements JobBackend {
       method: 'POST',
       path: '/v1/jobs/settle',
       body: { jobs },
-      attemptMs: settleAttemptMaxMs,
+      attemptMs: settleAttemptTimeoutMs,
     });
     return (response as { readonly jobs: readonly SettleResult[] }).jobs;
   }
@@ -179,23 +185,24 @@ export class HttpBackend implements JobBackend {
 
   /** Sends a request with retries. All attempts share one idempotency key. */
   async #request(
-    initial: GatewayRequest,
-    { deadlineMs = Number.POSITIVE_INFINITY, retry = initial } = {},
+    firstRequest: GatewayRequest,
+    { deadlineMs = Number.POSITIVE_INFINITY, retry = firstRequest } = {},
   ): Promise<unknown> {
     // A timeout of 0 means one attempt without retries.
-    const limitMs = (initial.waitMs ?? 0) + (this.#requestTimeoutMs || attemptMaxMs);
+    const limitMs = (firstRequest.waitMs ?? 0) + (this.#requestTimeoutMs || attemptTimeoutMs);
     let endsAtMs = Math.min(deadlineMs, performance.now() + limitMs);
-    const key = createIdempotencyHeader(initial);
-    let unknownOutcome: ClusterError | undefined;
-    for (let request = initial; ; request = retry) {
+    const idempotencyHeader = createIdempotencyHeader(firstRequest);
+    let unknownOutcomeError: ClusterError | undefined;
+    for (let request = firstRequest; ; request = retry) {
       try {
-        return await this.#attempt(request, key, endsAtMs - performance.now());
+        return await this.#attempt(request, idempotencyHeader, endsAtMs - performance.now());
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
         // A rejected retry does not prove that an earlier attempt had no effect.
-        if (error.outcome === 'unknown') unknownOutcome = error;
+        if (error.outcome === 'unknown') unknownOutcomeError = error;
         endsAtMs = Math.min(endsAtMs, performance.now() + this.#requestTimeoutMs);
-        if (!(await this.#waitForRetry(initial, error, endsAtMs))) throw unknownOutcome ?? error;
+        if (!(await this.#waitForRetry(firstRequest, error, endsAtMs)))
+          throw unknownOutcomeError ?? error;
       }
     }
   }
@@ -208,8 +215,8 @@ export class HttpBackend implements JobBackend {
   ): Promise<boolean> {
     // A repeated bulk retry could requeue a job that has already run again.
     if (isBulk && outcome === 'unknown') return false;
-    if (!retryableCodes.has(code) || performance.now() + 2 * retryMs >= endsAtMs) return false;
-    await wait(retryMs);
+    if (!retryableCodes.has(code) || performance.now() + 2 * retryDelayMs >= endsAtMs) return false;
+    await wait(retryDelayMs);
     return !this.#signal?.aborted && performance.now() < endsAtMs;
   }
 
@@ -239,24 +246,27 @@ export class HttpBackend implements JobBackend {
 
   async #send(
     url: string,
-    { method, path, body, waitMs = 0, attemptMs = attemptMaxMs }: GatewayRequest,
+    { method, path, body, waitMs = 0, attemptMs = attemptTimeoutMs }: GatewayRequest,
     extraHeaders: Readonly<Record<string, string>>,
     remainingMs: number,
   ): Promise<unknown> {
-    const responseMs = Math.max(1, Math.min(remainingMs - waitMs, attemptMs));
-    const gatewayMs = Math.min(gatewayDeadlineMaxMs, Math.ceil(gatewayDeadlineShare * responseMs));
-    const type = body === undefined ? {} : { 'content-type': 'application/json' };
+    const responseTimeoutMs = Math.max(1, Math.min(remainingMs - waitMs, attemptMs));
+    const gatewayDeadlineMs = Math.min(
+      gatewayDeadlineMaxMs,
+      Math.ceil(gatewayDeadlineShare * responseTimeoutMs),
+    );
+    const contentTypeHeader = body === undefined ? {} : { 'content-type': 'application/json' };
     const { status, text } = await exchange(url, {
       method,
       path,
       headers: {
         'x-gossip-raft': '1',
-        'x-deadline-ms': String(gatewayMs),
-        ...type,
+        'x-deadline-ms': String(gatewayDeadlineMs),
+        ...contentTypeHeader,
         ...extraHeaders,
       },
       body: body === undefined ? null : JSON.stringify(body),
-      timeoutMs: waitMs + responseMs,
+      timeoutMs: waitMs + responseTimeoutMs,
       signal: this.#signal,
       send: this.#fetch,
     });

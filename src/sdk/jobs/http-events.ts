@@ -5,11 +5,11 @@ import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts'
 import { toError } from '../http/http-error.ts';
 import type { EventListener, StreamEvent } from './backend.ts';
 
-const retryMs = 200;
+const reconnectDelayMs = 200;
 /** Stream control events, which do not describe a job. */
 const controlEvents: ReadonlySet<string> = new Set(['start', 'progress']);
 
-type Options = { readonly idleTimeoutMs?: number; readonly send?: GatewayFetch };
+type HttpEventsOptions = { readonly idleTimeoutMs?: number; readonly send?: GatewayFetch };
 
 /** Reads a queue's server-sent events and reconnects when the connection fails. */
 export class HttpEvents {
@@ -19,14 +19,14 @@ export class HttpEvents {
   readonly #send: GatewayFetch;
   readonly #listener: EventListener;
   readonly #idleTimeoutMs: number | undefined;
-  readonly #closed = new AbortController();
+  readonly #closeController = new AbortController();
   /** The next connection resumes after this event ID. */
   #lastEventId: string | undefined;
 
   constructor(
     urls: readonly string[],
     listener: EventListener,
-    { idleTimeoutMs, send = createGatewayFetch({}) }: Options = {},
+    { idleTimeoutMs, send = createGatewayFetch({}) }: HttpEventsOptions = {},
   ) {
     this.#send = send;
     this.#idleTimeoutMs = idleTimeoutMs;
@@ -36,17 +36,17 @@ export class HttpEvents {
   }
 
   close(): void {
-    this.#closed.abort();
+    this.#closeController.abort();
   }
 
   async #listen(): Promise<void> {
-    const { signal } = this.#closed;
+    const { signal } = this.#closeController;
     while (!signal.aborted) {
       await this.#read().catch((error: Error) => {
         if (!signal.aborted) this.#listener.onError(error);
         if (isAccessError(error)) this.close();
       });
-      await wait(retryMs);
+      await wait(reconnectDelayMs);
     }
   }
 
@@ -55,7 +55,7 @@ export class HttpEvents {
     this.#connectionCount += 1;
     const events = readEventStream(url, {
       send: this.#send,
-      signal: this.#closed.signal,
+      signal: this.#closeController.signal,
       lastEventId: this.#lastEventId,
       idleTimeoutMs: this.#idleTimeoutMs,
     });

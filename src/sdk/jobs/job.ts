@@ -54,15 +54,15 @@ export class JobEnded extends Error {
   readonly reason: 'cancelled' | 'lost' | 'timedOut' | 'closed';
 
   constructor(reason: JobEnded['reason']) {
-    super(messages[reason]);
+    super(jobEndedMessages[reason]);
     assertArgument('new JobEnded', 'reason', reasonSchema, reason);
     this.reason = reason;
   }
 }
-const messages = {
+const jobEndedMessages = {
   cancelled: 'the job was cancelled',
   lost: "the job's lease expired, or another worker claimed the job",
   timedOut: "the attempt exceeded the job's timeoutMs",
   closed: 'the worker is closing; the job is requeued unless its maxAttempts is 1',
 };
-const reasonSchema = z.enum(Object.keys(messages));
+const reasonSchema = z.enum(Object.keys(jobEndedMessages));

@@ -9,11 +9,11 @@ import {
 } from './lease-renewer.ts';
 import { openRenewalChannel, type RenewalChannel } from './renewal-thread.ts';
 
-const restartMinMs = 1000;
-const restartMaxMs = 60_000;
+const restartDelayMinMs = 1000;
+const restartDelayMaxMs = 60_000;
 
 type RenewalListener = {
-  readonly onLost: (lost: LeaseLoss) => void;
+  readonly onLost: (leaseLoss: LeaseLoss) => void;
   /** Called when renewal moves to the worker's own event loop. */
   readonly onThreadFailure: (error: Error) => void;
 };
@@ -28,8 +28,8 @@ export class LeaseRenewerHandle {
   readonly #jobs = new Map<number, HeldJob>();
   #channel: RenewalChannel | undefined;
   /** Renews leases on this event loop from a thread's failure until its replacement is ready. */
-  #fallback: LeaseRenewer | undefined;
-  #restartMs = restartMinMs;
+  #fallbackRenewer: LeaseRenewer | undefined;
+  #restartDelayMs = restartDelayMinMs;
   #endedTokens: number[] = [];
   #isClosed = false;
   #markStarted = (): void => undefined;
@@ -41,7 +41,7 @@ export class LeaseRenewerHandle {
   constructor(backend: JobBackend, listener: RenewalListener) {
     this.#backend = backend;
     this.#listener = listener;
-    this.#start();
+    this.#startThread();
   }
 
   begin(jobs: readonly HeldJob[]): void {
@@ -66,11 +66,11 @@ export class LeaseRenewerHandle {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#markStarted();
-    this.#fallback?.close();
+    this.#fallbackRenewer?.close();
     await this.#channel?.close();
   }
 
-  #start(): void {
+  #startThread(): void {
     if (this.#isClosed) return;
     try {
       this.#channel = openRenewalChannel(this.#backend.address, {
@@ -86,11 +86,11 @@ export class LeaseRenewerHandle {
   #fallBack(cause: unknown): void {
     this.#markStarted();
     if (this.#isClosed) return;
-    setTimeout(() => this.#start(), this.#restartMs).unref();
-    this.#restartMs = Math.min(restartMaxMs, 2 * this.#restartMs);
-    if (this.#fallback !== undefined) return;
+    setTimeout(() => this.#startThread(), this.#restartDelayMs).unref();
+    this.#restartDelayMs = Math.min(restartDelayMaxMs, 2 * this.#restartDelayMs);
+    if (this.#fallbackRenewer !== undefined) return;
     const receive = (message: RenewerMessage): void => this.#receive(message);
-    this.#handOver(new LeaseRenewer(this.#backend, receive, receive));
+    this.#switchRenewer(new LeaseRenewer(this.#backend, receive, receive));
     const message =
       `the lease renewal thread failed (${String(cause)}). Until it runs, leases are renewed ` +
       "on the worker's event loop, so a handler that blocks the loop can lose its job.";
@@ -101,16 +101,16 @@ export class LeaseRenewerHandle {
    * Moves lease renewal for all jobs to `fallback`, which runs on this event loop. If `fallback` is
    * undefined, moves it back to the renewal thread.
    */
-  #handOver(fallback: LeaseRenewer | undefined): void {
-    this.#fallback?.close();
-    this.#fallback = fallback;
+  #switchRenewer(fallback: LeaseRenewer | undefined): void {
+    this.#fallbackRenewer?.close();
+    this.#fallbackRenewer = fallback;
     this.#send({ type: 'begin', jobs: [...this.#jobs.values()] });
   }
 
   #receive(message: RenewerMessage): void {
     if (message === 'ready') {
       this.#markStarted();
-      if (this.#fallback !== undefined) this.#handOver(undefined);
+      if (this.#fallbackRenewer !== undefined) this.#switchRenewer(undefined);
     } else if ('standing' in message) {
       this.#jobs.delete(message.token);
       this.#listener.onLost(message);
@@ -123,7 +123,7 @@ export class LeaseRenewerHandle {
   }
 
   #send(command: RenewerCommand): void {
-    if (this.#fallback === undefined) this.#channel?.send(command);
-    else this.#fallback.handle(command);
+    if (this.#fallbackRenewer === undefined) this.#channel?.send(command);
+    else this.#fallbackRenewer.handle(command);
   }
 }

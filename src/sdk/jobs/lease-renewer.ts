@@ -26,9 +26,9 @@ export const processNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 /** Cancelled jobs are noticed within this time. */
 const pollIntervalMs = 500;
 /** A lease is renewed after this fraction of its duration. */
-const renewFraction = 1 / 3;
+const renewAfterFraction = 1 / 3;
 /** Fraction of a lease to rely on: the local clock may be 10% slow and the leader's 10% fast. */
-const safeFraction = 0.8;
+const trustedLeaseFraction = 0.8;
 
 type TrackedLease = HeldJob & { renewsAtMs: number; lostAtMs: number; readonly sinceMs: number };
 
@@ -38,7 +38,7 @@ type TrackedLease = HeldJob & { renewsAtMs: number; lostAtMs: number; readonly s
  */
 export class LeaseRenewer {
   readonly #backend: JobBackend;
-  readonly #onLost: (lost: LeaseLoss) => void;
+  readonly #onLost: (leaseLoss: LeaseLoss) => void;
   readonly #jobs = new Map<number, TrackedLease>();
   readonly #timer: NodeJS.Timeout;
   readonly #onRenewed: (renewals: LeaseRenewals) => void;
@@ -46,11 +46,11 @@ export class LeaseRenewer {
    * The kinds of request in flight. They are tracked separately, so that an unanswered status poll
    * does not delay lease renewals.
    */
-  readonly #inFlight = new Set<'renew' | 'poll'>();
+  readonly #requestsInFlight = new Set<'renew' | 'poll'>();
 
   constructor(
     backend: JobBackend,
-    onLost: (lost: LeaseLoss) => void,
+    onLost: (leaseLoss: LeaseLoss) => void,
     onRenewed: (renewals: LeaseRenewals) => void = () => undefined,
   ) {
     this.#onRenewed = onRenewed;
@@ -58,7 +58,7 @@ export class LeaseRenewer {
     this.#onLost = onLost;
     this.#timer = setInterval(() => {
       // Expire leases locally: in a partition, requests hang while another worker gets the job.
-      this.#expireOverdue();
+      this.#expireOverdueLeases();
       this.#tick().catch(() => undefined);
     }, pollIntervalMs);
   }
@@ -81,8 +81,8 @@ export class LeaseRenewer {
   }
 
   #setDeadlines(job: TrackedLease, sinceMs: number): void {
-    job.renewsAtMs = sinceMs + renewFraction * job.leaseMs;
-    job.lostAtMs = sinceMs + safeFraction * job.leaseMs;
+    job.renewsAtMs = sinceMs + renewAfterFraction * job.leaseMs;
+    job.lostAtMs = sinceMs + trustedLeaseFraction * job.leaseMs;
   }
 
   async #tick(): Promise<void> {
@@ -98,17 +98,17 @@ export class LeaseRenewer {
   }
 
   async #send(kind: 'renew' | 'poll', jobs: readonly TrackedLease[]): Promise<void> {
-    if (this.#inFlight.has(kind)) return;
-    this.#inFlight.add(kind);
+    if (this.#requestsInFlight.has(kind)) return;
+    this.#requestsInFlight.add(kind);
     await Promise.allSettled(
       splitIntoChunks(jobs).map(chunk =>
         kind === 'renew' ? this.#renew(chunk) : this.#poll(chunk),
       ),
     );
-    this.#inFlight.delete(kind);
+    this.#requestsInFlight.delete(kind);
   }
 
-  #expireOverdue(): void {
+  #expireOverdueLeases(): void {
     const nowMs = processNowMs();
     for (const job of this.#jobs.values()) if (job.lostAtMs <= nowMs) this.#reportLost(job, 'lost');
   }

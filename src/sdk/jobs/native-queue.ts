@@ -1,7 +1,7 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { deduplicationId } from '../../api/jobs/deduplication.ts';
 import type { JobBody } from '../../api/jobs/job-body.ts';
-import { queueName } from '../../api/jobs/job-fields.ts';
+import { queueNameSchema } from '../../api/jobs/job-fields.ts';
 import type { JobLogBody } from '../../api/jobs/job-log.ts';
 import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
 import { cleanPageMax } from '../../api/jobs/removal.ts';
@@ -109,7 +109,7 @@ export class NativeQueue<Data, Result, Type extends string> {
 
   constructor(cluster: Cluster, name: string, options: QueueOptions = {}) {
     assertArgument('new Queue', 'cluster', clusterSchema, cluster);
-    assertArgument('new Queue', 'name', queueName, name);
+    assertArgument('new Queue', 'name', queueNameSchema, name);
     assertArgument('new Queue', 'options', queueOptionsSchema, options);
     this.name = name;
     const { defaultJobOptions: defaults } = options;
@@ -375,7 +375,9 @@ export class NativeQueue<Data, Result, Type extends string> {
     return all as ScheduleBody<Data>[];
   }
 
-  /** Removes a schedule but not its jobs. Resolves with false if this queue has no such schedule. */
+  /**
+   * Removes a schedule but not its jobs. Resolves with false if this queue has no such schedule.
+   */
   async removeSchedule(id: string): Promise<boolean> {
     assertArgument('Queue.removeSchedule', 'id', scheduleIdSchema, id);
     if ((await this.getSchedule(id)) === undefined) return false;

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { queueName } from '../../api/jobs/job-fields.ts';
+import { queueNameSchema } from '../../api/jobs/job-fields.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
@@ -60,7 +60,7 @@ export class QueueEvents<Result = unknown> extends EventEmitter<Events<Result>> 
   constructor(cluster: Cluster, queue: string, options: AccessOptions = {}) {
     super();
     assertArgument('new QueueEvents', 'cluster', clusterSchema, cluster);
-    assertArgument('new QueueEvents', 'queue', queueName, queue);
+    assertArgument('new QueueEvents', 'queue', queueNameSchema, queue);
     assertArgument('new QueueEvents', 'options', queueEventsOptionsSchema, options);
     warnAboutEvents(this as EventEmitter, 'QueueEvents', unsupportedQueueEvents);
     this.#queue = queue;

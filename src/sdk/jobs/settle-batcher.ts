@@ -14,7 +14,7 @@ type PendingSettle = {
  */
 export class SettleBatcher {
   readonly #backend: JobBackend;
-  #pending: PendingSettle[] = [];
+  #pendingRequests: PendingSettle[] = [];
 
   constructor(backend: JobBackend) {
     this.#backend = backend;
@@ -23,16 +23,18 @@ export class SettleBatcher {
   /** Queues a request and resolves with its result. Rejects if the backend call fails. */
   submit(request: SettleRequest): Promise<SettleResult> {
     return new Promise((resolve, reject) => {
-      this.#pending.push({ request, resolve, reject });
-      if (this.#pending.length === 1) setImmediate(() => this.#flush());
+      this.#pendingRequests.push({ request, resolve, reject });
+      if (this.#pendingRequests.length === 1) setImmediate(() => this.#flush());
     });
   }
 
   #flush(): void {
-    const pendingRequests = this.#pending;
-    this.#pending = [];
-    for (let from = 0; from < pendingRequests.length; from += jobsPerClaimMax) {
-      this.#sendBatch(pendingRequests.slice(from, from + jobsPerClaimMax)).catch(() => undefined);
+    const pendingRequests = this.#pendingRequests;
+    this.#pendingRequests = [];
+    for (let batchStart = 0; batchStart < pendingRequests.length; batchStart += jobsPerClaimMax) {
+      this.#sendBatch(pendingRequests.slice(batchStart, batchStart + jobsPerClaimMax)).catch(
+        () => undefined,
+      );
     }
   }
 

@@ -1,15 +1,20 @@
 import { z } from 'zod';
 import { validateInput } from '../../api/core/validate.ts';
-import { integerBetween, milliseconds, queueName, workerName } from '../../api/jobs/job-fields.ts';
+import {
+  integerBetween,
+  millisecondsSchema,
+  queueNameSchema,
+  workerNameSchema,
+} from '../../api/jobs/job-fields.ts';
 
 const concurrencyMax = 100_000;
 const workerSchema = z.object({
-  queues: z.array(queueName).min(1, { error: 'expected the name of a queue' }),
+  queues: z.array(queueNameSchema).min(1, { error: 'expected the name of a queue' }),
   concurrency: integerBetween(1, concurrencyMax),
-  name: workerName,
-  leaseMs: milliseconds(1).optional(),
+  name: workerNameSchema,
+  leaseMs: millisecondsSchema(1).optional(),
 });
-const errorOptions = {
+const validationErrorFormat = {
   code: 'wrongShape',
   describePath: (path: string) => `"${path}" of the worker`,
   noun: 'option',
@@ -30,6 +35,6 @@ export function validateWorkerOptions(options: {
   validateInput(
     workerSchema,
     { ...options, queues: typeof queues === 'string' ? [queues] : queues },
-    errorOptions,
+    validationErrorFormat,
   );
 }

@@ -21,10 +21,10 @@ import { rejectMembers, warnAboutEvents } from './bullmq/unsupported.ts';
 import { type Cluster, createBackend } from './create-backend.ts';
 import { EventLoopMonitor } from './event-loop-monitor.ts';
 import {
-  fromReturned,
-  fromThrown,
-  fromUnstorableResult,
   type HandlerOutcome,
+  outcomeFromError,
+  outcomeFromResult,
+  unstorableResultOutcome,
 } from './handler-outcome.ts';
 import { JobEnded } from './job.ts';
 import { readDependencies } from './job-reads.ts';
@@ -44,7 +44,7 @@ type RunningJob = {
 };
 
 const claimWaitMs = 30_000;
-const retryMs = 500;
+const retryDelayMs = 500;
 /** After the grace period, `close` waits this long for handlers and for its last requests. */
 const shutdownMaxMs = closeAbortGraceMs + 3000;
 const defaultAbortGraceMs = 5000;
@@ -53,7 +53,7 @@ const interruptedMessage = 'the worker closed while the job was running; maxAtte
  * Backpressure limit on finished jobs whose results are not committed yet. The worker stops
  * claiming when their number exceeds `concurrency` by this much.
  */
-const unsettledMax = 50;
+const uncommittedResultsMax = 50;
 
 /**
  * Processes jobs from one or more queues, preferring queues that are listed earlier. The worker
@@ -75,12 +75,12 @@ export class Worker<
   readonly #renewer: LeaseRenewerHandle;
   readonly #loopMonitor: EventLoopMonitor;
   /** Claimed jobs by token. A job stays here until its result is committed. */
-  readonly #running = new Map<number, RunningJob>();
+  readonly #runningJobs = new Map<number, RunningJob>();
   /** Number of running handlers. */
-  #activeHandlers = 0;
-  readonly #closing = new AbortController();
+  #activeHandlerCount = 0;
+  readonly #closingController = new AbortController();
   /** Cancels the requests that are still in flight when `close` returns. */
-  readonly #closed = new AbortController();
+  readonly #closedController = new AbortController();
   /** Emits `free` when a handler returns or a job is settled. */
   readonly #slotEvents = new EventEmitter();
   readonly #claimLoopDone: Promise<void>;
@@ -89,7 +89,7 @@ export class Worker<
   #isClaimInFlight = false;
   /** Whether the last claim returned jobs. */
   #hasFoundJobs = false;
-  #lastError: string | undefined;
+  #lastErrorMessage: string | undefined;
 
   constructor(
     cluster: Cluster,
@@ -107,14 +107,14 @@ export class Worker<
     const { concurrency = 1, name = `${hostname()}/${process.pid}`, leaseMs } = renamed;
     validateWorkerOptions({ queues, concurrency, name, leaseMs });
     this.name = name;
-    setMaxListeners(0, this.#closed.signal, this.#slotEvents);
+    setMaxListeners(0, this.#closedController.signal, this.#slotEvents);
     warnAboutEvents(this as EventEmitter, 'Worker', unsupportedWorkerEvents);
     if (options.autorun === false) this.#claiming.abort();
     const { token, ca } = options;
     this.#backend = createBackend('new Worker', cluster, {
       token,
       ca,
-      signal: this.#closed.signal,
+      signal: this.#closedController.signal,
     });
     this.#queues = typeof queues === 'string' ? [queues] : queues;
     this.#handler = handler;
@@ -124,7 +124,7 @@ export class Worker<
     this.#batcher = new SettleBatcher(this.#backend);
     this.#renewer = new LeaseRenewerHandle(this.#backend, {
       onLost: ({ token, standing }) =>
-        this.#running.get(token)?.controller.abort(new JobEnded(standing)),
+        this.#runningJobs.get(token)?.controller.abort(new JobEnded(standing)),
       onThreadFailure: error => this.#reportError(error),
     });
     this.#loopMonitor = new EventLoopMonitor(ms => this.#reportStall(ms));
@@ -159,14 +159,14 @@ export class Worker<
       this.#claiming.abort();
       this.emit('paused');
     }
-    const isBusy = (): boolean => this.#running.size > 0 || this.#isClaimInFlight;
+    const isBusy = (): boolean => this.#runningJobs.size > 0 || this.#isClaimInFlight;
     while (given.wait !== false && this.isPaused() && isBusy())
       await once(this.#slotEvents, 'free');
   }
 
   /** Starts claiming jobs again. Has no effect on a running or closed worker. */
   resume(): void {
-    if (!this.isPaused() || this.#closing.signal.aborted) return;
+    if (!this.isPaused() || this.#closingController.signal.aborted) return;
     this.#claiming = new AbortController();
     this.#slotEvents.emit('free');
     this.emit('resumed');
@@ -202,19 +202,20 @@ export class Worker<
     const options = typeof given === 'boolean' ? { graceMs: given ? 0 : undefined } : given;
     assertArgument('Worker.close', 'options', closeOptionsSchema, options);
     const { graceMs = 30_000 } = options;
-    const isFirstCall = !this.#closing.signal.aborted;
-    this.#closing.abort();
+    const isFirstCall = !this.#closingController.signal.aborted;
+    this.#closingController.abort();
     this.#claiming.abort();
     this.#slotEvents.emit('free');
     if (isFirstCall) this.#notify(() => this.emit('closing'));
-    const idle = this.#waitUntilIdle();
-    await waitAtMost(graceMs, idle);
-    for (const { controller, isHandling } of this.#running.values()) {
+    const idlePromise = this.#waitUntilIdle();
+    await waitAtMost(graceMs, idlePromise);
+    for (const { controller, isHandling } of this.#runningJobs.values()) {
       if (isHandling) controller.abort(new JobEnded('closed'));
     }
-    await waitAtMost(shutdownMaxMs, idle);
-    this.#closed.abort();
-    for (const { controller } of this.#running.values()) controller.abort(new JobEnded('closed'));
+    await waitAtMost(shutdownMaxMs, idlePromise);
+    this.#closedController.abort();
+    for (const { controller } of this.#runningJobs.values())
+      controller.abort(new JobEnded('closed'));
     this.#loopMonitor.close();
     await this.#renewer.close();
     this.#backend.close();
@@ -223,11 +224,11 @@ export class Worker<
 
   async #waitUntilIdle(): Promise<void> {
     await this.#claimLoopDone;
-    while (this.#running.size > 0) await once(this.#slotEvents, 'free');
+    while (this.#runningJobs.size > 0) await once(this.#slotEvents, 'free');
   }
 
   async #claimLoop(): Promise<void> {
-    while (!this.#closing.signal.aborted) {
+    while (!this.#closingController.signal.aborted) {
       const freeSlots = this.#countFreeSlots();
       if (freeSlots <= 0) {
         await once(this.#slotEvents, 'free');
@@ -235,19 +236,20 @@ export class Worker<
       }
       try {
         await this.#claim(freeSlots);
-        this.#lastError = undefined;
+        this.#lastErrorMessage = undefined;
       } catch (error) {
-        if (this.#closed.signal.aborted) return;
+        if (this.#closedController.signal.aborted) return;
         this.#reportError(error);
-        await wait(retryMs);
+        await wait(retryDelayMs);
       }
     }
   }
 
   #countFreeSlots(): number {
-    const unsettledCount = this.#running.size - this.#activeHandlers;
-    if (this.isPaused() || unsettledCount > unsettledMax + this.#concurrency) return 0;
-    return Math.min(this.#concurrency - this.#activeHandlers, jobsPerClaimMax);
+    const uncommittedResultCount = this.#runningJobs.size - this.#activeHandlerCount;
+    if (this.isPaused() || uncommittedResultCount > uncommittedResultsMax + this.#concurrency)
+      return 0;
+    return Math.min(this.#concurrency - this.#activeHandlerCount, jobsPerClaimMax);
   }
 
   async #claim(max: number): Promise<void> {
@@ -274,61 +276,61 @@ export class Worker<
     if (jobs.length === 0) return;
     this.#renewer.begin(jobs.map(({ id, token, lease_ms: leaseMs }) => ({ id, token, leaseMs })));
     for (const body of jobs) {
-      const running = {
+      const runningJob = {
         body,
         controller: new AbortController(),
         isHandling: false,
         logWriter: undefined,
       };
-      this.#running.set(body.token, running);
-      this.#processJob(running).catch(error => this.#reportError(error));
+      this.#runningJobs.set(body.token, runningJob);
+      this.#processJob(runningJob).catch(error => this.#reportError(error));
     }
   }
 
-  async #processJob(running: RunningJob): Promise<void> {
-    const { id, token } = running.body;
+  async #processJob(runningJob: RunningJob): Promise<void> {
+    const { id, token } = runningJob.body;
     try {
       // The worker may have paused, or lowered its concurrency, while the claim was waiting.
-      const mayStart = !this.isPaused() && this.#activeHandlers < this.#concurrency;
-      if (mayStart) await this.#runAttempt(running);
+      const mayStart = !this.isPaused() && this.#activeHandlerCount < this.#concurrency;
+      if (mayStart) await this.#runAttempt(runningJob);
       else await this.#trySend({ action: 'release', id, token });
     } finally {
-      this.#running.delete(token);
+      this.#runningJobs.delete(token);
       this.#renewer.end(token);
       this.#slotEvents.emit('free');
     }
   }
 
-  async #runAttempt(running: RunningJob): Promise<void> {
-    const { signal } = running.controller;
+  async #runAttempt(runningJob: RunningJob): Promise<void> {
+    const { signal } = runningJob.controller;
     const link: AttemptLink<Result> = {
       progress: value => this.#sendProgress(job, value),
-      log: line => this.#getLogWriter(running).write(line),
+      log: line => this.#getLogWriter(runningJob).write(line),
       outcome: undefined,
     };
-    const job = new ActiveJob<Data, Result, Type>(this.#backend, running.body, link);
-    this.#activeHandlers += 1;
-    running.isHandling = true;
+    const job = new ActiveJob<Data, Result, Type>(this.#backend, runningJob.body, link);
+    this.#activeHandlerCount += 1;
+    runningJob.isHandling = true;
     this.#notify(() => this.emit('active', job));
-    const limits = { timeoutMs: running.body.timeout_ms, abortGraceMs: this.#abortGraceMs };
-    const handle = () => this.#handle(job, signal, link);
-    const outcome = await awaitHandler(handle, running.controller, limits);
+    const limits = { timeoutMs: runningJob.body.timeout_ms, abortGraceMs: this.#abortGraceMs };
+    const handle = () => this.#callHandler(job, signal, link);
+    const outcome = await awaitHandler(handle, runningJob.controller, limits);
     link.outcome = outcome;
-    running.isHandling = false;
-    this.#activeHandlers -= 1;
+    runningJob.isHandling = false;
+    this.#activeHandlerCount -= 1;
     this.#slotEvents.emit('free');
     // A reader of the finished job should find its whole log.
-    if (running.logWriter !== undefined && !signal.aborted) {
-      await Promise.race([running.logWriter.flushed, once(signal, 'abort')]);
+    if (runningJob.logWriter !== undefined && !signal.aborted) {
+      await Promise.race([runningJob.logWriter.flushed, once(signal, 'abort')]);
     }
-    if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, running, job);
+    if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, runningJob, job);
     const reason = signal.reason as JobEnded;
-    if (reason.reason === 'closed') await this.#settleInterrupted(running.body);
+    if (reason.reason === 'closed') await this.#settleInterrupted(runningJob.body);
     if (outcome === undefined) this.#reportStuck(job, reason);
     this.emit('ended', job, reason);
   }
 
-  async #handle(
+  async #callHandler(
     job: ActiveJob<Data, Result, Type>,
     signal: AbortSignal,
     { progress, log }: AttemptLink<Result>,
@@ -337,9 +339,9 @@ export class Worker<
     const context = { signal, progress, log, dependencies };
     try {
       // A BullMQ processor expects the signal as its third argument.
-      return fromReturned(await Reflect.apply(this.#handler, this, [job, context, signal]));
-    } catch (thrown) {
-      return fromThrown(thrown);
+      return outcomeFromResult(await Reflect.apply(this.#handler, this, [job, context, signal]));
+    } catch (thrownValue) {
+      return outcomeFromError(thrownValue);
     }
   }
 
@@ -356,17 +358,17 @@ export class Worker<
       if (result.accepted) this.#notify(() => this.emit('progress', job, value));
     } catch (error) {
       // Handlers often do not await progress; a cancelled request must not crash the process.
-      if (!this.#closed.signal.aborted) throw error;
+      if (!this.#closedController.signal.aborted) throw error;
     }
   }
 
-  #getLogWriter(running: RunningJob): LogWriter {
-    const { id, token } = running.body;
-    running.logWriter ??= new LogWriter(
+  #getLogWriter(runningJob: RunningJob): LogWriter {
+    const { id, token } = runningJob.body;
+    runningJob.logWriter ??= new LogWriter(
       lines => this.#backend.admin.appendLog(id, token, lines),
       error => this.#reportError(error),
     );
-    return running.logWriter;
+    return runningJob.logWriter;
   }
 
   /** Emits an event whose listener must not disturb the caller if it throws. */
@@ -381,16 +383,16 @@ export class Worker<
   /** Reports the outcome, retrying until the cluster responds or the job is lost. */
   async #settle(
     outcome: HandlerOutcome<Result>,
-    running: RunningJob,
+    runningJob: RunningJob,
     job: ActiveJob<Data, Result, Type>,
   ): Promise<void> {
-    const { body, controller } = running;
+    const { body, controller } = runningJob;
     const request = { id: body.id, token: body.token, ...outcome.request };
     const response = await this.#sendUntilAnswered(request, controller.signal);
     if (response === undefined) this.emit('ended', job, controller.signal.reason as JobEnded);
     else if (response instanceof Error) {
       if ('error' in outcome) throw response;
-      await this.#settle(fromUnstorableResult(response), running, job);
+      await this.#settle(unstorableResultOutcome(response), runningJob, job);
     } else if (!response.accepted) {
       this.emit('ended', job, new JobEnded(response.cancelled ? 'cancelled' : 'lost'));
     } else if ('error' in outcome) this.emit('failed', job, outcome.error);
@@ -404,7 +406,7 @@ export class Worker<
     while (!signal.aborted) {
       const response = await this.#trySend(request);
       if (response !== undefined) return response;
-      await wait(retryMs);
+      await wait(retryDelayMs);
     }
     return undefined;
   }
@@ -443,16 +445,16 @@ export class Worker<
   }
 
   /** Reports an error. Repeats of the same message are suppressed until a claim succeeds. */
-  #reportError(thrown: unknown): void {
-    const { error, request } = fromThrown(thrown);
-    if (request.error === this.#lastError) return;
-    this.#lastError = request.error;
+  #reportError(thrownValue: unknown): void {
+    const { error, request } = outcomeFromError(thrownValue);
+    if (request.error === this.#lastErrorMessage) return;
+    this.#lastErrorMessage = request.error;
     if (this.listenerCount('error') > 0) this.emit('error', error);
     else process.emitWarning(`worker ${this.name}: ${request.error}`);
   }
 
   #reportStall(ms: number): void {
-    if (this.#running.size === 0) return;
+    if (this.#runningJobs.size === 0) return;
     const hasListener = this.emit('blocked', ms);
     const message = `worker ${this.name}: the event loop was blocked for ${(ms / 1000).toFixed(1)} s`;
     if (!hasListener) process.emitWarning(message);

@@ -46,8 +46,8 @@ export type IssueOptions = {
 };
 
 const dayMs = 86_400_000;
-const caDays = 7300;
-const defaultDays = 3650;
+const caValidityDays = 7300;
+const defaultValidityDays = 3650;
 
 /** Issues certificates. Importing this file takes about 0.4 s, so servers must not load it. */
 export class CertificateAuthority {
@@ -73,7 +73,7 @@ export class CertificateAuthority {
     const signer = await importSigningKey(privateKey, 'the CA key');
     const certificate = await X509CertificateGenerator.create({
       ...signer,
-      ...validityUntil(Date.now() + caDays * dayMs),
+      ...buildValidityPeriod(Date.now() + caValidityDays * dayMs),
       subject: name,
       issuer: name,
       publicKey,
@@ -126,14 +126,14 @@ export class CertificateAuthority {
 
   /** Creates a key and a certificate, which is followed by any intermediate CAs. */
   async issue(identity: Identity, options: IssueOptions = {}): Promise<KeyPair> {
-    const { hosts = [], days = defaultDays } = options;
+    const { hosts = [], days = defaultValidityDays } = options;
     const { publicKey, privateKey } = generateKeys();
     const isListener = identity.kind !== 'user';
     const caExpiries = this.chain.map(({ validTo }) => Date.parse(validTo));
     const caKeyId = this.#certificate.getExtension(SubjectKeyIdentifierExtension)?.keyId;
     const certificate = await X509CertificateGenerator.create({
       ...this.#signer,
-      ...validityUntil(Math.min(Date.now() + days * dayMs, ...caExpiries)),
+      ...buildValidityPeriod(Math.min(Date.now() + days * dayMs, ...caExpiries)),
       subject: `OU=${identity.kind}, CN=${identity.name}`,
       issuer: this.#certificate.subjectName,
       publicKey,
@@ -146,7 +146,7 @@ export class CertificateAuthority {
         ]),
         new SubjectAlternativeNameExtension([
           { type: 'url', value: identityUri(identity) },
-          ...(isListener ? hostAltNames(hosts) : []),
+          ...(isListener ? toHostAltNames(hosts) : []),
         ]),
         await SubjectKeyIdentifierExtension.create(publicKey),
         caKeyId === undefined
@@ -168,14 +168,14 @@ function generateKeys() {
 const formatKey = (key: KeyObject): string =>
   key.export({ type: 'pkcs8', format: 'pem' }).toString();
 
-const validityUntil = (expiresAtMs: number) => ({
+const buildValidityPeriod = (expiresAtMs: number) => ({
   notBefore: new Date(Math.min(Date.now(), expiresAtMs) - backdateMs),
   notAfter: new Date(expiresAtMs),
 });
 
-function hostAltNames(hosts: readonly string[]): JsonGeneralName[] {
-  const withoutZones = hosts.map(host => canonicalHost(host.replace(/%.*/, '')));
-  return [...new Set([...withoutZones, 'localhost', '127.0.0.1', '::1'])].map(host =>
+function toHostAltNames(hosts: readonly string[]): JsonGeneralName[] {
+  const hostsWithoutZoneIds = hosts.map(host => canonicalHost(host.replace(/%.*/, '')));
+  return [...new Set([...hostsWithoutZoneIds, 'localhost', '127.0.0.1', '::1'])].map(host =>
     isIP(host) ? { type: 'ip', value: host } : { type: 'dns', value: domainToASCII(host) || host },
   );
 }

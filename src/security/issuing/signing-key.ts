@@ -8,7 +8,7 @@ export type Signer = {
 };
 
 /** WebCrypto signing algorithms, keyed by OpenSSL's name for the curve or key type. */
-const algorithms: Readonly<Record<string, Algorithm>> = {
+const algorithmByKeyType: Readonly<Record<string, Algorithm>> = {
   rsa: { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' },
   prime256v1: { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' },
   secp384r1: { name: 'ECDSA', namedCurve: 'P-384', hash: 'SHA-384' },
@@ -21,7 +21,7 @@ const rsaMinBits = 2048;
 export async function importSigningKey(key: KeyObject, label: string): Promise<Signer> {
   const { namedCurve, modulusLength: bits } = key.asymmetricKeyDetails ?? {};
   const type = namedCurve ?? key.asymmetricKeyType ?? 'unknown';
-  const algorithm = algorithms[type];
+  const algorithm = algorithmByKeyType[type];
   if (algorithm === undefined || (bits !== undefined && bits < rsaMinBits)) {
     throw new StartupError(
       `${label} has the unsupported type ${type}${bits ? ` (${bits} bits)` : ''}; expected RSA ` +

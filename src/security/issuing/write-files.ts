@@ -23,7 +23,7 @@ export type OutputFile = {
   readonly isSecret?: boolean;
 };
 
-export function keyPairOutput(directory: string, identity: Identity, pair: KeyPair): OutputFile[] {
+export function toKeyPairFiles(directory: string, identity: Identity, pair: KeyPair): OutputFile[] {
   const files = identityFiles(directory, identity);
   return [
     { path: files.key, content: pair.key, isSecret: true },
@@ -33,10 +33,10 @@ export function keyPairOutput(directory: string, identity: Identity, pair: KeyPa
 
 /** Throws a StartupError if one of the files exists. */
 export function assertAbsent(files: readonly { readonly path: string }[]): void {
-  const existing = files.find(({ path }) => existsSync(path));
-  if (existing === undefined) return;
+  const existingFile = files.find(({ path }) => existsSync(path));
+  if (existingFile === undefined) return;
   throw new StartupError(
-    `${existing.path} already exists; nothing was changed. Move it or use another directory.`,
+    `${existingFile.path} already exists; nothing was changed. Move it or use another directory.`,
   );
 }
 
@@ -45,14 +45,14 @@ export function assertAbsent(files: readonly { readonly path: string }[]): void 
  * changes none of them and a running server never reads a partial file.
  */
 export function writeFiles(files: readonly OutputFile[]): void {
-  const stagedFiles = new Map<string, string>();
+  const targetByTempPath = new Map<string, string>();
   try {
     for (const { path, content, isSecret } of files) {
       makeDirectories(dirname(path));
       const existingStats = statSync(path, { throwIfNoEntry: false });
       const target = existingStats === undefined ? path : realpathSync(path);
       const tempPath = `${target}.${randomUUID()}.tmp`;
-      stagedFiles.set(tempPath, target);
+      targetByTempPath.set(tempPath, target);
       const mode = isSecret || existingStats !== undefined ? 0o600 : 0o644;
       writeFileSync(tempPath, content, { flag: 'wx', mode, flush: true });
       if (existingStats === undefined) continue;
@@ -60,8 +60,8 @@ export function writeFiles(files: readonly OutputFile[]): void {
       if (process.getuid?.() === 0) chownSync(tempPath, existingStats.uid, existingStats.gid);
       if (!isSecret) chmodSync(tempPath, existingStats.mode);
     }
-    for (const [tempPath, target] of stagedFiles) renameSync(tempPath, target);
+    for (const [tempPath, target] of targetByTempPath) renameSync(tempPath, target);
   } finally {
-    for (const tempPath of stagedFiles.keys()) rmSync(tempPath, { force: true });
+    for (const tempPath of targetByTempPath.keys()) rmSync(tempPath, { force: true });
   }
 }

@@ -1,9 +1,9 @@
 import { AdminBootstrap } from '../../host/auth/admin-bootstrap.ts';
 import { StateFreshness } from '../../host/auth/state-freshness.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
-import { type AuthContext, ownerOf } from '../../machines/auth/caller.ts';
+import { type AuthContext, getOwnerId } from '../../machines/auth/caller.ts';
 import type { Denial, Principal } from '../../machines/auth/principal.ts';
-import { authLevel, authState } from '../../machines/auth/state.ts';
+import { authFeatureLevel, getAuthState } from '../../machines/auth/state.ts';
 import { needs, type Permission } from '../../machines/contract/permission.ts';
 import { attributeCommand } from '../../machines/runtime/attribution.ts';
 import { authorize } from '../../machines/runtime/authorize.ts';
@@ -14,7 +14,7 @@ import type { RpcCaller } from './rpc-caller.ts';
 
 /** The authorization check that a request must pass. */
 export type AccessRule = {
-  authorize(at: AuthContext, principal: Principal | undefined): Denial | undefined;
+  authorize(authContext: AuthContext, principal: Principal | undefined): Denial | undefined;
   /**
    * True if the response contains stored data. A server that has been cut off from the leader for
    * too long refuses such requests.
@@ -22,8 +22,8 @@ export type AccessRule = {
   readonly servesData?: boolean;
 };
 
-export const requires = (permission: Permission): AccessRule => ({
-  authorize: (at, principal) => authorize(at, principal, permission),
+export const toAccessRule = (permission: Permission): AccessRule => ({
+  authorize: (authContext, principal) => authorize(authContext, principal, permission),
 });
 
 export type AccessContext = Pick<HostContext, 'host' | 'applyLoop' | 'requests' | 'timers'> & {
@@ -33,7 +33,7 @@ export type AccessContext = Pick<HostContext, 'host' | 'applyLoop' | 'requests' 
 
 type Caller = Pick<RpcCaller, 'principal' | 'verify' | 'address'>;
 
-const anonymous: Principal = { kind: 'anonymous' };
+const anonymousPrincipal: Principal = { kind: 'anonymous' };
 /** Bounds how long a revoked token can read from a server that is cut off from the leader. */
 const isolationMaxMs = 60_000;
 /**
@@ -45,20 +45,23 @@ const recheckIntervalMs = 1000;
 /** Authenticates and authorizes the callers of one server against its applied state. */
 export class AccessControl {
   readonly #context: AccessContext;
-  readonly #bootstrap: AdminBootstrap;
-  readonly #freshness: StateFreshness;
-  readonly #rechecks = new Set<() => void>();
-  #checkedRevision = 0;
+  readonly #adminBootstrap: AdminBootstrap;
+  readonly #stateFreshness: StateFreshness;
+  readonly #streamRechecks = new Set<() => void>();
+  #checkedAuthRevision = 0;
   #unsubscribers: (() => void)[] = [];
   #cancelTimer: (() => void) | undefined;
 
   constructor(context: AccessContext) {
     this.#context = context;
-    this.#bootstrap = new AdminBootstrap(context, () => {
+    this.#adminBootstrap = new AdminBootstrap(context, () => {
       const { adminTokenHash } = context.credentials.current;
       return adminTokenHash === undefined ? undefined : parseTokenDigest(adminTokenHash);
     });
-    this.#freshness = new StateFreshness(context, () => this.#bootstrap.pending === undefined);
+    this.#stateFreshness = new StateFreshness(
+      context,
+      () => this.#adminBootstrap.pending === undefined,
+    );
   }
 
   /**
@@ -68,10 +71,10 @@ export class AccessControl {
   start(): void {
     const { requests, credentials } = this.#context;
     this.#unsubscribers = [
-      requests.onAdvance(() => this.#onAdvance()),
-      credentials.onChange(() => this.#tick()),
+      requests.onAdvance(() => this.#onEntriesApplied()),
+      credentials.onChange(() => this.#runPeriodicChecks()),
     ];
-    this.#tick();
+    this.#runPeriodicChecks();
   }
 
   stop(): void {
@@ -88,12 +91,12 @@ export class AccessControl {
    * a feature level that supports it.
    */
   get isAttributing(): boolean {
-    return this.isEnabled && this.#context.applyLoop.state.level >= authLevel;
+    return this.isEnabled && this.#context.applyLoop.state.level >= authFeatureLevel;
   }
 
   /** Returns the principal of a caller that has passed `check`. */
   identify(caller: Caller): Principal {
-    return (this.isEnabled ? caller.principal : undefined) ?? anonymous;
+    return (this.isEnabled ? caller.principal : undefined) ?? anonymousPrincipal;
   }
 
   /**
@@ -101,7 +104,7 @@ export class AccessControl {
    * `require` would reject.
    */
   countIfAnonymous(caller: Caller): void {
-    if (!this.isEnabled || this.#isRequired || caller.principal !== undefined) return;
+    if (!this.isEnabled || this.#requiresCredentials || caller.principal !== undefined) return;
     this.#context.security.recordAnonymous(caller.address);
   }
 
@@ -115,17 +118,18 @@ export class AccessControl {
     const { states, clock } = applyLoop.state;
     // Check expiry against the later of two times: the last entry's timestamp does not advance in
     // an idle cluster, and the local clock may be behind the leader's.
-    const at = { states, wallMs: Math.max(clock.wallMs, host.wallNow()) };
-    const principal = this.#isRequired ? caller.principal : this.identify(caller);
+    const authContext = { states, wallMs: Math.max(clock.wallMs, host.wallNow()) };
+    const principal = this.#requiresCredentials ? caller.principal : this.identify(caller);
     const denial =
-      (this.isEnabled ? caller.verify(at) : undefined) ?? rule.authorize(at, principal);
+      (this.isEnabled ? caller.verify(authContext) : undefined) ??
+      rule.authorize(authContext, principal);
     if (denial !== undefined) {
-      return !isCurrent && this.#mayBeOutdated(denial, principal)
-        ? this.#notCurrent()
-        : refusedByDenial(denial);
+      return !isCurrent && this.#mayBeStaleDenial(denial, principal)
+        ? this.#staleStateRefusal()
+        : denialToRefusal(denial);
     }
     if (rule.servesData !== true || !this.#isIsolated) return undefined;
-    return authorize(at, principal, needs.adminOrServer()) === undefined
+    return authorize(authContext, principal, needs.adminOrServer()) === undefined
       ? undefined
       : noLeaderRefusal;
   }
@@ -141,7 +145,7 @@ export class AccessControl {
   }
 
   whenCurrent(done: (isCurrent: boolean) => void): void {
-    this.#freshness.whenCurrent(done);
+    this.#stateFreshness.whenCurrent(done);
   }
 
   /** Calls `end` once if the caller stops satisfying the rule. Returns a function that cancels. */
@@ -149,28 +153,28 @@ export class AccessControl {
     const recheck = (): void => {
       const refusal = this.check(caller, rule);
       if (refusal === undefined) this.countIfAnonymous(caller);
-      else if (this.#rechecks.delete(recheck)) end(refusal);
+      else if (this.#streamRechecks.delete(recheck)) end(refusal);
     };
-    this.#rechecks.add(recheck);
-    return () => this.#rechecks.delete(recheck);
+    this.#streamRechecks.add(recheck);
+    return () => this.#streamRechecks.delete(recheck);
   }
 
   /** Adds verified identities to a command, so that it is checked again when it is applied. */
   attribute(command: Uint8Array, sender: Principal, principals: readonly Principal[]): Uint8Array {
     if (!this.isAttributing) return command;
-    const owner = ownerOf(this.#context.applyLoop.state.states, sender);
+    const owner = getOwnerId(this.#context.applyLoop.state.states, sender);
     return attributeCommand(command, { owner, principals });
   }
 
-  get #isRequired(): boolean {
+  get #requiresCredentials(): boolean {
     return this.#context.credentials.current.mode === 'require';
   }
 
   get #isIsolated(): boolean {
-    return this.#isRequired && !this.#freshness.isFresherThan(isolationMaxMs);
+    return this.#requiresCredentials && !this.#stateFreshness.isFresherThan(isolationMaxMs);
   }
 
-  #mayBeOutdated({ code, isUnknownToken }: Denial, principal: Principal | undefined): boolean {
+  #mayBeStaleDenial({ code, isUnknownToken }: Denial, principal: Principal | undefined): boolean {
     if (isUnknownToken) return true;
     if (this.#context.host.view().leader === undefined) return false;
     return (
@@ -178,40 +182,42 @@ export class AccessControl {
     );
   }
 
-  #notCurrent(): Refused {
+  #staleStateRefusal(): Refused {
     const cause =
-      this.#bootstrap.pending === undefined
+      this.#adminBootstrap.pending === undefined
         ? 'it has not caught up with a leader'
-        : `it has no admin token yet, which needs a leader and feature level ${authLevel} on all members`;
+        : `it has no admin token yet, which needs a leader and feature level ${authFeatureLevel} on all members`;
     return {
       reason: 'REFUSAL_UNVERIFIED',
       detail: `the server cannot verify the caller: ${cause}`,
     };
   }
 
-  #onAdvance(): void {
+  #onEntriesApplied(): void {
     if (!this.isEnabled) return;
-    this.#bootstrap.poll();
-    const { revision } = authState(this.#context.applyLoop.state.states);
-    if (revision !== this.#checkedRevision) this.#recheckAll();
-    this.#checkedRevision = revision;
+    this.#adminBootstrap.poll();
+    const { revision } = getAuthState(this.#context.applyLoop.state.states);
+    if (revision !== this.#checkedAuthRevision) this.#recheckAll();
+    this.#checkedAuthRevision = revision;
   }
 
-  #tick(): void {
+  #runPeriodicChecks(): void {
     this.#cancelTimer?.();
     if (!this.isEnabled) return;
-    this.#cancelTimer = this.#context.timers.after(recheckIntervalMs, () => this.#tick());
-    this.#freshness.update();
-    this.#bootstrap.poll();
+    this.#cancelTimer = this.#context.timers.after(recheckIntervalMs, () =>
+      this.#runPeriodicChecks(),
+    );
+    this.#stateFreshness.update();
+    this.#adminBootstrap.poll();
     this.#recheckAll();
   }
 
   #recheckAll(): void {
-    for (const recheck of this.#rechecks) recheck();
+    for (const recheck of this.#streamRechecks) recheck();
   }
 }
 
-export const refusedByDenial = ({ code, detail }: Denial): Refused => ({
+export const denialToRefusal = ({ code, detail }: Denial): Refused => ({
   reason: code === 'unauthenticated' ? 'REFUSAL_UNAUTHENTICATED' : 'REFUSAL_PERMISSION_DENIED',
   detail,
 });

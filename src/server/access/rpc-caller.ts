@@ -1,7 +1,7 @@
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import { type AuthContext, verifyToken } from '../../machines/auth/caller.ts';
 import type { Denial, Principal } from '../../machines/auth/principal.ts';
-import { authState, isSerialRevoked } from '../../machines/auth/state.ts';
+import { getAuthState, isSerialRevoked } from '../../machines/auth/state.ts';
 import { backdateMs } from '../../security/certificates.ts';
 import { parseToken, type TokenDigest } from '../../security/token.ts';
 import { getCallSecurity } from '../../transport/grpc/call-security.ts';
@@ -14,7 +14,7 @@ export type RpcCall = Parameters<typeof getCallSecurity>[0] &
  * The token or certificate that a caller presented. It is verified again on each use, because it
  * can be revoked.
  */
-type Presented = {
+type CallerCredentials = {
   readonly principal?: Principal | undefined;
   readonly digest?: TokenDigest;
   readonly serial?: string | undefined;
@@ -27,25 +27,26 @@ type Presented = {
  * Maximum number of forwarded tokens whose hashes each stream caches. Hashing a token costs about
  * as much as reading a key.
  */
-const forwardedMax = 1000;
+const forwardedTokensMax = 1000;
 /** How far the clock of the machine that issues certificates may lag behind the leader's. */
 const issuerSkewMaxMs = 60_000;
 
 /** The sender of a call, or a client whose token the sender forwards. */
 export class RpcCaller {
   readonly #call: RpcCall;
-  readonly #sender: RpcCaller | undefined;
+  readonly #forwarder: RpcCaller | undefined;
   /**
    * The caller's credentials. They are parsed on first use, so that an unsecured server does no
    * extra work.
    */
-  #presented: Presented | undefined;
-  #forwarded: Map<string, RpcCaller> | undefined;
+  #credentials: CallerCredentials | undefined;
+  #forwardedCallers: Map<string, RpcCaller> | undefined;
 
   constructor(call: RpcCall, forwarded?: { readonly sender: RpcCaller; readonly token: string }) {
     this.#call = call;
-    this.#sender = forwarded?.sender;
-    if (forwarded) this.#presented = forwarded.token === '' ? {} : readToken(call, forwarded.token);
+    this.#forwarder = forwarded?.sender;
+    if (forwarded)
+      this.#credentials = forwarded.token === '' ? {} : readToken(call, forwarded.token);
   }
 
   get address(): string {
@@ -54,7 +55,7 @@ export class RpcCaller {
 
   /** The identity that the caller claims; undefined without credentials. See `verify`. */
   get principal(): Principal | undefined {
-    return this.#read().principal;
+    return this.#getCredentials().principal;
   }
 
   /**
@@ -63,12 +64,12 @@ export class RpcCaller {
    */
   forward(token: ForwardedToken): RpcCaller {
     if (token === undefined) return this;
-    this.#forwarded ??= new Map();
-    const cached = this.#forwarded.get(token);
-    if (cached !== undefined) return cached;
+    this.#forwardedCallers ??= new Map();
+    const cachedCaller = this.#forwardedCallers.get(token);
+    if (cachedCaller !== undefined) return cachedCaller;
     const caller = new RpcCaller(this.#call, { sender: this, token });
-    if (this.#forwarded.size >= forwardedMax) this.#forwarded.clear();
-    if (caller.#read().error === undefined) this.#forwarded.set(token, caller);
+    if (this.#forwardedCallers.size >= forwardedTokensMax) this.#forwardedCallers.clear();
+    if (caller.#getCredentials().error === undefined) this.#forwardedCallers.set(token, caller);
     return caller;
   }
 
@@ -76,33 +77,38 @@ export class RpcCaller {
    * Returns a denial if the caller's credentials are invalid. For a forwarded token, the
    * credentials of the forwarding gateway are checked too.
    */
-  verify(at: AuthContext): Denial | undefined {
-    const { digest, serial, error } = this.#read();
+  verify(authContext: AuthContext): Denial | undefined {
+    const { digest, serial, error } = this.#getCredentials();
     if (error !== undefined) return { code: 'unauthenticated', detail: error };
-    if (serial !== undefined && isSerialRevoked(at.states, serial)) {
+    if (serial !== undefined && isSerialRevoked(authContext.states, serial)) {
       return { code: 'unauthenticated', detail: `certificate ${serial} has been revoked` };
     }
-    if (predatesUser(at, this.#read())) {
+    if (predatesUser(authContext, this.#getCredentials())) {
       const detail = `certificate ${serial} was issued before its user was added; issue a new one`;
       return { code: 'unauthenticated', detail };
     }
-    return this.#sender?.verify(at) ?? (digest && verifyToken(at, digest));
+    return this.#forwarder?.verify(authContext) ?? (digest && verifyToken(authContext, digest));
   }
 
-  #read(): Presented {
-    this.#presented ??= readCredentials(this.#call);
-    return this.#presented;
+  #getCredentials(): CallerCredentials {
+    this.#credentials ??= readCredentials(this.#call);
+    return this.#credentials;
   }
 }
 
-/** Whether a certificate is older than its user, and so may belong to a removed user of that name. */
-function predatesUser({ states }: AuthContext, { principal, validFromMs = 0 }: Presented): boolean {
+/**
+ * Whether a certificate is older than its user, and so may belong to a removed user of that name.
+ */
+function predatesUser(
+  { states }: AuthContext,
+  { principal, validFromMs = 0 }: CallerCredentials,
+): boolean {
   if (principal?.kind !== 'user') return false;
-  const user = authState(states).users.get(principal.name);
+  const user = getAuthState(states).users.get(principal.name);
   return user !== undefined && validFromMs + backdateMs + issuerSkewMaxMs < user.createdAtMs;
 }
 
-function readCredentials(call: RpcCall): Presented {
+function readCredentials(call: RpcCall): CallerCredentials {
   const { peer, certificateError } = getCallSecurity(call);
   if (certificateError !== undefined) return { error: certificateError };
   const { identity, serial, validFromMs } = peer ?? {};
@@ -120,7 +126,7 @@ function readCredentials(call: RpcCall): Presented {
   };
 }
 
-function readToken(call: RpcCall, token: string): Presented {
+function readToken(call: RpcCall, token: string): CallerCredentials {
   if (!getCallSecurity(call).isTls) {
     return { error: 'the token was sent without TLS; revoke it, and connect with TLS' };
   }

@@ -5,7 +5,7 @@ import { makeDirectories } from '../../common/platform/make-directory.ts';
 import { rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
 
-const flushEveryMs = 500;
+const flushIntervalMs = 500;
 /** Size at which the file is rotated. One previous file is kept. */
 const fileMaxBytes = 10 * mebibyte;
 
@@ -15,13 +15,13 @@ export class CsvFile {
   readonly #header: string;
   readonly #timer: NodeJS.Timeout;
   #rows: string[] = [];
-  #writing: Promise<void> = Promise.resolve();
+  #pendingWrite: Promise<void> = Promise.resolve();
 
   constructor(path: string, header: readonly string[]) {
     this.#path = path;
     this.#header = `${header.join()}\n`;
     makeDirectories(dirname(path));
-    this.#timer = setInterval(() => this.#flush(), flushEveryMs);
+    this.#timer = setInterval(() => this.#flush(), flushIntervalMs);
   }
 
   add(...values: readonly (string | number)[]): void {
@@ -31,7 +31,7 @@ export class CsvFile {
   async close(): Promise<void> {
     clearInterval(this.#timer);
     this.#flush();
-    await this.#writing;
+    await this.#pendingWrite;
   }
 
   #flush(): void {
@@ -39,7 +39,9 @@ export class CsvFile {
     this.#rows = [];
     if (rows.length === 0) return;
     // Ignore write errors: losing measurements must not stop the server.
-    this.#writing = this.#writing.then(() => this.#write(rows.join(''))).catch(() => undefined);
+    this.#pendingWrite = this.#pendingWrite
+      .then(() => this.#write(rows.join('')))
+      .catch(() => undefined);
   }
 
   async #write(rows: string): Promise<void> {

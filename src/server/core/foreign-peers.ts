@@ -21,14 +21,15 @@ export class ForeignPeerTracker {
   record(peer: ForeignPeer, nowMs = Date.now()): boolean {
     const { server, clusterId, isAnswer } = peer;
     const key = JSON.stringify([server, clusterId, isAnswer]);
-    const previous = this.#peers.get(key);
-    const shouldLog = previous === undefined || nowMs - previous.loggedAtMs >= logIntervalMs;
-    const loggedAtMs = shouldLog ? nowMs : previous.loggedAtMs;
+    const trackedPeer = this.#peers.get(key);
+    const shouldLog = trackedPeer === undefined || nowMs - trackedPeer.loggedAtMs >= logIntervalMs;
+    const loggedAtMs = shouldLog ? nowMs : trackedPeer.loggedAtMs;
     // Reinsert the peer to keep the map ordered by last contact.
     this.#peers.delete(key);
     this.#peers.set(key, { ...peer, lastMetWallMs: nowMs, loggedAtMs });
-    const [oldest] = this.#peers.keys();
-    if (this.#peers.size > trackedPeersMax && oldest !== undefined) this.#peers.delete(oldest);
+    const [oldestKey] = this.#peers.keys();
+    if (this.#peers.size > trackedPeersMax && oldestKey !== undefined)
+      this.#peers.delete(oldestKey);
     return shouldLog;
   }
 

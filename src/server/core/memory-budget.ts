@@ -4,7 +4,7 @@ import { mebibyte } from '../../common/types.ts';
 import { memoryQuotaMinBytes } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 
-type Limits = Pick<LoadedConfiguration['limits'], 'memoryQuotaBytes' | 'tailMaxBytes'>;
+type MemoryLimits = Pick<LoadedConfiguration['limits'], 'memoryQuotaBytes' | 'tailMaxBytes'>;
 
 export type ProcessMemory = {
   /** V8's limit for the old and the young generation together. */
@@ -19,28 +19,28 @@ export type ProcessMemory = {
  * Fraction of the heap that the replicated state may use by default. Writing or installing a
  * snapshot can hold two copies of the state, and requests need the rest.
  */
-const heapShare = 1 / 4;
+const stateHeapFraction = 1 / 4;
 /**
  * Fraction of system memory that the replicated state may use by default. The process also needs
  * memory for log buffers, code and uncollected garbage.
  */
-const systemShare = 1 / 8;
+const stateSystemMemoryFraction = 1 / 8;
 /**
  * Size limit of the cache of recent log entries, as a fraction of the memory budget. The cache can
  * grow to twice its limit, and a small entry takes several times its size on the heap.
  */
-const tailShare = 1 / 32;
+const logCacheFraction = 1 / 32;
 
 /** The largest memory quota that this server accepts. */
-export const memoryBudgetBytes = (limits: Limits, memory = readProcessMemory()): number =>
+export const memoryBudgetBytes = (limits: MemoryLimits, memory = readProcessMemory()): number =>
   limits.memoryQuotaBytes ?? defaultBudgetBytes(memory);
 
 /** The size of the in-memory log tail: `limits.tailMaxBytes`, or less on a small heap. */
-export const tailBudgetBytes = (limits: Limits, memory = readProcessMemory()): number =>
-  Math.min(limits.tailMaxBytes, Math.floor(defaultBudgetBytes(memory) * tailShare));
+export const tailBudgetBytes = (limits: MemoryLimits, memory = readProcessMemory()): number =>
+  Math.min(limits.tailMaxBytes, Math.floor(defaultBudgetBytes(memory) * logCacheFraction));
 
 /** Startup warnings about a configured quota that does not fit this process. */
-export function memoryWarnings(limits: Limits, memory = readProcessMemory()): string[] {
+export function memoryWarnings(limits: MemoryLimits, memory = readProcessMemory()): string[] {
   const safeBytes = defaultBudgetBytes(memory);
   if (memoryBudgetBytes(limits, memory) <= safeBytes) return [];
   return [
@@ -52,9 +52,12 @@ export function memoryWarnings(limits: Limits, memory = readProcessMemory()): st
 
 function defaultBudgetBytes({ heapLimitBytes, nodeFlags, systemBytes }: ProcessMemory): number {
   // State lives in the old generation, whose limit V8 does not report separately.
-  const flag = [...nodeFlags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1);
-  const heapBytes = Math.min(heapLimitBytes, Number(flag?.[1]) * mebibyte || heapLimitBytes);
-  const bytes = Math.min(heapBytes * heapShare, systemBytes * systemShare);
+  const oldSpaceFlag = [...nodeFlags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1);
+  const heapBytes = Math.min(
+    heapLimitBytes,
+    Number(oldSpaceFlag?.[1]) * mebibyte || heapLimitBytes,
+  );
+  const bytes = Math.min(heapBytes * stateHeapFraction, systemBytes * stateSystemMemoryFraction);
   return Math.max(memoryQuotaMinBytes, Math.floor(bytes / mebibyte) * mebibyte);
 }
 

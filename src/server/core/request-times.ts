@@ -5,9 +5,9 @@ import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Decision } from '../../machines/services/state.ts';
 import { CsvFile } from './csv-file.ts';
 
-const sampleEveryMs = 1000;
+const sampleIntervalMs = 1000;
 /** Maximum number of unfinished requests that are tracked. The oldest are dropped. */
-const waitingMax = 10_000;
+const trackedRequestsMax = 10_000;
 
 /** Timestamps of a log entry on this server, from `performance.now()`. */
 type EntryTiming = {
@@ -19,7 +19,7 @@ type EntryTiming = {
   committedAtMs: number | undefined;
 };
 
-type Phase =
+type RequestPhase =
   | 'RequestElab'
   | 'ElectionNetworkMean'
   | 'VoteElectionMean'
@@ -34,50 +34,53 @@ type Phase =
  * is identified by its log index, which is the same on all servers.
  */
 export class RequestTimes {
-  readonly #server: string;
-  readonly #phases: CsvFile;
-  readonly #resources: CsvFile;
-  readonly #sampler = new LoadSampler(undefined);
+  readonly #serverName: string;
+  readonly #phaseCsv: CsvFile;
+  readonly #resourceCsv: CsvFile;
+  readonly #loadSampler = new LoadSampler(undefined);
   readonly #timer: NodeJS.Timeout;
   /** Keyed by log index. */
   readonly #timings = new Map<number, EntryTiming>();
-  #applyingSinceMs = 0;
-  #voteMs: number | undefined;
+  #applyStartedAtMs = 0;
+  #agentPollDurationMs: number | undefined;
   /**
    * Deployment requests whose placement decisions are not in the decision file yet, each with the
    * number of its last decision.
    */
-  #unwritten: { readonly request: number; readonly decided: number }[] = [];
+  #unwrittenRequests: { readonly request: number; readonly decided: number }[] = [];
   /** Requests that the local agent has not received yet, by instance ID. */
-  readonly #unsent = new Map<string, { readonly request: number; readonly sinceMs: number }>();
+  readonly #unsentAssignments = new Map<
+    string,
+    { readonly request: number; readonly sinceMs: number }
+  >();
 
   constructor(root: string, server: string) {
-    this.#server = server;
-    const path = (directory: string): string => join(root, directory, `${server}.csv`);
-    this.#phases = new CsvFile(path('times'), ['Request', 'Time', 'Phase', 'Microseconds']);
-    this.#resources = new CsvFile(path('resources'), ['Times', 'Cpu', 'Mem']);
+    this.#serverName = server;
+    const csvPath = (directory: string): string => join(root, directory, `${server}.csv`);
+    this.#phaseCsv = new CsvFile(csvPath('times'), ['Request', 'Time', 'Phase', 'Microseconds']);
+    this.#resourceCsv = new CsvFile(csvPath('resources'), ['Times', 'Cpu', 'Mem']);
     this.#timer = setInterval(() => {
-      const { cpuMille, memoryMille } = this.#sampler.load;
-      this.#resources.add(new Date().toISOString(), cpuMille / 10, memoryMille / 10);
-    }, sampleEveryMs);
+      const { cpuMille, memoryMille } = this.#loadSampler.load;
+      this.#resourceCsv.add(new Date().toISOString(), cpuMille / 10, memoryMille / 10);
+    }, sampleIntervalMs);
   }
 
   async close(): Promise<void> {
     clearInterval(this.#timer);
-    this.#sampler.stop();
-    await Promise.all([this.#phases.close(), this.#resources.close()]);
+    this.#loadSampler.stop();
+    await Promise.all([this.#phaseCsv.close(), this.#resourceCsv.close()]);
   }
 
   /** Records that this leader has appended a request that it received at `receivedAtMs`. */
   proposed(index: number, receivedAtMs: number): void {
-    this.#arrived(index, performance.now() - receivedAtMs);
+    this.#recordArrival(index, performance.now() - receivedAtMs);
   }
 
   onEvent(event: ClusterEvent): void {
     if (event.type === 'pulled') {
       const { count, last } = event;
       for (let index = last.index - count + 1; index <= last.index; index += 1) {
-        this.#arrived(index, undefined);
+        this.#recordArrival(index, undefined);
       }
     } else if (event.type === 'committed' && event.isLeader) {
       for (const [index, timing] of this.#timings) {
@@ -93,7 +96,7 @@ export class RequestTimes {
   }
 
   applying(): void {
-    this.#applyingSinceMs = performance.now();
+    this.#applyStartedAtMs = performance.now();
   }
 
   /** Writes the timings of an applied entry. `loadAgeMs` is the age of the load reports used. */
@@ -101,53 +104,53 @@ export class RequestTimes {
     const nowMs = performance.now();
     const timing = this.#timings.get(index);
     this.#timings.delete(index);
-    const last = decisions.at(-1);
-    if (last === undefined) return;
+    const lastDecision = decisions.at(-1);
+    if (lastDecision === undefined) return;
     if (timing?.elaborationMs !== undefined) {
       this.#writeRow(index, 'RequestElab', timing.elaborationMs);
       this.#writeRow(index, 'ElectionNetworkMean', loadAgeMs);
       this.#writeRow(index, 'VoteConsNetMean', elapsedMs(timing.arrivedAtMs, timing.committedAtMs));
     }
-    this.#writeRow(index, 'VoteElectionMean', this.#voteMs);
+    this.#writeRow(index, 'VoteElectionMean', this.#agentPollDurationMs);
     this.#writeRow(
       index,
       'VoteConsElabMean',
       elapsedMs(timing?.arrivedAtMs, timing?.persistedAtMs),
     );
-    this.#writeRow(index, 'ChoosingPhase', nowMs - this.#applyingSinceMs);
-    this.#unwritten = [
-      ...this.#unwritten.slice(1 - waitingMax),
-      { request: index, decided: last.number },
+    this.#writeRow(index, 'ChoosingPhase', nowMs - this.#applyStartedAtMs);
+    this.#unwrittenRequests = [
+      ...this.#unwrittenRequests.slice(1 - trackedRequestsMax),
+      { request: index, decided: lastDecision.number },
     ];
     for (const { instance, to } of decisions) {
-      if (to === this.#server)
-        setBounded(this.#unsent, instance, { request: index, sinceMs: nowMs });
+      if (to === this.#serverName)
+        setBounded(this.#unsentAssignments, instance, { request: index, sinceMs: nowMs });
     }
   }
 
   /** Records that all decisions up to number `decided` are in the decision file. */
-  written(decided: number, durationMs: number): void {
+  written(lastDecisionNumber: number, durationMs: number): void {
     const isWritten = (pending: { readonly decided: number }): boolean =>
-      pending.decided <= decided;
-    for (const { request } of this.#unwritten.filter(isWritten)) {
+      pending.decided <= lastDecisionNumber;
+    for (const { request } of this.#unwrittenRequests.filter(isWritten)) {
       this.#writeRow(request, 'WriteLog', durationMs);
     }
-    this.#unwritten = this.#unwritten.filter(pending => !isWritten(pending));
+    this.#unwrittenRequests = this.#unwrittenRequests.filter(pending => !isWritten(pending));
   }
 
   /** Records that the local agent has reported its load and received its assignments. */
   onAgentPolled({ duties }: QueryResult<'services.duties'>, receivedAtMs: number): void {
     const nowMs = performance.now();
-    this.#voteMs = nowMs - receivedAtMs;
+    this.#agentPollDurationMs = nowMs - receivedAtMs;
     for (const { instance, run } of duties) {
-      const waiting = this.#unsent.get(instance.id);
-      if (run === undefined || waiting === undefined) continue;
-      this.#unsent.delete(instance.id);
-      this.#writeRow(waiting.request, 'TransfertReq', nowMs - waiting.sinceMs);
+      const unsentAssignment = this.#unsentAssignments.get(instance.id);
+      if (run === undefined || unsentAssignment === undefined) continue;
+      this.#unsentAssignments.delete(instance.id);
+      this.#writeRow(unsentAssignment.request, 'TransfertReq', nowMs - unsentAssignment.sinceMs);
     }
   }
 
-  #arrived(index: number, processingMs: number | undefined): void {
+  #recordArrival(index: number, processingMs: number | undefined): void {
     const arrivedAtMs = performance.now();
     const timing = {
       arrivedAtMs,
@@ -158,9 +161,9 @@ export class RequestTimes {
     setBounded(this.#timings, index, timing);
   }
 
-  #writeRow(request: number, phase: Phase, ms: number | undefined): void {
+  #writeRow(request: number, phase: RequestPhase, ms: number | undefined): void {
     if (ms === undefined) return;
-    this.#phases.add(request, new Date().toISOString(), phase, Math.round(1000 * ms));
+    this.#phaseCsv.add(request, new Date().toISOString(), phase, Math.round(1000 * ms));
   }
 }
 
@@ -169,6 +172,6 @@ const elapsedMs = (fromMs: number | undefined, toMs: number | undefined): number
 
 function setBounded<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
   const [oldest] = map.keys();
-  if (map.size >= waitingMax && oldest !== undefined) map.delete(oldest);
+  if (map.size >= trackedRequestsMax && oldest !== undefined) map.delete(oldest);
   map.set(key, value);
 }

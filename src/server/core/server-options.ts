@@ -42,7 +42,7 @@ export type ServerOptions = {
 };
 
 // JavaScript callers may omit flags and settings, which are then off.
-const flag = z.boolean().optional();
+const optionalFlagSchema = z.boolean().optional();
 const serverOptionsSchema = optionsSchema({
   nodeId: stringSchema,
   configuration: loadedConfigurationSchema,
@@ -50,19 +50,22 @@ const serverOptionsSchema = optionsSchema({
   logFormat: z.enum(['text', 'json']).optional(),
   settings: optionsSchema({
     logPath: stringSchema.optional(),
-    isDebug: flag,
+    isDebug: optionalFlagSchema,
     ownHost: stringSchema.optional(),
     bind: optionsSchema({
       host: stringSchema,
       port: z.int().min(1).max(65_535).optional(),
     }).optional(),
-    hasTimes: flag,
+    hasTimes: optionalFlagSchema,
   } satisfies Record<keyof ServerSettings, z.ZodType>),
-  hasTextRecords: flag,
-  hasDatabase: flag,
+  hasTextRecords: optionalFlagSchema,
+  hasDatabase: optionalFlagSchema,
   // `parseDefinitions` validates it.
   machines: z.unknown().optional(),
-  troubles: optionsSchema({ hasBadLinks: flag, hasMoreElections: flag }).optional(),
+  troubles: optionsSchema({
+    hasBadLinks: optionalFlagSchema,
+    hasMoreElections: optionalFlagSchema,
+  }).optional(),
   onFatal: functionSchema.optional(),
   onRemoved: functionSchema.optional(),
 } satisfies Record<keyof ServerOptions, z.ZodType>);

@@ -12,7 +12,7 @@ import type {
   NodeId,
   Timings,
 } from '../../consensus/state/types.ts';
-import { supportedLevel } from '../../machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../machines/runtime/transaction.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import { memoryBudgetBytes, tailBudgetBytes } from '../core/memory-budget.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
@@ -36,8 +36,8 @@ export function bootReplica(
       directoryId: metadata.directoryId,
       incarnation: metadata.incarnation,
       listedServers,
-      membersHash: hashMembers(configuration) + restoreSuffix(metadata.config, loaded),
-      commandLevel: supportedLevel,
+      membersHash: hashMembers(configuration) + restoreHashSuffix(metadata.config, loaded),
+      commandLevel: supportedFeatureLevel,
       memoryBudgetBytes: memoryBudgetBytes(configuration.limits),
     },
     persistent: {
@@ -59,20 +59,23 @@ export function bootReplica(
  * Suffix for the members hash, so that only servers restored from the same backup can bootstrap a
  * cluster together.
  */
-const restoreSuffix = (config: Config | undefined, { position, origin }: LoadedState): string =>
+const restoreHashSuffix = (
+  config: Config | undefined,
+  { position, origin }: LoadedState,
+): string =>
   config === undefined && position.index > 0 ? `-${position.index}-${origin ?? ''}` : '';
 
 /** Fills in member addresses from the configuration file: version 0.1 did not store them. */
 function withAddresses(
   config: Config | undefined,
-  listed: readonly ListedServer[],
+  listedServers: readonly ListedServer[],
 ): Config | undefined {
   if (config === undefined) return undefined;
-  const listedAddress = (id: NodeId): string =>
-    listed.find(server => server.id === id)?.address ?? '';
+  const findListedAddress = (id: NodeId): string =>
+    listedServers.find(server => server.id === id)?.address ?? '';
   const members = config.members.map(member => ({
     ...member,
-    address: member.address || listedAddress(member.id),
+    address: member.address || findListedAddress(member.id),
   }));
   return { ...config, members };
 }

@@ -1,6 +1,6 @@
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 
-const diskReasons: Readonly<Record<string, string>> = {
+const messagesByErrorCode: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full; free some space and restart the server',
   EIO: 'the disk reported an I/O error; check it before restarting the server',
   EROFS: 'the file system is read-only; remount it read-write and restart the server',
@@ -16,6 +16,6 @@ export function formatDiskError(error: Error, location: string): string {
     );
   }
   const { code } = error as NodeJS.ErrnoException;
-  const reason = diskReasons[code ?? ''] ?? `${error.message}; check the disk`;
+  const reason = messagesByErrorCode[code ?? ''] ?? `${error.message}; check the disk`;
   return `cannot write to ${location}: ${reason}. No acknowledged write was lost`;
 }

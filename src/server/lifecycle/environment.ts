@@ -1,5 +1,5 @@
 import { performance } from 'node:perf_hooks';
-import { setImmediate as turnOfTheOthers } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { cronCalendar } from '../../common/platform/calendar.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { MonotonicMs, WallMs } from '../../consensus/state/types.ts';
@@ -16,10 +16,10 @@ export const systemTimers: Timers = {
     const timer = setTimeout(run, Math.min(timerMaxMs, Math.ceil(delayMs)));
     return () => clearTimeout(timer);
   },
-  yieldToEventLoop: () => turnOfTheOthers(),
+  yieldToEventLoop: () => yieldToEventLoop(),
   slice(maxMs) {
-    const endsAt = performance.now() + maxMs;
-    return () => performance.now() >= endsAt;
+    const endsAtMs = performance.now() + maxMs;
+    return () => performance.now() >= endsAtMs;
   },
 };
 

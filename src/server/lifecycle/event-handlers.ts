@@ -35,10 +35,10 @@ export const createObserver = (
     eventLog.emit(event);
   },
   snapshotSaved: ({ index }, { sizeBytes }, durationMs) => {
-    const size = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
+    const sizeText = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
     eventLog.log(
       'info',
-      `saved a snapshot at index ${index}: ${size} in ${Math.round(durationMs)} ms`,
+      `saved a snapshot at index ${index}: ${sizeText} in ${Math.round(durationMs)} ms`,
     );
   },
   snapshotFailed: ({ message }) =>
@@ -66,13 +66,13 @@ export const createTransportListener = (
 export const createHostListener = (
   options: ServerOptions,
   updateAddresses: () => void,
-  fatal: (message: string) => void,
+  reportFatal: (message: string) => void,
   eventLog: EventLog,
 ): HostListener => ({
   onConfig: updateAddresses,
   onRemoved: () => handleRemoval(options, eventLog),
-  onHalt: fatal,
-  onMetadataFailure: error => fatal(formatDiskError(error, 'the metadata')),
+  onHalt: reportFatal,
+  onMetadataFailure: error => reportFatal(formatDiskError(error, 'the metadata')),
 });
 
 function handleRemoval(options: ServerOptions, eventLog: EventLog): void {

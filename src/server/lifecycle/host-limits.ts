@@ -6,12 +6,12 @@ const hourMs = 60 * 60 * 1000;
 /** Converts the configured limits and retention to options of `createHost`. */
 export const toHostLimits = (configuration: LoadedConfiguration) => {
   const { limits } = configuration;
-  const history = {
+  const historyLimits = {
     setsMax: limits.historyMaxRevisions,
     bytesMax: limits.historyMaxBytes,
     ageMs: (limits.historyMaxHours ?? 0) * hourMs,
   };
-  return { limits: { ...limits, history }, retention: toRetention(configuration) };
+  return { limits: { ...limits, history: historyLimits }, retention: toRetention(configuration) };
 };
 
 const toRetention = ({ retention }: LoadedConfiguration): Retention => ({

@@ -4,7 +4,7 @@ import type { View } from '../../consensus/index.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';
-import { movedAddress } from './peer-addresses.ts';
+import { findMovedAddress } from './peer-addresses.ts';
 
 /**
  * How long the old address stays open after a move, for peers that have not learned the new one.
@@ -17,37 +17,39 @@ const oldAddressGraceMs = 30_000;
  * configuration file cannot make the server unreachable.
  */
 export class ListenAddresses {
-  readonly #self: NodeId;
+  readonly #ownNodeId: NodeId;
   readonly #eventLog: EventLog;
-  readonly #bind: BindAddress | undefined;
-  #grpc: GrpcServer | undefined;
+  readonly #bindAddress: BindAddress | undefined;
+  #grpcServer: GrpcServer | undefined;
   readonly #openAddresses = new Set<string>();
   /** The address that a membership change has moved this server to. */
   #targetAddress: string | undefined;
   #closeTimer: NodeJS.Timeout | undefined;
 
   constructor(self: NodeId, eventLog: EventLog, bind?: BindAddress) {
-    this.#bind = bind;
-    this.#self = self;
+    this.#bindAddress = bind;
+    this.#ownNodeId = self;
     this.#eventLog = eventLog;
   }
 
   start(view: View, grpc: GrpcServer, endpoint: Endpoint): void {
-    this.#grpc = grpc;
+    this.#grpcServer = grpc;
     this.#openAddresses.add(formatAddress(endpoint));
     this.update(view);
   }
 
   /** Starts listening on a new address if needed. Call it after every membership change. */
   update(view: View): void {
-    const newAddress = movedAddress(view, this.#self);
-    if (this.#grpc === undefined || newAddress === undefined) return;
-    const address = formatAddress(resolveListenAddress(parseAddress(newAddress), this.#bind));
+    const newAddress = findMovedAddress(view, this.#ownNodeId);
+    if (this.#grpcServer === undefined || newAddress === undefined) return;
+    const address = formatAddress(
+      resolveListenAddress(parseAddress(newAddress), this.#bindAddress),
+    );
     if (address === this.#targetAddress) return;
     this.#targetAddress = address;
     // The server may be moving back to an address that is about to be closed.
     clearTimeout(this.#closeTimer);
-    this.#moveTo(this.#grpc, address).catch((error: Error) => {
+    this.#moveTo(this.#grpcServer, address).catch((error: Error) => {
       this.#openAddresses.delete(address);
       if (this.#targetAddress === address) this.#targetAddress = undefined;
       this.#eventLog.log(
@@ -64,14 +66,17 @@ export class ListenAddresses {
       this.#eventLog.log('info', `listens on ${address} now`);
     }
     if (this.#targetAddress !== address) return;
-    this.#closeTimer = setTimeout(() => this.#closeOthers(grpc, address), oldAddressGraceMs);
+    this.#closeTimer = setTimeout(
+      () => this.#closeOtherAddresses(grpc, address),
+      oldAddressGraceMs,
+    );
     this.#closeTimer.unref();
   }
 
-  #closeOthers(grpc: GrpcServer, address: string): void {
-    for (const other of this.#openAddresses) {
-      if (other !== address && this.#openAddresses.delete(other))
-        grpc.stopListening(parseAddress(other));
+  #closeOtherAddresses(grpc: GrpcServer, address: string): void {
+    for (const otherAddress of this.#openAddresses) {
+      if (otherAddress !== address && this.#openAddresses.delete(otherAddress))
+        grpc.stopListening(parseAddress(otherAddress));
     }
   }
 }

@@ -5,7 +5,7 @@ import { findMember } from '../../consensus/state/quorum.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 
 /** Resolves peer addresses from the cluster membership and the configuration file. */
-export function peerAddresses({ peers, newestConfig, identity }: View): PeerAddress[] {
+export function resolvePeerAddresses({ peers, newestConfig, identity }: View): PeerAddress[] {
   const listedAddresses = new Map(
     identity.listedServers.map(({ id, address }) => [id, parseAddress(address)]),
   );
@@ -20,7 +20,10 @@ export function peerAddresses({ peers, newestConfig, identity }: View): PeerAddr
 }
 
 /** Returns this server's new address if a membership change has moved it, or else undefined. */
-export function movedAddress({ newestConfig, identity }: View, self: NodeId): string | undefined {
+export function findMovedAddress(
+  { newestConfig, identity }: View,
+  self: NodeId,
+): string | undefined {
   const member = findMember(newestConfig, self);
   const hasMoved = member?.directoryId === identity.directoryId && member.hasMoved;
   return hasMoved ? member.address : undefined;

@@ -19,12 +19,12 @@ import type { LoadedState } from '../snapshot/load-state.ts';
 import { SnapshotFetcher } from '../snapshot/snapshot-fetcher.ts';
 import { SnapshotSource } from '../snapshot/snapshot-source.ts';
 import { systemTimers } from './environment.ts';
-import { peerAddresses } from './peer-addresses.ts';
+import { resolvePeerAddresses } from './peer-addresses.ts';
 
 type Storage = ServerStorage<LoadedState>;
 
 /** A peer connection is closed after this many election timeouts without traffic. */
-const silenceTimeouts = 3;
+const idleElectionTimeoutsMax = 3;
 
 /** Creates the peer transport and the gRPC service that receives its messages. */
 export function openTransport(
@@ -36,23 +36,23 @@ export function openTransport(
 ): ReturnType<typeof createGrpcTransport> & { readonly faults: InjectedFaultCounts } {
   const isMember: View['isKnown'] = server => raftView.isKnown(server);
   const directory = join(dataRoot, nodeId);
-  const sources = { state, log, archive, timers: systemTimers };
-  const snapshotSource = new SnapshotSource({ isMember, directory, sources });
+  const journalSources = { state, log, archive, timers: systemTimers };
+  const snapshotSource = new SnapshotSource({ isMember, directory, sources: journalSources });
   const { transport, service } = createGrpcTransport({
     cluster: () => raftView.cluster,
     isMember,
     self: nodeId as NodeId,
-    silenceMs: silenceTimeouts * raftView.timings.electionTimeoutMs,
+    silenceMs: idleElectionTimeoutsMax * raftView.timings.electionTimeoutMs,
     listener,
     security,
     fetchSnapshot: (call, envelope) => snapshotSource.serve(call, envelope),
   });
   if (faults === undefined) return { transport, service, faults: { dropped: 0, delayed: 0 } };
-  const faulty = withFaultInjection(transport, faults, {
+  const faultInjector = withFaultInjection(transport, faults, {
     leads: () => raftView.role === 'leader',
     electionTimeoutMs: () => raftView.timings.electionTimeoutMs,
   });
-  return { transport: faulty.transport, service, faults: faulty.counts };
+  return { transport: faultInjector.transport, service, faults: faultInjector.counts };
 }
 
 /** Creates a store that saves snapshots to files and fetches them from peers over gRPC. */
@@ -70,7 +70,7 @@ export function createSnapshotStore(
     directory,
     archive,
     security,
-    addressOf: source => peerAddresses(raftView).find(({ id }) => id === source),
+    addressOf: source => resolvePeerAddresses(raftView).find(({ id }) => id === source),
     log: text => eventLog.log('info', text),
   });
   return {

@@ -14,9 +14,9 @@ export async function prepareUpgrade(
   { loaded: { state }, log, archive }: ServerStorage<LoadedState>,
   eventLog: EventLog,
 ): Promise<(host: CreatedHost) => void> {
-  const sources = { state, log, archive, timers: systemTimers };
-  if (!(await hasLegacyData(sources))) return () => undefined;
-  await indexLegacyJournal(sources);
+  const journalSources = { state, log, archive, timers: systemTimers };
+  if (!(await hasLegacyData(journalSources))) return () => undefined;
+  await indexLegacyJournal(journalSources);
   eventLog.log(
     'info',
     `the data directory was written by an older version and will be upgraded to ${version} ` +

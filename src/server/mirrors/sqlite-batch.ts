@@ -63,4 +63,4 @@ export type SqliteBatch = {
 export type SqliteReply = { readonly problem: string | undefined };
 
 /** Number of recent log entries kept in the `raft_log` table. */
-export const entryRowsMax = 10_000;
+export const logEntryRowsMax = 10_000;

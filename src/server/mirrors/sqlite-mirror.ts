@@ -8,8 +8,8 @@ import { estimateJobBytes, getJobId, type JobRecord, jobStates } from '../../mac
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import {
   type EntryRow,
-  entryRowsMax,
   type JobRow,
+  logEntryRowsMax,
   type QueueRow,
   type SqliteBatch,
   type SqliteCommit,
@@ -26,32 +26,32 @@ const pollIntervalMs = 25;
  * Maximum jobs per message to the SQLite thread. Copying a larger batch would block the event loop.
  */
 const jobsPerBatch = 1000;
-const jobsMaxBytes = mebibyte;
-const entriesMaxBytes = mebibyte;
-const readsPerFlush = 16;
+const jobBatchMaxBytes = mebibyte;
+const logReadMaxBytes = mebibyte;
+const logReadsPerFlushMax = 16;
 const entryTextMaxBytes = 64 * 1024;
 
-type Sources = Pick<HostContext, 'applyLoop' | 'log'> & { readonly view: View };
+type MirrorSources = Pick<HostContext, 'applyLoop' | 'log'> & { readonly view: View };
 
 /**
  * Mirrors jobs, queues and recent log entries to `raft.db` for inspection with SQL. The server
  * never reads the file back; the rows are rebuilt from the state after a restart.
  */
 export class SqliteMirror {
-  readonly #sources: Sources;
+  readonly #sources: MirrorSources;
   readonly #thread: Worker;
   readonly #onFailure: (problem: string) => void;
   /** Resolves when the thread exits, even if it crashed long before `close`. */
-  readonly #exited: Promise<void>;
+  readonly #threadExit: Promise<void>;
   readonly #timers: readonly NodeJS.Timeout[];
-  #isBusy = false;
+  #isBatchInFlight = false;
   /** Index of the next job event to process. */
-  #nextEvent = 0;
+  #nextEventIndex = 0;
   /** Numbers of the jobs that have changed since the last write. */
-  readonly #changedJobIds = new Set<number>();
+  readonly #changedJobNumbers = new Set<number>();
   readonly #changedQueues = new Set<string>();
   /** The queue settings as of the last write. */
-  #configured: JobsState['configured'] | undefined;
+  #writtenQueueConfigs: JobsState['configured'] | undefined;
   /** Set when job events were missed, as after loading a snapshot: all jobs must be rewritten. */
   #needsRebuild = false;
   /** During a rebuild, the number of the next job to write. */
@@ -61,14 +61,14 @@ export class SqliteMirror {
    * The term, vote and log indexes last written to SQLite, for detecting changes. Empty if log
    * entries remain to be written.
    */
-  #written = '';
+  #writtenRaftState = '';
   /** True while the current transaction has more batches to send. */
-  #hasMore = false;
+  #hasMoreBatches = false;
 
   /** Throws a StartupError when the file cannot be written. */
   static async open(options: {
     readonly path: string;
-    readonly sources: Sources;
+    readonly sources: MirrorSources;
     readonly onFailure: (problem: string) => void;
   }): Promise<SqliteMirror> {
     const thread = new Worker(new URL('./sqlite-thread.js', import.meta.url), {
@@ -87,7 +87,7 @@ export class SqliteMirror {
     this.#thread = thread;
     thread.on('message', ({ problem }: SqliteReply) => this.#onReply(problem));
     thread.on('error', ({ message }) => this.#onReply(message));
-    this.#exited = new Promise(resolve => thread.once('exit', () => resolve()));
+    this.#threadExit = new Promise(resolve => thread.once('exit', () => resolve()));
     this.#timers = [
       setInterval(() => this.#collectChanges(), pollIntervalMs),
       setInterval(() => this.#flush(), writeIntervalMs),
@@ -97,19 +97,19 @@ export class SqliteMirror {
   async close(): Promise<void> {
     for (const timer of this.#timers) clearInterval(timer);
     this.#thread.postMessage('close');
-    await this.#exited;
+    await this.#threadExit;
   }
 
   #onReply(problem: string | undefined): void {
-    this.#isBusy = false;
+    this.#isBatchInFlight = false;
     if (problem === undefined) {
-      if (this.#hasMore) setImmediate(() => this.#flush());
+      if (this.#hasMoreBatches) setImmediate(() => this.#flush());
       return;
     }
     // Another process holds the database lock. Rebuild once it is released.
     if (/locked|busy/i.test(problem)) {
       this.#needsRebuild = true;
-      this.#written = '';
+      this.#writtenRaftState = '';
       return;
     }
     for (const timer of this.#timers) clearInterval(timer);
@@ -117,56 +117,58 @@ export class SqliteMirror {
   }
 
   #flush(): void {
-    if (this.#isBusy || (this.#isWritten() && !this.#hasMore)) return;
-    this.#isBusy = true;
-    this.#send().catch((error: Error) => this.#onReply(error.message));
+    if (this.#isBatchInFlight || (this.#isUpToDate() && !this.#hasMoreBatches)) return;
+    this.#isBatchInFlight = true;
+    this.#sendBatch().catch((error: Error) => this.#onReply(error.message));
   }
 
-  #isWritten(): boolean {
+  #isUpToDate(): boolean {
     const { term, vote, commit, appliedIndex } = this.#sources.view;
-    return this.#written === [term, vote, commit.index, appliedIndex].join();
+    return this.#writtenRaftState === [term, vote, commit.index, appliedIndex].join();
   }
 
   #collectChanges(): void {
-    const { events } = this.#jobs;
-    this.#needsRebuild ||= this.#nextEvent < events.first;
-    if (this.#needsRebuild) this.#changedJobIds.clear();
+    const { events } = this.#jobsState;
+    this.#needsRebuild ||= this.#nextEventIndex < events.first;
+    if (this.#needsRebuild) this.#changedJobNumbers.clear();
     else {
-      for (let index = this.#nextEvent; index < events.end; index += 1) {
+      for (let index = this.#nextEventIndex; index < events.end; index += 1) {
         const { number = 0, queue = '' } = events.get(index) ?? {};
-        this.#changedJobIds.add(number);
+        this.#changedJobNumbers.add(number);
         this.#changedQueues.add(queue);
       }
     }
-    this.#nextEvent = events.end;
+    this.#nextEventIndex = events.end;
   }
 
-  async #send(): Promise<void> {
+  async #sendBatch(): Promise<void> {
     this.#collectChanges();
     const isRebuild = this.#needsRebuild;
     if (isRebuild) {
       this.#needsRebuild = false;
       this.#rebuildCursor = 0;
       this.#nextEntryIndex = 0;
-      this.#configured = undefined;
+      this.#writtenQueueConfigs = undefined;
     }
     const changes =
-      this.#rebuildCursor === undefined ? this.#changedJobs() : this.#nextJobs(this.#rebuildCursor);
-    this.#hasMore = this.#rebuildCursor !== undefined || this.#changedJobIds.size > 0;
-    const end = this.#hasMore ? undefined : await this.#buildCommit();
-    this.#thread.postMessage({ isRebuild, ...changes, end } satisfies SqliteBatch);
+      this.#rebuildCursor === undefined
+        ? this.#takeChangedJobs()
+        : this.#takeRebuildBatch(this.#rebuildCursor);
+    this.#hasMoreBatches = this.#rebuildCursor !== undefined || this.#changedJobNumbers.size > 0;
+    const commitRows = this.#hasMoreBatches ? undefined : await this.#buildCommit();
+    this.#thread.postMessage({ isRebuild, ...changes, end: commitRows } satisfies SqliteBatch);
   }
 
-  get #jobs(): JobsState {
+  get #jobsState(): JobsState {
     return this.#sources.applyLoop.state.states[jobsSlot.name] as JobsState;
   }
 
-  #nextJobs(from: number): Pick<SqliteBatch, 'jobs' | 'removed'> {
+  #takeRebuildBatch(from: number): Pick<SqliteBatch, 'jobs' | 'removed'> {
     const jobs: JobRow[] = [];
     this.#rebuildCursor = undefined;
     let bytes = 0;
-    for (const [number, job] of this.#jobs.table.entries(from)) {
-      if (jobs.length === jobsPerBatch || bytes > jobsMaxBytes) {
+    for (const [number, job] of this.#jobsState.table.entries(from)) {
+      if (jobs.length === jobsPerBatch || bytes > jobBatchMaxBytes) {
         this.#rebuildCursor = number;
         break;
       }
@@ -176,40 +178,41 @@ export class SqliteMirror {
     return { jobs, removed: [] };
   }
 
-  #changedJobs(): Pick<SqliteBatch, 'jobs' | 'removed'> {
-    const { table } = this.#jobs;
+  #takeChangedJobs(): Pick<SqliteBatch, 'jobs' | 'removed'> {
+    const { table } = this.#jobsState;
     const jobs: JobRow[] = [];
-    const removed: number[] = [];
+    const removedJobNumbers: number[] = [];
     let bytes = 0;
-    for (const number of this.#changedJobIds) {
-      if (jobs.length + removed.length === jobsPerBatch || bytes > jobsMaxBytes) break;
-      this.#changedJobIds.delete(number);
+    for (const number of this.#changedJobNumbers) {
+      if (jobs.length + removedJobNumbers.length === jobsPerBatch || bytes > jobBatchMaxBytes)
+        break;
+      this.#changedJobNumbers.delete(number);
       const job = table.get(number);
-      if (job === undefined) removed.push(number);
+      if (job === undefined) removedJobNumbers.push(number);
       else {
         jobs.push(toJobRow(job));
         bytes += estimateJobBytes(job);
       }
     }
-    return { jobs, removed };
+    return { jobs, removed: removedJobNumbers };
   }
 
   async #buildCommit(): Promise<SqliteCommit> {
     const { term, vote, commit, appliedIndex } = this.#sources.view;
-    const queues = this.#queues();
-    const entries = await this.#newEntries(appliedIndex);
+    const queues = this.#takeQueueRows();
+    const entries = await this.#readNewEntries(appliedIndex);
     const isCaughtUp = this.#nextEntryIndex > appliedIndex;
-    this.#written = isCaughtUp ? [term, vote, commit.index, appliedIndex].join() : '';
+    this.#writtenRaftState = isCaughtUp ? [term, vote, commit.index, appliedIndex].join() : '';
     const meta = { term, votedFor: vote, commitIndex: commit.index, appliedIndex };
     return { meta, entries, ...queues };
   }
 
   /** Returns rows for the changed queues, or for all queues if any queue settings have changed. */
-  #queues(): Pick<SqliteCommit, 'queues' | 'areAllQueues'> {
-    const { table, configured } = this.#jobs;
-    const areAllQueues = configured !== this.#configured;
+  #takeQueueRows(): Pick<SqliteCommit, 'queues' | 'areAllQueues'> {
+    const { table, configured } = this.#jobsState;
+    const areAllQueues = configured !== this.#writtenQueueConfigs;
     const names = areAllQueues ? table.queues().map(([name]) => name) : [...this.#changedQueues];
-    this.#configured = configured;
+    this.#writtenQueueConfigs = configured;
     this.#changedQueues.clear();
     const queues = names.map((name): QueueRow => {
       const queue = table.queue(name);
@@ -223,19 +226,23 @@ export class SqliteMirror {
   }
 
   /** Reads the recent log entries that are not written yet, up to a size limit per call. */
-  async #newEntries(appliedIndex: number): Promise<readonly EntryRow[]> {
+  async #readNewEntries(appliedIndex: number): Promise<readonly EntryRow[]> {
     const { log } = this.#sources;
     this.#nextEntryIndex = Math.max(
       this.#nextEntryIndex,
-      appliedIndex - entryRowsMax + 1,
+      appliedIndex - logEntryRowsMax + 1,
       log.firstIndex,
     );
     const rows: EntryRow[] = [];
-    for (let reads = 0; reads < readsPerFlush && this.#nextEntryIndex <= appliedIndex; reads += 1) {
+    for (
+      let readCount = 0;
+      readCount < logReadsPerFlushMax && this.#nextEntryIndex <= appliedIndex;
+      readCount += 1
+    ) {
       const entries = await log.read({
         fromIndex: this.#nextEntryIndex as LogIndex,
         throughIndex: appliedIndex as LogIndex,
-        maxBytes: entriesMaxBytes,
+        maxBytes: logReadMaxBytes,
       });
       rows.push(...entries.map(toEntryRow));
       this.#nextEntryIndex = (entries.at(-1)?.index ?? appliedIndex) + 1;

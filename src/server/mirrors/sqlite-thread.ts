@@ -7,8 +7,8 @@ import { jobStates } from '../../machines/jobs/job.ts';
 import { formatEntry } from './format-entry.ts';
 import {
   type EntryRow,
-  entryRowsMax,
   type JobRow,
+  logEntryRowsMax,
   type SqliteBatch,
   type SqliteCommit,
   type SqliteReply,
@@ -39,11 +39,11 @@ const schema = `
 const path: string = workerData;
 /** How long to wait for a lock held by another process. */
 const busyTimeoutMs = 5000;
-const reply = (problem?: string): void =>
+const sendReply = (problem?: string): void =>
   parentPort?.postMessage({ problem } satisfies SqliteReply);
 
 /** Opens the database. Recreates it if it is corrupt or has a different schema version. */
-function open(): Database.Database {
+function openDatabase(): Database.Database {
   try {
     const database = new Database(path, { timeout: busyTimeoutMs });
     database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF');
@@ -65,7 +65,7 @@ const isCorruptionError = (error: unknown): boolean =>
 
 const formatTime = (ms: number): string => new Date(ms).toISOString();
 
-class Tables {
+class TableWriter {
   readonly #database: Database.Database;
   readonly #statements = new Map<string, Database.Statement>();
   #isInTransaction = false;
@@ -75,22 +75,22 @@ class Tables {
   }
 
   write({ isRebuild, jobs, removed, end }: SqliteBatch): void {
-    if (isRebuild && this.#isInTransaction) this.#run('ROLLBACK');
-    if (isRebuild || !this.#isInTransaction) this.#run('BEGIN IMMEDIATE');
+    if (isRebuild && this.#isInTransaction) this.#execute('ROLLBACK');
+    if (isRebuild || !this.#isInTransaction) this.#execute('BEGIN IMMEDIATE');
     this.#isInTransaction = true;
-    if (isRebuild) for (const table of ['jobs', 'raft_log']) this.#run(`DELETE FROM ${table}`);
+    if (isRebuild) for (const table of ['jobs', 'raft_log']) this.#execute(`DELETE FROM ${table}`);
     for (const job of jobs) this.#putJob(job);
-    for (const number of removed) this.#run('DELETE FROM jobs WHERE number = ?', number);
+    for (const number of removed) this.#execute('DELETE FROM jobs WHERE number = ?', number);
     if (end === undefined) return;
-    this.#end(end);
-    this.#run('COMMIT');
+    this.#writeCommitRows(end);
+    this.#execute('COMMIT');
     this.#isInTransaction = false;
   }
 
-  #end({ meta, entries, queues, areAllQueues }: SqliteCommit): void {
+  #writeCommitRows({ meta, entries, queues, areAllQueues }: SqliteCommit): void {
     const { term, votedFor = null, commitIndex, appliedIndex } = meta;
-    this.#run('DELETE FROM raft_meta');
-    this.#run(
+    this.#execute('DELETE FROM raft_meta');
+    this.#execute(
       'INSERT INTO raft_meta VALUES (?, ?, ?, ?)',
       term,
       votedFor,
@@ -98,12 +98,12 @@ class Tables {
       appliedIndex,
     );
     for (const entry of entries) this.#putEntry(entry);
-    this.#run('DELETE FROM raft_log WHERE "index" <= ?', appliedIndex - entryRowsMax);
-    if (areAllQueues) this.#run('DELETE FROM queues');
+    this.#execute('DELETE FROM raft_log WHERE "index" <= ?', appliedIndex - logEntryRowsMax);
+    if (areAllQueues) this.#execute('DELETE FROM queues');
     const placeholders = ['?', '?', ...jobStates.map(() => '?')].join();
     for (const { name, isPaused, counts } of queues) {
       const stateCounts = jobStates.map(state => counts[state] ?? 0);
-      this.#run(
+      this.#execute(
         `INSERT OR REPLACE INTO queues VALUES (${placeholders})`,
         name,
         isPaused ? 1 : 0,
@@ -113,7 +113,7 @@ class Tables {
   }
 
   #putJob(job: JobRow): void {
-    this.#run(
+    this.#execute(
       'INSERT OR REPLACE INTO jobs VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)',
       ...[job.number, job.id, job.queue, job.type, job.state, job.priority, job.attempt],
       ...[job.worker ?? null, formatTime(job.addedAtMs), formatTime(job.changedAtMs)],
@@ -126,18 +126,18 @@ class Tables {
   #putEntry({ index, term, kind, wallMs, sizeBytes, payload }: EntryRow): void {
     const text = payload === undefined ? null : formatEntry({ kind, payload }).join('\n');
     const row = [index, term, kind, formatTime(wallMs), sizeBytes, text];
-    this.#run('INSERT OR REPLACE INTO raft_log VALUES (?, ?, ?, ?, ?, ?)', ...row);
+    this.#execute('INSERT OR REPLACE INTO raft_log VALUES (?, ?, ?, ?, ?, ?)', ...row);
   }
 
-  #run(sql: string, ...values: readonly (string | number | null)[]): void {
+  #execute(sql: string, ...values: readonly (string | number | null)[]): void {
     const statement = this.#statements.get(sql) ?? this.#database.prepare(sql);
     this.#statements.set(sql, statement);
     statement.run(...values);
   }
 }
 
-const database = open();
-const tables = new Tables(database);
+const database = openDatabase();
+const tableWriter = new TableWriter(database);
 parentPort?.on('message', (batch: SqliteBatch | 'close') => {
   if (batch === 'close') {
     database.close();
@@ -145,10 +145,10 @@ parentPort?.on('message', (batch: SqliteBatch | 'close') => {
     return;
   }
   try {
-    tables.write(batch);
-    reply();
+    tableWriter.write(batch);
+    sendReply();
   } catch (error) {
-    reply((error as Error).message);
+    sendReply((error as Error).message);
   }
 });
-reply();
+sendReply();

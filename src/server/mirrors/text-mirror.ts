@@ -18,7 +18,7 @@ import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, NodeId, Term } from '../../consensus/state/types.ts';
 import type { Command } from '../../machines/runtime/command.ts';
 import { formatCommand } from '../../machines/runtime/command-text.ts';
-import { sameEntryMark } from '../../machines/runtime/parse-command-text.ts';
+import { continuationMarker } from '../../machines/runtime/parse-command-text.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
 import { formatEntry } from './format-entry.ts';
 import { measureLogPrefix } from './text-log-prefix.ts';
@@ -41,7 +41,7 @@ export const snapshotMarker = 'SNAPSHOT';
 const operationMaxLength = 200;
 
 /** The contents of metadata.txt. */
-export type TermRecord = {
+export type MirroredMetadata = {
   readonly term: Term;
   readonly commitIndex: LogIndex;
   readonly vote: NodeId | undefined;
@@ -51,10 +51,14 @@ export type TermRecord = {
  * Returns the name of a server's `logs_node_N` directory. N is the digits in the server's ID, or
  * the full ID if a server listed earlier has the same digits.
  */
-function directoryName(options: { readonly self: string; readonly servers?: readonly string[] }) {
+function mirrorDirectoryName(options: {
+  readonly self: string;
+  readonly servers?: readonly string[];
+}) {
   const { self, servers = [] } = options;
-  const first = servers.find(server => getNodeNumber(server) === getNodeNumber(self)) ?? self;
-  return `logs_node_${first === self ? getNodeNumber(self) : self}`;
+  const firstWithSameNumber =
+    servers.find(server => getNodeNumber(server) === getNodeNumber(self)) ?? self;
+  return `logs_node_${firstWithSameNumber === self ? getNodeNumber(self) : self}`;
 }
 
 /**
@@ -65,17 +69,17 @@ function directoryName(options: { readonly self: string; readonly servers?: read
 export class TextMirror {
   readonly #formatter: DumpFormatter;
   readonly #directory: string;
-  readonly #readMetadata: () => TermRecord;
+  readonly #readMetadata: () => MirroredMetadata;
   readonly #timer: NodeJS.Timeout;
   readonly #onFailure: (error: Error) => void;
   /** Formatting work, deferred to the next flush so that it does not delay responses. */
-  #deferred: (() => void)[] = [];
+  #deferredTasks: (() => void)[] = [];
   #logLines: string[] = [];
   #dumpLines: string[] = [];
   #pendingBytes = 0;
-  #metadata = '';
+  #writtenMetadataText = '';
   /** Position of the last formatted entry. */
-  #last = { index: 0, term: 0 };
+  #lastPosition = { index: 0, term: 0 };
   #hasFailed = false;
 
   constructor(options: {
@@ -84,7 +88,7 @@ export class TextMirror {
     readonly root: string;
     /** All servers that may share `root`, in the order of the configuration file. */
     readonly servers?: readonly string[];
-    readonly readMetadata: () => TermRecord;
+    readonly readMetadata: () => MirroredMetadata;
     /** Number of entries that will not be replayed. Their existing lines are kept. */
     readonly lineCount: number;
     /** True if the data directory is empty, so an existing logs.txt is the only local copy. */
@@ -94,7 +98,7 @@ export class TextMirror {
     readonly onFailure: (error: Error) => void;
   }) {
     this.#formatter = new DumpFormatter(options.self);
-    this.#directory = join(options.root, directoryName(options));
+    this.#directory = join(options.root, mirrorDirectoryName(options));
     this.#readMetadata = options.readMetadata;
     const preservedPath = this.#prepareFiles(options.lineCount, options.isNew);
     if (preservedPath !== undefined) options.onPreserved(preservedPath);
@@ -119,11 +123,11 @@ export class TextMirror {
   applied(entry: Entry, items: readonly AppliedItem[], isLeader: boolean): void {
     this.#defer(() => {
       const { term, index } = entry;
-      this.#last = { index, term };
+      this.#lastPosition = { index, term };
       const results = items.map(({ result }) => result);
       for (const [offset, text] of formatEntry(entry, results).entries()) {
-        const mark = offset === 0 ? '' : `${sameEntryMark} `;
-        this.#logLines.push(`${mark}${noEffectPrefix(items[offset])}${text} ${term}`);
+        const linePrefix = offset === 0 ? '' : `${continuationMarker} `;
+        this.#logLines.push(`${linePrefix}${noEffectPrefix(items[offset])}${text} ${term}`);
         this.#dumpEvent({ type: 'entryApplied', operation: truncateOperation(text), isLeader });
       }
     });
@@ -134,7 +138,7 @@ export class TextMirror {
   /** Records, in a single line, that a snapshot has replaced the entries up to `index`. */
   skippedTo(index: number, term: number): void {
     this.#defer(() => {
-      this.#last = { index, term };
+      this.#lastPosition = { index, term };
       this.#logLines.push(`${snapshotMarker} ${index} ${term}`);
     });
   }
@@ -145,14 +149,14 @@ export class TextMirror {
   }
 
   #defer(task: () => void): void {
-    if (!this.#hasFailed) this.#deferred.push(task);
+    if (!this.#hasFailed) this.#deferredTasks.push(task);
   }
 
   #dumpEvent(event: ClusterEvent): void {
     this.#dumpLines.push(...this.#formatter.format(event));
   }
 
-  #path(name: string): string {
+  #resolvePath(name: string): string {
     return join(this.#directory, name);
   }
 
@@ -162,12 +166,12 @@ export class TextMirror {
       makeDirectories(this.#directory);
       // Existing files may have looser permissions, and they contain client data too.
       for (const name of readdirSync(this.#directory)) {
-        if (name.endsWith('.txt')) chmodSync(this.#path(name), fileMode);
+        if (name.endsWith('.txt')) chmodSync(this.#resolvePath(name), fileMode);
       }
       if (this.#rotateIfFull('logs', logMaxBytes)) {
         this.#startNewLog({ index: lineCount, term: this.#readMetadata().term });
       }
-      const path = this.#path('logs.txt');
+      const path = this.#resolvePath('logs.txt');
       const preservedPath = isNew && fileSize(path) > 0 ? this.#preserveOldLog() : undefined;
       this.#append('logs.txt', []);
       truncateSync(path, measureLogPrefix(path, lineCount, snapshotMarker));
@@ -192,7 +196,7 @@ export class TextMirror {
       this.#writeAll();
     } catch (error) {
       this.#hasFailed = true;
-      this.#deferred = [];
+      this.#deferredTasks = [];
       clearInterval(this.#timer);
       this.#onFailure(error as Error);
     }
@@ -200,20 +204,24 @@ export class TextMirror {
 
   #writeAll(): void {
     this.#pendingBytes = 0;
-    for (const task of this.#deferred) task();
-    this.#deferred = [];
+    for (const task of this.#deferredTasks) task();
+    this.#deferredTasks = [];
     this.#dumpLines.push(...this.#formatter.flush());
     if (this.#logLines.length > 0) this.#append('logs.txt', this.#logLines);
     if (this.#dumpLines.length > 0) this.#append('dump.txt', this.#dumpLines);
     this.#logLines = [];
     this.#dumpLines = [];
     this.#writeMetadata();
-    if (this.#rotateIfFull('logs', logMaxBytes)) this.#startNewLog(this.#last);
+    if (this.#rotateIfFull('logs', logMaxBytes)) this.#startNewLog(this.#lastPosition);
     if (this.#rotateIfFull('dump', dumpMaxBytes)) this.#append('dump.txt', []);
   }
 
   #rotateIfFull(name: 'logs' | 'dump', maxBytes: number): boolean {
-    return rotateIfFull(this.#path(`${name}.txt`), this.#path(`${name}.1.txt`), maxBytes);
+    return rotateIfFull(
+      this.#resolvePath(`${name}.txt`),
+      this.#resolvePath(`${name}.1.txt`),
+      maxBytes,
+    );
   }
 
   /** Starts a new logs.txt after rotation, with a marker for the entries that precede it. */
@@ -223,36 +231,37 @@ export class TextMirror {
 
   /** Renames logs.txt to an unused name, so that no earlier copy is overwritten. */
   #preserveOldLog(): string {
-    let path = this.#path('logs.before.txt');
-    for (let count = 2; existsSync(path); count += 1) path = this.#path(`logs.before.${count}.txt`);
-    renameSync(this.#path('logs.txt'), path);
+    let path = this.#resolvePath('logs.before.txt');
+    for (let count = 2; existsSync(path); count += 1)
+      path = this.#resolvePath(`logs.before.${count}.txt`);
+    renameSync(this.#resolvePath('logs.txt'), path);
     return path;
   }
 
   #append(name: string, lines: readonly string[]): void {
     const text = lines.map(line => `${escapeControls(line)}\n`).join('');
-    appendFileSync(this.#path(name), text, { mode: fileMode });
+    appendFileSync(this.#resolvePath(name), text, { mode: fileMode });
   }
 
   #write(name: string, text: string): void {
-    writeFileSync(this.#path(name), text, { mode: fileMode });
+    writeFileSync(this.#resolvePath(name), text, { mode: fileMode });
   }
 
   #writeMetadata(): void {
     const { term, commitIndex, vote } = this.#readMetadata();
     const votedFor = vote === undefined ? 'None' : getNodeNumber(vote);
     const text = `Current Term: ${term}\nCommit Length: ${commitIndex}\nVotedFor: ${votedFor}\n`;
-    if (text === this.#metadata) return;
-    const isSameLength = Buffer.byteLength(text) === Buffer.byteLength(this.#metadata);
-    this.#metadata = text;
+    if (text === this.#writtenMetadataText) return;
+    const isSameLength = Buffer.byteLength(text) === Buffer.byteLength(this.#writtenMetadataText);
+    this.#writtenMetadataText = text;
     // Overwrite in place if possible. Replacing a file makes the file system flush it, which would
     // block the event loop twenty times a second.
-    if (isSameLength && existsSync(this.#path('metadata.txt'))) {
-      writeFileSync(this.#path('metadata.txt'), text, { flag: 'r+' });
+    if (isSameLength && existsSync(this.#resolvePath('metadata.txt'))) {
+      writeFileSync(this.#resolvePath('metadata.txt'), text, { flag: 'r+' });
       return;
     }
     this.#write('metadata.new', text);
-    renameSync(this.#path('metadata.new'), this.#path('metadata.txt'));
+    renameSync(this.#resolvePath('metadata.new'), this.#resolvePath('metadata.txt'));
   }
 }
 

@@ -8,27 +8,27 @@ import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { AckStream } from './ack-stream.ts';
-import { denyStream, endWith } from './end-stream.ts';
-import type { Streaming } from './handlers.ts';
-import { notLeader, refused } from './rejections.ts';
-import { ownsSession, refuseUnappliedSession } from './write-access.ts';
+import { denyStream, endStreamWith } from './end-stream.ts';
+import type { ServerStreamHandler } from './handlers.ts';
+import { createRefusal, notLeaderRefusal } from './rejections.ts';
+import { refuseUnappliedSession, sessionOwnerRule } from './write-access.ts';
 
 /** Handles AckEntries: streams the results of a session's commands as the leader applies them. */
 export const ackEntries =
-  (context: ServerContext): Streaming<AckRequest, AckEntriesReply> =>
+  (context: ServerContext): ServerStreamHandler<AckRequest, AckEntriesReply> =>
   call => {
     const { requests, host, callers, access } = context;
     const { sessionId, door: endpoint } = call.request;
     const refusal = checkSession(context, sessionId) ?? refuseUnappliedSession(context, sessionId);
     if (refusal !== undefined) {
-      endWith(call, { ended: refusal });
+      endStreamWith(call, { ended: refusal });
       return;
     }
     const subscriber = new RpcCaller(call);
-    const rule = ownsSession(context, sessionId);
+    const rule = sessionOwnerRule(context, sessionId);
     const denial = access.isEnabled ? access.check(subscriber, rule) : undefined;
     if (denial !== undefined) return denyStream(call, denial);
-    const acks = new AckStream(call, {
+    const ackStream = new AckStream(call, {
       intervalMs: host.view().timings.heartbeatIntervalMs,
       isBusy: () => host.view().isCommitting,
     });
@@ -36,10 +36,10 @@ export const ackEntries =
       acknowledged: ({ sequence, position, result }) => {
         // Check for every result that the subscriber owns the session. A session opened anonymously
         // passes to the first authenticated client that writes to it.
-        if (!isOwner(context, subscriber, sessionId)) return;
-        acks.push({ sequence, position, result: encodeOrEmpty(context, result) });
+        if (!isSessionOwner(context, subscriber, sessionId)) return;
+        ackStream.push({ sequence, position, result: encodeResultOrEmpty(context, result) });
       },
-      ended: leader => acks.end(notLeader(leader ?? host.view().leader)),
+      ended: leader => ackStream.end(notLeaderRefusal(leader ?? host.view().leader)),
     });
     // If access is revoked, end the stream only after pending results are sent. One of them may be
     // the result of the revocation itself.
@@ -59,7 +59,7 @@ export const ackEntries =
     if (kind !== 'gateway' || endpoint) callers.add(caller);
     const stop = (): void => {
       callers.delete(caller);
-      acks.stop();
+      ackStream.stop();
       stopMonitoring();
       unsubscribe();
     };
@@ -68,7 +68,7 @@ export const ackEntries =
     call.on('close', stop);
   };
 
-const isOwner = ({ access, applyLoop }: ServerContext, caller: RpcCaller, session: number) =>
+const isSessionOwner = ({ access, applyLoop }: ServerContext, caller: RpcCaller, session: number) =>
   !access.isEnabled ||
   authorizeSession(applyLoop.state, access.identify(caller), session) === undefined;
 
@@ -76,7 +76,7 @@ const isOwner = ({ access, applyLoop }: ServerContext, caller: RpcCaller, sessio
  * Encodes a result, or returns an empty buffer on failure, because throwing would stop the apply
  * loop. The client reports an empty result as an unknown outcome.
  */
-function encodeOrEmpty(context: ServerContext, result: Result): Buffer {
+function encodeResultOrEmpty(context: ServerContext, result: Result): Buffer {
   try {
     return encodeResult(result);
   } catch (error) {
@@ -87,10 +87,10 @@ function encodeOrEmpty(context: ServerContext, result: Result): Buffer {
 
 function checkSession({ host }: ServerContext, sessionId: number): Refused | undefined {
   if (!Number.isSafeInteger(sessionId)) {
-    return refused('REFUSAL_INVALID', 'the session ID must be a safe integer');
+    return createRefusal('REFUSAL_INVALID', 'the session ID must be a safe integer');
   }
   const { role, leader } = host.view();
-  return role === 'leader' ? undefined : notLeader(leader);
+  return role === 'leader' ? undefined : notLeaderRefusal(leader);
 }
 
 /** Validates the endpoint that a gateway advertises, because other clients are directed to it. */

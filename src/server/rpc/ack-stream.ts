@@ -4,7 +4,7 @@ import type { AckEntriesReply } from '../../transport/generated/gossipraft/AckEn
 import type { AckEntriesRequest__Output as AckRequest } from '../../transport/generated/gossipraft/AckEntriesRequest.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
-import { endWith } from './end-stream.ts';
+import { endStreamWith } from './end-stream.ts';
 
 type AckMessage = {
   readonly sequence: number;
@@ -24,9 +24,9 @@ const ackOverheadBytes = 64;
 export class AckStream {
   readonly #call: ServerWritableStream<AckRequest, AckEntriesReply>;
   readonly #writer: CountedWriter<AckEntriesReply>;
-  readonly #timer: NodeJS.Timeout;
-  #acks: AckMessage[] = [];
-  #hasWritten = false;
+  readonly #keepAliveTimer: NodeJS.Timeout;
+  #pendingAcks: AckMessage[] = [];
+  #hasWrittenRecently = false;
 
   constructor(
     call: ServerWritableStream<AckRequest, AckEntriesReply>,
@@ -34,38 +34,38 @@ export class AckStream {
   ) {
     this.#call = call;
     this.#writer = new CountedWriter(call);
-    this.#timer = setInterval(() => {
-      if (!this.#hasWritten && options.isBusy()) this.#write([]);
-      this.#hasWritten = false;
+    this.#keepAliveTimer = setInterval(() => {
+      if (!this.#hasWrittenRecently && options.isBusy()) this.#write([]);
+      this.#hasWrittenRecently = false;
     }, options.intervalMs);
     // The initial empty message confirms the subscription: no later acknowledgement is missed.
     this.#write([]);
   }
 
   push(ack: AckMessage): void {
-    this.#acks.push(ack);
-    if (this.#acks.length === 1) queueMicrotask(() => this.#flush());
+    this.#pendingAcks.push(ack);
+    if (this.#pendingAcks.length === 1) queueMicrotask(() => this.#flush());
   }
 
   /** Ends the stream with the given reason. */
-  end(ended: Refused): void {
+  end(refusal: Refused): void {
     this.stop();
-    endWith(this.#call, { ended });
+    endStreamWith(this.#call, { ended: refusal });
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    clearInterval(this.#keepAliveTimer);
   }
 
   #flush(): void {
-    const acks = this.#acks;
-    this.#acks = [];
+    const acks = this.#pendingAcks;
+    this.#pendingAcks = [];
     this.#write(acks);
   }
 
   #write(acks: AckMessage[]): void {
     if (!this.#writer.isOpen) return;
-    this.#hasWritten = true;
+    this.#hasWrittenRecently = true;
     // Disconnect a client that does not read, to bound memory. It gets its results by retrying.
     if (this.#writer.waitingBytes > backlogMaxBytes) this.#call.end();
     else this.#writer.write({ acks }, estimateBytes(acks));

@@ -5,18 +5,18 @@ import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { refusedByCore } from './rejections.ts';
+import { coreRejectionToRefusal } from './rejections.ts';
 
 /**
  * Retries of a request within this time share one audit record, so that they cannot push older
  * records out of the audit trail.
  */
-const repeatMs = 60_000;
+const dedupWindowMs = 60_000;
 
 /** Writes the requests of one admin RPC, and who made them, to the audit trail. */
 export class RequestAuditor {
   readonly #context: ServerContext;
-  #last: { readonly key: string; readonly atMs: number } | undefined;
+  #lastRecord: { readonly key: string; readonly atMs: number } | undefined;
 
   constructor(context: ServerContext) {
     this.#context = context;
@@ -34,16 +34,16 @@ export class RequestAuditor {
     }
     const author = describePrincipal(applyLoop.state.states, access.identify(caller));
     const action = truncateUtf8(`REQUEST ${request}`, authLimits.actionBytes);
-    const key = `${host.view().term} ${author} ${action}`;
-    if (this.#last?.key === key && host.now() - this.#last.atMs < repeatMs) {
+    const dedupKey = `${host.view().term} ${author} ${action}`;
+    if (this.#lastRecord?.key === dedupKey && host.now() - this.#lastRecord.atMs < dedupWindowMs) {
       done();
       return;
     }
     const operations = [{ op: 'auth.record', author, action } as const];
     const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
     requests.propose([command], result => {
-      if (result.type !== 'appended') return done(refusedByCore(result));
-      this.#last = { key, atMs: host.now() };
+      if (result.type !== 'appended') return done(coreRejectionToRefusal(result));
+      this.#lastRecord = { key: dedupKey, atMs: host.now() };
       done();
     });
   }

@@ -7,22 +7,22 @@ import {
   readBatches,
   UnreadableJournalError,
 } from '../../host/core/journal-reader.ts';
-import { notApplied } from '../../host/core/rejection.ts';
+import { notAppliedRejection } from '../../host/core/rejection.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
 import { captureBackup, countKeysInRecord } from '../../machines/runtime/snapshot-records.ts';
 import type { BackupRange__Output as BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply } from '../../transport/generated/gossipraft/BackupReply.ts';
 import type { BackupRequest__Output as BackupRequest } from '../../transport/generated/gossipraft/BackupRequest.ts';
-import { write } from '../../transport/grpc/backpressure.ts';
+import { writeWithBackpressure } from '../../transport/grpc/backpressure.ts';
 import { writeBackupChunk } from '../../transport/wire/backup.ts';
 import { getMalformedReason, requireCount } from '../../transport/wire/validate.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { RequestAuditor } from './audit.ts';
-import { denyStream, endWith } from './end-stream.ts';
-import { admin } from './permissions.ts';
-import { notLeader, refused, refusedByHost } from './rejections.ts';
+import { denyStream, endStreamWith } from './end-stream.ts';
+import { adminRule } from './permissions.ts';
+import { createRefusal, hostRejectionToRefusal, notLeaderRefusal } from './rejections.ts';
 
 type Call = ServerWritableStream<BackupRequest, BackupReply>;
 
@@ -31,12 +31,12 @@ type Call = ServerWritableStream<BackupRequest, BackupReply>;
  * journal. With a range, any server streams those journal entries, so that the client can fill a
  * gap that the leader could not read.
  */
-export const backup =
+export const createBackupHandler =
   (context: ServerContext, auditor = new RequestAuditor(context)) =>
   (call: Call) => {
     const { requests, applyLoop, host, access } = context;
     const caller = new RpcCaller(call);
-    const stopMonitoring = access.monitor(caller, admin, refusal => denyStream(call, refusal));
+    const stopMonitoring = access.monitor(caller, adminRule, refusal => denyStream(call, refusal));
     for (const event of ['cancelled', 'close']) call.on(event, stopMonitoring);
     const serve = (send: () => Promise<void>): void => {
       send().then(
@@ -50,23 +50,25 @@ export const backup =
     const serveWhenApplied = (index: number, send: () => Promise<void>): void =>
       requests.whenApplied(index, applyLoop.state.appliedIndex, isApplied => {
         const refusal = rejectIfUpgrading(context);
-        if (refusal !== undefined) endWith(call, { refused: refusedByHost(refusal) });
+        if (refusal !== undefined)
+          endStreamWith(call, { refused: hostRejectionToRefusal(refusal) });
         else if (isApplied) serve(send);
-        else endWith(call, { refused: refusedByHost(notApplied(index)) });
+        else endStreamWith(call, { refused: hostRejectionToRefusal(notAppliedRejection(index)) });
       });
     const { range } = call.request;
     if (range !== null) {
       const problem = validateRange(range);
-      if (problem !== undefined) endWith(call, { refused: refused('REFUSAL_INVALID', problem) });
+      if (problem !== undefined)
+        endStreamWith(call, { refused: createRefusal('REFUSAL_INVALID', problem) });
       else serveWhenApplied(range.appliedIndex, () => sendJournal(context, call, range));
       return;
     }
     auditor.record(caller, 'BACKUP', refusal => {
-      if (refusal !== undefined) return endWith(call, { refused: refusal });
+      if (refusal !== undefined) return endStreamWith(call, { refused: refusal });
       requests.confirmLeadership(result => {
         if (result.type === 'readable')
           serveWhenApplied(result.index, () => sendFullBackup(context, call));
-        else endWith(call, { refused: notLeader(host.view().leader) });
+        else endStreamWith(call, { refused: notLeaderRefusal(host.view().leader) });
       });
     });
   };
@@ -90,15 +92,15 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
   const position = host.view().positionAt(state.appliedIndex as LogIndex);
   const { lastSeq } = getJournal(state);
   const firstSeq = firstRetainedSeq({ archive });
-  const keys = (state.states[keysSlot.name] as KeysState).keys.size;
+  const keyCount = (state.states[keysSlot.name] as KeysState).keys.size;
   const records = captureBackup(state);
-  const release = archive.hold(firstSeq);
+  const releaseArchiveHold = archive.hold(firstSeq);
   try {
     const { clusterId } = context.cluster();
-    await write(call, {
-      header: { position, keys, firstSeq, lastSeq, ...(clusterId && { clusterId }) },
+    await writeWithBackpressure(call, {
+      header: { position, keys: keyCount, firstSeq, lastSeq, ...(clusterId && { clusterId }) },
     });
-    const sender = new PartSender(call);
+    const sender = new BackupItemSender(call);
     for (const record of records) {
       // Encoding a large record takes a while. Yield to flush earlier writes and handle peer
       // messages.
@@ -108,7 +110,7 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
     await sender.end();
     await sendJournal(context, call, { fromSeq: firstSeq, throughSeq: lastSeq });
   } finally {
-    release();
+    releaseArchiveHold();
   }
 }
 
@@ -118,7 +120,7 @@ async function sendJournal(
   { fromSeq, throughSeq }: Pick<BackupRange, 'fromSeq' | 'throughSeq'>,
 ): Promise<void> {
   const sources = { state: applyLoop.state, log, archive, timers };
-  const sender = new PartSender(call);
+  const sender = new BackupItemSender(call);
   try {
     for await (const batch of readBatches(sources, fromSeq, throughSeq)) {
       await sender.send({ type: 'batch', batch });
@@ -132,24 +134,26 @@ async function sendJournal(
 }
 
 /** Sends backup parts in chunks, followed by their totals for verification. */
-class PartSender {
+class BackupItemSender {
   readonly #call: Call;
-  readonly #count = new BackupCounter();
+  readonly #counter = new BackupCounter();
   #itemCount = 0;
 
   constructor(call: Call) {
     this.#call = call;
   }
 
-  async send(part: BackupItem): Promise<void> {
-    this.#count.add(part);
-    for (const chunk of splitIntoChunks(part, this.#itemCount)) {
-      await write(this.#call, { piece: writeBackupChunk(chunk) });
+  async send(item: BackupItem): Promise<void> {
+    this.#counter.add(item);
+    for (const chunk of splitIntoChunks(item, this.#itemCount)) {
+      await writeWithBackpressure(this.#call, { piece: writeBackupChunk(chunk) });
     }
     this.#itemCount += 1;
   }
 
-  async end(gap = ''): Promise<void> {
-    await write(this.#call, { end: { totals: this.#count.totals, gap } });
+  async end(gapReason = ''): Promise<void> {
+    await writeWithBackpressure(this.#call, {
+      end: { totals: this.#counter.totals, gap: gapReason },
+    });
   }
 }

@@ -12,15 +12,15 @@ import { getMalformedReason } from '../../transport/wire/validate.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { MemberDrainer } from '../services/drain.ts';
 import { RequestAuditor } from './audit.ts';
-import type { Unary } from './handlers.ts';
-import { refused, refusedByCore } from './rejections.ts';
+import type { UnaryHandler } from './handlers.ts';
+import { coreRejectionToRefusal, createRefusal } from './rejections.ts';
 
-const changesMax = 64;
+const changesPerRequestMax = 64;
 
 /** Handles ChangeMembers: validates a membership change and proposes it on the leader. */
 export function changeMembers(
   context: ServerContext,
-): Unary<ChangeMembersRequest, ChangeMembersReply> {
+): UnaryHandler<ChangeMembersRequest, ChangeMembersReply> {
   const { requests, host } = context;
   const drainer = new MemberDrainer(context);
   const auditor = new RequestAuditor(context);
@@ -29,14 +29,14 @@ export function changeMembers(
     try {
       changes = request.changes.map(readMemberChange);
     } catch (error) {
-      reply({ refused: refused('REFUSAL_INVALID', getMalformedReason(error)) });
+      reply({ refused: createRefusal('REFUSAL_INVALID', getMalformedReason(error)) });
       return;
     }
-    if (changes.length > changesMax) {
+    if (changes.length > changesPerRequestMax) {
       reply({
-        refused: refused(
+        refused: createRefusal(
           'REFUSAL_INVALID',
-          `expected at most ${changesMax} membership changes, got ${changes.length}`,
+          `expected at most ${changesPerRequestMax} membership changes, got ${changes.length}`,
         ),
       });
       return;
@@ -45,7 +45,7 @@ export function changeMembers(
       changes.filter(change => change.type === type).map(({ id }) => id);
     const moveError = await checkLeaderMove(host.view(), changes);
     if (moveError !== undefined) {
-      reply({ refused: refused('REFUSAL_UNSAFE', moveError) });
+      reply({ refused: createRefusal('REFUSAL_UNSAFE', moveError) });
       return;
     }
     const action = `MEMBERS ${changes.map(formatChange).join(', ')}`;
@@ -56,13 +56,13 @@ export function changeMembers(
     const isLeader = host.view().role === 'leader';
     const problem = isLeader ? drainer.drain(idsWithType('remove')) : undefined;
     if (problem !== undefined) {
-      reply({ refused: refused('REFUSAL_EMPTYING', problem) });
+      reply({ refused: createRefusal('REFUSAL_EMPTYING', problem) });
       return;
     }
     if (isLeader) drainer.undrain(idsWithType('put'));
     requests.changeMembers(changes, result => {
       if (result.type === 'membersAccepted') reply({ isAccepted: true });
-      else reply({ refused: refusedByCore(result) });
+      else reply({ refused: coreRejectionToRefusal(result) });
     });
   };
 }

@@ -6,9 +6,9 @@ import type { AccessControl, AccessRule } from '../access/access-control.ts';
 import type { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
-type Listener = ClaimListener & { denied(id: string, refusal: Refused): void };
+type AuthorizedClaimListener = ClaimListener & { denied(id: string, refusal: Refused): void };
 
-type OpenClaim = {
+type PendingClaim = {
   readonly caller: RpcCaller;
   readonly rule: AccessRule;
   isSettling: boolean;
@@ -22,12 +22,12 @@ type OpenClaim = {
 /** A dispatcher connection that authorizes each claim request for as long as it waits. */
 export class AuthorizedClaims {
   readonly #access: AccessControl;
-  readonly #listener: Listener;
+  readonly #listener: AuthorizedClaimListener;
   readonly #connection: CancellableConnection;
-  readonly #claims = new Map<string, OpenClaim>();
+  readonly #pendingClaims = new Map<string, PendingClaim>();
   #isClosed = false;
 
-  constructor({ access, dispatcher }: ServerContext, listener: Listener) {
+  constructor({ access, dispatcher }: ServerContext, listener: AuthorizedClaimListener) {
     this.#access = access;
     this.#listener = listener;
     this.#connection = dispatcher.open({
@@ -50,18 +50,18 @@ export class AuthorizedClaims {
     if (this.#isClosed) return;
     const { id } = request;
     const rule: AccessRule = {
-      authorize: (at, principal) => authorizeClaim(at, principal, request),
+      authorize: (authContext, principal) => authorizeClaim(authContext, principal, request),
     };
-    const claim: OpenClaim = { caller, rule, isSettling: false, stopMonitoring: undefined };
+    const claim: PendingClaim = { caller, rule, isSettling: false, stopMonitoring: undefined };
     const deny = (refusal: Refused): void => {
       this.#remove(id);
       this.#connection.cancel(id);
       this.#listener.denied(id, refusal);
     };
     this.#remove(id);
-    this.#claims.set(id, claim);
+    this.#pendingClaims.set(id, claim);
     this.#access.admit(caller, rule, refusal => {
-      if (this.#claims.get(id) !== claim) return;
+      if (this.#pendingClaims.get(id) !== claim) return;
       if (refusal !== undefined) return deny(refusal);
       this.#access.countIfAnonymous(caller);
       claim.stopMonitoring = this.#access.monitor(caller, rule, deny);
@@ -75,7 +75,7 @@ export class AuthorizedClaims {
    * may do so.
    */
   stopWaiting(id: string): void {
-    const claim = this.#claims.get(id);
+    const claim = this.#pendingClaims.get(id);
     if (claim !== undefined) claim.isSettling = true;
     if (claim?.stopMonitoring || !this.#access.isEnabled) this.#connection.stopWaiting(id);
   }
@@ -83,13 +83,13 @@ export class AuthorizedClaims {
   close(): void {
     this.#isClosed = true;
     this.#connection.close();
-    for (const id of this.#claims.keys()) this.#remove(id);
+    for (const id of this.#pendingClaims.keys()) this.#remove(id);
   }
 
-  #remove(id: string): OpenClaim | undefined {
-    const claim = this.#claims.get(id);
+  #remove(id: string): PendingClaim | undefined {
+    const claim = this.#pendingClaims.get(id);
     claim?.stopMonitoring?.();
-    this.#claims.delete(id);
+    this.#pendingClaims.delete(id);
     return claim;
   }
 }

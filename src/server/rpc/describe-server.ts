@@ -8,7 +8,7 @@ import type { DescribeServerRequest__Output as DescribeServerRequest } from '../
 import type { Description } from '../../transport/generated/gossipraft/Description.ts';
 import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import type { Unary } from './handlers.ts';
+import type { UnaryHandler } from './handlers.ts';
 import { describeQueues } from './queue-activity.ts';
 
 const reportedCallersMax = 1000;
@@ -18,14 +18,14 @@ const leaderWaitMaxMs = 2000;
 /** Handles DescribeServer: returns this server's status and the gossip it has about its peers. */
 export const describeServer = (
   context: ServerContext,
-): Unary<DescribeServerRequest, DescribeServerReply> => {
-  const barrier = new ReadBarrier(context);
+): UnaryHandler<DescribeServerRequest, DescribeServerReply> => {
+  const readBarrier = new ReadBarrier(context);
   return ({ wantsQueues, isBrief, leadsWithinMs }, reply) => {
     if (isBrief) {
       whenLeading(context, leadsWithinMs, () => reply({ description: describeBriefly(context) }));
       return;
     }
-    const description = describe(context, barrier.leaseRemainingMs());
+    const description = describeFully(context, readBarrier.leaseRemainingMs());
     const queues = wantsQueues ? describeQueues(context) : {};
     reply({ description: { ...description, ...queues } });
   };
@@ -34,20 +34,20 @@ export const describeServer = (
 /** Calls `run` once: when this server is the leader, or when the wait times out. */
 function whenLeading(
   { requests, host, timers }: ServerContext,
-  withinMs: number,
+  timeoutMs: number,
   run: () => void,
 ): void {
-  if (withinMs === 0 || host.view().role === 'leader') {
+  if (timeoutMs === 0 || host.view().role === 'leader') {
     run();
     return;
   }
-  const end = (): void => {
+  const finishWaiting = (): void => {
     cancelTimer();
     unsubscribe();
     run();
   };
-  const cancelTimer = timers.after(Math.min(withinMs, leaderWaitMaxMs), end);
-  const unsubscribe = requests.onElected(end);
+  const cancelTimer = timers.after(Math.min(timeoutMs, leaderWaitMaxMs), finishWaiting);
+  const unsubscribe = requests.onElected(finishWaiting);
 }
 
 function describeBriefly({ host, nodeId }: ServerContext): Description {
@@ -59,7 +59,7 @@ function describeBriefly({ host, nodeId }: ServerContext): Description {
   };
 }
 
-function describe(context: ServerContext, leaseRemainingMs: number): Description {
+function describeFully(context: ServerContext, leaseRemainingMs: number): Description {
   const { host, transport, startedAtWallMs, counters, foreignPeers } = context;
   const { openChanges, isRecovering, damagedFiles, isDiskFull } = context;
   const { leader, facts } = host.view().describe(host.now());

@@ -7,9 +7,12 @@ import { writeAccessStatus } from '../../transport/wire/access.ts';
  * Ends a stream with a final message. `call.end(message)` would treat the message as metadata and
  * send nothing, not even the end of the stream, so the client would wait until its deadline.
  */
-export function endWith<Reply>(call: ServerWritableStream<unknown, Reply>, last: Reply): void {
+export function endStreamWith<Reply>(
+  call: ServerWritableStream<unknown, Reply>,
+  finalReply: Reply,
+): void {
   if (call.writableEnded) return;
-  call.write(last);
+  call.write(finalReply);
   call.end();
 }
 

@@ -8,7 +8,7 @@ import type {
 import { status } from '@grpc/grpc-js';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
-import { endWith } from './end-stream.ts';
+import { endStreamWith } from './end-stream.ts';
 
 /** The fields with which every request identifies its target cluster. */
 export type ClusterRequest = {
@@ -23,20 +23,22 @@ export type RefusedReply = { readonly refused: Refused };
  * A unary handler. It calls `reply` once, synchronously or later; a rejected promise fails the
  * call. `remainingMs` is the time until the client's deadline.
  */
-export type Unary<Request, Reply> = (
+export type UnaryHandler<Request, Reply> = (
   request: Request,
   reply: (reply: Reply) => void,
   remainingMs: number,
   caller: RpcCaller,
 ) => Promise<void> | void;
-export type Streaming<Request, Reply> = (call: ServerWritableStream<Request, Reply>) => void;
+export type ServerStreamHandler<Request, Reply> = (
+  call: ServerWritableStream<Request, Reply>,
+) => void;
 /** Handles or rejects the individual messages of a bidirectional stream. */
 export type StreamHandler<Request> = {
   handle(request: Request): void;
   reject(request: Request, refused: Refused): void;
 };
 
-export type Guard = {
+export type RequestGuard = {
   /** Returns the reason to reject a request, or undefined to accept it. */
   check(request: ClusterRequest): Refused | undefined;
   /** Logs an error that a handler threw. */
@@ -48,15 +50,15 @@ export type Guard = {
  * because the request may have had an effect. An error in the consensus core still stops the
  * server: `Host` throws it again from a timer.
  */
-function failCall(guard: Guard, error: unknown): { code: status; details: string } {
+function failCall(guard: RequestGuard, error: unknown): { code: status; details: string } {
   guard.onError(error);
   return { code: status.INTERNAL, details: String(error) };
 }
 
-export const unary =
+export const wrapUnary =
   <Request extends ClusterRequest, Reply>(
-    guard: Guard,
-    handle: Unary<Request, Reply>,
+    guard: RequestGuard,
+    handle: UnaryHandler<Request, Reply>,
   ): handleUnaryCall<Request, Reply | RefusedReply> =>
   (call, callback) => {
     const { request } = call;
@@ -72,16 +74,16 @@ export const unary =
   };
 
 /** Wraps a server-streaming handler. `toFinalReply` turns a rejection into the last message. */
-export const streaming =
+export const wrapServerStream =
   <Request extends ClusterRequest, Reply>(
-    guard: Guard,
-    handle: Streaming<Request, Reply>,
+    guard: RequestGuard,
+    handle: ServerStreamHandler<Request, Reply>,
     toFinalReply: (refused: Refused) => Reply,
   ): handleServerStreamingCall<Request, Reply> =>
   call => {
     const refused = guard.check(call.request);
     try {
-      if (refused !== undefined) endWith(call, toFinalReply(refused));
+      if (refused !== undefined) endStreamWith(call, toFinalReply(refused));
       else handle(call);
     } catch (error) {
       call.emit('error', failCall(guard, error));
@@ -89,13 +91,13 @@ export const streaming =
   };
 
 /** Wraps a bidirectional handler. The server ends its side when the client ends its own. */
-export const bidiStreaming =
+export const wrapBidiStream =
   <Request extends ClusterRequest, Reply>(
-    guard: Guard,
-    open: (call: ServerDuplexStream<Request, Reply>) => StreamHandler<Request>,
+    guard: RequestGuard,
+    createHandler: (call: ServerDuplexStream<Request, Reply>) => StreamHandler<Request>,
   ): handleBidiStreamingCall<Request, Reply> =>
   call => {
-    const handler = open(call);
+    const handler = createHandler(call);
     call.on('end', () => call.end());
     call.on('data', (request: Request) => {
       const refused = guard.check(request);

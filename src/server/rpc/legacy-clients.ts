@@ -4,16 +4,16 @@ import type { ClusterReference } from '../../consensus/state/cluster-identity.ts
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
-import { endWith } from './end-stream.ts';
-import type { ClusterRequest, Streaming } from './handlers.ts';
-import { refused } from './rejections.ts';
+import { endStreamWith } from './end-stream.ts';
+import type { ClusterRequest, ServerStreamHandler } from './handlers.ts';
+import { createRefusal } from './rejections.ts';
 
 /** Minimum interval between warnings about 0.1 clients, which retry many times per second. */
 const warningIntervalMs = 60_000;
 
 /** Release 0.1 sent the cluster's name in `cluster_id` and had no `cluster_name`. */
-export const isLegacyRequest = (own: ClusterReference, request: ClusterRequest): boolean =>
-  request.clusterName === '' && request.clusterId === own.clusterName;
+export const isLegacyRequest = (ownCluster: ClusterReference, request: ClusterRequest): boolean =>
+  request.clusterName === '' && request.clusterId === ownCluster.clusterName;
 
 /**
  * Returns a function that rejects a 0.1 client. It also logs a warning, because the status
@@ -31,7 +31,7 @@ export function createLegacyRejecter(warn: (message: string) => void): () => Ref
     }
     // Use WRONG_CLUSTER, because it is the only refusal whose message a 0.1 client displays for
     // reads, writes and watches alike.
-    return refused('REFUSAL_WRONG_CLUSTER', detail);
+    return createRefusal('REFUSAL_WRONG_CLUSTER', detail);
   };
 }
 
@@ -52,9 +52,9 @@ export function removedRpcService(reject: () => Refused): GrpcService {
       },
     ]),
   ) as ServiceDefinition;
-  const handle: Streaming<unknown, object> = call => {
+  const handle: ServerStreamHandler<unknown, object> = call => {
     const rejection = reject();
-    endWith(call, { refused: rejection, ended: rejection });
+    endStreamWith(call, { refused: rejection, ended: rejection });
   };
   const implementation = Object.fromEntries(Object.keys(methods).map(name => [name, handle]));
   return { definition, implementation };

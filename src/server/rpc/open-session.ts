@@ -2,46 +2,46 @@ import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { OpenSessionReply } from '../../transport/generated/gossipraft/OpenSessionReply.ts';
 import type { OpenSessionRequest__Output as OpenSessionRequest } from '../../transport/generated/gossipraft/OpenSessionRequest.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import type { Unary } from './handlers.ts';
+import type { UnaryHandler } from './handlers.ts';
 import {
-  notLeader,
-  refused,
-  refusedByCore,
-  refusedByDisk,
-  refusedByUpgrade,
+  coreRejectionToRefusal,
+  createRefusal,
+  notLeaderRefusal,
+  refuseIfDiskFull,
+  refuseIfUpgrading,
 } from './rejections.ts';
 
 const nonceMaxLength = 64;
 
 /** Handles OpenSession: proposes an entry whose log index becomes the session ID. */
 export const openSession =
-  (context: ServerContext): Unary<OpenSessionRequest, OpenSessionReply> =>
+  (context: ServerContext): UnaryHandler<OpenSessionRequest, OpenSessionReply> =>
   ({ nonce }, reply, _remainingMs, caller) => {
     if (nonce.length > nonceMaxLength) {
       reply({
-        refused: refused(
+        refused: createRefusal(
           'REFUSAL_INVALID',
           `the nonce is too long: ${nonce.length} characters, the limit is ${nonceMaxLength}`,
         ),
       });
       return;
     }
-    const refusal = refusedByDisk(context) ?? refusedByUpgrade(context);
+    const refusal = refuseIfDiskFull(context) ?? refuseIfUpgrading(context);
     if (refusal !== undefined) {
       reply({ refused: refusal });
       return;
     }
     const { requests, host, access } = context;
     const command = encodeCommand({ type: 'openSession', nonce });
-    requests.propose([access.attribute(command, access.identify(caller), [])], answer => {
-      if (answer.type !== 'appended') {
-        reply({ refused: refusedByCore(answer) });
+    requests.propose([access.attribute(command, access.identify(caller), [])], result => {
+      if (result.type !== 'appended') {
+        reply({ refused: coreRejectionToRefusal(result) });
         return;
       }
-      const { position } = answer;
+      const { position } = result;
       requests.appliedAt(position, isApplied => {
         if (isApplied) reply({ sessionId: position.index });
-        else reply({ refused: notLeader(host.view().leader) });
+        else reply({ refused: notLeaderRefusal(host.view().leader) });
       });
     });
   };

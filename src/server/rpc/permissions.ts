@@ -2,7 +2,7 @@ import { needs } from '../../machines/contract/permission.ts';
 import { authorize } from '../../machines/runtime/authorize.ts';
 import type { ClientToServerDefinition } from '../../transport/generated/gossipraft/ClientToServer.ts';
 import type { PermissionName } from '../../transport/wire/access.ts';
-import { type AccessRule, requires } from '../access/access-control.ts';
+import { type AccessRule, toAccessRule } from '../access/access-control.ts';
 
 /**
  * Returns the access rule that a caller must satisfy to start an RPC. For a bidirectional stream,
@@ -11,26 +11,26 @@ import { type AccessRule, requires } from '../access/access-control.ts';
 export type RpcPermission = (request: never) => AccessRule;
 export type RpcPermissions = Readonly<Record<string, RpcPermission>>;
 
-const authenticated = requires(needs.authenticated());
-const adminOrServer = requires(needs.adminOrServer());
-export const admin = requires(needs.admin());
+const authenticatedRule = toAccessRule(needs.authenticated());
+const adminOrServerRule = toAccessRule(needs.adminOrServer());
+export const adminRule = toAccessRule(needs.admin());
 
 /**
  * Allows callers with the monitor permission, and also gateways, which read the server status to
  * report their own readiness.
  */
-const monitorOrGateway: AccessRule = {
-  authorize: (at, principal) =>
-    principal?.kind === 'gateway' ? undefined : authorize(at, principal, needs.monitor()),
+const monitorOrGatewayRule: AccessRule = {
+  authorize: (authContext, principal) =>
+    principal?.kind === 'gateway' ? undefined : authorize(authContext, principal, needs.monitor()),
 };
 
-export const namedRules = new Map<string, AccessRule>(
+export const rulesByPermissionName = new Map<string, AccessRule>(
   Object.entries({
-    authenticated,
-    admin,
-    monitor: requires(needs.monitor()),
-    'services.read': { ...requires(needs.readServices()), servesData: true },
-    'services.deploy': { ...requires(needs.deployServices()), servesData: true },
+    authenticated: authenticatedRule,
+    admin: adminRule,
+    monitor: toAccessRule(needs.monitor()),
+    'services.read': { ...toAccessRule(needs.readServices()), servesData: true },
+    'services.deploy': { ...toAccessRule(needs.deployServices()), servesData: true },
   } satisfies Record<PermissionName, AccessRule>),
 );
 
@@ -38,31 +38,31 @@ export const namedRules = new Map<string, AccessRule>(
  * Requires only authentication to start the RPC. The handler then authorizes each transaction,
  * query, watch filter, claim or session.
  */
-const perItem: RpcPermission = () => authenticated;
+const authorizePerItem: RpcPermission = () => authenticatedRule;
 
 type DeclaredKeys<Type> = keyof {
   [Key in keyof Type as string extends Key ? never : number extends Key ? never : Key]: true;
 };
 
 const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermission> = {
-  OpenSession: () => authenticated,
-  PutEntries: perItem,
-  AckEntries: perItem,
+  OpenSession: () => authenticatedRule,
+  PutEntries: authorizePerItem,
+  AckEntries: authorizePerItem,
   // The invitation query is public, because a joining server has no token or certificate yet. The
   // query itself proves possession of the invitation.
   Query: ({ name }: { name: string }) =>
-    name === 'auth.invitation' ? requires(needs.public()) : authenticated,
-  Queries: perItem,
-  Watch: perItem,
-  Work: perItem,
-  TransferLeadership: () => adminOrServer,
-  ChangeMembers: () => adminOrServer,
-  Backup: () => admin,
+    name === 'auth.invitation' ? toAccessRule(needs.public()) : authenticatedRule,
+  Queries: authorizePerItem,
+  Watch: authorizePerItem,
+  Work: authorizePerItem,
+  TransferLeadership: () => adminOrServerRule,
+  ChangeMembers: () => adminOrServerRule,
+  Backup: () => adminRule,
   // Any authenticated client may request the brief status, which it needs to find the leader.
   DescribeServer: ({ isBrief }: { isBrief: boolean }) =>
-    isBrief ? authenticated : monitorOrGateway,
+    isBrief ? authenticatedRule : monitorOrGatewayRule,
   Authorize: ({ permission }: { permission: string }) =>
-    namedRules.get(permission) ?? authenticated,
+    rulesByPermissionName.get(permission) ?? authenticatedRule,
 };
 
 /**
@@ -71,11 +71,11 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
  */
 export const rpcPermissions: RpcPermissions = {
   ...clientPermissions,
-  ServeClient: perItem,
-  ServerReflectionInfo: () => authenticated,
+  ServeClient: authorizePerItem,
+  ServerReflectionInfo: () => authenticatedRule,
   // These RPCs of release 0.1 only report the version mismatch.
-  ReadEntries: () => authenticated,
-  ReadKeys: () => authenticated,
-  ReadBatch: () => authenticated,
-  WatchKeys: () => authenticated,
+  ReadEntries: () => authenticatedRule,
+  ReadKeys: () => authenticatedRule,
+  ReadBatch: () => authenticatedRule,
+  WatchKeys: () => authenticatedRule,
 };

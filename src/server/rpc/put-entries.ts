@@ -15,11 +15,11 @@ import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { StreamHandler } from './handlers.ts';
 import {
-  notLeader,
-  refused,
-  refusedAdmission,
-  refusedByCore,
-  refusedByDisk,
+  admissionToRefusal,
+  coreRejectionToRefusal,
+  createRefusal,
+  notLeaderRefusal,
+  refuseIfDiskFull,
 } from './rejections.ts';
 import {
   InvalidTransactions,
@@ -48,15 +48,15 @@ export function putEntries(
   context: ServerContext,
   chunkTimeoutMs = defaultChunkTimeoutMs,
 ): (call: Call) => StreamHandler<PutRequest> {
-  const budget: ReassemblyBudget = { usedBytes: 0, maxBytes: reassemblyMaxBytes };
+  const reassemblyBudget: ReassemblyBudget = { usedBytes: 0, maxBytes: reassemblyMaxBytes };
   return call => {
     call.sendMetadata(new Metadata());
     const sender = new RpcCaller(call);
-    const assembly = new ChunkAssembler(budget);
+    const assembler = new ChunkAssembler(reassemblyBudget);
     let chunkTimer: NodeJS.Timeout | undefined;
     const stop = (): void => {
       clearTimeout(chunkTimer);
-      assembly.drop();
+      assembler.drop();
     };
     call.on('error', stop);
     call.on('cancelled', stop);
@@ -69,8 +69,8 @@ export function putEntries(
     return {
       handle: request => {
         clearTimeout(chunkTimer);
-        put(context, request, { assembly, sender, write });
-        if (!assembly.isWaiting) return;
+        handlePutRequest(context, request, { assembly: assembler, sender, write });
+        if (!assembler.isWaiting) return;
         chunkTimer = setTimeout(() => {
           stop();
           call.end();
@@ -81,22 +81,22 @@ export function putEntries(
   };
 }
 
-function put(context: ServerContext, request: PutRequest, stream: PutStream): void {
+function handlePutRequest(context: ServerContext, request: PutRequest, stream: PutStream): void {
   const { write } = stream;
   const { requestId, refusalsOnly } = request;
   const { requestTimes } = context;
   const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
-  const { commands, decoded, refusal } = readPut(context, request, stream);
+  const { commands, decoded: decodedCommands, refusal } = readPutRequest(context, request, stream);
   if (refusal !== undefined) write({ requestId, refused: refusal });
   if (commands === undefined) return;
-  mirrorRequests(context, decoded ?? []);
+  mirrorRequests(context, decodedCommands ?? []);
   // The commands are accepted or rejected together, so the first result applies to all.
-  let isAnswered = false;
-  context.dispatcher.propose(commands, decoded ?? [], result => {
+  let hasReplied = false;
+  context.dispatcher.propose(commands, decodedCommands ?? [], result => {
     if (result.type === 'appended') requestTimes?.proposed(result.position.index, receivedAtMs);
-    if (isAnswered) return;
-    isAnswered = true;
-    if (result.type !== 'appended') write({ requestId, refused: refusedByCore(result) });
+    if (hasReplied) return;
+    hasReplied = true;
+    if (result.type !== 'appended') write({ requestId, refused: coreRejectionToRefusal(result) });
     else if (!refusalsOnly) write({ requestId, accepted: result.position });
   });
 }
@@ -105,10 +105,10 @@ function put(context: ServerContext, request: PutRequest, stream: PutStream): vo
  * Decodes, validates and authorizes a request. Returns an empty object if more chunks are expected,
  * or if authorization failed, in which case this function sends the refusal later.
  */
-function readPut(
+function readPutRequest(
   context: ServerContext,
   request: PutRequest,
-  { assembly, sender, write }: PutStream,
+  { assembly: assembler, sender, write }: PutStream,
 ): {
   readonly commands?: readonly Uint8Array[];
   readonly decoded?: readonly TransactCommand[];
@@ -117,37 +117,41 @@ function readPut(
   const { role, leader } = context.host.view();
   const isChunk = request.piece !== null;
   // A follower rejects the first chunk, so that the client does not send the rest.
-  if (isChunk && role !== 'leader') return { refusal: notLeader(leader) };
+  if (isChunk && role !== 'leader') return { refusal: notLeaderRefusal(leader) };
   try {
-    const commands = readCommands(request, assembly);
+    const commands = readCommands(request, assembler);
     if (commands === undefined) return {};
-    const decoded = readTransactions(commands);
-    if (!context.access.isEnabled) return admitPut(context, { commands, decoded });
-    if (role !== 'leader') return { refusal: notLeader(leader) };
-    const batch = new WriteBatch(context, sender, request, decoded);
+    const decodedCommands = readTransactions(commands);
+    if (!context.access.isEnabled) return admitPut(context, { commands, decoded: decodedCommands });
+    if (role !== 'leader') return { refusal: notLeaderRefusal(leader) };
+    const batch = new WriteBatch(context, sender, request, decodedCommands);
     if (batch.check(false) === undefined) return admitPut(context, batch.attribute(commands));
     context.access.whenCurrent(isCurrent => {
-      const retry = refused(
+      const retryRefusal = createRefusal(
         'REFUSAL_TRANSFERRING',
         'the leader checked permissions against outdated state; retry the request',
       );
-      write({ requestId: request.requestId, refused: batch.check(isCurrent) ?? retry });
+      write({ requestId: request.requestId, refused: batch.check(isCurrent) ?? retryRefusal });
     });
     return {};
   } catch (error) {
     if (error instanceof InvalidTransactions) return { refusal: error.refusal };
     const reason =
       error instanceof ReassemblyBudgetExceeded ? 'REFUSAL_OVERLOADED' : 'REFUSAL_INVALID';
-    return { refusal: refused(reason, getMalformedReason(error)) };
+    return { refusal: createRefusal(reason, getMalformedReason(error)) };
   }
 }
 
 function admitPut(
   context: ServerContext,
-  { commands, decoded }: { commands: readonly Uint8Array[]; decoded: readonly TransactCommand[] },
+  {
+    commands,
+    decoded: decodedCommands,
+  }: { commands: readonly Uint8Array[]; decoded: readonly TransactCommand[] },
 ) {
-  const refusal = refusedByDisk(context) ?? refusedAdmission(checkAdmission(context, decoded));
-  return refusal === undefined ? { commands, decoded } : { refusal };
+  const refusal =
+    refuseIfDiskFull(context) ?? admissionToRefusal(checkAdmission(context, decodedCommands));
+  return refusal === undefined ? { commands, decoded: decodedCommands } : { refusal };
 }
 
 function mirrorRequests(

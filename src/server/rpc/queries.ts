@@ -10,7 +10,7 @@ import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { StreamHandler } from './handlers.ts';
 import { executeQuery } from './query.ts';
-import { refused } from './rejections.ts';
+import { createRefusal } from './rejections.ts';
 
 type Call = ServerDuplexStream<QueriesRequest, QueriesReply>;
 
@@ -19,14 +19,14 @@ const backlogMaxBytes = 16 * mebibyte;
 /** Size of the responses encoded per event-loop iteration, so that heartbeats are not delayed. */
 const messageMaxBytes = mebibyte;
 /** Maximum number of in-flight queries per stream. Queries can wait for an entry to be applied. */
-const inFlightMax = 10_000;
+const inFlightQueriesMax = 10_000;
 const replyOverheadBytes = 64;
 
 /**
  * Handles Queries, which multiplexes many reads over one stream. A gRPC call costs about ten times
  * as much as reading a key, so the responses of one event-loop iteration share a message.
  */
-export const queries =
+export const createQueriesHandler =
   (context: ServerContext) =>
   (call: Call): StreamHandler<QueriesRequest> => {
     const sender = new RpcCaller(call);
@@ -38,8 +38,8 @@ export const queries =
       },
       reject: ({ queries: batch }, refusal) => {
         const nowMs = performance.now();
-        for (const { id, leftMs } of batch) {
-          responses.add(id, nowMs + leftMs, () => ({ refused: refusal }));
+        for (const { id, leftMs: remainingMs } of batch) {
+          responses.add(id, nowMs + remainingMs, () => ({ refused: refusal }));
         }
       },
     };
@@ -47,24 +47,24 @@ export const queries =
 
 function handleQuery(
   context: ServerContext,
-  { id, leftMs, query }: NumberedQuery,
+  { id, leftMs: remainingMs, query }: NumberedQuery,
   responses: ResponseBatcher,
   sender: RpcCaller,
 ) {
-  const deadlineMs = performance.now() + leftMs;
+  const deadlineMs = performance.now() + remainingMs;
   if (query === null) {
-    const refusal = refused('REFUSAL_INVALID', 'the request contains no query');
+    const refusal = createRefusal('REFUSAL_INVALID', 'the request contains no query');
     responses.add(id, deadlineMs, () => ({ refused: refusal }));
-  } else if (responses.inFlight >= inFlightMax) {
-    const text = `this client already has the maximum of ${inFlightMax} queries in flight`;
-    responses.add(id, deadlineMs, () => ({ refused: refused('REFUSAL_OVERLOADED', text) }));
+  } else if (responses.inFlight >= inFlightQueriesMax) {
+    const text = `this client already has the maximum of ${inFlightQueriesMax} queries in flight`;
+    responses.add(id, deadlineMs, () => ({ refused: createRefusal('REFUSAL_OVERLOADED', text) }));
   } else {
     responses.inFlight += 1;
     const onResult = (encode: PendingResponse['encode']): void => {
       responses.inFlight -= 1;
       responses.add(id, deadlineMs, encode);
     };
-    void executeQuery(context, query, leftMs, sender.forward(query.token)).then(onResult);
+    void executeQuery(context, query, remainingMs, sender.forward(query.token)).then(onResult);
   }
 }
 
@@ -81,8 +81,8 @@ class ResponseBatcher {
   inFlight = 0;
   readonly #call: Call;
   readonly #writer: CountedWriter<QueriesReply>;
-  #pending: PendingResponse[] = [];
-  #isScheduled = false;
+  #pendingResponses: PendingResponse[] = [];
+  #isSendScheduled = false;
 
   constructor(call: Call) {
     this.#call = call;
@@ -90,16 +90,16 @@ class ResponseBatcher {
   }
 
   add(id: number, deadlineMs: number, encode: PendingResponse['encode']): void {
-    this.#pending.push({ id, deadlineMs, encode });
-    this.#sendSoon();
+    this.#pendingResponses.push({ id, deadlineMs, encode });
+    this.#scheduleSend();
   }
 
-  #sendSoon(): void {
-    if (this.#isScheduled || this.#pending.length === 0) return;
+  #scheduleSend(): void {
+    if (this.#isSendScheduled || this.#pendingResponses.length === 0) return;
     if (this.#writer.waitingBytes > backlogMaxBytes) return;
-    this.#isScheduled = true;
+    this.#isSendScheduled = true;
     setImmediate(() => {
-      this.#isScheduled = false;
+      this.#isSendScheduled = false;
       this.#send();
     });
   }
@@ -107,10 +107,10 @@ class ResponseBatcher {
   #send(): void {
     const nowMs = performance.now();
     const replies: NumberedReply[] = [];
-    let [sizeBytes, count] = [0, 0];
-    for (const { id, deadlineMs, encode } of this.#pending) {
+    let [sizeBytes, handledCount] = [0, 0];
+    for (const { id, deadlineMs, encode } of this.#pendingResponses) {
       if (sizeBytes >= messageMaxBytes) break;
-      count += 1;
+      handledCount += 1;
       if (deadlineMs <= nowMs) continue;
       const reply = encode();
       const replyBytes = replyOverheadBytes + (reply.answer?.fields?.length ?? 0);
@@ -123,16 +123,19 @@ class ResponseBatcher {
       replies.push({ id, reply });
       sizeBytes += replyBytes;
     }
-    this.#pending = count === this.#pending.length ? [] : this.#pending.slice(count);
+    this.#pendingResponses =
+      handledCount === this.#pendingResponses.length
+        ? []
+        : this.#pendingResponses.slice(handledCount);
     if (replies.length > 0) this.#write(replies, sizeBytes);
-    this.#sendSoon();
+    this.#scheduleSend();
   }
 
   #write(replies: NumberedReply[], sizeBytes: number): void {
     this.#writer.write({ replies }, sizeBytes, () => {
       if (this.#writer.waitingBytes > backlogMaxBytes) return;
       this.#call.resume();
-      this.#sendSoon();
+      this.#scheduleSend();
     });
     if (this.#writer.waitingBytes > backlogMaxBytes) this.#call.pause();
   }

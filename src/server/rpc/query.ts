@@ -8,30 +8,30 @@ import { readConsistency, writeConsistency } from '../../transport/wire/consiste
 import { asWireMessage } from '../../transport/wire/validate.ts';
 import type { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import type { Unary } from './handlers.ts';
+import type { UnaryHandler } from './handlers.ts';
 import { runAuthorizedQuery } from './read-access.ts';
-import { refused, refusedByHost } from './rejections.ts';
+import { createRefusal, hostRejectionToRefusal } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
 
-type WireAnswer = NonNullable<QueryReply['answer']>;
-type WireView = NonNullable<WireAnswer['view']>;
+type WireQueryResult = NonNullable<QueryReply['answer']>;
+type WireServerView = NonNullable<WireQueryResult['view']>;
 
 /**
  * Fraction of the client's timeout that a query may spend waiting, so that a rejection still
  * reaches the client in time.
  */
-const waitShare = 0.9;
+const timeoutWaitFraction = 0.9;
 /**
  * Maximum size of a query response. Exceeding the gRPC message limit would end the stream that
  * other queries share.
  */
 const responseMaxBytes = messageMaxBytes - 1024;
 /** The only query that needs no credentials. */
-const publicQuery = 'auth.invitation';
+const publicQueryName = 'auth.invitation';
 
 /** Handles Query: reads from one state machine and reports the consistency achieved. */
 export const query =
-  (context: ServerContext): Unary<QueryRequest, QueryReply> =>
+  (context: ServerContext): UnaryHandler<QueryRequest, QueryReply> =>
   async (request, reply, remainingMs, caller) =>
     reply((await executeQuery(context, request, remainingMs, caller))());
 
@@ -67,31 +67,31 @@ async function runQuery(
   remainingMs: number,
   caller: RpcCaller,
 ): Promise<() => QueryReply> {
-  const parsed = parseRequest(request, waitShare * remainingMs);
-  if ('refused' in parsed) return () => parsed;
-  const { name, fields } = parsed;
+  const parsedRequest = parseRequest(request, timeoutWaitFraction * remainingMs);
+  if ('refused' in parsedRequest) return () => parsedRequest;
+  const { name, fields } = parsedRequest;
   const { requestTimes } = context;
   const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
-  const result = await runAuthorizedQuery(context, caller, parsed, () =>
+  const result = await runAuthorizedQuery(context, caller, parsedRequest, () =>
     mirrorRequest(context, name, fields),
   );
   if ('denial' in result) return () => ({ refused: result.denial });
   const { answer } = result;
-  if (answer === undefined) return () => ({ refused: refusedByHost(result.refused) });
+  if (answer === undefined) return () => ({ refused: hostRejectionToRefusal(result.refused) });
   if (name === 'services.duties') {
     requestTimes?.onAgentPolled(answer as QueryResult<'services.duties'>, receivedAtMs);
   }
   const { leaseRemainingMs, staleMs } = result.guarantee;
   const consistency = writeConsistency(result.guarantee.consistency);
-  const view = viewAt(context, result.index);
+  const view = describeServerView(context, result.index);
   return () => {
     const bytes = encodeQueryResult(name, answer);
     if (bytes.length > responseMaxBytes) {
       const detail = `the response has ${bytes.length} bytes, the limit is ${responseMaxBytes}`;
-      return { refused: refused('REFUSAL_TOO_LARGE', `${detail}; request a smaller page`) };
+      return { refused: createRefusal('REFUSAL_TOO_LARGE', `${detail}; request a smaller page`) };
     }
     return {
-      answer: asWireMessage<WireAnswer>({
+      answer: asWireMessage<WireQueryResult>({
         fields: bytes,
         view,
         consistency,
@@ -103,29 +103,35 @@ async function runQuery(
 }
 
 /** Describes how current this server is, for a result read at `appliedIndex`. */
-function viewAt({ host, nodeId }: ServerContext, appliedIndex: number): WireView {
+function describeServerView({ host, nodeId }: ServerContext, appliedIndex: number): WireServerView {
   const { term, leader, knownCommitIndex } = host.view();
-  return asWireMessage<WireView>({ server: nodeId, term, appliedIndex, knownCommitIndex, leader });
+  return asWireMessage<WireServerView>({
+    server: nodeId,
+    term,
+    appliedIndex,
+    knownCommitIndex,
+    leader,
+  });
 }
 
 function parseRequest(
   { name, fields, consistency, maxStalenessMs, minIndex }: QueryRequest,
   waitMaxMs: number,
 ) {
-  const level = readConsistency(consistency);
+  const consistencyLevel = readConsistency(consistency);
   try {
-    if (level === undefined) throw new MalformedBytes('unknown consistency level');
+    if (consistencyLevel === undefined) throw new MalformedBytes('unknown consistency level');
     if (!Number.isSafeInteger(minIndex))
       throw new MalformedBytes('minIndex must be a safe integer');
     // Callers without credentials could otherwise fill the wait list that all reads share.
-    if (name === publicQuery && minIndex !== 0)
-      throw new MalformedBytes(`${publicQuery} takes no minIndex`);
+    if (name === publicQueryName && minIndex !== 0)
+      throw new MalformedBytes(`${publicQueryName} takes no minIndex`);
     const query = decodeQuery(name as QueryName, fields);
-    const options = { consistency: level, maxStalenessMs, minIndex, waitMaxMs };
+    const options = { consistency: consistencyLevel, maxStalenessMs, minIndex, waitMaxMs };
     return { name: name as QueryName, fields: query, options };
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
-    return { refused: refused('REFUSAL_INVALID', error.message) };
+    return { refused: createRefusal('REFUSAL_INVALID', error.message) };
   }
 }
 
@@ -136,6 +142,6 @@ function mirrorRequest(
 ): void {
   if (textMirror === undefined || host.view().role !== 'leader') return;
   // Callers without credentials must not be able to write to the disk.
-  if (name === publicQuery) return;
+  if (name === publicQueryName) return;
   textMirror.emit({ type: 'requestReceived', operation: formatQuery(name, fields) });
 }

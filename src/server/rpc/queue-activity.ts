@@ -10,35 +10,35 @@ import type { ServerContext } from '../core/server-context.ts';
  */
 export const reportedQueuesMax = 2000;
 
-type Sources = Pick<ServerContext, 'meter' | 'dispatcher' | 'applyLoop' | 'clock'>;
+type QueueActivitySources = Pick<ServerContext, 'meter' | 'dispatcher' | 'applyLoop' | 'clock'>;
 
 /**
  * Describes every queue that has recent activity, stored jobs, stored settings or waiting workers.
  * Above the limit, recently active queues come first, then those with the most ready jobs.
  */
-export function describeQueues({ meter, dispatcher, applyLoop, clock }: Sources): {
+export function describeQueues({ meter, dispatcher, applyLoop, clock }: QueueActivitySources): {
   readonly queues: QueueActivity[];
   readonly omittedQueues: number;
 } {
-  const { table, configured } = applyLoop.state.states[jobsSlot.name] as JobsState;
-  const active = new Map(meter.activity().map(activity => [activity.queue, activity]));
+  const { table, configured: queueConfigs } = applyLoop.state.states[jobsSlot.name] as JobsState;
+  const activityByQueue = new Map(meter.activity().map(activity => [activity.queue, activity]));
   const storedQueues = table
     .queues()
     .sort(([, a], [, b]) => b.countOf('ready') - a.countOf('ready'));
   const names = new Set([
-    ...active.keys(),
+    ...activityByQueue.keys(),
     ...storedQueues.map(([name]) => name),
-    ...Array.from(configured.entries(), ([name]) => name),
+    ...Array.from(queueConfigs.entries(), ([name]) => name),
     ...dispatcher.awaitedQueues(),
   ]);
   const nowMs = clock.wallNow();
   const queues = [...names].slice(0, reportedQueuesMax).map(queue => {
     const queueState = table.queue(queue);
-    const oldestMs = (queueState && oldestReadyAtMs(table, queueState)) ?? nowMs;
+    const oldestReadyMs = (queueState && oldestReadyAtMs(table, queueState)) ?? nowMs;
     return {
-      ...active.get(queue),
+      ...activityByQueue.get(queue),
       queue,
-      oldestReadyAgeMs: Math.max(0, nowMs - oldestMs),
+      oldestReadyAgeMs: Math.max(0, nowMs - oldestReadyMs),
       waitingWorkers: dispatcher.waitingFor(queue),
       depths: Object.fromEntries(jobStates.map(state => [state, queueState?.countOf(state) ?? 0])),
     };

@@ -28,7 +28,7 @@ export async function runAuthorizedQuery<Name extends QueryName>(
     return await queries.run(name, fields, options);
   }
   const rule: AccessRule = {
-    authorize: (at, principal) => authorizeQuery(at, principal, name, fields),
+    authorize: (authContext, principal) => authorizeQuery(authContext, principal, name, fields),
     servesData: true,
   };
   let denial = await new Promise<Refused | undefined>(done => access.admit(caller, rule, done));

@@ -2,7 +2,10 @@ import { assert, unreachable } from '../../common/assert.ts';
 import { type ClusterReference, isSameCluster } from '../../consensus/state/cluster-identity.ts';
 import type { ClusterId, NodeId, RequestResult } from '../../consensus/state/types.ts';
 import type { AdmissionRejection } from '../../host/core/admission.ts';
-import { notLeader as hostNotLeader, type ReadRejection } from '../../host/core/rejection.ts';
+import {
+  notLeaderRejection as hostNotLeader,
+  type ReadRejection,
+} from '../../host/core/rejection.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import type { Refusal } from '../../transport/generated/gossipraft/Refusal.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -12,14 +15,14 @@ import type { ClusterRequest } from './handlers.ts';
 const retryAfterMs = 100;
 
 /** Builds the reply for a rejected request. A rejected request had no effect. */
-export const refused = (reason: Refusal, detail: string, leader?: NodeId): Refused => ({
+export const createRefusal = (reason: Refusal, detail: string, leader?: NodeId): Refused => ({
   reason,
   detail,
   retryAfterMs,
   ...(leader === undefined ? {} : { leader }),
 });
 
-const wireReasons = {
+const readRefusalReasons = {
   notLeader: 'REFUSAL_NOT_LEADER',
   tooStale: 'REFUSAL_TOO_STALE',
   overloaded: 'REFUSAL_OVERLOADED',
@@ -32,22 +35,32 @@ const wireReasons = {
 } as const satisfies Readonly<Record<ReadRejection['reason'], Refusal>>;
 
 /** Converts the rejection of a read to its wire form. */
-export const refusedByHost = ({ reason, detail, leader, oldest }: ReadRejection): Refused => ({
-  ...refused(wireReasons[reason], detail, leader),
+export const hostRejectionToRefusal = ({
+  reason,
+  detail,
+  leader,
+  oldest,
+}: ReadRejection): Refused => ({
+  ...createRefusal(readRefusalReasons[reason], detail, leader),
   ...(oldest === undefined ? {} : { oldest }),
 });
 
-export const notLeader = (leader: NodeId | undefined): Refused =>
-  refusedByHost(hostNotLeader(leader));
+export const notLeaderRefusal = (leader: NodeId | undefined): Refused =>
+  hostRejectionToRefusal(hostNotLeader(leader));
 
 /** Rejects a request that is addressed to a different cluster. */
-export function wrongCluster(own: ClusterReference, request: ClusterRequest): Refused | undefined {
+export function refuseIfWrongCluster(
+  ownCluster: ClusterReference,
+  request: ClusterRequest,
+): Refused | undefined {
   const clusterId = (request.clusterId || undefined) as ClusterId | undefined;
   const requestedCluster = { clusterId, clusterName: request.clusterName };
-  if (isSameCluster(own, requestedCluster)) return undefined;
-  const detail = `this is the cluster ${formatCluster(own)}, not ${formatCluster(requestedCluster)}`;
-  const refusal = refused('REFUSAL_WRONG_CLUSTER', detail);
-  return own.clusterId === undefined ? refusal : { ...refusal, clusterId: own.clusterId };
+  if (isSameCluster(ownCluster, requestedCluster)) return undefined;
+  const detail = `this is the cluster ${formatCluster(ownCluster)}, not ${formatCluster(requestedCluster)}`;
+  const refusal = createRefusal('REFUSAL_WRONG_CLUSTER', detail);
+  return ownCluster.clusterId === undefined
+    ? refusal
+    : { ...refusal, clusterId: ownCluster.clusterId };
 }
 
 const formatCluster = ({ clusterId, clusterName }: ClusterReference): string =>
@@ -62,45 +75,47 @@ const admissionReasons = {
 } as const satisfies Readonly<Record<AdmissionRejection['reason'], Refusal>>;
 
 /** Converts an admission rejection to its wire form. */
-export const refusedAdmission = (rejection: AdmissionRejection | undefined): Refused | undefined =>
+export const admissionToRefusal = (
+  rejection: AdmissionRejection | undefined,
+): Refused | undefined =>
   rejection && {
-    ...refused(admissionReasons[rejection.reason], rejection.detail),
+    ...createRefusal(admissionReasons[rejection.reason], rejection.detail),
     transactions: [...rejection.indexes],
   };
 
 /** Rejects writes on a leader with a full disk. A follower redirects to the leader instead. */
-export const refusedByDisk = ({
+export const refuseIfDiskFull = ({
   isDiskFull,
   host,
 }: Pick<ServerContext, 'isDiskFull' | 'host'>): Refused | undefined =>
-  isDiskFull() && host.view().role === 'leader' ? diskFull : undefined;
+  isDiskFull() && host.view().role === 'leader' ? diskFullRefusal : undefined;
 
 /** Rejects writes on the leader until all members have been upgraded from version 0.1. */
-export function refusedByUpgrade(context: ServerContext): Refused | undefined {
+export function refuseIfUpgrading(context: ServerContext): Refused | undefined {
   const refusal = context.host.view().role === 'leader' ? rejectIfUpgrading(context) : undefined;
-  return refusal && refusedByHost(refusal);
+  return refusal && hostRejectionToRefusal(refusal);
 }
 
-const diskFull: Refused = refused(
+const diskFullRefusal: Refused = createRefusal(
   'REFUSAL_DISK_FULL',
   "the leader's disk is full: writes are rejected until space is freed",
 );
 
 /** Converts a rejection of the consensus core to its wire form. */
-export function refusedByCore(result: RequestResult): Refused {
+export function coreRejectionToRefusal(result: RequestResult): Refused {
   assert(result.type === 'refused', 'the result from the consensus core must be a rejection');
   switch (result.reason) {
     case 'notLeader':
     case 'deposed':
-      return notLeader(result.leader);
+      return notLeaderRefusal(result.leader);
     case 'transferring':
-      return refused('REFUSAL_TRANSFERRING', 'the leadership is being transferred');
+      return createRefusal('REFUSAL_TRANSFERRING', 'the leadership is being transferred');
     case 'overloaded':
-      return refused('REFUSAL_OVERLOADED', 'the leader has too much uncommitted data');
+      return createRefusal('REFUSAL_OVERLOADED', 'the leader has too much uncommitted data');
     case 'noTransfer':
-      return refused('REFUSAL_NO_TRANSFER', result.problem);
+      return createRefusal('REFUSAL_NO_TRANSFER', result.problem);
     case 'unsafeChange':
-      return refused('REFUSAL_UNSAFE', result.problem);
+      return createRefusal('REFUSAL_UNSAFE', result.problem);
     default:
       return unreachable(result);
   }

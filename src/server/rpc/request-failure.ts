@@ -1,6 +1,6 @@
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { refused } from './rejections.ts';
+import { createRefusal } from './rejections.ts';
 
 /**
  * Logs an unexpected error of one request and returns the refusal for its client. Clients retry at
@@ -8,5 +8,8 @@ import { refused } from './rejections.ts';
  */
 export function reportFailure(context: ServerContext, error: unknown): Refused {
   context.onRequestError(error);
-  return refused('REFUSAL_INTERNAL', `${context.nodeId} could not produce a response: ${error}`);
+  return createRefusal(
+    'REFUSAL_INTERNAL',
+    `${context.nodeId} could not produce a response: ${error}`,
+  );
 }

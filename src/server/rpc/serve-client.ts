@@ -5,7 +5,7 @@ import { InternalSession } from '../../host/core/internal-session.ts';
 import { parseDenial } from '../../machines/auth/principal.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
-import { isReserved } from '../../machines/kv/reserved.ts';
+import { isReservedKey } from '../../machines/kv/reserved.ts';
 import { authorizeTransaction } from '../../machines/runtime/authorize.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -14,17 +14,17 @@ import type { ServeClientReply as Reply } from '../../transport/generated/raft/S
 import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
 import { Raft } from '../../transport/grpc/proto-definitions.ts';
 import { writeAccessStatus } from '../../transport/wire/access.ts';
-import { type AccessRule, refusedByDenial } from '../access/access-control.ts';
+import { type AccessRule, denialToRefusal } from '../access/access-control.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { runAuthorizedQuery } from './read-access.ts';
-import { refusedByDisk, refusedByUpgrade } from './rejections.ts';
+import { refuseIfDiskFull, refuseIfUpgrading } from './rejections.ts';
 
 type CommandResult = { readonly data: string; readonly isDone: boolean };
 
 /** Existing clients use different package and service names for the same messages. */
 const serviceNames = ['raft.Raft', 'Raft', 'raft.RaftService', 'RaftService'];
-const usage = 'expected "SET key value" or "GET key"';
+const usageMessage = 'expected "SET key value" or "GET key"';
 
 /**
  * Handles ServeClient, the plain-text compatibility RPC (`SET key value`, `GET key`). Only the
@@ -69,27 +69,31 @@ function executeLine(
   { context, session, caller, valueMaxBytes }: CommandContext,
   line: string,
 ): Promise<CommandResult> {
-  const [name, key, ...rest] = line.trim().split(/\s+/);
-  if (key === undefined) return failWith(usage);
+  const [name, key, ...valueWords] = line.trim().split(/\s+/);
+  if (key === undefined) return failWith(usageMessage);
   const { length } = encodeUtf8(key);
-  if (length > keyMaxBytes || isReserved(key))
+  if (length > keyMaxBytes || isReservedKey(key))
     return failWith(`a key must have 1 to ${keyMaxBytes} bytes and must not start with a NUL byte`);
   if (context.host.view().role !== 'leader') return failWith('');
-  if (name === 'GET' && rest.length === 0) return get(context, caller, key);
-  if (name !== 'SET' || rest.length === 0) return failWith(usage);
+  if (name === 'GET' && valueWords.length === 0) return executeGet(context, caller, key);
+  if (name !== 'SET' || valueWords.length === 0) return failWith(usageMessage);
   // The value is the rest of the line, including spaces.
   const value = line.trim().replace(/^\S+\s+\S+\s+/, '');
   return encodeUtf8(value).length > valueMaxBytes
     ? failWith(`a value must have at most ${valueMaxBytes} bytes`)
-    : set({ context, session, caller }, key, value);
+    : executeSet({ context, session, caller }, key, value);
 }
 
 const failWith = (data: string): Promise<CommandResult> => Promise.resolve({ data, isDone: false });
 
-const accessError = (refusal: Refused): Error =>
+const toAccessError = (refusal: Refused): Error =>
   Object.assign(new Error(refusal.detail), writeAccessStatus(refusal));
 
-async function get(context: ServerContext, caller: RpcCaller, key: string): Promise<CommandResult> {
+async function executeGet(
+  context: ServerContext,
+  caller: RpcCaller,
+  key: string,
+): Promise<CommandResult> {
   const start = encodeUtf8(key);
   const range = keyRange({ start, end: endOfKey(start), limit: 1 });
   const options = { consistency: 'lease', maxStalenessMs: 0, minIndex: 0 } as const;
@@ -98,20 +102,20 @@ async function get(context: ServerContext, caller: RpcCaller, key: string): Prom
     fields: range,
     options,
   });
-  if ('denial' in result) throw accessError(result.denial);
+  if ('denial' in result) throw toAccessError(result.denial);
   if (result.answer === undefined) return { data: result.refused.detail, isDone: false };
   const value = result.answer.items[0]?.value;
   return { data: value === undefined ? '' : toBuffer(value).toString(), isDone: true };
 }
 
-async function set(
+async function executeSet(
   { context, session, caller }: Omit<CommandContext, 'valueMaxBytes'>,
   key: string,
   value: string,
 ): Promise<CommandResult> {
-  const refusal = refusedByDisk(context) ?? refusedByUpgrade(context);
+  const refusal = refuseIfDiskFull(context) ?? refuseIfUpgrading(context);
   if (refusal !== undefined) return { data: refusal.detail ?? '', isDone: false };
-  const put = {
+  const putOperation = {
     op: 'keys.put',
     key: encodeUtf8(key),
     value: encodeUtf8(value),
@@ -121,17 +125,18 @@ async function set(
     wantsPrevious: false,
   } as const;
   const { access } = context;
-  const transaction = singleOperation(put);
+  const transaction = singleOperation(putOperation);
   const rule: AccessRule = {
-    authorize: (at, principal) => authorizeTransaction(at, principal, transaction),
+    authorize: (authContext, principal) =>
+      authorizeTransaction(authContext, principal, transaction),
   };
   const denial = await new Promise<Refused | undefined>(done => access.admit(caller, rule, done));
-  if (denial !== undefined) throw accessError(denial);
+  if (denial !== undefined) throw toAccessError(denial);
   const result = await session.transact(transaction, access.identify(caller));
   if (result?.type === 'done') return { data: '', isDone: true };
   const reason =
     result?.type === 'aborted' ? result.reason : 'the write may or may not have been committed';
-  const lateDenial = parseDenial(reason);
-  if (lateDenial !== undefined) throw accessError(refusedByDenial(lateDenial));
+  const applyTimeDenial = parseDenial(reason);
+  if (applyTimeDenial !== undefined) throw toAccessError(denialToRefusal(applyTimeDenial));
   return { data: parseQuotaError(reason)?.message ?? reason, isDone: false };
 }

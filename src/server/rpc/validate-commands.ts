@@ -9,7 +9,7 @@ import {
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { MalformedMessage } from '../../transport/wire/validate.ts';
 import { validateTransaction } from '../validation/transaction.ts';
-import { refused } from './rejections.ts';
+import { createRefusal } from './rejections.ts';
 
 const commandsPerRequestMax = 10_000;
 const violationMaxBytes = 500;
@@ -25,7 +25,7 @@ export class InvalidTransactions extends MalformedMessage {
 
   constructor(detail: string, transactions: number[], violations: string[] = []) {
     super(detail);
-    this.refusal = { ...refused('REFUSAL_INVALID', detail), transactions, violations };
+    this.refusal = { ...createRefusal('REFUSAL_INVALID', detail), transactions, violations };
   }
 }
 
@@ -53,7 +53,7 @@ export function readTransactions(commands: readonly Uint8Array[]): readonly Tran
     itemCount += command.items.length;
     return command;
   });
-  assertValid(transactions);
+  assertValidTransactions(transactions);
   return transactions;
 }
 
@@ -69,15 +69,16 @@ function decodeOrThrow(bytes: Uint8Array, commandIndex: number, itemsBefore: num
   }
 }
 
-function assertValid(commands: readonly TransactCommand[]): void {
-  const indexes: number[] = [];
+function assertValidTransactions(commands: readonly TransactCommand[]): void {
+  const invalidIndexes: number[] = [];
   const violations: string[] = [];
   for (const [index, { transaction }] of commands.flatMap(({ items }) => items).entries()) {
     const violation = validateTransaction(transaction);
     if (violation === undefined) continue;
-    indexes.push(index);
+    invalidIndexes.push(index);
     violations.push(truncateUtf8(violation, violationMaxBytes));
   }
-  const [first] = violations;
-  if (first !== undefined) throw new InvalidTransactions(first, indexes, violations);
+  const [firstViolation] = violations;
+  if (firstViolation !== undefined)
+    throw new InvalidTransactions(firstViolation, invalidIndexes, violations);
 }

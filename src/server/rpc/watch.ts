@@ -14,8 +14,8 @@ import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
 import type { AccessRule } from '../access/access-control.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { denyStream, endWith } from './end-stream.ts';
-import { refused, refusedByHost } from './rejections.ts';
+import { denyStream, endStreamWith } from './end-stream.ts';
+import { createRefusal, hostRejectionToRefusal } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
 
 type Call = ServerWritableStream<WatchRequest, WatchReply>;
@@ -26,11 +26,11 @@ const pingIntervalMs = 1000;
 export const watch = (context: ServerContext) => (call: Call) => {
   const end = (reason: Refused): void => {
     if (call.writableEnded) return;
-    endWith(call, { ended: reason });
+    endStreamWith(call, { ended: reason });
   };
   const refusal = rejectIfUpgrading(context);
   if (refusal !== undefined) {
-    end(refusedByHost(refusal));
+    end(hostRejectionToRefusal(refusal));
     return;
   }
   const name = call.request.machine as WatchName;
@@ -47,7 +47,7 @@ export const watch = (context: ServerContext) => (call: Call) => {
     });
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
-    end(refused('REFUSAL_INVALID', error.message));
+    end(createRefusal('REFUSAL_INVALID', error.message));
   }
 };
 
@@ -76,10 +76,10 @@ function streamChanges<Name extends WatchName>(
       // The token may have expired since the last periodic check.
       const denial = access.isEnabled ? access.check(caller, rule) : undefined;
       if (denial !== undefined) return denyStream(call, denial);
-      const encoded = changes.map(change => encodeChange(name, change));
-      writer.write({ changes: encoded, through }, estimateBytes(encoded), advance);
+      const encodedChanges = changes.map(change => encodeChange(name, change));
+      writer.write({ changes: encodedChanges, through }, estimateBytes(encodedChanges), advance);
     },
-    end: refusal => end(refusedByHost(refusal)),
+    end: refusal => end(hostRejectionToRefusal(refusal)),
   };
   const { after } = call.request;
   const onFailure = (error: unknown): void => end(reportFailure(context, error));

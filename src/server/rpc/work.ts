@@ -9,13 +9,13 @@ import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest__Output as WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
-import { requires } from '../access/access-control.ts';
+import { toAccessRule } from '../access/access-control.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { AuthorizedClaims } from './claim-access.ts';
 import { denyStream } from './end-stream.ts';
 import type { StreamHandler } from './handlers.ts';
-import { notLeader, refused } from './rejections.ts';
+import { createRefusal, notLeaderRefusal } from './rejections.ts';
 
 type Call = ServerDuplexStream<WorkRequest, WorkReply>;
 
@@ -26,7 +26,7 @@ const backlogMaxBytes = 64 * mebibyte;
 const replyOverheadBytes = 64;
 
 /** Handles Work: one stream that carries the claim requests of all workers of a client. */
-export const work =
+export const createWorkHandler =
   (context: ServerContext) =>
   (call: Call): StreamHandler<WorkRequest> => {
     const sender = new RpcCaller(call);
@@ -43,7 +43,7 @@ export const work =
       handle: request => {
         connection ??= connectToDispatcher(context, call, end);
         const problem = handleRequest(connection, request, sender.forward(request.token));
-        if (problem !== undefined) end(refused('REFUSAL_INVALID', problem));
+        if (problem !== undefined) end(createRefusal('REFUSAL_INVALID', problem));
       },
       reject: (_, refusal) => end(refusal),
     };
@@ -72,12 +72,12 @@ function connectToDispatcher(
     },
     denied: (id, refusal) => write({ id, refused: refusal }),
     empty: id => write({ id }),
-    ended: leader => end(notLeader(leader)),
+    ended: leader => end(notLeaderRefusal(leader)),
   });
   const pingTimer = setInterval(() => write({}), pingIntervalMs);
   const stopMonitoring = context.access.monitor(
     new RpcCaller(call),
-    requires(needs.authenticated()),
+    toAccessRule(needs.authenticated()),
     refusal => denyStream(call, refusal),
   );
   const stop = (): void => {
@@ -88,23 +88,23 @@ function connectToDispatcher(
   for (const event of ['cancelled', 'error', 'close', 'end'] as const) call.on(event, stop);
   const { role, leader } = context.host.view();
   if (role === 'leader') write({});
-  else end(notLeader(leader));
+  else end(notLeaderRefusal(leader));
   return connection;
 }
 
 /** Passes a request to the dispatcher. Returns an error message if the request is malformed. */
 function handleRequest(
   connection: AuthorizedClaims,
-  { want, settle }: WorkRequest,
+  { want: claimBytes, settle: stopWaitingId }: WorkRequest,
   caller: RpcCaller,
 ): string | undefined {
   try {
-    if (want !== undefined) connection.claim(decode(claimRequestCodec, want), caller);
+    if (claimBytes !== undefined) connection.claim(decode(claimRequestCodec, claimBytes), caller);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     return error.message;
   }
-  if (settle !== undefined) connection.stopWaiting(settle);
+  if (stopWaitingId !== undefined) connection.stopWaiting(stopWaitingId);
   return undefined;
 }
 

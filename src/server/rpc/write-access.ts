@@ -10,13 +10,13 @@ import { readTokens } from '../../transport/wire/access.ts';
 import type { AccessRule } from '../access/access-control.ts';
 import type { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { refused } from './rejections.ts';
+import { createRefusal } from './rejections.ts';
 import type { TransactCommand } from './validate-commands.ts';
 
 /** Requires ownership of a session, whose results and sequence numbers are private. */
-export const ownsSession = (context: ServerContext, session: number): AccessRule => ({
-  authorize: (at, principal) =>
-    authorize(at, principal, needs.authenticated()) ??
+export const sessionOwnerRule = (context: ServerContext, session: number): AccessRule => ({
+  authorize: (authContext, principal) =>
+    authorize(authContext, principal, needs.authenticated()) ??
     authorizeSession(context.applyLoop.state, principal, session),
 });
 
@@ -29,7 +29,7 @@ export const refuseUnappliedSession = (
   session: number,
 ): Refused | undefined =>
   context.access.isEnabled && session > context.applyLoop.state.appliedIndex
-    ? refused(
+    ? createRefusal(
         'REFUSAL_TRANSFERRING',
         `the leader has not yet applied the entry that opens session ${session}; retry the request`,
       )
@@ -49,11 +49,11 @@ export class WriteBatch {
     request: PutEntriesRequest,
     commands: readonly TransactCommand[],
   ) {
-    const count = commands.reduce((sum, { items }) => sum + items.length, 0);
+    const transactionCount = commands.reduce((sum, { items }) => sum + items.length, 0);
     this.#context = context;
     this.#sender = sender;
     this.#commands = commands;
-    this.#callers = readTokens(request, count).map(token => sender.forward(token));
+    this.#callers = readTokens(request, transactionCount).map(token => sender.forward(token));
   }
 
   /** Returns a refusal that names the denied transactions. The client resends the others. */
@@ -62,26 +62,27 @@ export class WriteBatch {
     for (const { session } of this.#commands) {
       const refusal =
         refuseUnappliedSession(context, session) ??
-        context.access.check(this.#sender, ownsSession(context, session), isCurrent);
+        context.access.check(this.#sender, sessionOwnerRule(context, session), isCurrent);
       if (refusal !== undefined) return refusal;
     }
     const refusals = this.#commands
       .flatMap(({ items }) => items)
       .map(({ transaction }, index) => {
         const rule: AccessRule = {
-          authorize: (at, principal) => authorizeTransaction(at, principal, transaction),
+          authorize: (authContext, principal) =>
+            authorizeTransaction(authContext, principal, transaction),
         };
         return context.access.check(this.#callers[index] as RpcCaller, rule, isCurrent);
       });
-    const first = refusals.find(refusal => refusal !== undefined);
-    if (first === undefined) return undefined;
+    const firstRefusal = refusals.find(refusal => refusal !== undefined);
+    if (firstRefusal === undefined) return undefined;
     // A refusal carries a single reason, so list only the transactions denied for the first reason.
     // The others are refused when the client resends them.
     const transactions = [...refusals.keys()].filter(
-      index => refusals[index]?.reason === first.reason,
+      index => refusals[index]?.reason === firstRefusal.reason,
     );
     return {
-      ...first,
+      ...firstRefusal,
       transactions,
       violations: transactions.map(index => refusals[index]?.detail ?? ''),
     };
@@ -91,11 +92,11 @@ export class WriteBatch {
    * Adds each caller's verified identity to the encoded commands for the log. The identities
    * contain no secrets.
    */
-  attribute(encoded: readonly Uint8Array[]) {
+  attribute(encodedCommands: readonly Uint8Array[]) {
     const { access } = this.#context;
     for (const caller of new Set(this.#callers)) access.countIfAnonymous(caller);
     const callers = this.#callers.values();
-    const decoded = this.#commands.map(command => ({
+    const attributedCommands = this.#commands.map(command => ({
       ...command,
       items: command.items.map(({ sequence, idempotency, transaction }) => {
         const principal = access.identify(callers.next().value as RpcCaller);
@@ -103,13 +104,13 @@ export class WriteBatch {
       }),
     }));
     const sender = access.identify(this.#sender);
-    const commands = decoded.map(({ items }, index) =>
+    const commands = attributedCommands.map(({ items }, index) =>
       access.attribute(
-        encoded[index] as Uint8Array,
+        encodedCommands[index] as Uint8Array,
         sender,
         items.map(({ principal }) => principal),
       ),
     );
-    return { commands, decoded };
+    return { commands, decoded: attributedCommands };
   }
 }

@@ -7,28 +7,32 @@ import type { RecentCaller } from '../../transport/generated/gossipraft/RecentCa
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
 
 /** Maximum number of callers in each tracked list, since any host can connect. */
-const listedMax = 32;
+const listedCallersMax = 32;
 const forgetAfterMs = 3_600_000;
 
 /** Tracks the clients that would be locked out by a stricter security mode or by removing a CA. */
 export class CallerTracker {
   /** Open connections, with the fingerprint of the client certificate's root CA, if any. */
   readonly #openConnections = new Map<Connection, string | undefined>();
-  readonly #plaintext = new Map<string, number>();
-  readonly #anonymous = new Map<string, number>();
+  readonly #plaintextCallers = new Map<string, number>();
+  readonly #anonymousCallers = new Map<string, number>();
 
   recordConnection(connection: Connection): void {
     const { socket, address, peer, isTls } = connection;
-    const root = peer && socket instanceof TLSSocket ? readPeerChain(socket).at(-1) : undefined;
-    this.#openConnections.set(connection, root && describeCertificate(root).fingerprint);
+    const rootCertificate =
+      peer && socket instanceof TLSSocket ? readPeerChain(socket).at(-1) : undefined;
+    this.#openConnections.set(
+      connection,
+      rootCertificate && describeCertificate(rootCertificate).fingerprint,
+    );
     socket.once('close', () => {
       this.#openConnections.delete(connection);
-      if (!isTls) recordHost(this.#plaintext, address);
+      if (!isTls) recordHost(this.#plaintextCallers, address);
     });
   }
 
   recordAnonymous(hostAndPort: string): void {
-    recordHost(this.#anonymous, hostAndPort.replace(/:\d+$/, ''));
+    recordHost(this.#anonymousCallers, hostAndPort.replace(/:\d+$/, ''));
   }
 
   describe(): SecurityStatus {
@@ -37,8 +41,8 @@ export class CallerTracker {
       .map(open => open.address);
     return {
       plaintextConnections: limitList(hosts),
-      plaintextCallers: listRecent(this.#plaintext),
-      anonymousCallers: listRecent(this.#anonymous),
+      plaintextCallers: listRecent(this.#plaintextCallers),
+      anonymousCallers: listRecent(this.#anonymousCallers),
     };
   }
 
@@ -52,17 +56,19 @@ export class CallerTracker {
   }
 }
 
-const limitList = (items: readonly string[]): string[] => [...new Set(items)].slice(0, listedMax);
+const limitList = (items: readonly string[]): string[] =>
+  [...new Set(items)].slice(0, listedCallersMax);
 
-function recordHost(seen: Map<string, number>, host: string): void {
+function recordHost(lastSeenByHost: Map<string, number>, host: string): void {
   // Reinsert the host to keep the map ordered by last contact.
-  seen.delete(host);
-  seen.set(host, performance.now());
-  const [oldest] = seen.keys();
-  if (seen.size > listedMax && oldest !== undefined) seen.delete(oldest);
+  lastSeenByHost.delete(host);
+  lastSeenByHost.set(host, performance.now());
+  const [oldestHost] = lastSeenByHost.keys();
+  if (lastSeenByHost.size > listedCallersMax && oldestHost !== undefined)
+    lastSeenByHost.delete(oldestHost);
 }
 
-const listRecent = (seen: ReadonlyMap<string, number>): RecentCaller[] =>
-  [...seen]
+const listRecent = (lastSeenByHost: ReadonlyMap<string, number>): RecentCaller[] =>
+  [...lastSeenByHost]
     .map(([host, atMs]) => ({ host, ageMs: Math.round(performance.now() - atMs) }))
     .filter(({ ageMs }) => ageMs < forgetAfterMs);

@@ -3,19 +3,22 @@ import type { Config, Envelope, NodeId } from '../../consensus/state/types.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import {
-  authLevel,
-  authState,
+  authFeatureLevel,
   type CertificateRecord,
+  getAuthState,
   listValues,
 } from '../../machines/auth/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
-import type { Dial } from '../../transport/grpc/dialer.ts';
+import type { DialCredentials } from '../../transport/grpc/dialer.ts';
 import type { PeerSecurity, PeerSender } from '../../transport/peer/peer-identity.ts';
 
-type Change = Extract<Operation, { op: 'auth.registerCertificate' | 'auth.revokeCertificate' }>;
+type CertificateChange = Extract<
+  Operation,
+  { op: 'auth.registerCertificate' | 'auth.revokeCertificate' }
+>;
 type CertificateUse = { readonly certificate: CertificateInfo; readonly directoryId: string };
 
 const pollIntervalMs = 250;
@@ -28,10 +31,10 @@ const retryDelayMs = 10_000;
  * compares replicated state with the membership, so a leader change cannot lose a revocation.
  */
 export class MemberCertificates implements PeerSecurity {
-  readonly dial: Dial;
+  readonly dial: DialCredentials;
   readonly #eventLog: EventLog;
   /** The last certificate that each member presented. */
-  readonly #uses = new Map<NodeId, CertificateUse>();
+  readonly #presentedCertificates = new Map<NodeId, CertificateUse>();
   #startedContext: HostContext | undefined;
   #timer: NodeJS.Timeout | undefined;
   #lastProposal = { key: '', atMs: 0 };
@@ -51,12 +54,12 @@ export class MemberCertificates implements PeerSecurity {
   }
 
   findRevocation({ serial }: CertificateInfo, sender?: PeerSender): string | undefined {
-    const record = this.#records.get(serial);
+    const record = this.#certificateRecords.get(serial);
     if (record === undefined) return undefined;
     if (record.isRevoked) return explainRevocation(record, 'is revoked');
     // Reject a certificate registered to a different data directory. Otherwise a replacement server
     // could reuse it and become a voter just before it is revoked.
-    const directoryId = this.#findDirectory(record);
+    const directoryId = this.#findDirectoryId(record);
     const isReused = sender && directoryId !== undefined && directoryId !== sender.fromDirectoryId;
     return isReused ? explainRevocation(record, 'belongs to another data directory') : undefined;
   }
@@ -65,7 +68,7 @@ export class MemberCertificates implements PeerSecurity {
     certificate: CertificateInfo,
     { from, fromDirectoryId: directoryId }: PeerSender,
   ): void {
-    const previousUse = this.#uses.get(from);
+    const previousUse = this.#presentedCertificates.get(from);
     if (
       previousUse?.certificate.serial === certificate.serial &&
       previousUse.directoryId === directoryId
@@ -73,7 +76,7 @@ export class MemberCertificates implements PeerSecurity {
       return;
     const view = this.#context.host.view();
     if (view.config === undefined || !view.isKnown({ id: from, directoryId })) return;
-    this.#uses.set(from, { certificate, directoryId });
+    this.#presentedCertificates.set(from, { certificate, directoryId });
   }
 
   buildRemovalNotice(to: NodeId): Envelope {
@@ -90,15 +93,15 @@ export class MemberCertificates implements PeerSecurity {
     return this.#startedContext;
   }
 
-  get #records() {
-    return authState(this.#context.applyLoop.state.states).certificates;
+  get #certificateRecords() {
+    return getAuthState(this.#context.applyLoop.state.states).certificates;
   }
 
   /**
    * Returns the ID of the data directory to which a certificate is registered. Registrations under
    * another cluster ID are ignored, because a restore replaces every data directory.
    */
-  #findDirectory(record: CertificateRecord | undefined): string | undefined {
+  #findDirectoryId(record: CertificateRecord | undefined): string | undefined {
     const { clusterId = '' } = this.#context.host.view().cluster;
     return record?.member?.clusterId === clusterId ? record.member.directoryId : undefined;
   }
@@ -107,7 +110,11 @@ export class MemberCertificates implements PeerSecurity {
     const ownCertificate = this.dial.store.current.tls?.own;
     const { host, applyLoop } = this.#context;
     const view = host.view();
-    if (ownCertificate === undefined || view.role !== 'leader' || applyLoop.state.level < authLevel)
+    if (
+      ownCertificate === undefined ||
+      view.role !== 'leader' ||
+      applyLoop.state.level < authFeatureLevel
+    )
       return;
     const { config, commit, identity } = view;
     // Revoke nothing until a quorum has the new membership, because until then a later leader may
@@ -122,10 +129,10 @@ export class MemberCertificates implements PeerSecurity {
     if (change !== undefined) this.#propose(change);
   }
 
-  #nextRevocation({ members }: Config): Change | undefined {
-    for (const record of listValues(this.#records)) {
+  #nextRevocation({ members }: Config): CertificateChange | undefined {
+    for (const record of listValues(this.#certificateRecords)) {
       const { isRevoked, serial, name, expiresAtMs } = record;
-      const directoryId = this.#findDirectory(record);
+      const directoryId = this.#findDirectoryId(record);
       if (isRevoked || directoryId === undefined) continue;
       if (members.some(member => member.id === name && member.directoryId === directoryId))
         continue;
@@ -134,19 +141,19 @@ export class MemberCertificates implements PeerSecurity {
     return undefined;
   }
 
-  #nextRegistration(): Change | undefined {
+  #nextRegistration(): CertificateChange | undefined {
     const { clusterId = '' } = this.#context.host.view().cluster;
-    for (const [name, { certificate, directoryId }] of this.#uses) {
+    for (const [name, { certificate, directoryId }] of this.#presentedCertificates) {
       const { serial, expiresAtMs } = certificate;
-      const record = this.#records.get(serial);
-      if (record?.isRevoked || this.#findDirectory(record) !== undefined) continue;
+      const record = this.#certificateRecords.get(serial);
+      if (record?.isRevoked || this.#findDirectoryId(record) !== undefined) continue;
       const member = { clusterId, directoryId };
       return { op: 'auth.registerCertificate', serial, name, expiresAtMs, member };
     }
     return undefined;
   }
 
-  #propose(change: Change): void {
+  #propose(change: CertificateChange): void {
     const { host, requests } = this.#context;
     const key = `${host.view().term} ${change.op} ${change.serial}`;
     const lastProposal = this.#lastProposal;
@@ -155,12 +162,12 @@ export class MemberCertificates implements PeerSecurity {
     const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [change] } as const;
     requests.propose([encodeCommand(tick)], result => {
       if (result.type !== 'appended') return;
-      requests.appliedAt(result.position, isApplied => isApplied && this.#report(change));
+      requests.appliedAt(result.position, isApplied => isApplied && this.#logChange(change));
     });
   }
 
-  #report({ serial, name }: Change): void {
-    const record = this.#records.get(serial);
+  #logChange({ serial, name }: CertificateChange): void {
+    const record = this.#certificateRecords.get(serial);
     const subject = `the certificate ${serial} of ${name}`;
     if (record === undefined) this.#eventLog.log('warn', `could not register ${subject}`);
     else this.#eventLog.log('info', `${record.isRevoked ? 'revoked' : 'registered'} ${subject}`);

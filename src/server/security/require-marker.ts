@@ -8,7 +8,7 @@ import { nodeFileSystem } from '../../storage/fs/file-system.ts';
  * Name of the file that marks a data directory as having run in security mode `require`. It is a
  * separate file so that the format of metadata.json stays the same.
  */
-const markerName = 'security-required';
+const markerFileName = 'security-required';
 const markerText =
   'This server does not start without a "security" section in its configuration.\n';
 
@@ -16,8 +16,8 @@ const markerText =
  * Throws if this data directory has run in security mode `require`, so that starting with an
  * outdated configuration cannot expose its data.
  */
-export function assertNeverRequired(directory: string, configurationPath: string): void {
-  if (!existsSync(join(directory, markerName))) return;
+export function assertNoRequireMarker(directory: string, configurationPath: string): void {
+  if (!existsSync(join(directory, markerFileName))) return;
   throw new StartupError(
     `the data directory ${directory} has run in security mode "require", but ` +
       `${configurationPath} has no "security" section; restore the section, or disable ` +
@@ -27,7 +27,7 @@ export function assertNeverRequired(directory: string, configurationPath: string
 
 /** Durably creates the marker in mode `require` and removes it in mode `off`. */
 export function updateRequireMarker(directory: string, mode: SecurityMode): void {
-  const path = join(directory, markerName);
+  const path = join(directory, markerFileName);
   if (mode !== (existsSync(path) ? 'off' : 'require')) return;
   if (mode === 'off') nodeFileSystem.remove(path);
   else nodeFileSystem.writeAndSync(path, markerText);

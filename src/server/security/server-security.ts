@@ -10,7 +10,7 @@ import { monitorExpiry } from '../../security/expiry.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
 import { CallerTracker } from './caller-tracker.ts';
 import { MemberCertificates } from './member-certificates.ts';
-import { assertNeverRequired, updateRequireMarker } from './require-marker.ts';
+import { assertNoRequireMarker, updateRequireMarker } from './require-marker.ts';
 
 type SecurityOptions = {
   readonly configuration: LoadedConfiguration;
@@ -34,7 +34,7 @@ export class ServerSecurity {
     this.#directory = join(dataRoot, nodeId);
     this.#endpoint = endpoint;
     this.#eventLog = eventLog;
-    if (!configuration.security) assertNeverRequired(this.#directory, configuration.path);
+    if (!configuration.security) assertNoRequireMarker(this.#directory, configuration.path);
     this.credentials = new CredentialStore(configuration, {
       identity: { kind: 'server', name: nodeId },
       warn: message => eventLog.log('warn', message),
@@ -45,8 +45,8 @@ export class ServerSecurity {
   /** Call it with the data directory locked, before the first message can arrive. */
   start(context: HostContext): void {
     const { credentials } = this;
-    this.#onChange(credentials.current, undefined);
-    credentials.onChange((current, previous) => this.#onChange(current, previous));
+    this.#onCredentialsChange(credentials.current, undefined);
+    credentials.onChange((current, previous) => this.#onCredentialsChange(current, previous));
     this.#stopExpiryWarnings = monitorExpiry(credentials, text => this.#eventLog.log('warn', text));
     this.members.start(context);
   }
@@ -61,11 +61,11 @@ export class ServerSecurity {
     if (tls?.own === undefined) return { mode };
     return {
       mode,
-      certificate: summarize(tls.own),
+      certificate: summarizeCertificate(tls.own),
       rootFingerprint: tls.own.rootFingerprint,
       isRevoked: this.members.findRevocation(tls.own) !== undefined,
       authorities: tls.authorities.map(authority => ({
-        ...summarize(authority),
+        ...summarizeCertificate(authority),
         holders: this.callers.listHolders(authority.fingerprint),
       })),
       ...this.callers.describe(),
@@ -78,7 +78,7 @@ export class ServerSecurity {
     this.credentials.close();
   }
 
-  #onChange({ mode, tls }: Credentials, previous: Credentials | undefined): void {
+  #onCredentialsChange({ mode, tls }: Credentials, previous: Credentials | undefined): void {
     const eventLog = this.#eventLog;
     try {
       updateRequireMarker(this.#directory, mode);
@@ -104,7 +104,7 @@ export class ServerSecurity {
 }
 
 /** Selects the public fields. The server's own certificate object also holds its private key. */
-const summarize = ({ subject, serial, fingerprint, expiresAtMs }: CertificateInfo) => ({
+const summarizeCertificate = ({ subject, serial, fingerprint, expiresAtMs }: CertificateInfo) => ({
   subject,
   serial,
   fingerprint,

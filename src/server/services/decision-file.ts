@@ -4,18 +4,18 @@ import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { makeDirectories } from '../../common/platform/make-directory.ts';
-import { type Decision, numberKey, type ServicesState } from '../../machines/services/state.ts';
+import { type Decision, type ServicesState, toSortableKey } from '../../machines/services/state.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 
 /** Minimum interval between writes of the file. */
 const writeIntervalMs = 500;
 /** Delay before retrying a failed write, for example on a full disk. */
-const retryMs = 60_000;
+const retryDelayMs = 60_000;
 /** Lines formatted per write. The event loop runs between writes. */
 const linesPerChunk = 250;
 
 /** Returns `path`, or `<path>/<server>.json` if `path` is a directory. */
-export function decisionPath(path: string, server: string): string {
+export function resolveDecisionPath(path: string, server: string): string {
   const isDirectory =
     path.endsWith('/') || statSync(path, { throwIfNoEntry: false })?.isDirectory();
   return isDirectory === true ? join(path, `${server}.json`) : path;
@@ -38,10 +38,10 @@ export type DecisionFileOptions = {
 export class DecisionFile {
   readonly #options: DecisionFileOptions;
   /** Cache of formatted lines. Decisions are immutable. */
-  readonly #lines = new WeakMap<Decision, string>();
+  readonly #lineCache = new WeakMap<Decision, string>();
   #isOutdated = false;
-  #running: Promise<void> | undefined;
-  readonly #closing = new AbortController();
+  #writeLoop: Promise<void> | undefined;
+  readonly #closeController = new AbortController();
 
   constructor(options: DecisionFileOptions) {
     this.#options = options;
@@ -51,19 +51,19 @@ export class DecisionFile {
   /** Schedules a rewrite of the file. */
   changed(): void {
     this.#isOutdated = true;
-    this.#running ??= this.#run().finally(() => {
-      this.#running = undefined;
+    this.#writeLoop ??= this.#runWriteLoop().finally(() => {
+      this.#writeLoop = undefined;
     });
   }
 
   /** Resolves once pending writes have finished. */
   async close(): Promise<void> {
-    this.#closing.abort();
-    await this.#running;
+    this.#closeController.abort();
+    await this.#writeLoop;
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#closing;
+  async #runWriteLoop(): Promise<void> {
+    const { signal } = this.#closeController;
     while (this.#isOutdated) {
       this.#isOutdated = false;
       const isWritten = await this.#write(this.#options.state()).then(
@@ -74,7 +74,7 @@ export class DecisionFile {
         },
       );
       this.#isOutdated ||= !isWritten && !signal.aborted;
-      await wait(isWritten ? writeIntervalMs : retryMs, undefined, { signal }).catch(
+      await wait(isWritten ? writeIntervalMs : retryDelayMs, undefined, { signal }).catch(
         () => undefined,
       );
     }
@@ -82,7 +82,7 @@ export class DecisionFile {
 
   async #write(state: ServicesState): Promise<void> {
     const { path, server, written } = this.#options;
-    const startedAt = performance.now();
+    const startedAtMs = performance.now();
     makeDirectories(dirname(path));
     // Include the server's name, because servers on one machine may share the path.
     const tempPath = `${path}.${server}.new`;
@@ -95,7 +95,7 @@ export class DecisionFile {
     }
     await nodeFileSystem.inBackground.rename(tempPath, path);
     await nodeFileSystem.inBackground.syncDirectory(dirname(path));
-    written(state.decided, performance.now() - startedAt);
+    written(state.decided, performance.now() - startedAtMs);
   }
 
   *#formatChunks(state: ServicesState): Generator<string> {
@@ -112,10 +112,10 @@ export class DecisionFile {
   }
 
   #formatLine(decision: Decision, { leaders }: ServicesState): string {
-    const cached = this.#lines.get(decision);
-    if (cached !== undefined) return cached;
+    const cachedLine = this.#lineCache.get(decision);
+    if (cachedLine !== undefined) return cachedLine;
     const { number, term, driver, instance, to = null, atMs } = decision;
-    const leader = leaders.get(numberKey(term))?.node;
+    const leader = leaders.get(toSortableKey(term))?.node;
     const record = {
       Term: term,
       Command: { ServiceID: instance, Type: `${driver.charAt(0).toUpperCase()}${driver.slice(1)}` },
@@ -128,7 +128,7 @@ export class DecisionFile {
       .update(`${number} ${JSON.stringify(record)}`)
       .digest('hex');
     const line = `"${key}": ${JSON.stringify({ ...record, Leader: leader ?? null })}`;
-    if (leader !== undefined) this.#lines.set(decision, line);
+    if (leader !== undefined) this.#lineCache.set(decision, line);
     return line;
   }
 }

@@ -13,34 +13,36 @@ type PendingRemoval = { readonly sinceMs: number; readonly lastRequestMs: number
 /** Moves service instances off a member before it is removed, to avoid downtime. */
 export class MemberDrainer {
   readonly #context: ServerContext;
-  readonly #removals = new Map<NodeId, PendingRemoval>();
+  readonly #pendingRemovals = new Map<NodeId, PendingRemoval>();
 
   constructor(context: ServerContext) {
     this.#context = context;
   }
 
   /** Starts draining the members. Returns why removal must wait, if so; the caller then retries. */
-  drain(leaving: readonly NodeId[]): string | undefined {
-    for (const id of leaving) {
-      const count = this.#countInstances(id);
-      const now = this.#context.host.now();
-      const sinceMs = this.#findRemoval(id, now)?.sinceMs ?? this.#startDrain(id, count, now);
-      this.#removals.set(id, { sinceMs, lastRequestMs: now });
-      const hasTimedOut = now - sinceMs >= drainTimeoutMs;
-      if (count > 0 && !hasTimedOut) {
-        return `${id} still runs ${count} service instances, which must be moved first`;
+  drain(leavingIds: readonly NodeId[]): string | undefined {
+    for (const id of leavingIds) {
+      const instanceCount = this.#countInstances(id);
+      const nowMs = this.#context.host.now();
+      const sinceMs =
+        this.#findRemoval(id, nowMs)?.sinceMs ?? this.#startDrain(id, instanceCount, nowMs);
+      this.#pendingRemovals.set(id, { sinceMs, lastRequestMs: nowMs });
+      const hasTimedOut = nowMs - sinceMs >= drainTimeoutMs;
+      if (instanceCount > 0 && !hasTimedOut) {
+        return `${id} still runs ${instanceCount} service instances, which must be moved first`;
       }
-      this.#removals.delete(id);
+      this.#pendingRemovals.delete(id);
     }
     return undefined;
   }
 
   /** Clears the draining mark of rejoining members, so that they can run services again. */
-  undrain(joining: readonly NodeId[]): void {
+  undrain(joiningIds: readonly NodeId[]): void {
     const members = this.#context.host.view().config?.members ?? [];
-    for (const id of joining) {
-      const isKnown = members.some(member => member.id === id);
-      if (!isKnown && this.#services.nodes.get(id)?.isDraining === true) this.#mark(id, 'open');
+    for (const id of joiningIds) {
+      const isMember = members.some(member => member.id === id);
+      if (!isMember && this.#servicesState.nodes.get(id)?.isDraining === true)
+        this.#proposeNodeMark(id, 'open');
     }
   }
 
@@ -50,35 +52,44 @@ export class MemberDrainer {
   #countInstances(id: NodeId): number {
     const { transport, nodeId } = this.#context;
     if (id !== nodeId && !transport.connectedPeers().includes(id)) return 0;
-    let count = 0;
-    for (const [, instance] of this.#services.instances.entries()) {
-      if (instance.node === id && mayBeRunning(instance)) count += 1;
+    let instanceCount = 0;
+    for (const [, instance] of this.#servicesState.instances.entries()) {
+      if (instance.node === id && mayBeRunning(instance)) instanceCount += 1;
     }
-    return count;
+    return instanceCount;
   }
 
   /** Returns the pending removal of a member, unless the caller has stopped retrying it. */
-  #findRemoval(id: NodeId, now: number): PendingRemoval | undefined {
-    const removal = this.#removals.get(id);
-    return removal !== undefined && now - removal.lastRequestMs < drainTimeoutMs
+  #findRemoval(id: NodeId, nowMs: number): PendingRemoval | undefined {
+    const removal = this.#pendingRemovals.get(id);
+    return removal !== undefined && nowMs - removal.lastRequestMs < drainTimeoutMs
       ? removal
       : undefined;
   }
 
-  #startDrain(id: NodeId, count: number, now: number): number {
-    if (count > 0 && this.#services.nodes.get(id)?.isDraining !== true) {
-      this.#mark(id, 'draining');
+  #startDrain(id: NodeId, instanceCount: number, nowMs: number): number {
+    if (instanceCount > 0 && this.#servicesState.nodes.get(id)?.isDraining !== true) {
+      this.#proposeNodeMark(id, 'draining');
     }
-    return now;
+    return nowMs;
   }
 
-  #mark(node: NodeId, as: 'open' | 'draining'): void {
-    const mark = { op: 'services.mark', node, as, by: 'membership change' } as const;
-    const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [mark] } as const;
+  #proposeNodeMark(node: NodeId, nodeState: 'open' | 'draining'): void {
+    const markOperation = {
+      op: 'services.mark',
+      node,
+      as: nodeState,
+      by: 'membership change',
+    } as const;
+    const tick = {
+      type: 'tick',
+      idempotencyMaxBytes: undefined,
+      operations: [markOperation],
+    } as const;
     this.#context.requests.propose([encodeCommand(tick)], () => undefined);
   }
 
-  get #services(): ServicesState {
+  get #servicesState(): ServicesState {
     return this.#context.applyLoop.state.states[servicesSlot.name] as ServicesState;
   }
 }

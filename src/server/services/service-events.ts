@@ -1,15 +1,15 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { Instance } from '../../machines/services/instance.ts';
-import { type Decision, numberKey, type ServicesState } from '../../machines/services/state.ts';
+import { type Decision, type ServicesState, toSortableKey } from '../../machines/services/state.ts';
 
 /** Derives log events from the difference between two states of the services machine. */
-export function serviceEvents(before: ServicesState, after: ServicesState): ClusterEvent[] {
-  const lost = [...after.nodes.differences(before.nodes)].flatMap(({ key, ...node }) =>
+export function deriveServiceEvents(before: ServicesState, after: ServicesState): ClusterEvent[] {
+  const lostNodes = [...after.nodes.differences(before.nodes)].flatMap(({ key, ...node }) =>
     node.after?.isLost === true && node.before?.isLost === false ? [key] : [],
   );
   return [
-    ...lost.map(node => ({ type: 'nodeLost' as const, node })),
+    ...lostNodes.map(node => ({ type: 'nodeLost' as const, node })),
     ...findEndedInstances(before, after),
     ...decisionsSince(before, after).map(toDecisionEvent),
   ];
@@ -19,7 +19,7 @@ export function serviceEvents(before: ServicesState, after: ServicesState): Clus
 export function decisionsSince(before: ServicesState, after: ServicesState): Decision[] {
   if (after.decided === before.decided) return [];
   return Array.from(
-    after.decisions.entries(numberKey(before.decided + 1)),
+    after.decisions.entries(toSortableKey(before.decided + 1)),
     ([, decision]) => decision,
   );
 }
@@ -42,15 +42,19 @@ function findEndedInstances(before: ServicesState, after: ServicesState): Cluste
   if (after.instances === before.instances) return [];
   const changes = [...after.instances.differences(before.instances)];
   const replacedIds = new Set(changes.map(change => change.before?.replaces));
-  return changes.flatMap(({ before: old, after: current }) => {
-    if (old === undefined) return [];
-    if (current === undefined) {
-      const isMoved = replacedIds.has(old.id) || old.replaces !== undefined;
-      return isMoved || old.node === undefined ? [] : [toEndedEvent(old, 'it is no longer needed')];
+  return changes.flatMap(({ before: oldInstance, after: newInstance }) => {
+    if (oldInstance === undefined) return [];
+    if (newInstance === undefined) {
+      const isMoved = replacedIds.has(oldInstance.id) || oldInstance.replaces !== undefined;
+      return isMoved || oldInstance.node === undefined
+        ? []
+        : [toEndedEvent(oldInstance, 'it is no longer needed')];
     }
-    const hasEnded = current.state === 'failed' || current.state === 'stopped';
-    const [reason = ''] = decodeUtf8(current.message).split('\n');
-    return hasEnded && current.state !== old.state ? [toEndedEvent(current, reason)] : [];
+    const hasEnded = newInstance.state === 'failed' || newInstance.state === 'stopped';
+    const [reason = ''] = decodeUtf8(newInstance.message).split('\n');
+    return hasEnded && newInstance.state !== oldInstance.state
+      ? [toEndedEvent(newInstance, reason)]
+      : [];
   });
 }
 

@@ -6,15 +6,15 @@ import {
   type ReplicatedState,
 } from '../../machines/runtime/replicated-state.ts';
 import { StateBuilder } from '../../machines/runtime/snapshot-records.ts';
-import { supportedLevel } from '../../machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../machines/runtime/transaction.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { CorruptFileError } from '../../storage/fs/frames.ts';
 import {
-  isFetched,
+  isFetchedSnapshot,
+  listSnapshotPaths,
   readSnapshot,
   readSnapshotHeader,
   type SnapshotHeader,
-  snapshotPaths,
 } from '../../storage/snapshot/snapshot-file.ts';
 
 /** The state at startup: that of the newest valid snapshot, or empty if there is none. */
@@ -41,18 +41,22 @@ export async function loadState(
   directory: string,
   warn: (text: string) => void,
 ): Promise<LoadedState> {
-  const damaged: string[] = [];
-  for (const path of snapshotPaths(nodeFileSystem, directory)) {
+  const corruptPaths: string[] = [];
+  for (const path of listSnapshotPaths(nodeFileSystem, directory)) {
     try {
-      return { ...(await readState(path)), isFetched: isFetched(path), damaged };
+      return {
+        ...(await readState(path)),
+        isFetched: isFetchedSnapshot(path),
+        damaged: corruptPaths,
+      };
     } catch (error) {
       if (!(error instanceof CorruptFileError)) throw error;
       warn(`${error.message}; skipping this snapshot and replaying the log from an earlier index`);
-      damaged.push(path);
+      corruptPaths.push(path);
     }
   }
   const state = createReplicatedState();
-  return { state, position: zeroPosition, sizeBytes: 0, isFetched: false, damaged };
+  return { state, position: zeroPosition, sizeBytes: 0, isFetched: false, damaged: corruptPaths };
 }
 
 /**
@@ -76,9 +80,9 @@ export async function readState(
 
 /** Throws a StartupError if a file was written at a feature level that this version lacks. */
 export function requireSupportedLevel(path: string, commandLevel: number): void {
-  if (commandLevel <= supportedLevel) return;
+  if (commandLevel <= supportedFeatureLevel) return;
   throw new StartupError(
     `${path} was written at feature level ${commandLevel}, but this version supports only ` +
-      `up to level ${supportedLevel}: use a version at least as new as the one that wrote it`,
+      `up to level ${supportedFeatureLevel}: use a version at least as new as the one that wrote it`,
   );
 }

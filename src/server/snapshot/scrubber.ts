@@ -39,9 +39,9 @@ export class Scrubber {
   readonly #corruptSnapshots = new Set<string>();
   #corruptSegments: LogCorruption[] = [];
   #corruptMetadata: string[] = [];
-  readonly #warned = new Set<string>();
-  #running: Promise<unknown> = Promise.resolve();
-  #repairing: Promise<void> | undefined;
+  readonly #loggedWarnings = new Set<string>();
+  #backgroundLoops: Promise<unknown> = Promise.resolve();
+  #repairInProgress: Promise<void> | undefined;
 
   constructor(options: ScrubberOptions) {
     this.#options = options;
@@ -69,26 +69,26 @@ export class Scrubber {
   }
 
   start(): void {
-    this.#running = Promise.all([
+    this.#backgroundLoops = Promise.all([
       this.#repeat(repairIntervalMs, () => this.#repair()),
-      this.#repeat(scrubIntervalMs, () => this.#check()),
+      this.#repeat(scrubIntervalMs, () => this.#scrub()),
     ]);
   }
 
   async stop(): Promise<void> {
     this.#stopController.abort();
-    await this.#running;
+    await this.#backgroundLoops;
   }
 
   /** Starts `run` every `intervalMs`, or immediately if the previous pass took longer. */
   async #repeat(intervalMs: number, run: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopController;
     while (!signal.aborted) {
-      const startedAt = performance.now();
+      const startedAtMs = performance.now();
       await run().catch(({ message }: Error) => {
         if (!signal.aborted) this.#warnOnce(message);
       });
-      const delayMs = Math.max(0, intervalMs - (performance.now() - startedAt));
+      const delayMs = Math.max(0, intervalMs - (performance.now() - startedAtMs));
       await this.#wait(delayMs).catch(() => undefined);
     }
   }
@@ -99,31 +99,31 @@ export class Scrubber {
   }
 
   #warnOnce(text: string): void {
-    if (this.#warned.has(text)) return;
-    this.#warned.add(text);
+    if (this.#loggedWarnings.has(text)) return;
+    this.#loggedWarnings.add(text);
     this.#options.report('warn', text);
   }
 
   /** Runs a repair pass, or joins the one in progress so that nothing is restored twice. */
   #repair(): Promise<void> {
-    this.#repairing ??= this.#repairAll().finally(() => {
-      this.#repairing = undefined;
+    this.#repairInProgress ??= this.#repairAll().finally(() => {
+      this.#repairInProgress = undefined;
     });
-    return this.#repairing;
+    return this.#repairInProgress;
   }
 
   async #repairAll(): Promise<void> {
     const { archive, sources } = this.#options;
     for (const gap of archive.missing) {
       if (this.#stopController.signal.aborted) return;
-      await this.#fill(gap, batches => archive.fill(gap, batches));
+      await this.#fillJournalGap(gap, batches => archive.fill(gap, batches));
     }
     const gap = findJournalGap(sources);
-    if (gap !== undefined) await this.#fill(gap, batches => archive.extend(gap, batches));
+    if (gap !== undefined) await this.#fillJournalGap(gap, batches => archive.extend(gap, batches));
     await this.#dropCorruptSegments();
   }
 
-  async #fill(
+  async #fillJournalGap(
     gap: SeqRange,
     store: (batches: AsyncIterable<ArchivedBatch>) => Promise<void>,
   ): Promise<void> {
@@ -169,33 +169,35 @@ export class Scrubber {
     }
   }
 
-  async #check(): Promise<void> {
+  async #scrub(): Promise<void> {
     const { bytesPerSecond } = this.#options;
     this.#corruptSnapshots.clear();
     this.#corruptSegments = [];
-    for await (const finding of verifyFiles(this.#options, bytesPerSecond, ms => this.#wait(ms))) {
-      this.#handleFinding(finding);
+    for await (const corruption of verifyFiles(this.#options, bytesPerSecond, ms =>
+      this.#wait(ms),
+    )) {
+      this.#handleCorruption(corruption);
       await this.#repair();
     }
   }
 
-  #handleFinding(finding: Corruption): void {
-    switch (finding.type) {
+  #handleCorruption(corruption: Corruption): void {
+    switch (corruption.type) {
       case 'archive':
-        this.#warnOnce(finding.text);
+        this.#warnOnce(corruption.text);
         break;
       case 'snapshot':
-        this.#corruptSnapshots.add(finding.path);
-        this.#warnOnce(`${finding.text}; the next snapshot will replace it`);
+        this.#corruptSnapshots.add(corruption.path);
+        this.#warnOnce(`${corruption.text}; the next snapshot will replace it`);
         break;
       case 'log':
-        this.#corruptSegments.push(finding.damage);
+        this.#corruptSegments.push(corruption.damage);
         break;
       case 'metadata':
-        this.#rewriteMetadata(finding.path, finding.text);
+        this.#rewriteMetadata(corruption.path, corruption.text);
         break;
       default:
-        unreachable(finding);
+        unreachable(corruption);
     }
   }
 

@@ -8,7 +8,7 @@ import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { type LogFile, nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { installFetched } from '../../storage/snapshot/snapshot-file.ts';
+import { installFetchedSnapshot } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply__Output as Reply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { prepareChannel } from '../../transport/grpc/dialer.ts';
@@ -22,7 +22,7 @@ import { readState } from './load-state.ts';
 
 /** A download fails if the source sends nothing for this long. */
 const idleTimeoutMs = 10_000;
-const partName = 'snapshot.part';
+const partialFileName = 'snapshot.part';
 
 export type SnapshotFetcherOptions = {
   /** Returns the sender and recipient identities, which the source verifies first. */
@@ -50,8 +50,8 @@ const partialRetentionMs = 300_000;
 export class SnapshotFetcher {
   readonly #options: SnapshotFetcherOptions;
   #discardTimer: NodeJS.Timeout | undefined;
-  #part: PartialSnapshot | undefined;
-  #call: ClientReadableStream<Reply> | undefined;
+  #partialSnapshot: PartialSnapshot | undefined;
+  #snapshotCall: ClientReadableStream<Reply> | undefined;
   #journalCall: ClientReadableStream<Reply> | undefined;
 
   constructor(options: SnapshotFetcherOptions) {
@@ -68,7 +68,7 @@ export class SnapshotFetcher {
 
   /** Cancels the downloads in flight. */
   cancel(): void {
-    this.#call?.cancel();
+    this.#snapshotCall?.cancel();
     this.#journalCall?.cancel();
   }
 
@@ -78,8 +78,8 @@ export class SnapshotFetcher {
     gap: SeqRange,
     store: (batches: AsyncIterable<ArchivedBatch>) => Promise<void>,
   ): Promise<void> {
-    const { envelope, addressOf: find } = this.#options;
-    if (find(source) === undefined) throw new Error(`the address of ${source} is unknown`);
+    const { envelope, addressOf: findAddress } = this.#options;
+    if (findAddress(source) === undefined) throw new Error(`the address of ${source} is unknown`);
     await this.#withClient(source, async client => {
       const call = client.fetchSnapshot({
         envelope: writeEnvelope(envelope(source)),
@@ -101,15 +101,15 @@ export class SnapshotFetcher {
     } finally {
       // Delete the partial file after a while. The download may never be resumed, for example if
       // this server catches up from another peer's log.
-      if (this.#part !== undefined)
+      if (this.#partialSnapshot !== undefined)
         this.#discardTimer = setTimeout(() => this.#discardPartial(), partialRetentionMs);
       this.#discardTimer?.unref();
     }
   }
 
   #discardPartial(): void {
-    this.#part = undefined;
-    nodeFileSystem.remove(join(this.#options.directory, partName));
+    this.#partialSnapshot = undefined;
+    nodeFileSystem.remove(join(this.#options.directory, partialFileName));
   }
 
   async #withClient<Result>(
@@ -133,19 +133,25 @@ export class SnapshotFetcher {
     client: InstanceType<typeof ServerToServer>,
   ): Promise<FetchedSnapshot> {
     const envelope = this.#options.envelope(source);
-    const part = this.#part;
+    const partialSnapshot = this.#partialSnapshot;
     const resumePoint =
-      part === undefined ? {} : { position: part.position, offset: part.sizeBytes };
+      partialSnapshot === undefined
+        ? {}
+        : { position: partialSnapshot.position, offset: partialSnapshot.sizeBytes };
     const call = client.fetchSnapshot({
       envelope: writeEnvelope(envelope),
       ...resumePoint,
       afterSeq: this.#options.archive.lastSeq,
       takesParts: true,
     });
-    this.#call = call;
-    const fetched = await withReplies(call, replies => this.#persist(replies, envelope.clusterId));
-    this.#options.log(`fetched the snapshot at index ${fetched.position.index} from ${source}`);
-    return fetched;
+    this.#snapshotCall = call;
+    const fetchedSnapshot = await withReplies(call, replies =>
+      this.#persist(replies, envelope.clusterId),
+    );
+    this.#options.log(
+      `fetched the snapshot at index ${fetchedSnapshot.position.index} from ${source}`,
+    );
+    return fetchedSnapshot;
   }
 
   /** Receives, verifies and persists the snapshot and the journal entries. */
@@ -154,28 +160,28 @@ export class SnapshotFetcher {
     ownClusterId: ClusterId | undefined,
   ): Promise<FetchedSnapshot> {
     const { directory, archive } = this.#options;
-    const path = join(directory, partName);
-    const { position, first } = await this.#receiveFile(path, replies);
+    const path = join(directory, partialFileName);
+    const { position, first: firstJournalReply } = await this.#receiveFile(path, replies);
     // Verify first: journal entries that come with a corrupt or foreign snapshot must not be
     // stored.
     const state = await this.#verify(path, ownClusterId);
-    await archive.add(receiveBatches(first, replies), position.index);
-    await installFetched(nodeFileSystem, directory, path, position);
-    this.#part = undefined;
+    await archive.add(receiveBatches(firstJournalReply, replies), position.index);
+    await installFetchedSnapshot(nodeFileSystem, directory, path, position);
+    this.#partialSnapshot = undefined;
     return { position, state };
   }
 
   /** Parses and verifies the complete file. An invalid download is not resumed. */
   async #verify(path: string, ownClusterId: ClusterId | undefined): Promise<ReplicatedState> {
-    const part = this.#part;
-    if (part?.state !== undefined) return part.state;
+    const partialSnapshot = this.#partialSnapshot;
+    if (partialSnapshot?.state !== undefined) return partialSnapshot.state;
     try {
       const { state, clusterId } = await readState(path);
       requireSameCluster(ownClusterId, clusterId);
-      if (part !== undefined) part.state = state;
+      if (partialSnapshot !== undefined) partialSnapshot.state = state;
       return state;
     } catch (error) {
-      this.#part = undefined;
+      this.#partialSnapshot = undefined;
       throw error;
     }
   }
@@ -186,20 +192,20 @@ export class SnapshotFetcher {
     replies: AsyncGenerator<Reply>,
   ): Promise<{ position: Position; first: Reply }> {
     const wireHeader = requirePresent((await nextReply(replies)).header, 'header');
-    const header = readTransferHeader(wireHeader, this.#part?.sizeBytes ?? 0);
+    const header = readTransferHeader(wireHeader, this.#partialSnapshot?.sizeBytes ?? 0);
     const { position } = header;
     if (header.offset === 0) nodeFileSystem.remove(path);
     else this.#options.log(`resuming the snapshot download at byte ${header.offset}`);
     const isComplete = header.offset > 0 && header.offset === header.sizeBytes;
-    const state = isComplete ? this.#part?.state : undefined;
-    const part: PartialSnapshot = { position, sizeBytes: header.offset, state };
-    this.#part = part;
+    const state = isComplete ? this.#partialSnapshot?.state : undefined;
+    const partialSnapshot: PartialSnapshot = { position, sizeBytes: header.offset, state };
+    this.#partialSnapshot = partialSnapshot;
     const file = await nodeFileSystem.openLogFile(path);
     try {
-      const first = await copyToFile(file, part, header.sizeBytes, replies);
-      if (part.sizeBytes !== header.sizeBytes)
+      const firstJournalReply = await copyToFile(file, partialSnapshot, header.sizeBytes, replies);
+      if (partialSnapshot.sizeBytes !== header.sizeBytes)
         throw new Error('the source ended the transfer early');
-      return { position, first };
+      return { position, first: firstJournalReply };
     } finally {
       await file.close();
     }
@@ -209,36 +215,45 @@ export class SnapshotFetcher {
 /** Checks the cluster ID inside the file: even a genuine peer may hold a foreign snapshot. */
 function requireSameCluster(
   ownClusterId: ClusterId | undefined,
-  actual: ClusterId | undefined,
+  actualClusterId: ClusterId | undefined,
 ): void {
-  if (ownClusterId === undefined || actual === undefined || ownClusterId === actual) return;
-  throw new Error(`the snapshot belongs to cluster ${actual}, expected ${ownClusterId}`);
+  if (
+    ownClusterId === undefined ||
+    actualClusterId === undefined ||
+    ownClusterId === actualClusterId
+  )
+    return;
+  throw new Error(`the snapshot belongs to cluster ${actualClusterId}, expected ${ownClusterId}`);
 }
 
 async function copyToFile(
   file: LogFile,
-  part: PartialSnapshot,
+  partialSnapshot: PartialSnapshot,
   announcedBytes: number,
   replies: AsyncGenerator<Reply>,
 ): Promise<Reply> {
   for (;;) {
     const reply = await nextReply(replies);
     if (reply.part !== 'data' || !reply.data) return reply;
-    if (part.sizeBytes + reply.data.length > announcedBytes) {
+    if (partialSnapshot.sizeBytes + reply.data.length > announcedBytes) {
       throw new Error(`the source sent more than the ${announcedBytes} bytes it announced`);
     }
-    await file.write(reply.data, part.sizeBytes);
-    part.sizeBytes += reply.data.length;
+    await file.write(reply.data, partialSnapshot.sizeBytes);
+    partialSnapshot.sizeBytes += reply.data.length;
   }
 }
 
 async function* receiveBatches(
-  first: Reply,
+  firstJournalReply: Reply,
   replies: AsyncGenerator<Reply>,
 ): AsyncGenerator<ArchivedBatch> {
-  const assembly = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
-  for (let reply = first; reply.part !== 'isComplete'; reply = await nextReply(replies)) {
-    const batch = readTransferredBatch(reply, assembly);
+  const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+  for (
+    let reply = firstJournalReply;
+    reply.part !== 'isComplete';
+    reply = await nextReply(replies)
+  ) {
+    const batch = readTransferredBatch(reply, assembler);
     if (batch !== undefined) yield batch;
   }
 }

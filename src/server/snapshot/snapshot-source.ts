@@ -9,10 +9,10 @@ import {
   readBatches,
 } from '../../host/core/journal-reader.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { readSnapshotHeader, snapshotPaths } from '../../storage/snapshot/snapshot-file.ts';
+import { listSnapshotPaths, readSnapshotHeader } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
 import type { FetchSnapshotRequest__Output as FetchSnapshotRequest } from '../../transport/generated/gossipraft/FetchSnapshotRequest.ts';
-import { write } from '../../transport/grpc/backpressure.ts';
+import { writeWithBackpressure } from '../../transport/grpc/backpressure.ts';
 import {
   readTransferRequest,
   type TransferRequest,
@@ -27,7 +27,7 @@ type Call = ServerWritableStream<FetchSnapshotRequest, FetchSnapshotReply>;
 export class SnapshotSource {
   readonly #isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
   readonly #directory: string;
-  readonly #sources: JournalSources;
+  readonly #journalSources: JournalSources;
 
   constructor(options: {
     /** Only members may download the cluster's state. */
@@ -37,7 +37,7 @@ export class SnapshotSource {
   }) {
     this.#isMember = options.isMember;
     this.#directory = options.directory;
-    this.#sources = options.sources;
+    this.#journalSources = options.sources;
   }
 
   serve(call: Call, { from, fromDirectoryId }: Envelope): void {
@@ -59,43 +59,43 @@ export class SnapshotSource {
     const { afterSeq, throughSeq } = request;
     if (throughSeq > 0) {
       // The peer is repairing its archive and needs only a range of journal entries.
-      for await (const batch of readBatches(this.#sources, afterSeq + 1, throughSeq)) {
+      for await (const batch of readBatches(this.#journalSources, afterSeq + 1, throughSeq)) {
         await sendBatch(call, batch, request);
       }
-      await write(call, { isComplete: true });
+      await writeWithBackpressure(call, { isComplete: true });
       return;
     }
-    const [path] = snapshotPaths(nodeFileSystem, this.#directory);
+    const [path] = listSnapshotPaths(nodeFileSystem, this.#directory);
     if (path === undefined) throw new Error('this server has no snapshot to send yet');
     const position = await this.#sendFile(call, path, request);
     // Skip entries that retention has already dropped. The peer treats them as dropped too.
-    const fromSeq = Math.max(afterSeq + 1, firstRetainedSeq(this.#sources));
-    for await (const batch of readBatches(this.#sources, fromSeq)) {
+    const fromSeq = Math.max(afterSeq + 1, firstRetainedSeq(this.#journalSources));
+    for await (const batch of readBatches(this.#journalSources, fromSeq)) {
       if (batch.index > position.index || call.cancelled) break;
       await sendBatch(call, batch, request);
     }
-    await write(call, { isComplete: true });
+    await writeWithBackpressure(call, { isComplete: true });
   }
 
   /** Streams the file. The open handle stays valid even if a newer snapshot replaces the file. */
   async #sendFile(
     call: Call,
     path: string,
-    { known, offset: knownBytes }: TransferRequest,
+    { known: resumePosition, offset: resumeOffset }: TransferRequest,
   ): Promise<Position> {
     const { position } = await readSnapshotHeader(nodeFileSystem, path);
-    const isSame = known !== undefined && isSamePosition(known, position);
+    const isSameSnapshot = resumePosition !== undefined && isSamePosition(resumePosition, position);
     const file = await nodeFileSystem.openToRead(path);
     try {
       const sizeBytes = await file.sizeBytes();
-      let offset = isSame && knownBytes <= sizeBytes ? knownBytes : 0;
-      await write(call, { header: { position, sizeBytes, offset } });
+      let offset = isSameSnapshot && resumeOffset <= sizeBytes ? resumeOffset : 0;
+      await writeWithBackpressure(call, { header: { position, sizeBytes, offset } });
       const buffer = Buffer.alloc(chunkBytes);
       while (offset < sizeBytes && !call.cancelled) {
-        const count = await file.read(buffer, offset);
-        if (count === 0) throw new Error('the snapshot file was truncated during the transfer');
-        await write(call, { data: Buffer.from(buffer.subarray(0, count)) });
-        offset += count;
+        const bytesRead = await file.read(buffer, offset);
+        if (bytesRead === 0) throw new Error('the snapshot file was truncated during the transfer');
+        await writeWithBackpressure(call, { data: Buffer.from(buffer.subarray(0, bytesRead)) });
+        offset += bytesRead;
       }
     } finally {
       await file.close();
@@ -109,5 +109,6 @@ async function sendBatch(
   batch: ArchivedBatch,
   request: TransferRequest,
 ): Promise<void> {
-  for (const reply of writeTransferredBatch(batch, request)) await write(call, reply);
+  for (const reply of writeTransferredBatch(batch, request))
+    await writeWithBackpressure(call, reply);
 }

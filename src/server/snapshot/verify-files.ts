@@ -6,10 +6,10 @@ import { ReadThrottle, withReadThrottle } from '../../storage/fs/read-throttle.t
 import type { LogCorruption } from '../../storage/log/check-log.ts';
 import type { WriteAheadLog } from '../../storage/log/write-ahead-log.ts';
 import type { Metadata } from '../../storage/metadata/metadata.ts';
-import { readSnapshot, snapshotPaths } from '../../storage/snapshot/snapshot-file.ts';
+import { listSnapshotPaths, readSnapshot } from '../../storage/snapshot/snapshot-file.ts';
 
 /** Maximum duration of a scrub. The read rate is raised if necessary to meet it. */
-const passMaxSeconds = 20 * 60 * 60;
+const scrubMaxSeconds = 20 * 60 * 60;
 
 export type CheckedFiles = {
   readonly directory: string;
@@ -30,7 +30,7 @@ export type Corruption =
 
 /**
  * Reads every data file once and yields any corruption found. Reads are throttled to
- * `bytesPerSecond`, or faster if the pass would otherwise exceed `passMaxSeconds`.
+ * `bytesPerSecond`, or faster if the pass would otherwise exceed `scrubMaxSeconds`.
  */
 export async function* verifyFiles(
   files: CheckedFiles,
@@ -40,24 +40,25 @@ export async function* verifyFiles(
   const { archive, directory, log, metadata } = files;
   const throttle = new ReadThrottle(bytesPerSecond, wait);
   const fileSystem = withReadThrottle(nodeFileSystem, throttle);
-  const snapshots = snapshotPaths(nodeFileSystem, directory);
+  const snapshotFiles = listSnapshotPaths(nodeFileSystem, directory);
   const totalBytes =
-    archive.sizeBytes + sumSegmentBytes(log.files) + (await sumFileBytes(snapshots));
-  throttle.bytesPerSecond = Math.max(bytesPerSecond, totalBytes / passMaxSeconds);
+    archive.sizeBytes + sumSegmentBytes(log.files) + (await sumFileBytes(snapshotFiles));
+  throttle.bytesPerSecond = Math.max(bytesPerSecond, totalBytes / scrubMaxSeconds);
   const metadataError = metadata.corruption;
   if (metadataError !== undefined) {
     yield { type: 'metadata', path: join(directory, 'metadata.json'), text: metadataError };
   }
   // Check snapshots first: a corrupt log segment may be discarded only if they are intact.
-  for (const path of snapshots) {
-    const text = await catchCorruption(readSnapshot(fileSystem, path, () => undefined));
-    if (text !== undefined) yield { type: 'snapshot', path, text };
+  for (const path of snapshotFiles) {
+    const errorMessage = await catchCorruption(readSnapshot(fileSystem, path, () => undefined));
+    if (errorMessage !== undefined) yield { type: 'snapshot', path, text: errorMessage };
   }
-  for await (const damage of log.findCorruption(fileSystem)) yield { type: 'log', damage };
+  for await (const corruption of log.findCorruption(fileSystem))
+    yield { type: 'log', damage: corruption };
   // Iterate over a copy, because retention may drop files during the pass.
   for (const file of [...archive.files]) {
-    const text = await catchCorruption(readToEnd(archive.readFile(file, fileSystem)));
-    if (text !== undefined) yield { type: 'archive', text };
+    const errorMessage = await catchCorruption(readToEnd(archive.readFile(file, fileSystem)));
+    if (errorMessage !== undefined) yield { type: 'archive', text: errorMessage };
   }
 }
 
@@ -79,8 +80,8 @@ async function readToEnd(items: AsyncIterable<unknown>): Promise<void> {
 }
 
 /** Returns the corruption message of a read, if any. A file deleted since listing is ignored. */
-const catchCorruption = (reading: Promise<unknown>): Promise<string | undefined> =>
-  reading.then(
+const catchCorruption = (pendingRead: Promise<unknown>): Promise<string | undefined> =>
+  pendingRead.then(
     () => undefined,
     (error: Error) => {
       if (error instanceof CorruptFileError) return error.message;

@@ -2,7 +2,7 @@ import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { addressesMax } from '../../machines/services/instance.ts';
 import type { Unit } from '../../machines/services/unit.ts';
-import { composeName } from '../../orchestrator/spec/field-rules.ts';
+import { composeNameSchema } from '../../orchestrator/spec/field-rules.ts';
 import { type ServiceSpec, unitSpecSchema } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
 import { validateRuntime } from './service.ts';
@@ -25,12 +25,12 @@ const validateUnit = (unit: Unit): Violation =>
   validateContent(unit);
 
 function validateContent(unit: Unit): Violation {
-  const parsed = unitSpecSchema.safeParse(JSON.parse(decodeUtf8(unit.content)));
-  if (!parsed.success) {
-    const [issue] = parsed.error.issues;
+  const parseResult = unitSpecSchema.safeParse(JSON.parse(decodeUtf8(unit.content)));
+  if (!parseResult.success) {
+    const [issue] = parseResult.error.issues;
     return `${['content', ...(issue?.path ?? [])].join('.')} is invalid: ${issue?.message}`;
   }
-  const { services, volumes, networks } = parsed.data;
+  const { services, volumes, networks } = parseResult.data;
   const names = services.map(({ name }) => name);
   if (new Set(names).size !== names.length || names.length !== unit.services.length) {
     return `content.services must define each of ${JSON.stringify(unit.services)} once`;
@@ -81,8 +81,8 @@ function validateReference(field: string, name: string, { services }: Unit): Vio
  */
 function validateNames(field: string, names: readonly string[]): Violation {
   for (const name of names) {
-    const rule = composeName.safeParse(name).error?.issues[0]?.message;
-    if (rule !== undefined) return invalidValue(field, name, rule);
+    const ruleMessage = composeNameSchema.safeParse(name).error?.issues[0]?.message;
+    if (ruleMessage !== undefined) return invalidValue(field, name, ruleMessage);
   }
   return undefined;
 }

@@ -27,6 +27,6 @@ export const invalidJson = (field: string, errorOffset: number): string =>
 
 export function validateJson(field: string, json: ByteString | undefined): Violation {
   if (json === undefined) return undefined;
-  const scan = scanJson(toBuffer(json));
-  return scan.isValid ? undefined : invalidJson(field, scan.errorOffset);
+  const jsonScan = scanJson(toBuffer(json));
+  return jsonScan.isValid ? undefined : invalidJson(field, jsonScan.errorOffset);
 }

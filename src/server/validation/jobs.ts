@@ -19,26 +19,31 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
 import { invalidValue, type Violation, validateJson } from './fields.ts';
 
-type Input<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
+type OperationInput<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
 
 export function validateNewJob(job: NewJob): Violation {
   if (job.startsAtMs > dateMaxMs) {
     return invalidValue('startsAtMs', job.startsAtMs, `expected at most ${dateMaxMs} (year 9999)`);
   }
-  return validateJobId(job.name) ?? validateTemplate(job);
+  return validateJobId(job.name) ?? validateJobTemplate(job);
 }
 
 export function validateClaim({ worker }: ClaimRequest): Violation {
-  const rule = findStringProblem(worker, 2 * nameMaxBytes);
-  return rule && invalidValue('worker', worker, rule);
+  const ruleMessage = findStringProblem(worker, 2 * nameMaxBytes);
+  return ruleMessage && invalidValue('worker', worker, ruleMessage);
 }
 
-export function validateSettlement(request: Input<'jobs.settle'>['words'][number]): Violation {
+export function validateSettlement(
+  request: OperationInput<'jobs.settle'>['words'][number],
+): Violation {
   if (request.type === 'complete') return validateJson('result', request.result);
   return request.type === 'heartbeat' ? validateJson('progress', request.progress) : undefined;
 }
 
-export function validateQueueSettings({ queue, settings }: Input<'jobs.configure'>): Violation {
+export function validateQueueSettings({
+  queue,
+  settings,
+}: OperationInput<'jobs.configure'>): Violation {
   // Clearing settings must also work for a queue that was stored under an invalid name.
   if (Object.values(settings).every(value => value === undefined)) return undefined;
   for (const [state, count] of Object.entries(settings.keep ?? {})) {
@@ -46,11 +51,13 @@ export function validateQueueSettings({ queue, settings }: Input<'jobs.configure
       return invalidValue(`settings.keep.${state}`, count, `expected at most ${retainedJobsMax}`);
     }
   }
-  return validateName('queue', queue) ?? validateRules('settings.rules', settings.rules);
+  return validateName('queue', queue) ?? validateRetryRules('settings.rules', settings.rules);
 }
 
-export const validateSchedule = (schedule: Input<'schedules.put'>): Violation =>
-  validateName('id', schedule.id) ?? validateTemplate(schedule) ?? validateTiming(schedule.timing);
+export const validateSchedule = (schedule: OperationInput<'schedules.put'>): Violation =>
+  validateName('id', schedule.id) ??
+  validateJobTemplate(schedule) ??
+  validateTiming(schedule.timing);
 
 function validateTiming(timing: Recurrence): Violation {
   if (timing.type === 'every') {
@@ -70,12 +77,12 @@ function validateTiming(timing: Recurrence): Violation {
 }
 
 /** The fields that jobs and schedules share. */
-function validateTemplate(job: NewJob | Input<'schedules.put'>): Violation {
+function validateJobTemplate(job: NewJob | OperationInput<'schedules.put'>): Violation {
   return (
     validateName('queue', job.queue) ??
     validateName('type', job.type) ??
     (job.group === '' ? undefined : validateName('group', job.group)) ??
-    validateRules('rules', job.rules) ??
+    validateRetryRules('rules', job.rules) ??
     validateJson('payload', job.payload)
   );
 }
@@ -89,11 +96,11 @@ function validateJobId(id: string | undefined): Violation {
 }
 
 function validateName(field: string, name: string, maxBytes = nameMaxBytes): Violation {
-  const rule = findNameProblem(name, maxBytes);
-  return rule && invalidValue(field, name, rule);
+  const ruleMessage = findNameProblem(name, maxBytes);
+  return ruleMessage && invalidValue(field, name, ruleMessage);
 }
 
-function validateRules(field: string, rules: RuleOverrides | undefined): Violation {
+function validateRetryRules(field: string, rules: RuleOverrides | undefined): Violation {
   const backoff = rules?.backoff;
   if (backoff === undefined || backoff.maxMs >= backoff.ms) return undefined;
   return invalidValue(`${field}.backoff.maxMs`, backoff.maxMs, `expected at least ${backoff.ms}`);

@@ -1,6 +1,6 @@
 import { constants } from 'node:os';
 import {
-  absolutePath,
+  absolutePathSchema,
   exposesEngineSocket,
   unsafeVariablePattern,
 } from '../../orchestrator/spec/field-rules.ts';
@@ -24,9 +24,9 @@ export function validateRuntime(service: ServiceSpec, driver: string): Violation
 
 function validateProcess({ command, environment, workingFolder = '.' }: ServiceSpec): Violation {
   if (command.length === 0) return 'command is empty, expected a program and its arguments';
-  const variable = Object.keys(environment).find(name => unsafeVariablePattern.test(name));
-  if (variable !== undefined) {
-    return `environment.${variable} is not allowed for a process: it changes which code runs`;
+  const unsafeVariable = Object.keys(environment).find(name => unsafeVariablePattern.test(name));
+  if (unsafeVariable !== undefined) {
+    return `environment.${unsafeVariable} is not allowed for a process: it changes which code runs`;
   }
   if (!workingFolder.startsWith('/') && !workingFolder.split('/').includes('..')) return undefined;
   return invalidValue('workingFolder', workingFolder, 'expected a relative path without ".."');
@@ -49,6 +49,6 @@ function validateMount({ kind, source, target }: ServiceSpec['mounts'][number]):
 }
 
 function validatePath(field: string, path: string): Violation {
-  const rule = absolutePath.safeParse(path).error?.issues[0]?.message;
-  return rule && invalidValue(field, path, rule);
+  const ruleMessage = absolutePathSchema.safeParse(path).error?.issues[0]?.message;
+  return ruleMessage && invalidValue(field, path, ruleMessage);
 }

@@ -2,10 +2,10 @@ import { scanJson } from '../../common/codec/scan-json.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import {
+  contentTypeMaxLength,
   isContentType,
   jsonDepthMax,
   lockNameMaxLength,
-  typeMaxLength,
 } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
@@ -89,32 +89,32 @@ function validateOperation(operation: Operation): Violation {
 
 /** A journal batch is a JSON array of exactly `count` objects. */
 export function validateBatch(data: Uint8Array, count: number): Violation {
-  const scan = scanJson(data);
-  if (!scan.isValid) return invalidJson('data', scan.errorOffset);
-  if (!scan.isArray) return 'data is not an array, expected a JSON array of objects';
-  if (scan.firstNonObject !== undefined) {
-    return `data[${scan.firstNonObject}] is not an object, expected a JSON array of objects`;
+  const jsonScan = scanJson(data);
+  if (!jsonScan.isValid) return invalidJson('data', jsonScan.errorOffset);
+  if (!jsonScan.isArray) return 'data is not an array, expected a JSON array of objects';
+  if (jsonScan.firstNonObject !== undefined) {
+    return `data[${jsonScan.firstNonObject}] is not an object, expected a JSON array of objects`;
   }
-  const objectDepth = scan.depth - 1;
+  const objectDepth = jsonScan.depth - 1;
   if (objectDepth > jsonDepthMax) {
     return `data has an object of ${objectDepth} nested levels, expected at most ${jsonDepthMax}`;
   }
-  if (scan.elementCount === count) return undefined;
-  return invalidValue('count', count, `expected ${scan.elementCount}, the length of data`);
+  if (jsonScan.elementCount === count) return undefined;
+  return invalidValue('count', count, `expected ${jsonScan.elementCount}, the length of data`);
 }
 
 function validateMachineInput(input: string | undefined): Violation {
   if (input === undefined) return undefined;
-  const scan = scanJson(Buffer.from(input));
-  if (!scan.isValid) return invalidJson('input', scan.errorOffset);
-  if (scan.depth <= jsonDepthMax) return undefined;
-  return `input has ${scan.depth} nested levels, expected at most ${jsonDepthMax}`;
+  const jsonScan = scanJson(Buffer.from(input));
+  if (!jsonScan.isValid) return invalidJson('input', jsonScan.errorOffset);
+  if (jsonScan.depth <= jsonDepthMax) return undefined;
+  return `input has ${jsonScan.depth} nested levels, expected at most ${jsonDepthMax}`;
 }
 
 function validateContentType(type: string): Violation {
   if (isContentType(type)) return undefined;
-  const rule = `expected an HTTP header value of at most ${typeMaxLength} characters`;
-  return invalidValue('type', type, rule);
+  const ruleMessage = `expected an HTTP header value of at most ${contentTypeMaxLength} characters`;
+  return invalidValue('type', type, ruleMessage);
 }
 
 function validateLockName(field: string, { length }: string): Violation {

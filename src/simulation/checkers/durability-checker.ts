@@ -15,14 +15,14 @@ export type DurableState = {
 export function assertDurable(disk: DurableState, fact: Fact): void {
   const { durableVote } = disk;
   const { owner, durable, term, vote } = fact;
-  const isHeld = durable.index === 0 || disk.holdsDurably(durable);
+  const isEntryOnDisk = durable.index === 0 || disk.holdsDurably(durable);
   assertInvariant(
-    isHeld,
+    isEntryOnDisk,
     `rule 1: ${owner} reports entry ${durable.index} as durable, but it is not on disk`,
   );
-  const isDurable = durableVote.term === term && durableVote.vote === vote;
+  const isVoteOnDisk = durableVote.term === term && durableVote.vote === vote;
   assertInvariant(
-    isDurable,
+    isVoteOnDisk,
     `rule 2: ${owner} sent term ${term} and vote ${vote} before persisting them`,
   );
 }

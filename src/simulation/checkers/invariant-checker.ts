@@ -63,17 +63,20 @@ const isSameEntry = (a: Entry, b: Entry): boolean =>
  * docs/internals/protocol.md.
  */
 export class InvariantChecker {
-  readonly #leaders = new Map<number, NodeId>();
+  readonly #leaderByTerm = new Map<number, NodeId>();
   readonly #votes = new Map<string, NodeId>();
   readonly #firstAppends = new Map<string, FirstAppend>();
   /** The committed log, never compacted. Element 0 is the entry at index 1. */
   readonly #committedLog: Entry[] = [];
   #lastCommitted: Position = noPosition;
-  readonly #lastProgress = new Map<NodeId, { startCount: number; landmarks: ReplicaSample }>();
-  readonly #checkedCommit = new Map<NodeId, { startCount: number; index: number }>();
+  readonly #lastSampleByServer = new Map<
+    NodeId,
+    { startCount: number; landmarks: ReplicaSample }
+  >();
+  readonly #checkedCommitByServer = new Map<NodeId, { startCount: number; index: number }>();
   /** The voters at the time each entry was committed, by log index. */
   readonly #votersByIndex: (readonly Member[])[] = [];
-  readonly #configs = new Map<string, string>();
+  readonly #membersByConfigId = new Map<string, string>();
   readonly #seenConfigs = new WeakSet<Config>();
   /** Data directories of removed members, each with the configuration that excluded it. */
   readonly #removedDirectories = new Map<DirectoryId, ConfigId>();
@@ -110,16 +113,16 @@ export class InvariantChecker {
     if (replica === undefined) return;
     const [violation] = findViolations(replica);
     assertInvariant(violation === undefined, `${id}: ${violation}`);
-    const progress = sampleReplica(replica);
-    const lastProgress = this.#lastProgress.get(id);
-    if (lastProgress?.startCount === startCount) {
-      const [regression] = findRegressions(lastProgress.landmarks, progress);
+    const replicaSample = sampleReplica(replica);
+    const lastSample = this.#lastSampleByServer.get(id);
+    if (lastSample?.startCount === startCount) {
+      const [regression] = findRegressions(lastSample.landmarks, replicaSample);
       assertInvariant(regression === undefined, `${id}: ${regression}`);
       const isNewLeader =
-        lastProgress.landmarks.role !== 'leader' || lastProgress.landmarks.term < replica.term;
+        lastSample.landmarks.role !== 'leader' || lastSample.landmarks.term < replica.term;
       if (replica.role === 'leader' && isNewLeader) this.#checkElection(replica);
     } else if (replica.role === 'leader') this.#checkElection(replica);
-    this.#lastProgress.set(id, { startCount, landmarks: progress });
+    this.#lastSampleByServer.set(id, { startCount, landmarks: replicaSample });
     if (replica.config !== undefined) {
       this.#checkConfig(replica.config);
       this.#recordRejoin(server, replica.config);
@@ -135,35 +138,35 @@ export class InvariantChecker {
     // Term 0 is exempt: a server that loses its disk before any peer has joined bootstraps again.
     if (id.term === 0) return;
     const key = `${id.term} ${id.version}`;
-    const previous = this.#configs.get(key);
-    const text = JSON.stringify(members);
+    const recordedMembers = this.#membersByConfigId.get(key);
+    const membersJson = JSON.stringify(members);
     assertInvariant(
-      previous === undefined || previous === text,
+      recordedMembers === undefined || recordedMembers === membersJson,
       `I12: two different configurations have the ID ${key}`,
     );
-    this.#configs.set(key, text);
+    this.#membersByConfigId.set(key, membersJson);
   }
 
   #checkElection(replica: Replica): void {
     const { term, identity, config } = replica;
-    const previous = this.#leaders.get(term);
+    const recordedLeader = this.#leaderByTerm.get(term);
     assertInvariant(
-      previous === undefined || previous === identity.id,
-      `I1: term ${term} has two leaders, ${previous} and ${identity.id}`,
+      recordedLeader === undefined || recordedLeader === identity.id,
+      `I1: term ${term} has two leaders, ${recordedLeader} and ${identity.id}`,
     );
-    this.#leaders.set(term, identity.id);
-    const isComplete =
+    this.#leaderByTerm.set(term, identity.id);
+    const hasCommittedEntries =
       hasPosition(replica.log, this.#lastCommitted) || this.#lastCommitted.term >= term;
     assertInvariant(
-      isComplete,
+      hasCommittedEntries,
       `I5: ${identity.id} leads term ${term} but lacks a committed entry`,
     );
     const removedVoter = getVoters(config).find(({ directoryId }) => {
-      const removedIn =
+      const removalConfigId =
         directoryId === undefined ? undefined : this.#removedDirectories.get(directoryId);
       // Allow a removed voter in terms before its removal. A leader elected late in such a term
       // cannot commit, because a majority has already moved to a later term.
-      return removedIn !== undefined && term >= removedIn.term;
+      return removalConfigId !== undefined && term >= removalConfigId.term;
     });
     assertInvariant(
       removedVoter === undefined,
@@ -173,9 +176,10 @@ export class InvariantChecker {
 
   /** Clears the removal record once the server adopts a later configuration that includes it. */
   #recordRejoin({ id, directoryId }: ObservedServer, config: Config): void {
-    const removedIn = this.#removedDirectories.get(directoryId);
-    const isBack = removedIn !== undefined && compareConfigIds(config.id, removedIn) > 0;
-    if (isBack && isMember(config, { id, directoryId }))
+    const removalConfigId = this.#removedDirectories.get(directoryId);
+    const isAfterRemoval =
+      removalConfigId !== undefined && compareConfigIds(config.id, removalConfigId) > 0;
+    if (isAfterRemoval && isMember(config, { id, directoryId }))
       this.#removedDirectories.delete(directoryId);
   }
 
@@ -196,8 +200,8 @@ export class InvariantChecker {
   }
 
   #checkCommit(server: ObservedServer, replica: Replica): void {
-    const checked = this.#checkedCommit.get(server.id);
-    let index = checked?.startCount === server.startCount ? checked.index : 0;
+    const checkedCommit = this.#checkedCommitByServer.get(server.id);
+    let index = checkedCommit?.startCount === server.startCount ? checkedCommit.index : 0;
     while (index < replica.commit.index) {
       index += 1;
       // Entries covered by a snapshot were checked when another server committed them.
@@ -207,21 +211,21 @@ export class InvariantChecker {
         entry !== undefined,
         `${server.id} committed entry ${index}, which is not in its log`,
       );
-      const previous = this.#committedLog[index - 1];
-      if (previous === undefined) {
+      const committedEntry = this.#committedLog[index - 1];
+      if (committedEntry === undefined) {
         this.#committedLog.push(entry);
         this.#votersByIndex[index] = getVoters(replica.config);
         this.#assertOnMajority(entry, 'committed:');
         const { atMs } = this.#firstAppends.get(`${entry.term} ${entry.index}`) ?? { atMs: 0 };
         this.stateChecker.applyCommitted(entry, atMs, this.#now());
       }
-      const isSame = previous === undefined || isSameEntry(previous, entry);
+      const isSame = committedEntry === undefined || isSameEntry(committedEntry, entry);
       assertInvariant(isSame, `I6: two different entries are committed at ${index}`);
     }
     if (comparePositions(replica.commit, this.#lastCommitted) > 0) {
       this.#lastCommitted = replica.commit;
     }
-    this.#checkedCommit.set(server.id, { startCount: server.startCount, index });
+    this.#checkedCommitByServer.set(server.id, { startCount: server.startCount, index });
   }
 
   /** Checks Log Matching (I2): logs that share an index and term are identical up to that entry. */
@@ -249,9 +253,9 @@ export class InvariantChecker {
     const { owner, term, vote } = fact;
     if (vote === undefined) return;
     const key = `${fact.directoryId} ${term}`;
-    const other = this.#votes.get(key);
+    const earlierVote = this.#votes.get(key);
     assertInvariant(
-      other === undefined || other === vote,
+      earlierVote === undefined || earlierVote === vote,
       `I10: ${owner} votes twice in term ${term}`,
     );
     this.#votes.set(key, vote);
@@ -284,18 +288,18 @@ export class InvariantChecker {
         ) ?? [],
     );
     const majority = quorumSize(voters.length) - (voters.length - disks.length);
-    const holders = disks.filter(disk => disk.holdsDurably({ term, index } as Position));
+    const disksWithEntry = disks.filter(disk => disk.holdsDurably({ term, index } as Position));
     assertInvariant(
-      holders.length >= majority,
-      `${label} entry ${index} is on ${holders.length} disks, expected at least ${majority}`,
+      disksWithEntry.length >= majority,
+      `${label} entry ${index} is on ${disksWithEntry.length} disks, expected at least ${majority}`,
     );
   }
 
   /** Records an acknowledged batch and checks that it is durable on a majority (I9). */
   checkAck(batch: AckedBatch): void {
     this.#assertOnMajority(batch, 'I9: acknowledged:');
-    const previous = this.acked.get(batch.batchId);
-    const isSame = previous === undefined || previous.first === batch.first;
+    const earlierAck = this.acked.get(batch.batchId);
+    const isSame = earlierAck === undefined || earlierAck.first === batch.first;
     assertInvariant(isSame, `I9: batch ${batch.batchId} was acknowledged at two journal offsets`);
     this.acked.set(batch.batchId, batch);
     this.#lastAckedSeq = Math.max(this.#lastAckedSeq, batch.last);

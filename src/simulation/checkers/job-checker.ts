@@ -5,7 +5,7 @@ import type { ModelDraft } from '../models/model-draft.ts';
 import type { ModelStep } from '../models/model-log.ts';
 
 /** Tolerance for durations rounded to milliseconds and for consecutive clock readings. */
-const roundingMs = 3;
+const roundingToleranceMs = 3;
 
 type JobChange = { readonly previous: JobRecord; readonly current: JobRecord | undefined };
 
@@ -15,7 +15,7 @@ const getJobs = (draft: ModelDraft): JobsData['jobs'] => draft.get<JobsData>('jo
 const isNeverClaimed = ({ state, run, place, number }: JobRecord): boolean =>
   state === 'ready' && run.token === 0 && place === number;
 
-const goesBefore = (a: JobRecord, b: JobRecord): boolean =>
+const hasClaimPrecedence = (a: JobRecord, b: JobRecord): boolean =>
   a.priority > b.priority || (a.priority === b.priority && a.number < b.number);
 
 /**
@@ -25,11 +25,11 @@ const goesBefore = (a: JobRecord, b: JobRecord): boolean =>
 export class JobChecker {
   readonly #clockDrift: number;
   /** The earliest time at which each claim may expire, by fencing token. */
-  readonly #heldUntilMs = new Map<number, number>();
+  readonly #earliestExpiryByToken = new Map<number, number>();
   /** The fencing token of each acknowledged completion, by job number. */
   readonly #completionTokens = new Map<number, number>();
   /** Fencing tokens of the claims that were delivered to a worker. */
-  readonly #received = new Set<number>();
+  readonly #deliveredTokens = new Set<number>();
   /** Numbers of all jobs ever committed. */
   readonly #committedJobs = new Set<number>();
 
@@ -45,7 +45,7 @@ export class JobChecker {
 
   /** Records claims delivered to a worker, which relies on their leases from now on. */
   recordDelivery(tokens: readonly number[]): void {
-    for (const token of tokens) this.#received.add(token);
+    for (const token of tokens) this.#deliveredTokens.add(token);
   }
 
   /** Records an acknowledged completion and checks that the job completes only once. */
@@ -60,11 +60,11 @@ export class JobChecker {
 
   /** Checks the job changes of a transaction whose entry the leader appended at `appendedAtMs`. */
   checkTransaction({ before, after, isLeaderTick }: ModelStep, appendedAtMs: number): void {
-    const previous = getJobs(before);
-    const current = getJobs(after);
-    if (current === previous) return;
-    for (const job of previous.values()) {
-      const change: JobChange = { previous: job, current: current.get(job.number) };
+    const previousJobs = getJobs(before);
+    const currentJobs = getJobs(after);
+    if (currentJobs === previousJobs) return;
+    for (const job of previousJobs.values()) {
+      const change: JobChange = { previous: job, current: currentJobs.get(job.number) };
       if (change.current === job) continue;
       // A completed job's record may change to notify dependent jobs, but its attempts and result
       // must stay the same.
@@ -74,16 +74,16 @@ export class JobChecker {
         `job ${job.number} changed after it completed`,
       );
       this.#checkExpiry(change, appendedAtMs);
-      const isTaken =
-        isLeaderTick && job.run.claim !== undefined && this.#received.has(job.run.token);
+      const wasTakenFromWorker =
+        isLeaderTick && job.run.claim !== undefined && this.#deliveredTokens.has(job.run.token);
       assertInvariant(
-        !isTaken,
+        !wasTakenFromWorker,
         `the leader took job ${job.number} from a worker that had received it`,
       );
       this.#checkClaim(change, before, after);
     }
-    for (const job of current.values()) {
-      if (job === previous.get(job.number)) continue;
+    for (const job of currentJobs.values()) {
+      if (job === previousJobs.get(job.number)) continue;
       this.#committedJobs.add(job.number);
       this.#recordLease(job, appendedAtMs);
     }
@@ -92,12 +92,13 @@ export class JobChecker {
   /** Checks that a claim does not expire before its lease ends, even on the fastest clock. */
   #checkExpiry({ previous, current }: JobChange, appendedAtMs: number): void {
     const lastAttempt = current?.run.attempts.at(-1);
-    const isLost = lastAttempt?.end === 'leaseExpired' && lastAttempt.token === previous.run.token;
-    if (!isLost || previous.run.claim === undefined) return;
-    const earlyMs = (this.#heldUntilMs.get(previous.run.token) ?? 0) - appendedAtMs;
+    const hasLeaseExpired =
+      lastAttempt?.end === 'leaseExpired' && lastAttempt.token === previous.run.token;
+    if (!hasLeaseExpired || previous.run.claim === undefined) return;
+    const tooEarlyByMs = (this.#earliestExpiryByToken.get(previous.run.token) ?? 0) - appendedAtMs;
     assertInvariant(
-      earlyMs <= 0,
-      `the lease of job ${previous.number} expired ${earlyMs} ms too early`,
+      tooEarlyByMs <= 0,
+      `the lease of job ${previous.number} expired ${tooEarlyByMs} ms too early`,
     );
   }
 
@@ -110,31 +111,33 @@ export class JobChecker {
     );
     const allJobs = [...getJobs(after).values()];
     const isUnchanged = (job: JobRecord): boolean => getJobs(before).get(job.number) === job;
-    const duplicate = allJobs.find(job => job.run.claim?.id === claim.id && isUnchanged(job));
+    const jobWithSameClaim = allJobs.find(
+      job => job.run.claim?.id === claim.id && isUnchanged(job),
+    );
     assertInvariant(
-      duplicate === undefined,
-      `claim ${claim.id} was served twice: jobs ${duplicate?.number} and ${previous.number}`,
+      jobWithSameClaim === undefined,
+      `claim ${claim.id} was served twice: jobs ${jobWithSameClaim?.number} and ${previous.number}`,
     );
     if (!isNeverClaimed(previous)) return;
-    const first = allJobs.find(
+    const skippedJob = allJobs.find(
       job =>
         job.queue === previous.queue &&
         job.group === previous.group &&
         isNeverClaimed(job) &&
         isUnchanged(job) &&
-        goesBefore(job, previous),
+        hasClaimPrecedence(job, previous),
     );
     assertInvariant(
-      first === undefined,
-      `job ${previous.number} was claimed out of order, before job ${first?.number}`,
+      skippedJob === undefined,
+      `job ${previous.number} was claimed out of order, before job ${skippedJob?.number}`,
     );
   }
 
   /** Records the earliest time at which the claim may expire, allowing for a fast clock. */
   #recordLease({ run: { token, claim } }: JobRecord, appendedAtMs: number): void {
     if (claim === undefined) return;
-    const minLeaseMs = claim.leaseMs / (1 + this.#clockDrift) - roundingMs;
-    this.#heldUntilMs.set(token, appendedAtMs + minLeaseMs);
+    const minLeaseMs = claim.leaseMs / (1 + this.#clockDrift) - roundingToleranceMs;
+    this.#earliestExpiryByToken.set(token, appendedAtMs + minLeaseMs);
   }
 
   /** Checks that every job with an acknowledged completion is still done or was deleted. */

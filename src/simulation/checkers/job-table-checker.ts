@@ -12,22 +12,22 @@ import type { ModelDraft } from '../models/model-draft.ts';
 export function findJobTableMismatch(actual: JobsState, draft: ModelDraft): string | undefined {
   const { table } = actual;
   const jobs = [...table.entries(0)].map(([, job]) => job);
-  const expected = [...listJobs(draft)].sort((a, b) => a.number - b.number);
-  if (!isDeepStrictEqual(jobs, expected)) {
-    return `actual jobs: ${JSON.stringify(jobs)}\nexpected jobs: ${JSON.stringify(expected)}`;
+  const expectedJobs = [...listJobs(draft)].sort((a, b) => a.number - b.number);
+  if (!isDeepStrictEqual(jobs, expectedJobs)) {
+    return `actual jobs: ${JSON.stringify(jobs)}\nexpected jobs: ${JSON.stringify(expectedJobs)}`;
   }
   for (const [queue, queueIndex] of table.queues()) {
     const queueJobs = jobs.filter(job => job.queue === queue);
     if (queueIndex.size !== queueJobs.length)
       return `queue ${queue} has ${queueIndex.size} jobs, expected ${queueJobs.length}`;
     for (const state of new Set(queueJobs.map(job => job.state))) {
-      const indexed = [...queueIndex.jobsIn(state, { line: 0, place: 0 })].map(
+      const indexedJobNumbers = [...queueIndex.jobsIn(state, { line: 0, place: 0 })].map(
         ([, number]) => number,
       );
       const count = queueJobs.filter(job => job.state === state).length;
-      const isComplete = indexed.length === count && queueIndex.countOf(state) === count;
-      if (!isComplete || new Set(indexed).size !== count)
-        return `wrong index of ${state} jobs in queue ${queue}: ${indexed.join()}`;
+      const isComplete = indexedJobNumbers.length === count && queueIndex.countOf(state) === count;
+      if (!isComplete || new Set(indexedJobNumbers).size !== count)
+        return `wrong index of ${state} jobs in queue ${queue}: ${indexedJobNumbers.join()}`;
     }
   }
   return findTimerMismatch(jobs, table) ?? findAttachmentMismatch(actual, draft);
@@ -42,13 +42,13 @@ function findAttachmentMismatch(
     [...items].sort((a, b) => a.job - b.job);
   const model = getJobsData(draft);
   const actual = [byJob(deduplication.keys()), byJob([...logs.entries()].map(([, log]) => log))];
-  const expected = [
+  const expectedJobs = [
     byJob(model.keys),
     byJob([...model.logs.keys()].map(job => ({ job, ...readLog(draft, job) }))),
   ];
-  return isDeepStrictEqual(actual, expected)
+  return isDeepStrictEqual(actual, expectedJobs)
     ? undefined
-    : `actual keys and logs: ${JSON.stringify(actual)}\nexpected: ${JSON.stringify(expected)}`;
+    : `actual keys and logs: ${JSON.stringify(actual)}\nexpected: ${JSON.stringify(expectedJobs)}`;
 }
 
 function findTimerMismatch(jobs: readonly JobRecord[], table: JobTable): string | undefined {
@@ -56,10 +56,10 @@ function findTimerMismatch(jobs: readonly JobRecord[], table: JobTable): string 
     job => job.dueAtMs > 0 || (isWaiting(job) && job.expiresAtMs > 0),
   );
   const scheduledJobs = jobs.filter(job => job.startsAtMs > 0);
-  const sizes = [table.deadlines.size, table.dates.size];
-  const matches = isDeepStrictEqual(sizes, [jobsWithTimers.length, scheduledJobs.length]);
-  return matches
+  const heapSizes = [table.deadlines.size, table.dates.size];
+  const doSizesMatch = isDeepStrictEqual(heapSizes, [jobsWithTimers.length, scheduledJobs.length]);
+  return doSizesMatch
     ? undefined
-    : `the deadline and start-time heaps have sizes ${sizes}, expected ` +
+    : `the deadline and start-time heaps have sizes ${heapSizes}, expected ` +
         `${jobsWithTimers.length},${scheduledJobs.length}`;
 }

@@ -3,7 +3,7 @@ import { getLeases, type LeaseData, readDeadlines } from '../models/leases-model
 import type { ModelStep } from '../models/model-log.ts';
 
 /** Tolerance for durations rounded to milliseconds and for consecutive clock readings. */
-const roundingMs = 3;
+const roundingToleranceMs = 3;
 
 type TrackedLease = { readonly renewals: number; earliestExpiryMs: number };
 type ExpiredLease = { readonly renewals: number; readonly atMs: number };
@@ -38,8 +38,8 @@ export class LeaseChecker {
       const { earliestExpiryMs } = this.#trackedLeases.get(lease) ?? {
         earliestExpiryMs: Number.POSITIVE_INFINITY,
       };
-      const earlyMs = earliestExpiryMs - appendedAtMs;
-      assertInvariant(earlyMs <= 0, `lease ${lease} expired ${earlyMs} ms too early`);
+      const tooEarlyByMs = earliestExpiryMs - appendedAtMs;
+      assertInvariant(tooEarlyByMs <= 0, `lease ${lease} expired ${tooEarlyByMs} ms too early`);
       this.#expiredLeases.set(lease, { renewals, atMs: appendedAtMs });
     }
     this.#checkDeadlines(after, appendedAtMs);
@@ -51,11 +51,14 @@ export class LeaseChecker {
    */
   #checkDeadlines(state: ModelStep['after'], appendedAtMs: number): void {
     for (const [lease, deadlineMs] of readDeadlines(state) ?? []) {
-      const endMs = this.#earliestExpiry(appendedAtMs, Math.max(0, deadlineMs - state.at.nowMs));
-      const earlyMs = this.earliestExpiryMs(lease) - endMs - roundingMs;
+      const replicatedExpiryMs = this.#earliestExpiry(
+        appendedAtMs,
+        Math.max(0, deadlineMs - state.at.nowMs),
+      );
+      const tooEarlyByMs = this.earliestExpiryMs(lease) - replicatedExpiryMs - roundingToleranceMs;
       assertInvariant(
-        earlyMs <= 0,
-        `the replicated deadline of lease ${lease} is ${earlyMs} ms too early`,
+        tooEarlyByMs <= 0,
+        `the replicated deadline of lease ${lease} is ${tooEarlyByMs} ms too early`,
       );
     }
   }
@@ -63,14 +66,19 @@ export class LeaseChecker {
   /** Records an acknowledged keep-alive, which guarantees a full TTL from `fromMs`. */
   checkKeepAlive(lease: number, { ttlMs, renewals }: LeaseData, fromMs: number): void {
     const earliestExpiryMs = this.#earliestExpiry(fromMs, ttlMs);
-    const expired = this.#expiredLeases.get(lease);
+    const expiredLease = this.#expiredLeases.get(lease);
     const isValid =
-      expired === undefined || expired.renewals !== renewals || expired.atMs >= earliestExpiryMs;
-    const earlyMs = earliestExpiryMs - (expired?.atMs ?? earliestExpiryMs);
-    assertInvariant(isValid, `lease ${lease} expired ${earlyMs} ms too early after a keep-alive`);
-    const tracked = this.#trackedLeases.get(lease);
-    if (tracked?.renewals !== renewals) return;
-    tracked.earliestExpiryMs = Math.max(tracked.earliestExpiryMs, earliestExpiryMs);
+      expiredLease === undefined ||
+      expiredLease.renewals !== renewals ||
+      expiredLease.atMs >= earliestExpiryMs;
+    const tooEarlyByMs = earliestExpiryMs - (expiredLease?.atMs ?? earliestExpiryMs);
+    assertInvariant(
+      isValid,
+      `lease ${lease} expired ${tooEarlyByMs} ms too early after a keep-alive`,
+    );
+    const trackedLease = this.#trackedLeases.get(lease);
+    if (trackedLease?.renewals !== renewals) return;
+    trackedLease.earliestExpiryMs = Math.max(trackedLease.earliestExpiryMs, earliestExpiryMs);
   }
 
   /** Returns the earliest time at which the lease may expire, given the keep-alives so far. */
@@ -80,6 +88,6 @@ export class LeaseChecker {
 
   /** Returns when a TTL that starts at `fromMs` elapses on the fastest allowed clock. */
   #earliestExpiry(fromMs: number, ttlMs: number): number {
-    return fromMs + ttlMs / (1 + this.#clockDrift) - roundingMs;
+    return fromMs + ttlMs / (1 + this.#clockDrift) - roundingToleranceMs;
   }
 }

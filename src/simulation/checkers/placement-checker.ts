@@ -6,18 +6,20 @@ import { type ServicesState, servicesSlot } from '../../machines/services/state.
 export function findPlacementViolation(states: States): string | undefined {
   const state = states[servicesSlot.name] as ServicesState;
   const instances = Array.from(state.instances.entries(), ([, instance]) => instance);
-  const dueMs = instances.flatMap(({ dueAtMs }) => (dueAtMs > 0 ? [dueAtMs] : []));
-  if (state.nextDueMs !== (dueMs.length > 0 ? Math.min(...dueMs) : undefined)) {
+  const deadlinesMs = instances.flatMap(({ dueAtMs }) => (dueAtMs > 0 ? [dueAtMs] : []));
+  if (state.nextDueMs !== (deadlinesMs.length > 0 ? Math.min(...deadlinesMs) : undefined)) {
     return `nextDueMs (${state.nextDueMs}) is not the earliest instance deadline`;
   }
-  const byReplica = new Map<string, Instance[]>();
+  const instancesByReplica = new Map<string, Instance[]>();
   for (const instance of instances) {
     const violation = checkInstance(instance, state);
     if (violation !== undefined) return `${instance.id} ${violation}`;
     const replicaKey = `${instance.deployment}/${instance.unit}/${instance.replica}`;
-    byReplica.set(replicaKey, [...(byReplica.get(replicaKey) ?? []), instance]);
+    instancesByReplica.set(replicaKey, [...(instancesByReplica.get(replicaKey) ?? []), instance]);
   }
-  return [...byReplica.values()].map(checkReplica).find(violation => violation !== undefined);
+  return [...instancesByReplica.values()]
+    .map(checkReplica)
+    .find(violation => violation !== undefined);
 }
 
 function checkInstance(
@@ -35,12 +37,12 @@ function checkInstance(
 }
 
 /** Checks that a service replica has one instance, or two if one is replacing the other. */
-function checkReplica(all: readonly Instance[]): string | undefined {
-  const [instance, other, ...more] = all;
+function checkReplica(replicaInstances: readonly Instance[]): string | undefined {
+  const [instance, other, ...extraInstances] = replicaInstances;
   if (instance === undefined || other === undefined) return undefined;
-  const isPair = instance.replaces === other.id || other.replaces === instance.id;
-  const isValid = isPair && more.length === 0;
+  const isReplacementPair = instance.replaces === other.id || other.replaces === instance.id;
+  const isValid = isReplacementPair && extraInstances.length === 0;
   return isValid
     ? undefined
-    : `instances ${all.map(({ id }) => id).join(' and ')} of one replica overlap`;
+    : `instances ${replicaInstances.map(({ id }) => id).join(' and ')} of one replica overlap`;
 }

@@ -5,7 +5,7 @@ import type { ConsistencyOptions, ReadGuarantee } from '../../host/core/read-bar
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { JobsState } from '../../machines/jobs/state.ts';
 import { assertInvariant } from '../core/failure.ts';
-import { toCanonicalJson, withoutTimes } from '../models/canonical.ts';
+import { omitClockFields, toCanonicalJson } from '../models/canonical.ts';
 import { getJournalData } from '../models/journal-model.ts';
 import { getKeysData, getRevision, type KeyData, listRows, toItem } from '../models/keys-data.ts';
 import { getLeases } from '../models/leases-model.ts';
@@ -60,10 +60,10 @@ export type KeepAliveResult = {
  * resulting history. The models never restart, pause or load a snapshot.
  */
 export class StateChecker {
-  readonly #log: ModelLog;
+  readonly #modelLog: ModelLog;
   readonly #changes: KeyChange[] = [];
   /** The expected apply results, serialized, by log index. */
-  readonly #applied: string[] = [];
+  readonly #expectedResults: string[] = [];
   /** The key-value state at each revision. */
   readonly #keysByRevision: ReadonlyMap<string, KeyData>[] = [new Map()];
   /** The commit time of each entry, by log index. */
@@ -76,20 +76,20 @@ export class StateChecker {
   readonly jobs: JobChecker;
 
   constructor(clockDrift: number, machines?: readonly MachineDefinition[]) {
-    this.#log = new ModelLog(machines);
+    this.#modelLog = new ModelLog(machines);
     this.#leaseChecker = new LeaseChecker(clockDrift);
     this.jobs = new JobChecker(clockDrift);
   }
 
   /** The state of all reference models after the last committed entry. */
   get latest(): ModelDraft {
-    const newest = this.#log.at();
-    assertInvariant(newest !== undefined, 'the reference models must have a current state');
-    return newest;
+    const latestState = this.#modelLog.at();
+    assertInvariant(latestState !== undefined, 'the reference models must have a current state');
+    return latestState;
   }
 
   get level(): number {
-    return this.#log.level;
+    return this.#modelLog.level;
   }
 
   /**
@@ -97,8 +97,8 @@ export class StateChecker {
    * simulator's global clock.
    */
   applyCommitted(entry: Entry, appendedAtMs: number, committedAtMs: number): void {
-    const { applied, steps } = this.#log.apply(entry);
-    this.#applied[entry.index] = serializeResults(applied);
+    const { applied, steps } = this.#modelLog.apply(entry);
+    this.#expectedResults[entry.index] = serializeResults(applied);
     this.#committedAtMs[entry.index] = committedAtMs;
     for (const step of steps) {
       this.#recordChanges(step);
@@ -126,7 +126,7 @@ export class StateChecker {
 
   /** Returns the serialized results that applying the entry must produce on every server. */
   outcomesAt(index: number): string | undefined {
-    return this.#applied[index];
+    return this.#expectedResults[index];
   }
 
   /** Returns the first and last journal sequence numbers of a committed batch. */
@@ -159,15 +159,15 @@ export class StateChecker {
   }
 
   #checkReadIndex(
-    { index, by }: Pick<ObservedRead, 'index' | 'by'>,
+    { index, by: processName }: Pick<ObservedRead, 'index' | 'by'>,
     lastReadIndex: number,
   ): ModelDraft {
     assertInvariant(
       index >= lastReadIndex,
-      `${by} served a read at index ${index}, expected at least ${lastReadIndex}`,
+      `${processName} served a read at index ${index}, expected at least ${lastReadIndex}`,
     );
-    this.#lastReadIndexes.set(by, Math.max(index, this.lastReadIndex(by)));
-    const state = this.#log.at(index);
+    this.#lastReadIndexes.set(processName, Math.max(index, this.lastReadIndex(processName)));
+    const state = this.#modelLog.at(index);
     assertInvariant(state !== undefined, `a read was served at uncommitted index ${index}`);
     return state;
   }
@@ -180,15 +180,15 @@ export class StateChecker {
     lastReadIndex: number,
   ): void {
     const state = this.#checkReadIndex(read, lastReadIndex);
-    const expected = toCanonicalJson(withoutTimes(runModelQuery(state, name, query)));
-    const actual = toCanonicalJson(withoutTimes(read.answer));
+    const expected = toCanonicalJson(omitClockFields(runModelQuery(state, name, query)));
+    const actual = toCanonicalJson(omitClockFields(read.answer));
     const description = `${name} ${JSON.stringify(query)} at index ${read.index}`;
     assertInvariant(actual === expected, `${description} returned ${actual}, expected ${expected}`);
   }
 
   /** Checks a server's job table against the model at the same log index. */
   checkJobs(serverName: string, jobs: JobsState, index: number): void {
-    const state = this.#log.at(index);
+    const state = this.#modelLog.at(index);
     assertInvariant(
       state !== undefined,
       `${serverName} has applied entry ${index}, which was never committed`,
@@ -203,22 +203,28 @@ export class StateChecker {
   /**
    * Checks a historical read, which must be rejected if the revision is compacted or in the future.
    */
-  checkHistoricalRead({ key, revision, index, refused, items }: HistoricalRead): void {
-    const state = this.#log.at(index);
+  checkHistoricalRead({
+    key,
+    revision,
+    index,
+    refused: rejectionReason,
+    items,
+  }: HistoricalRead): void {
+    const state = this.#modelLog.at(index);
     assertInvariant(state !== undefined, `a read was served at uncommitted index ${index}`);
-    const { oldest, revision: newest } = getKeysData(state);
+    const { oldest: oldestRevision, revision: newestRevision } = getKeysData(state);
     const expectedReason =
-      revision < oldest ? 'forgotten' : revision > newest ? 'future' : undefined;
+      revision < oldestRevision ? 'forgotten' : revision > newestRevision ? 'future' : undefined;
     const description = `reading ${key} at revision ${revision} (applied index ${index})`;
     assertInvariant(
-      refused === expectedReason,
-      `${description} had rejection reason ${refused}, expected ${expectedReason}`,
+      rejectionReason === expectedReason,
+      `${description} had rejection reason ${rejectionReason}, expected ${expectedReason}`,
     );
     if (expectedReason !== undefined) return;
     const bounds = { start: key, end: `${key}\0` };
     const rows = listRows(this.#keysByRevision[revision] ?? new Map(), bounds);
-    const expected = toCanonicalJson(withoutTimes(rows.map(row => toItem(row, true))));
-    const actual = toCanonicalJson(withoutTimes(items));
+    const expected = toCanonicalJson(omitClockFields(rows.map(row => toItem(row, true))));
+    const actual = toCanonicalJson(omitClockFields(items));
     assertInvariant(actual === expected, `${description} returned ${actual}, expected ${expected}`);
   }
 
@@ -236,12 +242,13 @@ export class StateChecker {
       ageMs <= maxStalenessMs,
       `B1: a read is ${ageMs} ms stale; the limit is ${maxStalenessMs} ms`,
     );
-    const missedAtMs = this.#committedAtMs[index + 1];
-    const isCurrent = missedAtMs === undefined || missedAtMs > nowMs - ageMs - suspendToleranceMs;
+    const nextCommitAtMs = this.#committedAtMs[index + 1];
+    const isWithinStaleness =
+      nextCommitAtMs === undefined || nextCommitAtMs > nowMs - ageMs - suspendToleranceMs;
     assertInvariant(
-      isCurrent,
+      isWithinStaleness,
       `B1: a read that reports ${ageMs} ms of staleness misses entry ${index + 1}, ` +
-        `committed ${nowMs - (missedAtMs ?? 0)} ms ago`,
+        `committed ${nowMs - (nextCommitAtMs ?? 0)} ms ago`,
     );
   }
 
@@ -253,7 +260,7 @@ export class StateChecker {
     { leases, index, fromMs, earliestExpiryMs }: KeepAliveResult,
     nowMs: number,
   ): void {
-    const state = this.#log.at(index);
+    const state = this.#modelLog.at(index);
     assertInvariant(state !== undefined, `a keep-alive was served at uncommitted index ${index}`);
     for (const { lease, ttlMs } of leases) {
       const grantedLease = getLeases(state).get(lease);

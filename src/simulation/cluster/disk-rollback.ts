@@ -1,7 +1,7 @@
 import type { Environment } from './environment.ts';
 
 /** A server must detect its rolled-back disk within this many election timeouts. */
-const detectionTimeouts = 20;
+const detectionElectionTimeouts = 20;
 
 /**
  * Tracks whether a server's data directory is unusable and must be replaced. After a rollback to an
@@ -9,12 +9,12 @@ const detectionTimeouts = 20;
  * metadata, it refuses to start.
  */
 export class DiskHealth {
-  readonly #owner: string;
+  readonly #serverId: string;
   readonly #env: Environment;
   #status: 'intact' | 'undetected' | 'detected' | 'corrupt' = 'intact';
 
-  constructor(owner: string, env: Environment) {
-    this.#owner = owner;
+  constructor(serverId: string, env: Environment) {
+    this.#serverId = serverId;
     this.#env = env;
   }
 
@@ -57,15 +57,16 @@ export class DiskHealth {
     if (!this.isUnusable) return;
     this.#status = 'undetected';
     const { queue, now, options, fail } = this.#env;
-    queue.push(now() + detectionTimeouts * options.timings.electionTimeoutMs, () => {
-      if (this.isUndetected) fail(`${this.#owner} keeps running on a rolled-back data directory`);
+    queue.push(now() + detectionElectionTimeouts * options.timings.electionTimeoutMs, () => {
+      if (this.isUndetected)
+        fail(`${this.#serverId} keeps running on a rolled-back data directory`);
     });
   }
 
   onHalt(reason: string): void {
     const { coverage, fail } = this.#env;
     if (!this.isUnusable) {
-      fail(`${this.#owner} halted unexpectedly: ${reason}`);
+      fail(`${this.#serverId} halted unexpectedly: ${reason}`);
       return;
     }
     this.#status = 'detected';

@@ -29,7 +29,7 @@ export type SimulatedSnapshot = {
   readonly records: readonly Uint8Array[];
 };
 
-const contains = ({ base, entries }: LogContent, { term, index }: Position): boolean =>
+const containsPosition = ({ base, entries }: LogContent, { term, index }: Position): boolean =>
   (entries[index - 1 - base.index]?.term ?? (index === base.index ? base.term : 0)) === term;
 
 /** The data that peers can fetch from a running server. */
@@ -48,7 +48,7 @@ type DirectoryCopy = {
   readonly snapshot: SimulatedSnapshot | undefined;
 };
 /** The number of directory copies kept for rollback faults, one per server start. */
-const copiesMax = 2;
+const rollbackCopiesMax = 2;
 
 const initialMetadata: HardState = {
   term: 0 as Term,
@@ -66,27 +66,27 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   /** Multiplier for the write latency. */
   latencyFactor = 1;
   wipeCount = 0;
-  readonly #owner: NodeId;
-  readonly #name: string;
-  readonly #timing: SimulationOptions['disk'];
+  readonly #serverId: NodeId;
+  readonly #directoryName: string;
+  readonly #latencyOptions: SimulationOptions['disk'];
   readonly #random: Random;
   #busyUntilMs = 0;
   #snapshot: SimulatedSnapshot | undefined;
   #metadata = initialMetadata;
   /** Copies of the directory taken before each start, newest first. */
-  #copies: readonly DirectoryCopy[] = [];
+  #rollbackCopies: readonly DirectoryCopy[] = [];
 
   constructor(
-    owner: NodeId,
+    serverId: NodeId,
     timing: SimulationOptions['disk'],
     random: Random,
-    name: string = owner,
+    name: string = serverId,
   ) {
-    this.#owner = owner;
-    this.#timing = timing;
+    this.#serverId = serverId;
+    this.#latencyOptions = timing;
     this.#random = random;
     this.directoryId = `${name}-0` as DirectoryId;
-    this.#name = name;
+    this.#directoryName = name;
   }
 
   get term(): Term {
@@ -143,7 +143,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
 
   /** Schedules a write and returns its completion time. Writes complete in order. */
   scheduleWrite(nowMs: number): number {
-    const { latencyMs, jitterMs } = this.#timing;
+    const { latencyMs, jitterMs } = this.#latencyOptions;
     const durationMs = (latencyMs + this.#random.next() * jitterMs) * this.latencyFactor;
     this.#busyUntilMs = Math.max(nowMs + durationMs, this.#busyUntilMs);
     return this.#busyUntilMs;
@@ -163,14 +163,16 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
    */
   recover(): LogContent {
     const { position } = this.#snapshot ?? {};
-    if (position !== undefined && !contains(this.log, position)) {
+    if (position !== undefined && !containsPosition(this.log, position)) {
       this.log = { base: position, entries: [] };
     }
     return this.log;
   }
 
   holdsDurably(log: LogContent, position: Position): boolean {
-    return position.index <= (this.#snapshot?.position.index ?? 0) || contains(log, position);
+    return (
+      position.index <= (this.#snapshot?.position.index ?? 0) || containsPosition(log, position)
+    );
   }
 
   /** Restores the state from the snapshot, or creates an empty state if there is no snapshot. */
@@ -202,12 +204,12 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     { seed, now, commandLevel }: { seed: number; now: MonotonicMs; commandLevel: number },
   ): Replica {
     const { directoryId, incarnation } = this;
-    const { term, vote, config, ...remembered } = this.#metadata;
+    const { term, vote, config, ...otherMetadata } = this.#metadata;
     return createReplica({
       identity: {
         clusterName: 'simulated',
         proposedClusterId: `cluster-of-${directoryId}-${incarnation}` as ClusterId,
-        id: this.#owner,
+        id: this.#serverId,
         directoryId,
         incarnation,
         listedServers: listedServers.map(id => ({ id, address: `${id}:1` })),
@@ -218,7 +220,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
         term,
         vote,
         config,
-        remembered,
+        remembered: otherMetadata,
         applied: this.snapshotPosition,
         log: this.#recoverLog(),
       },
@@ -234,23 +236,24 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
    * known only if the snapshot records it.
    */
   #recoverLog(): RecoveredLog {
-    const recovered = toRecoveredLog(this.log);
-    const [first] = this.log.entries;
-    const isCompacted = recovered.base.index > 0 && first !== undefined;
-    if (!isCompacted || first.index > (this.#snapshot?.position.index ?? 0)) return recovered;
-    return { ...recovered, base: { term: first.term, index: first.index } };
+    const recoveredLog = toRecoveredLog(this.log);
+    const [firstEntry] = this.log.entries;
+    const isCompacted = recoveredLog.base.index > 0 && firstEntry !== undefined;
+    if (!isCompacted || firstEntry.index > (this.#snapshot?.position.index ?? 0))
+      return recoveredLog;
+    return { ...recoveredLog, base: { term: firstEntry.term, index: firstEntry.index } };
   }
 
   /**
    * Simulates missing or corrupt log files: drops a log suffix and marks the server as recovering.
    */
-  loseLog(chance: number): void {
+  loseLog(randomFraction: number): void {
     const { base, entries } = this.log;
     const { index } = this.snapshotPosition;
     // Keep entries that are not archived yet, or they would have to be fetched from a peer.
-    const minCount = this.archive.throughIndex < index ? index - base.index : 0;
-    const keptCount = chance < 0.3 ? 0 : Math.floor(this.#random.next() * entries.length);
-    this.log = { base, entries: entries.slice(0, Math.max(minCount, keptCount)) };
+    const unarchivedCount = this.archive.throughIndex < index ? index - base.index : 0;
+    const keptCount = randomFraction < 0.3 ? 0 : Math.floor(this.#random.next() * entries.length);
+    this.log = { base, entries: entries.slice(0, Math.max(unarchivedCount, keptCount)) };
     this.update({ isRecovering: true });
   }
 
@@ -259,30 +262,37 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
    * Returns whether there was a snapshot.
    */
   loseSnapshot(): boolean {
-    const isLost = this.#snapshot !== undefined;
+    const hadSnapshot = this.#snapshot !== undefined;
     this.#snapshot = undefined;
     if (this.log.base.index > 0) {
       this.log = emptyLog;
       this.update({ isRecovering: true });
     }
-    return isLost;
+    return hadSnapshot;
   }
 
   /** Saves a copy of the directory for a later rollback fault. */
   copy(): void {
     const { directoryId, incarnation, log } = this;
     const archive = this.archive.copy();
-    const facts = this.#metadata;
-    const copy = { directoryId, incarnation, facts, log, archive, snapshot: this.#snapshot };
-    this.#copies = [copy, ...this.#copies].slice(0, copiesMax);
+    const metadata = this.#metadata;
+    const copy = {
+      directoryId,
+      incarnation,
+      facts: metadata,
+      log,
+      archive,
+      snapshot: this.#snapshot,
+    };
+    this.#rollbackCopies = [copy, ...this.#rollbackCopies].slice(0, rollbackCopiesMax);
   }
 
   /**
-   * Whether a copy of this data directory was saved `boots` restarts ago, after the server had
-   * joined a cluster.
+   * Whether a copy of this data directory was saved `restartsAgo` restarts ago, after the server
+   * had joined a cluster.
    */
-  hasCopy(boots: number): boolean {
-    const copy = this.#copies[boots - 1];
+  hasCopy(restartsAgo: number): boolean {
+    const copy = this.#rollbackCopies[restartsAgo - 1];
     return copy?.directoryId === this.directoryId && copy.facts.config !== undefined;
   }
 
@@ -291,19 +301,19 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     this.incarnation = nextIncarnation(this.incarnation, randomValue);
   }
 
-  rollBack(boots: number): void {
-    const copy = this.#copies[boots - 1];
+  rollBack(restartsAgo: number): void {
+    const copy = this.#rollbackCopies[restartsAgo - 1];
     if (copy === undefined) return;
-    const { facts, snapshot, archive, incarnation, log } = copy;
+    const { facts: metadata, snapshot, archive, incarnation, log } = copy;
     Object.assign(this, { incarnation, log, archive: archive.copy() });
-    this.#metadata = facts;
+    this.#metadata = metadata;
     this.#snapshot = snapshot;
   }
 
   /** Replaces the data directory with an empty one. */
   wipe(): void {
     this.wipeCount += 1;
-    this.directoryId = `${this.#name}-${this.wipeCount}` as DirectoryId;
+    this.directoryId = `${this.#directoryName}-${this.wipeCount}` as DirectoryId;
     this.incarnation = 0;
     this.#metadata = initialMetadata;
     this.log = emptyLog;

@@ -38,17 +38,17 @@ export class SimulatedLog implements CompactableLog {
   append(entries: readonly Entry[], logGeneration: number): void {
     this.#store.append(entries, logGeneration);
     this.#options.owner.appended(entries);
-    this.#write(entries.length);
+    this.#scheduleWrites(entries.length);
   }
 
   truncate(fromIndex: LogIndex, logGeneration: number): void {
     this.#store.truncate(fromIndex, logGeneration);
-    this.#write(1);
+    this.#scheduleWrites(1);
   }
 
   reset(base: Position, logGeneration: number): void {
     this.#store.reset(base, logGeneration);
-    this.#write(1);
+    this.#scheduleWrites(1);
   }
 
   read(range: Parameters<LogStore['read']>[0]): ReturnType<LogStore['read']> {
@@ -63,10 +63,10 @@ export class SimulatedLog implements CompactableLog {
    */
   compact(throughIndex: LogIndex): Promise<LogIndex | undefined> {
     const { lifetime, env } = this.#options;
-    const { compactionKeeps } = env.options;
+    const { compactionKeeps: entriesKept } = env.options;
     if (lifetime.hasExited) return neverSettles;
-    if (compactionKeeps === undefined) return Promise.resolve(undefined);
-    const baseIndex = (throughIndex - compactionKeeps) as LogIndex;
+    if (entriesKept === undefined) return Promise.resolve(undefined);
+    const baseIndex = (throughIndex - entriesKept) as LogIndex;
     const { base, entries } = this.#store.durable;
     const isDurable = baseIndex > base.index && baseIndex <= base.index + entries.length;
     if (!isDurable || baseIndex < this.#store.firstIndex) return Promise.resolve(undefined);
@@ -80,7 +80,7 @@ export class SimulatedLog implements CompactableLog {
   }
 
   /** Schedules the completion of `count` writes. A slow write delays all later ones. */
-  #write(count: number): void {
+  #scheduleWrites(count: number): void {
     const { lifetime, disk, env } = this.#options;
     env.queue.push(disk.scheduleWrite(env.now()), () => {
       if (!lifetime.hasExited) this.#store.completeWrites(count);

@@ -3,17 +3,21 @@ import type { Replica } from '../../consensus/state/replica.ts';
 import type { Effect, Entry, Message } from '../../consensus/state/types.ts';
 import type { Archive, Clock, Timers } from '../../host/core/environment.ts';
 import { LogCompactedError } from '../../host/core/journal-reader.ts';
-import { type ConsistencyOptions, ReadBarrier, type Reply } from '../../host/core/read-barrier.ts';
+import {
+  type ConsistencyOptions,
+  ReadBarrier,
+  type ReadCallback,
+} from '../../host/core/read-barrier.ts';
 import { type CreatedHost, createHost } from '../../host/create-host.ts';
 import type { QueryReply } from '../../host/queries.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import { defaultBytesMax, type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import { defaultJobsMaxBytes, type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import { defaultHistoryLimits } from '../../machines/kv/state.ts';
 import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
 import { MemoryStore } from '../../storage/log/memory-store.ts';
 import type { SimulatedClock } from '../core/clock.ts';
 import { getServerOptions } from '../core/options.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import type { SimulatedDisk } from './disk.ts';
 import type { Environment, ProcessLifetime } from './environment.ts';
 import { SimulatedLog } from './log.ts';
@@ -47,14 +51,14 @@ export type ProcessOwner = {
 };
 
 /** Assumed entry size, used to convert the snapshot interval from entries to bytes. */
-const entryBytes = 150;
+const assumedEntryBytes = 150;
 /** The number of entries between checks of the job table, which are slow. */
-const jobCheckInterval = 16;
+const entriesPerJobCheck = 16;
 /**
  * Random choices for how many entries a simulated server applies before it yields to the event
  * loop. The real server uses a time limit instead.
  */
-const sliceLengths = [1, 3, 1000] as const;
+const applyBatchSizes = [1, 3, 1000] as const;
 const untracedEffects = new Set<Effect['type']>([
   ...(['send', 'tell', 'append', 'truncate', 'resetLog', 'apply', 'persistVote'] as const),
   ...(['persistConfig', 'fetchSnapshot', 'loadSnapshot', 'removed', 'halt'] as const),
@@ -74,17 +78,17 @@ export class SimulatedProcess implements ProcessLifetime {
   readonly #options: ProcessOptions;
   /** A second random generator. Using it leaves the main generator's sequence for a seed intact. */
   readonly #extraRandom: Random;
-  #deferred: (() => void)[] = [];
+  #deferredTasks: (() => void)[] = [];
   /** The process is stalled and handles no events until this time. */
   #busyUntilMs = 0;
-  #crashAfter: number | undefined;
+  #crashPointFraction: number | undefined;
   /** The number of queries in flight. */
-  #pendingQueries = 0;
+  #pendingQueryCount = 0;
 
   constructor(options: ProcessOptions) {
     const { id, startCount, disk, random, env, listedServers, commandLevel } = options;
     this.#options = options;
-    this.#extraRandom = new Random(mix(env.options.seed, 10, Number(id.slice(1)), startCount));
+    this.#extraRandom = new Random(mixSeed(env.options.seed, 10, Number(id.slice(1)), startCount));
     this.store = new MemoryStore(
       {
         // Delay the notification, so that the log may be truncated before the host receives it.
@@ -122,25 +126,26 @@ export class SimulatedProcess implements ProcessLifetime {
     this.host.start((effects, runEffect) => this.#runEffects(effects, runEffect));
   }
 
-  /** Ends the process. Only the first `surviving` pending writes reach the disk. */
-  end(surviving: number): void {
+  /** Ends the process. Only the first `survivingWriteCount` pending writes reach the disk. */
+  end(survivingWriteCount: number): void {
     this.hasExited = true;
-    this.#options.disk.log = this.store.crash(surviving);
+    this.#options.disk.log = this.store.crash(survivingWriteCount);
     this.host.stop().catch(() => undefined);
   }
 
   /**
    * Schedules a crash between two effects of the next consensus step, ignoring steps that only send
-   * messages or log. `chance`, in [0, 1), selects the crash point; undefined cancels it.
+   * messages or log. `crashPointFraction`, in [0, 1), selects the crash point; undefined cancels
+   * it.
    */
-  scheduleCrash(chance: number | undefined): void {
-    this.#crashAfter = chance;
+  scheduleCrash(crashPointFraction: number | undefined): void {
+    this.#crashPointFraction = crashPointFraction;
   }
 
   resume(): void {
     this.isPaused = false;
-    const deferredTasks = this.#deferred;
-    this.#deferred = [];
+    const deferredTasks = this.#deferredTasks;
+    this.#deferredTasks = [];
     for (const callback of deferredTasks) callback();
   }
 
@@ -151,14 +156,14 @@ export class SimulatedProcess implements ProcessLifetime {
     const { now, queue } = this.#options.env;
     if (this.hasExited) return;
     // Any event may resolve the promise of a pending query.
-    if (this.#pendingQueries > 0) this.#options.env.flushPromises();
-    if (this.isPaused) this.#deferred.push(() => this.runIfAlive(run));
+    if (this.#pendingQueryCount > 0) this.#options.env.flushPromises();
+    if (this.isPaused) this.#deferredTasks.push(() => this.runIfAlive(run));
     else if (now() < this.#busyUntilMs) queue.push(this.#busyUntilMs, () => this.runIfAlive(run));
     else run();
   }
 
   /** Starts a read. Fails the run if a bounded-staleness read gets no response within its bound. */
-  read<T>(consistency: ConsistencyOptions, readState: () => T, reply: Reply<T>): void {
+  read<T>(consistency: ConsistencyOptions, readState: () => T, reply: ReadCallback<T>): void {
     let isAnswered = false;
     this.#readBarrier.read<T>(consistency, readState, answer => {
       isAnswered = true;
@@ -178,12 +183,12 @@ export class SimulatedProcess implements ProcessLifetime {
     onReply: (reply: QueryReply<QueryName>) => void,
   ): void {
     const { env, id } = this.#options;
-    this.#pendingQueries += 1;
+    this.#pendingQueryCount += 1;
     env.flushPromises();
     this.host.queries
       .run(name as QueryName, query as QueryFields<QueryName>, consistency)
       .then(reply => {
-        this.#pendingQueries -= 1;
+        this.#pendingQueryCount -= 1;
         if (!this.hasExited) onReply(reply);
       })
       .catch((error: Error) => env.fail(`${id}: ${error.message}`));
@@ -254,12 +259,12 @@ export class SimulatedProcess implements ProcessLifetime {
           const { index } = entry;
           env.applied?.(id, entry, items, this.host.applyLoop.state);
           env.checker.checkApply(id, index, items);
-          if (workload.hasJobs && index % jobCheckInterval === 0) this.checkJobs();
+          if (workload.hasJobs && index % entriesPerJobCheck === 0) this.checkJobs();
         },
         skippedTo: () => undefined,
         onEvent: event => this.#recordEvent(event),
         snapshotSaved: () => env.coverage.increment('snapshot saved'),
-        snapshotFailed: error => this.#snapshotFailed(error),
+        snapshotFailed: error => this.#onSnapshotFailed(error),
       },
       listener: {
         onConfig: () => undefined,
@@ -270,16 +275,16 @@ export class SimulatedProcess implements ProcessLifetime {
       },
       limits: {
         snapshotIntervalBytes:
-          snapshotInterval === 0 ? Number.POSITIVE_INFINITY : snapshotInterval * entryBytes,
+          snapshotInterval === 0 ? Number.POSITIVE_INFINITY : snapshotInterval * assumedEntryBytes,
         idempotencyMaxBytes: workload.idempotencyMaxBytes,
         history: { ...defaultHistoryLimits, setsMax: workload.historySetsMax },
-        jobsMaxBytes: defaultBytesMax,
+        jobsMaxBytes: defaultJobsMaxBytes,
       },
       retention: { maxBytes: undefined, maxAgeMs: undefined },
     });
   }
 
-  #snapshotFailed(error: Error): void {
+  #onSnapshotFailed(error: Error): void {
     const { env, id } = this.#options;
     // This is expected when a snapshot from a peer replaced the log during the save.
     if (error instanceof LogCompactedError)
@@ -289,21 +294,21 @@ export class SimulatedProcess implements ProcessLifetime {
 
   #runEffects(effects: readonly Effect[], runEffect: (effect: Effect) => void): void {
     this.#options.owner.beforeEffects();
-    const interruptedAt = this.#pickCrashPoint(effects);
+    const crashIndex = this.#pickCrashPoint(effects);
     for (const [index, effect] of effects.entries()) {
-      if (index === interruptedAt) break;
+      if (index === crashIndex) break;
       if (!untracedEffects.has(effect.type)) {
         this.#recordEvent(effect.type === 'answered' ? effect.answer : effect);
       }
       runEffect(effect);
     }
-    this.#options.owner.afterEffects(interruptedAt !== undefined);
+    this.#options.owner.afterEffects(crashIndex !== undefined);
   }
 
   #pickCrashPoint(effects: readonly Effect[]): number | undefined {
-    const onlySends = effects.every(({ type }) => type === 'send' || type === 'tell');
-    if (this.#crashAfter === undefined || onlySends) return undefined;
-    return Math.floor(this.#crashAfter * (effects.length + 1));
+    const hasOnlySends = effects.every(({ type }) => type === 'send' || type === 'tell');
+    if (this.#crashPointFraction === undefined || hasOnlySends) return undefined;
+    return Math.floor(this.#crashPointFraction * (effects.length + 1));
   }
 
   #recordEvent(event: { readonly type: string }): void {
@@ -335,10 +340,10 @@ export class SimulatedProcess implements ProcessLifetime {
       },
       yieldToEventLoop: () => this.resolveAfter(0.1 * this.#extraRandom.next(), () => undefined),
       slice: () => {
-        let remaining: number = this.#extraRandom.pick(sliceLengths);
+        let remainingEntries: number = this.#extraRandom.pick(applyBatchSizes);
         return () => {
-          remaining -= 1;
-          return remaining <= 0;
+          remainingEntries -= 1;
+          return remainingEntries <= 0;
         };
       },
     };

@@ -65,10 +65,10 @@ export class ServerEndpoint {
   openSession(payload: Uint8Array, respond: (respond: ProposalOutcome) => void): void {
     this.#runIfAlive(({ host: { requests }, replica }) => {
       const respondRefused = (): void => respond({ type: 'refused', leader: replica.leader });
-      requests.propose([payload], proposed => {
-        if (proposed.type !== 'appended') return respondRefused();
-        const session = proposed.position.index;
-        return requests.appliedAt(proposed.position, isApplied =>
+      requests.propose([payload], proposalResult => {
+        if (proposalResult.type !== 'appended') return respondRefused();
+        const session = proposalResult.position.index;
+        return requests.appliedAt(proposalResult.position, isApplied =>
           isApplied ? respond({ type: 'opened', session }) : respondRefused(),
         );
       });
@@ -82,18 +82,19 @@ export class ServerEndpoint {
     respond: (respond: ProposalOutcome) => void,
   ): void {
     this.#runIfAlive(({ host: { requests, dispatcher }, replica }) => {
-      const end = (outcome: ProposalOutcome): void => {
+      const finishRequest = (outcome: ProposalOutcome): void => {
         unsubscribe();
         respond(outcome);
       };
-      const respondRefused = (): void => end({ type: 'refused', leader: replica.leader });
+      const respondRefused = (): void => finishRequest({ type: 'refused', leader: replica.leader });
       const unsubscribe = requests.subscribe(session, {
-        acknowledged: ack => ack.sequence === sequence && end({ type: 'acknowledged', ack }),
+        acknowledged: ack =>
+          ack.sequence === sequence && finishRequest({ type: 'acknowledged', ack }),
         ended: respondRefused,
       });
       const command = decodeCommand(payload);
       const reason = this.#checkAdmission(command);
-      if (reason !== undefined) return end({ type: 'notAdmitted', reason });
+      if (reason !== undefined) return finishRequest({ type: 'notAdmitted', reason });
       return dispatcher.propose(
         [payload],
         [command],
@@ -183,7 +184,7 @@ export class ServerEndpoint {
       const read = (): ObservedRead => {
         const result = this.#readKey(process, key);
         // The leader lease must still be valid when the read finishes, however long it takes.
-        if (consistency.consistency === 'lease') this.#stallSometimes(process);
+        if (consistency.consistency === 'lease') this.#maybeStall(process);
         return result;
       };
       process.read(consistency, read, reply => {
@@ -274,7 +275,7 @@ export class ServerEndpoint {
     }
   }
 
-  #stallSometimes(process: SimulatedProcess): void {
+  #maybeStall(process: SimulatedProcess): void {
     if (this.#env.network.isStable || !this.#randoms.long.chance(readStallProbability)) return;
     this.#env.coverage.increment('stalled during a read');
     process.stall(this.#randoms.long.between(0, process.replica.timings.leaseMs));

@@ -13,7 +13,7 @@ import type { ObservedServer } from '../checkers/invariant-checker.ts';
 import { SimulatedClock } from '../core/clock.ts';
 import type { NetworkNode } from '../core/network.ts';
 import { getInitialLevel } from '../core/options.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import { type DiskContent, SimulatedDisk } from './disk.ts';
 import { DiskHealth } from './disk-rollback.ts';
 import type { Environment } from './environment.ts';
@@ -47,13 +47,17 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     this.#env = env;
     this.#listedServers = listedServers;
     this.diskHealth = new DiskHealth(this.id, env);
-    this.#incarnationRandom = new Random(mix(seed, 22, index));
+    this.#incarnationRandom = new Random(mixSeed(seed, 22, index));
     this.#upgradedAtMs = env.options.upgradesAtMs[index] ?? Number.POSITIVE_INFINITY;
-    this.#random = new Random(mix(seed, 4, index));
-    this.#clock = new SimulatedClock(clockDrift, this.#random, new Random(mix(seed, 16, index)));
+    this.#random = new Random(mixSeed(seed, 4, index));
+    this.#clock = new SimulatedClock(
+      clockDrift,
+      this.#random,
+      new Random(mixSeed(seed, 16, index)),
+    );
     this.endpoint = new ServerEndpoint(this, env, {
       long: this.#random,
-      unseen: new Random(mix(seed, 31, index)),
+      unseen: new Random(mixSeed(seed, 31, index)),
     });
     env.network.join(this);
     const name = `${env.directoryPrefix}${this.id}`;
@@ -203,8 +207,8 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   }
 
   /** Schedules a crash between two effects of one event. See `SimulatedProcess.scheduleCrash`. */
-  scheduleCrash(chance: number | undefined): void {
-    this.#process?.scheduleCrash(chance);
+  scheduleCrash(randomFraction: number | undefined): void {
+    this.#process?.scheduleCrash(randomFraction);
   }
 
   /** Restarts the server with the upgraded version. */
@@ -227,29 +231,31 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     this.#env.trace?.(`${this.id} is wiped`);
   }
 
-  hasCopy(boots: number): boolean {
-    return this.#disk.hasCopy(boots);
+  hasCopy(restartsAgo: number): boolean {
+    return this.#disk.hasCopy(restartsAgo);
   }
 
   /** Whether this server has received gossip that the peer published since its last restart. */
   knowsIncarnationOf({ id, directoryId, replica }: SimulatedServer): boolean {
     const fact = this.replica?.facts.get(id)?.fact;
-    const isSame = fact?.directoryId === directoryId;
-    return isSame && fact.incarnation === replica?.identity.incarnation;
+    const isSameDirectory = fact?.directoryId === directoryId;
+    return isSameDirectory && fact.incarnation === replica?.identity.incarnation;
   }
 
-  /** Kills the process and restores its data directory to the state of `boots` restarts ago. */
-  rollBack(boots: number): void {
+  /**
+   * Kills the process and restores its data directory to the state of `restartsAgo` restarts ago.
+   */
+  rollBack(restartsAgo: number): void {
     this.crash(true);
-    this.#disk.rollBack(boots);
+    this.#disk.rollBack(restartsAgo);
     this.diskHealth.markRolledBack();
     this.#env.trace?.(`${this.id} is rolled back to incarnation ${this.#disk.incarnation}`);
   }
 
   /** Kills the process and deletes a suffix of its log, or the entire log. */
-  loseLog(chance: number): void {
+  loseLog(randomFraction: number): void {
     this.crash(true);
-    this.#disk.loseLog(chance);
+    this.#disk.loseLog(randomFraction);
     this.#env.trace?.(`${this.id} has lost a part of its log`);
   }
 

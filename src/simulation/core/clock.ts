@@ -28,13 +28,13 @@ export class SimulatedClock {
     this.#wallOffsetMs = this.#randomWallOffset();
   }
 
-  at(trueMs: number): MonotonicMs {
-    return (this.#offsetMs + this.#rate * trueMs) as MonotonicMs;
+  at(simulationMs: number): MonotonicMs {
+    return (this.#offsetMs + this.#rate * simulationMs) as MonotonicMs;
   }
 
   /** Returns the wall-clock time. It may be days off, so correctness must not depend on it. */
-  wallAt(trueMs: number): WallMs {
-    return Math.floor(1e12 + this.#wallOffsetMs + this.#rate * trueMs) as WallMs;
+  wallAt(simulationMs: number): WallMs {
+    return Math.floor(1e12 + this.#wallOffsetMs + this.#rate * simulationMs) as WallMs;
   }
 
   /** Converts a duration on this clock to drift-free simulation time. */
@@ -48,14 +48,14 @@ export class SimulatedClock {
   }
 
   /** Starts a system suspend, during which the monotonic clock does not advance. */
-  suspend(trueMs: number): void {
-    this.#suspendedAtMs ??= trueMs;
+  suspend(simulationMs: number): void {
+    this.#suspendedAtMs ??= simulationMs;
   }
 
-  resume(trueMs: number): void {
-    const sleptMs = trueMs - (this.#suspendedAtMs ?? trueMs);
+  resume(simulationMs: number): void {
+    const suspendedMs = simulationMs - (this.#suspendedAtMs ?? simulationMs);
     this.#suspendedAtMs = undefined;
-    if (sleptMs > minSuspendMs) this.#offsetMs -= this.#rate * sleptMs;
+    if (suspendedMs > minSuspendMs) this.#offsetMs -= this.#rate * suspendedMs;
   }
 
   /** Resets the monotonic clock to a random origin, as a reboot does. */

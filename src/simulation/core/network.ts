@@ -1,7 +1,7 @@
 import type { Message, MessageBody, NodeId } from '../../consensus/state/types.ts';
 import type { EventQueue } from './event-queue.ts';
 import type { SimulationOptions } from './options.ts';
-import { mix, Random } from './random.ts';
+import { mixSeed, Random } from './random.ts';
 
 type Link = {
   readonly random: Random;
@@ -31,7 +31,7 @@ export type NetworkNode = {
  * The maximum message loss rate while liveness is being checked. It is low because gRPC loses
  * messages only when a connection is reset.
  */
-const stableLossMax = 0.02;
+const stableLossRateMax = 0.02;
 
 /** The probability that a message may overtake earlier ones when reordering is enabled. */
 const reorderProbability = 0.1;
@@ -74,11 +74,11 @@ export class Network {
     const { from, to } = message.envelope;
     const link = this.#link(from, to);
     const { duplication } = this.#options.network;
-    const loss = Math.min(this.#options.network.loss, this.#isStable ? stableLossMax : 1);
+    const loss = Math.min(this.#options.network.loss, this.#isStable ? stableLossRateMax : 1);
     this.totals.sent += 1;
-    const isTooLarge =
+    const isEntryDropped =
       link.dropsEntries && 'entries' in message.body && message.body.entries.length > 0;
-    if (link.blockCount > 0 || isTooLarge || link.random.chance(loss + link.extraLoss)) {
+    if (link.blockCount > 0 || isEntryDropped || link.random.chance(loss + link.extraLoss)) {
       this.totals.lost += 1;
       return;
     }
@@ -106,10 +106,10 @@ export class Network {
     this.#link(from, to).connection += 1;
   }
 
-  degrade(from: NodeId, to: NodeId, extra: { loss: number; delayMs: number }): void {
+  degrade(from: NodeId, to: NodeId, degradation: { loss: number; delayMs: number }): void {
     const link = this.#link(from, to);
-    link.extraLoss = extra.loss;
-    link.extraDelayMs = extra.delayMs;
+    link.extraLoss = degradation.loss;
+    link.extraDelayMs = degradation.delayMs;
   }
 
   setDropsEntries(from: NodeId, to: NodeId, dropsEntries: boolean): void {
@@ -134,10 +134,14 @@ export class Network {
   }
 
   /** Notifies the sender once if the destination refuses connections. */
-  #notifyIfRefused({ envelope: { from, to } }: Message, link: Link, answeredMs: number): void {
+  #notifyIfRefused(
+    { envelope: { from, to } }: Message,
+    link: Link,
+    refusalArrivalMs: number,
+  ): void {
     const isRefused = this.#nodes.get(to)?.refusesConnections === true;
     if (isRefused && !link.isRefused && !this.isBlocked(to, from)) {
-      this.#queue.push(answeredMs, () => {
+      this.#queue.push(refusalArrivalMs, () => {
         if (link.isRefused) this.#nodes.get(from)?.connectionRefused(to);
       });
     }
@@ -146,11 +150,11 @@ export class Network {
 
   #link(from: NodeId, to: NodeId): Link {
     const key = `${from} ${to}`;
-    const existing = this.#links.get(key);
-    if (existing !== undefined) return existing;
+    const existingLink = this.#links.get(key);
+    if (existingLink !== undefined) return existingLink;
     const serverIndex = (id: NodeId): number => Number(id.slice(1));
     const link: Link = {
-      random: new Random(mix(this.#options.seed, 3, serverIndex(from), serverIndex(to))),
+      random: new Random(mixSeed(this.#options.seed, 3, serverIndex(from), serverIndex(to))),
       blockCount: 0,
       extraLoss: 0,
       extraDelayMs: 0,

@@ -1,12 +1,12 @@
 import type { Limits, NodeId, Timings } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
-import { supportedLevel } from '../../machines/runtime/transaction.ts';
-import { mix, Random } from './random.ts';
+import { supportedFeatureLevel } from '../../machines/runtime/transaction.ts';
+import { mixSeed, Random } from './random.ts';
 
 /** Returns the feature level that servers support initially. An upgrade adds one level. */
 export const getInitialLevel = (options: SimulationOptions): number =>
-  options.machines === undefined ? getWorkloadLevel(options) : supportedLevel;
+  options.machines === undefined ? getWorkloadLevel(options) : supportedFeatureLevel;
 
 /**
  * Returns the feature level of random transactions and queries. Without a workload that removes
@@ -14,7 +14,7 @@ export const getInitialLevel = (options: SimulationOptions): number =>
  */
 export const getWorkloadLevel = ({
   workload: { hasJobs, hasServices },
-}: SimulationOptions): number => (hasJobs || hasServices ? supportedLevel : jobs.since - 1);
+}: SimulationOptions): number => (hasJobs || hasServices ? supportedFeatureLevel : jobs.since - 1);
 
 /** The kinds of injected fault. Each seed enables a random subset. */
 export const faultKinds = [
@@ -43,18 +43,18 @@ export const faultKinds = [
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
-export const clockKinds: readonly FaultKind[] = ['sleep', 'setClock'];
+export const clockFaultKinds: readonly FaultKind[] = ['sleep', 'setClock'];
 /**
  * Fault kinds that are each enabled by a separate random generator, so that they do not change the
  * other options chosen for a seed.
  */
-export const independentKinds: readonly FaultKind[] = [
+export const independentFaultKinds: readonly FaultKind[] = [
   ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot'] as const),
-  ...clockKinds,
+  ...clockFaultKinds,
 ];
 
 /** Rare fault kinds that are added to a plan a few times, on top of the regular faults. */
-export const rareKinds: readonly FaultKind[] = ['olderDisk', 'loseSnapshot'];
+export const rareFaultKinds: readonly FaultKind[] = ['olderDisk', 'loseSnapshot'];
 
 /** Client activity in addition to journal appends and key writes. */
 export type Workload = {
@@ -146,7 +146,7 @@ export function getServerOptions(
   startCount: number,
 ): SimulationOptions {
   if (!options.hasUnequalLeases) return options;
-  const random = new Random(mix(options.seed, 9, Number(id.slice(1)), startCount));
+  const random = new Random(mixSeed(options.seed, 9, Number(id.slice(1)), startCount));
   const leaseMs = options.timings.leaseMs * random.pick([0.5, 1, 2, 4] as const);
   return { ...options, timings: { ...options.timings, leaseMs } };
 }

@@ -1,5 +1,5 @@
 /** Mixes numbers into one 32-bit hash (the finalizer of MurmurHash3). */
-export function mix(...values: readonly number[]): number {
+export function mixSeed(...values: readonly number[]): number {
   let hash = 0x9e3779b9;
   for (const value of values) {
     hash = Math.imul(hash ^ value, 0x85ebca6b);
@@ -17,7 +17,7 @@ export class Random {
   #state: number;
 
   constructor(...key: readonly number[]) {
-    this.#state = mix(...key);
+    this.#state = mixSeed(...key);
   }
 
   /** Returns a number in [0, 1). */
@@ -45,8 +45,8 @@ export class Random {
     return items[this.below(items.length)] ?? items[0];
   }
 
-  /** Returns a delay that is usually below 1 ms, and up to `longMs` in 10% of calls. */
-  delay(longMs: number): number {
-    return this.chance(0.1) ? this.between(0, longMs) : this.next();
+  /** Returns a delay that is usually below 1 ms, and up to `longDelayMaxMs` in 10% of calls. */
+  delay(longDelayMaxMs: number): number {
+    return this.chance(0.1) ? this.between(0, longDelayMaxMs) : this.next();
   }
 }

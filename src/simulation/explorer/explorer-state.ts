@@ -66,12 +66,12 @@ const limits = {
   uncommittedMaxBytes: 1_000_000,
   depthMax: 3,
 };
-const ids = ['n0', 'n1', 'n2'] as NodeId[];
+const serverIds = ['n0', 'n1', 'n2'] as NodeId[];
 const toDirectoryId = (id: NodeId): DirectoryId => `disk-${id}` as DirectoryId;
 const initialConfig: Config = {
   clusterId: 'explored' as ClusterId,
   id: { term: 0 as Term, version: 1 },
-  members: ids.map(id => ({
+  members: serverIds.map(id => ({
     id,
     address: id,
     hasMoved: false,
@@ -82,10 +82,10 @@ const initialConfig: Config = {
 };
 
 /** Returns three freshly bootstrapped servers, before any election. */
-export function initialState(): ExploredState {
+export function createInitialState(): ExploredState {
   const vote = { term: 0 as Term, vote: undefined };
-  const servers = ids.map(id =>
-    boot(id, { incarnation: 1, vote, config: initialConfig, durable: [] }, 0),
+  const servers = serverIds.map(id =>
+    bootServer(id, { incarnation: 1, vote, config: initialConfig, durable: [] }, 0),
   );
   return {
     nowMs: 0,
@@ -96,7 +96,7 @@ export function initialState(): ExploredState {
 }
 
 /** Starts a server from its durable state. */
-export function boot(
+export function bootServer(
   id: NodeId,
   disk: Pick<ExploredServer, 'incarnation' | 'vote' | 'config' | 'durable'>,
   nowMs: number,
@@ -108,7 +108,7 @@ export function boot(
       id,
       directoryId: toDirectoryId(id),
       incarnation: disk.incarnation,
-      listedServers: ids.map(listed => ({ id: listed, address: listed })),
+      listedServers: serverIds.map(listedId => ({ id: listedId, address: listedId })),
       membersHash: 'three',
       commandLevel: 1,
     },
@@ -122,7 +122,7 @@ export function boot(
     },
     timings,
     limits,
-    seed: ids.indexOf(id) + 1,
+    seed: serverIds.indexOf(id) + 1,
     now: nowMs as MonotonicMs,
   });
   return { replica, ...disk, log: disk.durable };
@@ -229,52 +229,52 @@ function checkGossip(draft: StateDraft, server: ExploredServer, fact: Fact | und
 function recordHistory(
   history: ExploredHistory,
   server: ExploredServer,
-  committedBefore: number,
+  previousCommitIndex: number,
 ): ExploredHistory {
   const { replica, log } = server;
-  const committed = [...history.committed];
-  for (let index = committedBefore + 1; index <= replica.commit.index; index += 1) {
+  const committedEntries = [...history.committed];
+  for (let index = previousCommitIndex + 1; index <= replica.commit.index; index += 1) {
     const entry = log[index - 1];
-    const previous = committed[index - 1];
+    const committedEntry = committedEntries[index - 1];
     assertInvariant(
       entry !== undefined,
       `I7: ${replica.identity.id} committed an entry missing from its log`,
     );
-    const isSame = previous === undefined || sameEntry(previous, entry);
+    const isSame = committedEntry === undefined || isSameEntry(committedEntry, entry);
     assertInvariant(isSame, `I6: two different entries are committed at ${index}`);
-    committed[index - 1] = entry;
+    committedEntries[index - 1] = entry;
   }
-  const leaders = recordLeader(history, replica, committed);
-  return { ...history, leaders, committed };
+  const leaders = recordLeader(history, replica, committedEntries);
+  return { ...history, leaders, committed: committedEntries };
 }
 
 function recordLeader(
   { leaders }: ExploredHistory,
   replica: Replica,
-  committed: readonly Entry[],
+  committedEntries: readonly Entry[],
 ): ExploredHistory['leaders'] {
   if (replica.role !== 'leader') return leaders;
   const { term, identity, log } = replica;
-  const previous = leaders.get(term);
+  const recordedLeader = leaders.get(term);
   assertInvariant(
-    previous === undefined || previous === identity.id,
+    recordedLeader === undefined || recordedLeader === identity.id,
     `I1: term ${term} has two leaders`,
   );
-  for (const entry of committed) {
+  for (const entry of committedEntries) {
     const hasEntry = entry.term >= term || termAt(log, entry.index) === entry.term;
     assertInvariant(
       hasEntry,
       `I5: ${identity.id} leads term ${term} without committed entry ${entry.index}`,
     );
   }
-  return previous === undefined ? new Map(leaders).set(term, identity.id) : leaders;
+  return recordedLeader === undefined ? new Map(leaders).set(term, identity.id) : leaders;
 }
 
-const sameEntry = (a: Entry, b: Entry): boolean =>
+const isSameEntry = (a: Entry, b: Entry): boolean =>
   a.term === b.term && a.kind === b.kind && a.payload[0] === b.payload[0];
 
 /** Completes all pending disk writes of a server. */
-export function sync(draft: StateDraft, serverIndex: number): Message[] {
+export function completeDiskWrites(draft: StateDraft, serverIndex: number): Message[] {
   const server = draft.servers[serverIndex];
   if (server === undefined) return [];
   draft.servers[serverIndex] = { ...server, durable: server.log };

@@ -1,14 +1,14 @@
 import type { ConfigId, Fact, Message, MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import { SimulationFailure } from '../core/failure.ts';
 import {
-  boot,
+  bootServer,
+  completeDiskWrites,
   createDraft,
+  createInitialState,
   dispatch,
   type ExploredServer,
   type ExploredState,
-  initialState,
   type StateDraft,
-  sync,
   timings,
 } from './explorer-state.ts';
 
@@ -52,16 +52,19 @@ type Action = {
 };
 
 /** Explores breadth-first, so that a counterexample is as short as possible. */
-export function explore(bounds: ExplorerBounds, start: readonly string[] = []): ExplorerReport {
-  const root = replay(start, bounds);
+export function explore(
+  bounds: ExplorerBounds,
+  initialActions: readonly string[] = [],
+): ExplorerReport {
+  const root = replayActions(initialActions, bounds);
   const seenStateKeys = new Set([stateKey(root.state, root.budget)]);
   let frontier: SearchNode[] = [root];
   let depth = 0;
   while (frontier.length > 0 && seenStateKeys.size < bounds.statesMax) {
     depth += 1;
     const nextFrontier: SearchNode[] = [];
-    for (const visited of frontier) {
-      const violation = expand(visited, bounds, seenStateKeys, nextFrontier);
+    for (const searchNode of frontier) {
+      const violation = expandNode(searchNode, bounds, seenStateKeys, nextFrontier);
       if (violation !== undefined)
         return { states: seenStateKeys.size, depth, isComplete: false, violation };
       if (seenStateKeys.size >= bounds.statesMax) break;
@@ -76,37 +79,37 @@ export function explore(bounds: ExplorerBounds, start: readonly string[] = []): 
  * Runs the named actions from the initial state and returns the result. They do not count toward
  * the exploration limits. Throws if an action is not possible in its state.
  */
-function replay(names: readonly string[], bounds: ExplorerBounds): SearchNode {
-  const ampleBudget = { timeouts: 9, proposals: 9, crashes: 9, gossips: 9 };
-  let visited: SearchNode = {
-    state: initialState(),
-    budget: ampleBudget,
+function replayActions(names: readonly string[], bounds: ExplorerBounds): SearchNode {
+  const replayBudget = { timeouts: 9, proposals: 9, crashes: 9, gossips: 9 };
+  let searchNode: SearchNode = {
+    state: createInitialState(),
+    budget: replayBudget,
     parent: undefined,
     action: '',
   };
   for (const name of names) {
-    const action = listActions(visited.state, ampleBudget).find(
+    const action = listActions(searchNode.state, replayBudget).find(
       candidate => candidate.name === name,
     );
     if (action === undefined) throw new SimulationFailure(`action "${name}" is not enabled`);
-    const outcome = attempt(visited, action, bounds);
+    const outcome = tryAction(searchNode, action, bounds);
     if ('violation' in outcome) throw new SimulationFailure(outcome.violation);
-    visited = { ...outcome, budget: ampleBudget };
+    searchNode = { ...outcome, budget: replayBudget };
   }
-  return { ...visited, budget: bounds, parent: undefined };
+  return { ...searchNode, budget: bounds, parent: undefined };
 }
 
 /** Adds a state's unvisited successors to `nextFrontier`. Returns the first violation, if any. */
-function expand(
-  visited: SearchNode,
+function expandNode(
+  searchNode: SearchNode,
   bounds: ExplorerBounds,
   seenStateKeys: Set<string>,
   nextFrontier: SearchNode[],
 ): ExplorerReport['violation'] {
-  for (const action of listActions(visited.state, visited.budget)) {
-    const outcome = attempt(visited, action, bounds);
+  for (const action of listActions(searchNode.state, searchNode.budget)) {
+    const outcome = tryAction(searchNode, action, bounds);
     if ('violation' in outcome) {
-      return { text: outcome.violation, path: [...pathTo(visited), action.name] };
+      return { text: outcome.violation, path: [...pathTo(searchNode), action.name] };
     }
     const key = stateKey(outcome.state, outcome.budget);
     if (seenStateKeys.has(key)) continue;
@@ -116,7 +119,7 @@ function expand(
   return undefined;
 }
 
-function attempt(
+function tryAction(
   parent: SearchNode,
   action: Action,
   { inFlightMax }: ExplorerBounds,
@@ -142,10 +145,14 @@ function attempt(
 const isHeartbeatTraffic = (type: Message['body']['type']): boolean =>
   type === 'heartbeat' || type === 'heartbeatReply' || type === 'updatePositionReply';
 
-function pathTo(visited: SearchNode): string[] {
+function pathTo(searchNode: SearchNode): string[] {
   const path: string[] = [];
-  for (let at: SearchNode | undefined = visited; at?.parent !== undefined; at = at.parent) {
-    path.unshift(at.action);
+  for (
+    let ancestor: SearchNode | undefined = searchNode;
+    ancestor?.parent !== undefined;
+    ancestor = ancestor.parent
+  ) {
+    path.unshift(ancestor.action);
   }
   return path;
 }
@@ -153,7 +160,7 @@ function pathTo(visited: SearchNode): string[] {
 function listActions(state: ExploredState, budget: Budget): Action[] {
   const actions: Action[] = [];
   for (const [index, message] of state.inFlight.entries())
-    actions.push(deliver(index, message, budget));
+    actions.push(createDeliverAction(index, message, budget));
   for (const [index, server] of state.servers.entries()) {
     actions.push(...listServerActions(index, server, state, budget));
   }
@@ -167,21 +174,24 @@ function listServerActions(
   budget: Budget,
 ): Action[] {
   const { role } = server.replica;
-  const peerIndexes = servers.map((_, other) => other).filter(other => other !== index);
+  const peerIndexes = servers
+    .map((_, peerIndex) => peerIndex)
+    .filter(peerIndex => peerIndex !== index);
   const actions: Action[] = [];
   if (server.log !== server.durable) {
-    actions.push({ name: `sync ${index}`, budget, run: draft => sync(draft, index) });
+    actions.push({ name: `sync ${index}`, budget, run: draft => completeDiskWrites(draft, index) });
   }
   if (budget.timeouts > 0 && role !== 'leader') {
-    actions.push(...peerIndexes.map(other => campaign(index, other, budget)));
+    actions.push(...peerIndexes.map(peerIndex => createCampaignAction(index, peerIndex, budget)));
   }
-  if (budget.proposals > 0 && role === 'leader') actions.push(propose(index, budget));
-  if (budget.crashes > 0) actions.push(crash(index, budget));
-  if (budget.gossips > 0) actions.push(...peerIndexes.map(other => gossip(index, other, budget)));
+  if (budget.proposals > 0 && role === 'leader') actions.push(createProposeAction(index, budget));
+  if (budget.crashes > 0) actions.push(createCrashAction(index, budget));
+  if (budget.gossips > 0)
+    actions.push(...peerIndexes.map(peerIndex => createHeartbeatAction(index, peerIndex, budget)));
   return actions;
 }
 
-function deliver(index: number, message: Message, budget: Budget): Action {
+function createDeliverAction(index: number, message: Message, budget: Budget): Action {
   const { from, to } = message.envelope;
   return {
     name: `deliver ${message.body.type} ${from} > ${to}`,
@@ -194,7 +204,7 @@ function deliver(index: number, message: Message, budget: Budget): Action {
 }
 
 /** Runs a pre-vote with one peer atomically. The actual vote messages are delivered separately. */
-function campaign(index: number, voter: number, budget: Budget): Action {
+function createCampaignAction(index: number, voter: number, budget: Budget): Action {
   return {
     name: `n${index} times out, n${voter} grants a pre-vote`,
     budget: { ...budget, timeouts: budget.timeouts - 1 },
@@ -215,7 +225,7 @@ function campaign(index: number, voter: number, budget: Budget): Action {
   };
 }
 
-const propose = (index: number, budget: Budget): Action => ({
+const createProposeAction = (index: number, budget: Budget): Action => ({
   name: `n${index} receives a proposal`,
   budget: { ...budget, proposals: budget.proposals - 1 },
   run: draft => {
@@ -224,14 +234,14 @@ const propose = (index: number, budget: Budget): Action => ({
   },
 });
 
-const crash = (index: number, budget: Budget): Action => ({
+const createCrashAction = (index: number, budget: Budget): Action => ({
   name: `n${index} crashes and restarts`,
   budget: { ...budget, crashes: budget.crashes - 1 },
   run: draft => {
     const server = draft.servers[index];
     if (server === undefined) return [];
     const incarnation = server.incarnation + 1;
-    draft.servers[index] = boot(
+    draft.servers[index] = bootServer(
       server.replica.identity.id,
       { incarnation, vote: server.vote, config: server.config, durable: server.durable },
       draft.nowMs,
@@ -240,7 +250,7 @@ const crash = (index: number, budget: Budget): Action => ({
   },
 });
 
-const gossip = (from: number, to: number, budget: Budget): Action => ({
+const createHeartbeatAction = (from: number, to: number, budget: Budget): Action => ({
   name: `n${from} sends a heartbeat to n${to}`,
   budget: { ...budget, gossips: budget.gossips - 1 },
   run: draft => {
@@ -267,16 +277,16 @@ const factKey = (fact: Fact): string =>
 const configKey = ({ term, version }: ConfigId): string => `${term}.${version}`;
 
 function serverKey({ replica, log, durable, vote, config }: ExploredServer): string {
-  const pull = replica.pulling.stream;
-  const terms = (entries: readonly { term: number; payload: Uint8Array }[]): string =>
+  const pullStream = replica.pulling.stream;
+  const formatEntries = (entries: readonly { term: number; payload: Uint8Array }[]): string =>
     entries.map(({ term, payload }) => `${term}${payload[0] ?? ''}`).join();
   return [
     `${replica.identity.incarnation} ${configKey(config.id)}`,
     `${vote.term} ${vote.vote} ${replica.role} ${replica.leader} ${replica.election.preVote}`,
-    terms(log),
-    terms(durable),
+    formatEntries(log),
+    formatEntries(durable),
     `${positionKey(replica.commit)} ${positionKey(replica.pendingCommit)} ${replica.durableIndex}`,
-    `${pull?.source} ${pull?.isMatched} ${pull === undefined ? '' : positionKey(pull.requestedPrev)}`,
+    `${pullStream?.source} ${pullStream?.isMatched} ${pullStream === undefined ? '' : positionKey(pullStream.requestedPrev)}`,
     [...replica.pullers.values()].map(puller => `${puller.id} ${positionKey(puller.sent)}`).join(),
     [...replica.election.tally].join(),
     [...replica.facts.values()].map(({ fact }) => factKey(fact)).join(),

@@ -12,7 +12,7 @@ export class FaultInjector {
   readonly #servers: readonly SimulatedServer[];
   readonly #operator: SimulatedOperator;
   /** The undo function of each active fault. */
-  readonly #repairs = new Set<() => void>();
+  readonly #pendingRepairs = new Set<() => void>();
   #suspendedUntilMs = 0;
   /**
    * Whether a fault has made a data directory unusable. No other server may then lose data, because
@@ -32,36 +32,36 @@ export class FaultInjector {
     const { now } = this.#env;
     if (now() < this.#suspendedUntilMs || this.#servers.some(node => node.diskHealth.isUndetected))
       return;
-    const { server, other } = this.#pickTargets(fault);
-    if (server === undefined || other === undefined) return;
+    const { server, other: otherServer } = this.#pickTargets(fault);
+    if (server === undefined || otherServer === undefined) return;
     this.#env.coverage.increment(`fault: ${fault.kind}`);
-    const undo = this.#apply(fault, server, other);
+    const undo = this.#applyFault(fault, server, otherServer);
     if (undo === undefined) return;
     const repair = (): void => {
-      if (this.#repairs.delete(repair)) undo();
+      if (this.#pendingRepairs.delete(repair)) undo();
     };
-    this.#repairs.add(repair);
+    this.#pendingRepairs.add(repair);
     this.#env.queue.push(this.#env.now() + fault.durationMs, repair);
   }
 
   /** Picks the servers a fault affects. About half of all faults target the leader. */
-  #pickTargets({ server, other, chance, kind }: Fault): {
+  #pickTargets({ server, other, chance: randomFraction, kind }: Fault): {
     server: SimulatedServer | undefined;
     other: SimulatedServer | undefined;
   } {
-    const leader = this.#servers.findIndex(({ isLeader }) => isLeader);
-    const isForLeader = ['isolateLeader', 'transferLeadership', 'changeSides'].includes(kind);
-    const targetsLeader = leader >= 0 && (isForLeader || chance < 0.4);
-    const index = targetsLeader ? leader : server;
-    const next = other === index ? (other + 1) % this.#servers.length : other;
-    return { server: this.#servers[index], other: this.#servers[next] };
+    const leaderIndex = this.#servers.findIndex(({ isLeader }) => isLeader);
+    const isLeaderFault = ['isolateLeader', 'transferLeadership', 'changeSides'].includes(kind);
+    const targetsLeader = leaderIndex >= 0 && (isLeaderFault || randomFraction < 0.4);
+    const index = targetsLeader ? leaderIndex : server;
+    const otherIndex = other === index ? (other + 1) % this.#servers.length : other;
+    return { server: this.#servers[index], other: this.#servers[otherIndex] };
   }
 
   /** Injects a fault and returns its undo function, if it needs one. */
-  #apply(
-    { kind, chance }: Fault,
+  #applyFault(
+    { kind, chance: randomFraction }: Fault,
     server: SimulatedServer,
-    other: SimulatedServer,
+    otherServer: SimulatedServer,
   ): (() => void) | undefined {
     switch (kind) {
       case 'powerLoss':
@@ -69,7 +69,7 @@ export class FaultInjector {
         server.crash(kind === 'kill');
         return () => server.start();
       case 'crashBetweenEffects':
-        server.scheduleCrash(chance);
+        server.scheduleCrash(randomFraction);
         return () => server.start();
       case 'pause':
         server.pause();
@@ -81,60 +81,62 @@ export class FaultInjector {
         server.setWallClock();
         return undefined;
       case 'cutLink':
-        return this.#blockLinks(bothDirections(server, other));
+        return this.#blockLinks(bothDirections(server, otherServer));
       case 'cutOneWay':
         // A firewall may refuse connections instead of dropping packets, so a live server looks
         // dead.
-        if (chance < 0.5) server.connectionRefused(other.id);
-        return this.#blockLinks([[server, other]]);
+        if (randomFraction < 0.5) server.connectionRefused(otherServer.id);
+        return this.#blockLinks([[server, otherServer]]);
       case 'isolateLeader':
-        return this.#blockLinks(this.#others(server).flatMap(peer => bothDirections(server, peer)));
+        return this.#blockLinks(
+          this.#listPeers(server).flatMap(peer => bothDirections(server, peer)),
+        );
       case 'partition':
-        return this.#partition(chance);
+        return this.#partition(randomFraction);
       case 'resetLink':
-        this.#reset(server, other);
+        this.#resetConnections(server, otherServer);
         return undefined;
       case 'lossyLink':
-        if (chance < 0.4) return this.#dropEntries(server);
-        return this.#degradeLink(server, other, { loss: 0.3, delayMs: 0 });
+        if (randomFraction < 0.4) return this.#dropEntries(server);
+        return this.#degradeLink(server, otherServer, { loss: 0.3, delayMs: 0 });
       case 'slowLink': {
-        const delayMs = this.#env.options.timings.electionTimeoutMs * chance;
-        return this.#degradeLink(server, other, { loss: 0, delayMs });
+        const delayMs = this.#env.options.timings.electionTimeoutMs * randomFraction;
+        return this.#degradeLink(server, otherServer, { loss: 0, delayMs });
       }
       case 'changeSides':
-        return this.#isolateFollowerThenLeader(other, chance);
+        return this.#isolateFollowerThenLeader(otherServer, randomFraction);
       case 'transferLeadership':
         server.transferLeadership();
-        return chance < 0.5 ? this.#isolateSoon(server, chance) : undefined;
+        return randomFraction < 0.5 ? this.#isolateSoon(server, randomFraction) : undefined;
       case 'changeMembers':
-        this.#operator.change(server, other, chance);
+        this.#operator.change(server, otherServer, randomFraction);
         return undefined;
       case 'mixUp':
         // A server that has not bootstrapped yet cannot distinguish the two clusters.
         if (!this.#servers.every(({ hasJoined }) => hasJoined)) return undefined;
         return this.#env.misroute(server.id);
       default:
-        return this.#applyDiskFault(kind, server, chance);
+        return this.#applyDiskFault(kind, server, randomFraction);
     }
   }
 
   #applyDiskFault(
     kind: 'slowDisk' | 'wipe' | 'loseLog' | 'olderDisk' | 'loseSnapshot',
     server: SimulatedServer,
-    chance: number,
+    randomFraction: number,
   ): (() => void) | undefined {
     switch (kind) {
       case 'slowDisk':
-        server.slowDown(1 + 50 * chance);
+        server.slowDown(1 + 50 * randomFraction);
         return () => server.slowDown(1);
       case 'wipe':
         return this.#wipe(server);
       case 'loseLog':
         if (!this.#mayLoseData(server)) return undefined;
-        server.loseLog(chance);
+        server.loseLog(randomFraction);
         return () => server.start();
       case 'olderDisk':
-        this.#invalidateDirectory(server, chance);
+        this.#invalidateDirectory(server, randomFraction);
         return undefined;
       case 'loseSnapshot':
         if (!this.#mayLoseData(server)) return undefined;
@@ -148,46 +150,46 @@ export class FaultInjector {
    * forgotten its votes, and only peers that saw its latest incarnation can detect that. The fault
    * is therefore injected only if all peers saw it, and other faults are suspended until detection.
    */
-  #invalidateDirectory(server: SimulatedServer, chance: number): void {
+  #invalidateDirectory(server: SimulatedServer, randomFraction: number): void {
     const { now, queue, options } = this.#env;
-    const boots = chance < 0.45 ? 1 : 2;
-    if (!this.#mayLoseData(server) || !server.hasCopy(boots)) return;
+    const restartsAgo = randomFraction < 0.45 ? 1 : 2;
+    if (!this.#mayLoseData(server) || !server.hasCopy(restartsAgo)) return;
     const { electionTimeoutMs } = options.timings;
     this.#suspendedUntilMs = now() + 2 * electionTimeoutMs;
     this.repairAll();
     for (const node of this.#servers) node.scheduleCrash(undefined);
     queue.push(now() + electionTimeoutMs, () => {
-      if (now() > options.stormMs || !this.#isKnownToAll(server)) return;
+      if (now() > options.stormMs || !this.#canPeersDetectRollback(server)) return;
       this.#hasUnusableDisk = true;
-      if (chance > 0.65) {
+      if (randomFraction > 0.65) {
         server.loseMetadata();
         return;
       }
       this.#env.coverage.increment('disk rolled back');
-      server.rollBack(boots);
+      server.rollBack(restartsAgo);
       // Sometimes restart the peers too, to test that they can still reveal the rollback
       // afterwards.
-      const restartsPeers = (10 * chance) % 1 < 0.5;
-      if (restartsPeers) for (const other of this.#others(server)) other.crash(true);
+      const restartsPeers = (10 * randomFraction) % 1 < 0.5;
+      if (restartsPeers) for (const other of this.#listPeers(server)) other.crash(true);
       server.start();
-      for (const other of this.#others(server)) other.start();
+      for (const other of this.#listPeers(server)) other.start();
       // Drop the connections to the old process.
-      for (const other of this.#others(server)) this.#reset(server, other);
+      for (const other of this.#listPeers(server)) this.#resetConnections(server, other);
     });
   }
 
-  #isKnownToAll(server: SimulatedServer): boolean {
+  #canPeersDetectRollback(server: SimulatedServer): boolean {
     const { config } = findLatestLeader(this.#servers) ?? {};
     return (
       this.#mayLoseData(server) &&
       config !== undefined &&
       isMembershipStable(config) &&
       this.#servers.every(node => isMember(config, node)) &&
-      this.#others(server).every(other => other.knowsIncarnationOf(server))
+      this.#listPeers(server).every(other => other.knowsIncarnationOf(server))
     );
   }
 
-  #others(server: SimulatedServer): SimulatedServer[] {
+  #listPeers(server: SimulatedServer): SimulatedServer[] {
     return this.#servers.filter(peer => peer !== server);
   }
 
@@ -205,9 +207,9 @@ export class FaultInjector {
    * Isolates a follower and then the leader, so that the remaining servers disagree about when they
    * last heard from the leader. May also restart the servers that heard from it most recently.
    */
-  #isolateFollowerThenLeader(follower: SimulatedServer, chance: number): () => void {
+  #isolateFollowerThenLeader(follower: SimulatedServer, randomFraction: number): () => void {
     const undo = this.#blockLinks(
-      this.#others(follower).flatMap(peer => bothDirections(follower, peer)),
+      this.#listPeers(follower).flatMap(peer => bothDirections(follower, peer)),
     );
     return () => {
       undo();
@@ -215,10 +217,16 @@ export class FaultInjector {
       if (leader === undefined || leader === follower) return;
       const index = this.#servers.indexOf(leader);
       const durationMs = 2 * this.#env.options.timings.electionTimeoutMs;
-      const fault = { atMs: this.#env.now(), durationMs, chance, server: index, other: index };
+      const fault = {
+        atMs: this.#env.now(),
+        durationMs,
+        chance: randomFraction,
+        server: index,
+        other: index,
+      };
       this.inject({ ...fault, kind: 'isolateLeader' });
-      if (chance > 0.5) return;
-      for (const server of this.#others(leader).filter(peer => peer !== follower)) {
+      if (randomFraction > 0.5) return;
+      for (const server of this.#listPeers(leader).filter(peer => peer !== follower)) {
         server.crash(true);
         server.start();
       }
@@ -226,13 +234,15 @@ export class FaultInjector {
   }
 
   /** Isolates the server after a short delay, to interrupt an operation in progress. */
-  #isolateSoon(server: SimulatedServer, chance: number): () => void {
-    const delayMs = 0.4 * chance * this.#env.options.timings.electionTimeoutMs;
+  #isolateSoon(server: SimulatedServer, randomFraction: number): () => void {
+    const delayMs = 0.4 * randomFraction * this.#env.options.timings.electionTimeoutMs;
     let isRepaired = false;
     let undo: (() => void) | undefined;
     this.#env.queue.push(this.#env.now() + delayMs, () => {
       if (!isRepaired)
-        undo = this.#blockLinks(this.#others(server).flatMap(peer => bothDirections(server, peer)));
+        undo = this.#blockLinks(
+          this.#listPeers(server).flatMap(peer => bothDirections(server, peer)),
+        );
     });
     return () => {
       isRepaired = true;
@@ -240,20 +250,23 @@ export class FaultInjector {
     };
   }
 
-  /** Partitions the servers into two groups. The bits of `chance` assign each server to a group. */
-  #partition(chance: number): () => void {
-    const groups = Math.floor(chance * 2 ** this.#servers.length);
-    const isInSecond = (server: SimulatedServer): boolean =>
-      ((groups >> this.#servers.indexOf(server)) & 1) === 1;
-    const firstGroup = this.#servers.filter(server => !isInSecond(server));
-    const second = this.#servers.filter(isInSecond);
+  /**
+   * Partitions the servers into two groups. The bits of `randomFraction` assign each server to a
+   * group.
+   */
+  #partition(randomFraction: number): () => void {
+    const groupBitmask = Math.floor(randomFraction * 2 ** this.#servers.length);
+    const isInSecondGroup = (server: SimulatedServer): boolean =>
+      ((groupBitmask >> this.#servers.indexOf(server)) & 1) === 1;
+    const firstGroup = this.#servers.filter(server => !isInSecondGroup(server));
+    const secondGroup = this.#servers.filter(isInSecondGroup);
     return this.#blockLinks(
-      firstGroup.flatMap(node => second.flatMap(peer => bothDirections(node, peer))),
+      firstGroup.flatMap(node => secondGroup.flatMap(peer => bothDirections(node, peer))),
     );
   }
 
-  #reset(server: SimulatedServer, other: SimulatedServer): void {
-    for (const [from, to] of bothDirections(server, other)) {
+  #resetConnections(server: SimulatedServer, otherServer: SimulatedServer): void {
+    for (const [from, to] of bothDirections(server, otherServer)) {
       this.#network.reset(from.id, to.id);
       if (!this.#network.isBlocked(from.id, to.id)) from.connected(to.id);
     }
@@ -261,26 +274,26 @@ export class FaultInjector {
 
   #degradeLink(
     server: SimulatedServer,
-    other: SimulatedServer,
-    extra: { loss: number; delayMs: number },
+    otherServer: SimulatedServer,
+    degradation: { loss: number; delayMs: number },
   ): () => void {
-    for (const [from, to] of bothDirections(server, other))
-      this.#network.degrade(from.id, to.id, extra);
+    for (const [from, to] of bothDirections(server, otherServer))
+      this.#network.degrade(from.id, to.id, degradation);
     return () => {
-      const none = { loss: 0, delayMs: 0 };
-      for (const [from, to] of bothDirections(server, other))
-        this.#network.degrade(from.id, to.id, none);
+      const noDegradation = { loss: 0, delayMs: 0 };
+      for (const [from, to] of bothDirections(server, otherServer))
+        this.#network.degrade(from.id, to.id, noDegradation);
     };
   }
 
   /** Drops the server's outgoing log entries but lets its heartbeats through. */
   #dropEntries(server: SimulatedServer): () => void {
-    const set = (dropsEntries: boolean): void => {
-      for (const { id } of this.#others(server))
+    const setDropping = (dropsEntries: boolean): void => {
+      for (const { id } of this.#listPeers(server))
         this.#network.setDropsEntries(server.id, id, dropsEntries);
     };
-    set(true);
-    return () => set(false);
+    setDropping(true);
+    return () => setDropping(false);
   }
 
   /**
@@ -301,15 +314,15 @@ export class FaultInjector {
 
   /** Blocks a link in both directions until `repairAll` is called. */
   blockLink(node: SimulatedServer, peer: SimulatedServer): void {
-    this.#repairs.add(this.#blockLinks(bothDirections(node, peer)));
+    this.#pendingRepairs.add(this.#blockLinks(bothDirections(node, peer)));
   }
 
   repairAll(): void {
     // Repairing one fault may inject another.
-    while (this.#repairs.size > 0) {
-      for (const repair of [...this.#repairs]) {
+    while (this.#pendingRepairs.size > 0) {
+      for (const repair of [...this.#pendingRepairs]) {
         repair();
-        this.#repairs.delete(repair);
+        this.#pendingRepairs.delete(repair);
       }
     }
     for (const server of this.#servers) server.start();

@@ -1,5 +1,5 @@
-import { type FaultKind, rareKinds, type SimulationOptions } from '../core/options.ts';
-import { mix, Random } from '../core/random.ts';
+import { type FaultKind, rareFaultKinds, type SimulationOptions } from '../core/options.ts';
+import { mixSeed, Random } from '../core/random.ts';
 
 /** A scheduled fault. `chance`, in [0, 1), determines all of its remaining random choices. */
 export type Fault = {
@@ -14,17 +14,17 @@ export type Fault = {
 
 /** Returns a seed's faults in time order. Any subset is a valid plan, which allows shrinking. */
 export function createFaultPlan(options: SimulationOptions): Fault[] {
-  const random = new Random(mix(options.seed, 2));
+  const random = new Random(mixSeed(options.seed, 2));
   const { stormMs, faultIntervalMs, faultKinds } = options;
-  const kinds = faultKinds.filter(kind => !rareKinds.includes(kind));
+  const candidateKinds = faultKinds.filter(kind => !rareFaultKinds.includes(kind));
   const plan: Fault[] = [];
   let atMs = options.timings.electionTimeoutMs * random.between(0, 3);
-  while (atMs < stormMs && kinds.length > 0) {
-    plan.push(randomFault(kinds, options, random, atMs));
+  while (atMs < stormMs && candidateKinds.length > 0) {
+    plan.push(randomFault(candidateKinds, options, random, atMs));
     atMs += random.between(0.2, 1.8) * faultIntervalMs;
   }
-  const enabledRareKinds = rareKinds.filter(kind => faultKinds.includes(kind));
-  return [...plan, ...enabledRareKinds.flatMap(kind => planAttempts(kind, options))].sort(
+  const enabledRareKinds = rareFaultKinds.filter(kind => faultKinds.includes(kind));
+  return [...plan, ...enabledRareKinds.flatMap(kind => planRareFault(kind, options))].sort(
     (a, b) => a.atMs - b.atMs,
   );
 }
@@ -33,27 +33,27 @@ export function createFaultPlan(options: SimulationOptions): Fault[] {
  * Schedules a rare fault four times, because it is skipped whenever the cluster is unhealthy. Uses
  * its own random generator, so that the rest of the fault plan is unaffected.
  */
-function planAttempts(kind: FaultKind, options: SimulationOptions): Fault[] {
-  const random = new Random(mix(options.seed, 21 + rareKinds.indexOf(kind)));
+function planRareFault(kind: FaultKind, options: SimulationOptions): Fault[] {
+  const random = new Random(mixSeed(options.seed, 21 + rareFaultKinds.indexOf(kind)));
   return [0.3, 0.45, 0.6, 0.75].map(fraction =>
     randomFault([kind], options, random, options.stormMs * (fraction + 0.1 * random.next())),
   );
 }
 
 function randomFault(
-  kinds: readonly FaultKind[],
+  candidateKinds: readonly FaultKind[],
   { serverCount, spareCount, outageTimeouts, timings }: SimulationOptions,
   random: Random,
   atMs: number,
 ): Fault {
-  const count = serverCount + spareCount;
-  const server = random.below(count);
-  const [first = 'kill', ...rest] = kinds;
+  const totalServerCount = serverCount + spareCount;
+  const server = random.below(totalServerCount);
+  const [first = 'kill', ...rest] = candidateKinds;
   return {
     atMs,
     kind: random.pick([first, ...rest]),
     server,
-    other: (server + 1 + random.below(count - 1)) % count,
+    other: (server + 1 + random.below(totalServerCount - 1)) % totalServerCount,
     durationMs: random.between(0.1, 2) * outageTimeouts * timings.electionTimeoutMs,
     chance: random.next(),
   };

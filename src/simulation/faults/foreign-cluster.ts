@@ -4,7 +4,7 @@ import type { Environment } from '../cluster/environment.ts';
 import { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { Network } from '../core/network.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 
 /**
  * A second cluster with the same cluster name and server IDs. While an address is misrouted,
@@ -15,17 +15,17 @@ export class ForeignCluster {
   readonly #env: Environment;
   readonly #random: Random;
   readonly #deliverToMain: (message: Message) => void;
-  readonly #misrouted = new Map<NodeId, number>();
+  readonly #misrouteCounts = new Map<NodeId, number>();
   /**
    * Whether this cluster simulates a decommissioned one. Its servers are then down, except for one
    * at a time that is restarted by mistake.
    */
-  readonly #isDead: boolean;
+  readonly #isDecommissioned: boolean;
 
   constructor(env: Environment, ids: readonly NodeId[], deliverToMain: (message: Message) => void) {
     const { options, queue, now } = env;
-    this.#random = new Random(mix(options.seed, 20));
-    this.#isDead = options.neighbour === 'dead';
+    this.#random = new Random(mixSeed(options.seed, 20));
+    this.#isDecommissioned = options.neighbour === 'dead';
     this.#deliverToMain = deliverToMain;
     const losslessOptions = { ...options, network: { ...options.network, loss: 0 } };
     this.#env = {
@@ -53,11 +53,11 @@ export class ForeignCluster {
     // Before bootstrap there is no cluster ID, so the two clusters are indistinguishable.
     if (!this.#servers.every(({ hasJoined }) => hasJoined)) return undefined;
     for (const server of this.#servers) {
-      if (this.#isDead && server.id !== id) server.crash(true);
+      if (this.#isDecommissioned && server.id !== id) server.crash(true);
       else server.start();
     }
-    this.#misrouted.set(id, (this.#misrouted.get(id) ?? 0) + 1);
-    return () => this.#misrouted.set(id, (this.#misrouted.get(id) ?? 1) - 1);
+    this.#misrouteCounts.set(id, (this.#misrouteCounts.get(id) ?? 0) + 1);
+    return () => this.#misrouteCounts.set(id, (this.#misrouteCounts.get(id) ?? 1) - 1);
   }
 
   /** Also delivers a message from the main cluster here, if its address is misrouted. */
@@ -69,7 +69,7 @@ export class ForeignCluster {
    * Whether all servers follow one leader that has committed in its term. True if decommissioned.
    */
   get isHealthy(): boolean {
-    if (this.#isDead) return true;
+    if (this.#isDecommissioned) return true;
     const leader = this.#servers.find(({ isLeader }) => isLeader)?.replica;
     return (
       leader?.commit.term === leader?.term &&
@@ -83,11 +83,14 @@ export class ForeignCluster {
     const getClusterId = ({ replica }: SimulatedServer): string | undefined =>
       replica?.config?.clusterId;
     const mainClusterIds = new Set(mainServers.map(getClusterId));
-    const strays = this.#servers.filter(server => {
+    const misplacedServers = this.#servers.filter(server => {
       const clusterId = getClusterId(server);
       return clusterId !== undefined && mainClusterIds.has(clusterId);
     });
-    assertInvariant(strays.length === 0, `${strays[0]?.id} joined the wrong cluster`);
+    assertInvariant(
+      misplacedServers.length === 0,
+      `${misplacedServers[0]?.id} joined the wrong cluster`,
+    );
   }
 
   #deliver(message: Message): void {
@@ -100,7 +103,7 @@ export class ForeignCluster {
   }
 
   #isMisrouted({ envelope: { from, to } }: Message): boolean {
-    const isAffected = [from, to].some(id => (this.#misrouted.get(id) ?? 0) > 0);
+    const isAffected = [from, to].some(id => (this.#misrouteCounts.get(id) ?? 0) > 0);
     const isMisrouted = isAffected && this.#random.chance(0.5);
     if (isMisrouted) this.#env.coverage.increment('a message reached another cluster');
     return isMisrouted;

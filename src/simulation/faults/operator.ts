@@ -4,7 +4,7 @@ import type { Replica } from '../../consensus/state/replica.ts';
 import type { Config, MemberChange } from '../../consensus/state/types.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 
 /** Returns the leader with the highest term, whose view of the membership is authoritative. */
 export function findLatestLeader(servers: readonly SimulatedServer[]): Replica | undefined {
@@ -20,12 +20,12 @@ export class SimulatedOperator {
   readonly #servers: readonly SimulatedServer[];
   readonly #env: Environment;
   readonly #random: Random;
-  #moves = 0;
+  #addressChangeCount = 0;
 
   constructor(servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
     this.#env = env;
-    this.#random = new Random(mix(env.options.seed, 7));
+    this.#random = new Random(mixSeed(env.options.seed, 7));
   }
 
   start(): void {
@@ -34,31 +34,31 @@ export class SimulatedOperator {
   }
 
   /** Requests a membership change for `server`, and sometimes a concurrent one for `other`. */
-  change(server: SimulatedServer, other: SimulatedServer, chance: number): void {
+  change(server: SimulatedServer, other: SimulatedServer, randomFraction: number): void {
     const leader = this.#servers.find(({ isLeader }) => isLeader);
-    const target = leader ?? server;
-    const { config } = findLatestLeader(this.#servers) ?? target.replica ?? {};
+    const targetServer = leader ?? server;
+    const { config } = findLatestLeader(this.#servers) ?? targetServer.replica ?? {};
     // A lost disk must be replaced first, because the cluster may need all other voters until then.
     if (config === undefined || !this.#areVotersIntact(config)) return;
-    const changes = this.#chooseChange(server, config, chance);
-    target.changeMembers(changes);
+    const changes = this.#chooseChange(server, config, randomFraction);
+    targetServer.changeMembers(changes);
     // Send a concurrent change, possibly to another server that believes it is the leader.
-    const isConcurrent = chance * 10 - Math.floor(chance * 10) < 0.5;
+    const isConcurrent = randomFraction * 10 - Math.floor(randomFraction * 10) < 0.5;
     if (isConcurrent && this.#areVotersIntact(config)) {
-      const second = this.#servers.findLast(({ isLeader }) => isLeader) ?? other;
-      second.changeMembers(this.#chooseChange(other, config, 1 - chance));
+      const secondTarget = this.#servers.findLast(({ isLeader }) => isLeader) ?? other;
+      secondTarget.changeMembers(this.#chooseChange(other, config, 1 - randomFraction));
     }
   }
 
-  #chooseChange(server: SimulatedServer, config: Config, chance: number): MemberChange[] {
+  #chooseChange(server: SimulatedServer, config: Config, randomFraction: number): MemberChange[] {
     const { id } = server;
     const member = findMember(config, id);
-    if (member === undefined || member.isLeaving || chance < 0.1) {
-      this.#moves += 1;
-      return [{ type: 'put', id, address: `${id}:${this.#moves}` }];
+    if (member === undefined || member.isLeaving || randomFraction < 0.1) {
+      this.#addressChangeCount += 1;
+      return [{ type: 'put', id, address: `${id}:${this.#addressChangeCount}` }];
     }
-    if (chance < 0.7 || member.directoryId === undefined) return [{ type: 'remove', id }];
-    if (this.#isExpendable(server)) this.#wipe(server);
+    if (randomFraction < 0.7 || member.directoryId === undefined) return [{ type: 'remove', id }];
+    if (this.#isSafeToWipe(server)) this.#wipe(server);
     return [{ type: 'replace', id, directoryId: member.directoryId }];
   }
 
@@ -89,8 +89,8 @@ export class SimulatedOperator {
       const { id } = server;
       if (member.directoryId === server.directoryId) return;
       const { directoryId } = member;
-      const target = this.#servers.find(candidate => candidate.id === leader.identity.id);
-      target?.changeMembers([{ type: 'replace', id, directoryId }]);
+      const targetServer = this.#servers.find(candidate => candidate.id === leader.identity.id);
+      targetServer?.changeMembers([{ type: 'replace', id, directoryId }]);
     }
   }
 
@@ -111,15 +111,16 @@ export class SimulatedOperator {
   }
 
   /** Returns whether wiping is safe: the other voters are intact and have all committed entries. */
-  #isExpendable(server: SimulatedServer): boolean {
+  #isSafeToWipe(server: SimulatedServer): boolean {
     const leader = findLatestLeader(this.#servers);
     if (leader === undefined || !isConfigInstalled(leader) || leader.identity.id === server.id)
       return false;
     const { config, leadership } = leader;
     if (config === undefined || !this.#areVotersIntact(config)) return false;
     // Pending membership changes must finish first, or another server could leave at the same time.
-    const isQuiet = isMembershipStable(config) && leadership?.memberRequests.length === 0;
-    return isQuiet && config.members.length >= 3;
+    const hasNoPendingChange =
+      isMembershipStable(config) && leadership?.memberRequests.length === 0;
+    return hasNoPendingChange && config.members.length >= 3;
   }
 
   /** Returns whether every voter still has its data directory. */

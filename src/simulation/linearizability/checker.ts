@@ -14,13 +14,15 @@ export type Specification<State, Operation> = {
   readonly initial: State;
   /**
    * Returns the state after the operation, or undefined if its result is impossible in this state.
-   * The operation takes effect by `beforeMs`, the earliest return that is not yet linearized.
+   * The operation takes effect by `earliestReturnMs`, the earliest return that is not yet
+   * linearized.
    */
-  step(state: State, timedOperation: Timed<Operation>, beforeMs: number): State | undefined;
+  step(state: State, timedOperation: Timed<Operation>, earliestReturnMs: number): State | undefined;
   /**
-   * Returns the states reachable by `beforeMs` without a client operation, such as by lease expiry.
+   * Returns the states reachable by `earliestReturnMs` without a client operation, such as by lease
+   * expiry.
    */
-  spontaneousSteps(state: State, beforeMs: number): readonly State[];
+  spontaneousSteps(state: State, earliestReturnMs: number): readonly State[];
   /**
    * Returns whether the operation, given its result, changes no state. Linearizing such an
    * operation as early as possible rules out no order. Rewriting the current value is not
@@ -41,7 +43,7 @@ export type HistoryVerdict =
   /** The search reached its step limit. Callers must treat this as a failure. */
   | { readonly type: 'undecided'; readonly detail: string; readonly steps: number };
 
-export const stepsMaxDefault = 300_000_000;
+export const defaultStepsMax = 300_000_000;
 
 /**
  * Checks whether the history of one object is linearizable. Uses the search of Wing and Gong
@@ -51,31 +53,35 @@ export const stepsMaxDefault = 300_000_000;
 export function checkLinearizability<State, Operation>(
   spec: Specification<State, Operation>,
   operations: readonly Timed<Operation>[],
-  stepsMax = stepsMaxDefault,
+  stepsMax = defaultStepsMax,
 ): HistoryVerdict {
-  const search = new Search(spec, operations, stepsMax);
+  const search = new LinearizationSearch(spec, operations, stepsMax);
   const type = search.run();
   const { steps } = search;
   if (type === 'linearizable') return { type, steps };
-  const budget = `no verdict within the limit of ${stepsMax} search steps; `;
-  return { type, steps, detail: (type === 'undecided' ? budget : '') + search.failureDetail };
+  const stepLimitMessage = `no verdict within the limit of ${stepsMax} search steps; `;
+  return {
+    type,
+    steps,
+    detail: (type === 'undecided' ? stepLimitMessage : '') + search.failureDetail,
+  };
 }
 
 /** A call or return event in a linked list. The events of linearized operations are unlinked. */
-type Node = {
+type EventNode = {
   readonly index: number;
   readonly at: number;
   readonly isCall: boolean;
   /** For a call event, the matching return event, if any. */
-  answer: Node | undefined;
-  previous: Node | undefined;
-  next: Node | undefined;
+  answer: EventNode | undefined;
+  previous: EventNode | undefined;
+  next: EventNode | undefined;
 };
 
-type Choice<State> = { readonly stateBefore: State } & (
+type SearchChoice<State> = { readonly stateBefore: State } & (
   | {
       readonly type: 'operation';
-      readonly call: Node;
+      readonly call: EventNode;
       /**
        * Whether the operation is read-only, so that backtracking need not try alternatives to it.
        */
@@ -89,25 +95,25 @@ type Choice<State> = { readonly stateBefore: State } & (
 );
 
 /** A depth-first search that linearizes one operation at a time and backtracks when stuck. */
-class Search<State, Operation> {
+class LinearizationSearch<State, Operation> {
   steps = 0;
   readonly #spec: Specification<State, Operation>;
   readonly #operations: readonly Timed<Operation>[];
   readonly #stepsMax: number;
-  readonly #head: Node;
-  readonly #choices: Choice<State>[] = [];
+  readonly #head: EventNode;
+  readonly #choices: SearchChoice<State>[] = [];
   readonly #linearizedBitset: Uint32Array;
-  readonly #hashes: Int32Array;
+  readonly #operationHashes: Int32Array;
   /** The visited combinations of a state and a set of linearized operations. */
   readonly #visitedStates = new Map<string, Uint32Array[]>();
-  #hash = 0;
+  #linearizedSetHash = 0;
   #state: State;
   /** The number of completed operations that are not yet linearized. */
-  #remaining: number;
+  #unlinearizedCount: number;
   /** The earliest return time among the operations that are not yet linearized. */
-  #beforeMs = 0;
+  #earliestReturnMs = 0;
   /** The furthest point that the search reached, for the failure message. */
-  #best: { missing: number; node: Node | undefined; state: State } | undefined;
+  #furthestProgress: { missing: number; node: EventNode | undefined; state: State } | undefined;
 
   constructor(
     spec: Specification<State, Operation>,
@@ -120,13 +126,15 @@ class Search<State, Operation> {
     this.#state = spec.initial;
     this.#head = buildEventList(operations);
     this.#linearizedBitset = new Uint32Array(Math.ceil(operations.length / 32));
-    this.#hashes = createHashes(operations.length);
-    this.#remaining = operations.filter(({ returnedAt }) => returnedAt !== undefined).length;
+    this.#operationHashes = createHashes(operations.length);
+    this.#unlinearizedCount = operations.filter(
+      ({ returnedAt }) => returnedAt !== undefined,
+    ).length;
   }
 
   run(): HistoryVerdict['type'] {
     let node = this.#restartScan();
-    while (this.#remaining > 0) {
+    while (this.#unlinearizedCount > 0) {
       this.steps += 1;
       if (this.steps > this.#stepsMax) return 'undecided';
       if (node?.isCall === true) {
@@ -149,52 +157,61 @@ class Search<State, Operation> {
 
   /** Describes the operation that blocks the longest partial linearization. */
   get failureDetail(): string {
-    const { missing, node, state } = this.#best ?? { missing: this.#remaining, state: this.#state };
+    const {
+      missing: unlinearizedCount,
+      node,
+      state,
+    } = this.#furthestProgress ?? { missing: this.#unlinearizedCount, state: this.#state };
     const completedCount = this.#operations.filter(
       ({ returnedAt }) => returnedAt !== undefined,
     ).length;
-    const stuck = node && this.#operations[node.index];
-    const progress = `linearized ${completedCount - missing} of ${completedCount} completed operations`;
-    if (stuck === undefined) return progress;
+    const blockingOperation = node && this.#operations[node.index];
+    const progress = `linearized ${completedCount - unlinearizedCount} of ${completedCount} completed operations`;
+    if (blockingOperation === undefined) return progress;
     return (
-      `${progress}; cannot linearize: ${this.#spec.describe(stuck.operation)} (called at ` +
-      `${stuck.calledAt}, returned at ${stuck.returnedAt}) in state: ${this.#stateKey(state)}`
+      `${progress}; cannot linearize: ${this.#spec.describe(blockingOperation.operation)} (called at ` +
+      `${blockingOperation.calledAt}, returned at ${blockingOperation.returnedAt}) in state: ${this.#stateKey(state)}`
     );
   }
 
-  #recordProgress(node: Node | undefined): void {
-    if (this.#best !== undefined && this.#best.missing <= this.#remaining) return;
-    this.#best = { missing: this.#remaining, node, state: this.#state };
+  #recordProgress(node: EventNode | undefined): void {
+    if (
+      this.#furthestProgress !== undefined &&
+      this.#furthestProgress.missing <= this.#unlinearizedCount
+    )
+      return;
+    this.#furthestProgress = { missing: this.#unlinearizedCount, node, state: this.#state };
   }
 
-  #restartScan(): Node | undefined {
+  #restartScan(): EventNode | undefined {
     const first = this.#head.next;
     let node = first;
     while (node?.isCall === true) node = node.next;
-    this.#beforeMs = node?.at ?? Number.POSITIVE_INFINITY;
+    this.#earliestReturnMs = node?.at ?? Number.POSITIVE_INFINITY;
     return first;
   }
 
   /** Linearizes the operation next, unless that is impossible or was already tried. */
-  #tryLinearize(call: Node): boolean {
+  #tryLinearize(call: EventNode): boolean {
     const timedOperation = this.#operations[call.index];
     if (timedOperation === undefined) return false;
-    const after = this.#spec.step(this.#state, timedOperation, this.#beforeMs);
-    if (after === undefined) return false;
-    const isSame = after === this.#state || this.#stateKey(after) === this.#stateKey(this.#state);
+    const nextState = this.#spec.step(this.#state, timedOperation, this.#earliestReturnMs);
+    if (nextState === undefined) return false;
+    const isStateUnchanged =
+      nextState === this.#state || this.#stateKey(nextState) === this.#stateKey(this.#state);
     const hasReturned = timedOperation.returnedAt !== undefined;
     // An operation that never returned and changes nothing can be treated as not executed.
-    if (isSame && !hasReturned) return false;
-    const isReadOnly = isSame && this.#spec.isReadOnly(timedOperation.operation);
+    if (isStateUnchanged && !hasReturned) return false;
+    const isReadOnly = isStateUnchanged && this.#spec.isReadOnly(timedOperation.operation);
     this.#toggleLinearized(call.index);
-    if (!isReadOnly && !this.#markVisited(after)) {
+    if (!isReadOnly && !this.#markVisited(nextState)) {
       this.#toggleLinearized(call.index);
       return false;
     }
     this.#choices.push({ type: 'operation', call, isReadOnly, stateBefore: this.#state });
-    this.#state = after;
+    this.#state = nextState;
     unlinkOperation(call);
-    if (hasReturned) this.#remaining -= 1;
+    if (hasReturned) this.#unlinearizedCount -= 1;
     return true;
   }
 
@@ -203,12 +220,12 @@ class Search<State, Operation> {
    * `from` is the first candidate to try.
    */
   #trySpontaneous(from: number): boolean {
-    const spontaneousSteps = this.#spec.spontaneousSteps(this.#state, this.#beforeMs);
+    const spontaneousSteps = this.#spec.spontaneousSteps(this.#state, this.#earliestReturnMs);
     for (let index = from; index < spontaneousSteps.length; index += 1) {
-      const after = spontaneousSteps[index] as State;
-      if (!this.#markVisited(after)) continue;
+      const nextState = spontaneousSteps[index] as State;
+      if (!this.#markVisited(nextState)) continue;
       this.#choices.push({ type: 'spontaneous', index, stateBefore: this.#state });
-      this.#state = after;
+      this.#state = nextState;
       return true;
     }
     return false;
@@ -217,7 +234,7 @@ class Search<State, Operation> {
   /**
    * Backtracks to the latest choice with an alternative and returns the node at which to resume.
    */
-  #backtrack(): Node | undefined | 'exhausted' {
+  #backtrack(): EventNode | undefined | 'exhausted' {
     for (let choice = this.#choices.pop(); choice !== undefined; choice = this.#choices.pop()) {
       this.#state = choice.stateBefore;
       if (choice.type === 'operation') {
@@ -229,16 +246,16 @@ class Search<State, Operation> {
     return 'exhausted';
   }
 
-  #undo(call: Node): void {
+  #undo(call: EventNode): void {
     this.#toggleLinearized(call.index);
     relinkOperation(call);
-    if (call.answer !== undefined) this.#remaining += 1;
+    if (call.answer !== undefined) this.#unlinearizedCount += 1;
   }
 
   #toggleLinearized(index: number): void {
     const word = index >> 5;
     this.#linearizedBitset[word] = (this.#linearizedBitset[word] ?? 0) ^ (1 << (index & 31));
-    this.#hash ^= this.#hashes[index] ?? 0;
+    this.#linearizedSetHash ^= this.#operationHashes[index] ?? 0;
   }
 
   #stateKey(state: State): string {
@@ -246,58 +263,60 @@ class Search<State, Operation> {
   }
 
   #markVisited(state: State): boolean {
-    const key = `${this.#hash} ${this.#stateKey(state)}`;
+    const key = `${this.#linearizedSetHash} ${this.#stateKey(state)}`;
     const visitedSets = this.#visitedStates.get(key);
     if (visitedSets === undefined) {
       this.#visitedStates.set(key, [this.#linearizedBitset.slice()]);
       return true;
     }
-    const isSame = (set: Uint32Array): boolean =>
+    const isSameSet = (set: Uint32Array): boolean =>
       set.every((word, index) => word === this.#linearizedBitset[index]);
-    if (visitedSets.some(isSame)) return false;
+    if (visitedSets.some(isSameSet)) return false;
     visitedSets.push(this.#linearizedBitset.slice());
     return true;
   }
 }
 
 /** Builds the list of call and return events in time order. Calls go first on ties. */
-function buildEventList(operations: readonly Timed<unknown>[]): Node {
-  const none = { answer: undefined, previous: undefined, next: undefined };
-  const nodes: Node[] = [];
+function buildEventList(operations: readonly Timed<unknown>[]): EventNode {
+  const emptyLinks = { answer: undefined, previous: undefined, next: undefined };
+  const nodes: EventNode[] = [];
   for (const [index, { calledAt, returnedAt }] of operations.entries()) {
-    const answer: Node | undefined =
-      returnedAt === undefined ? undefined : { ...none, index, at: returnedAt, isCall: false };
-    nodes.push({ ...none, index, at: calledAt, isCall: true, answer });
-    if (answer !== undefined) nodes.push(answer);
+    const returnEvent: EventNode | undefined =
+      returnedAt === undefined
+        ? undefined
+        : { ...emptyLinks, index, at: returnedAt, isCall: false };
+    nodes.push({ ...emptyLinks, index, at: calledAt, isCall: true, answer: returnEvent });
+    if (returnEvent !== undefined) nodes.push(returnEvent);
   }
   nodes.sort((a, b) => a.at - b.at || Number(b.isCall) - Number(a.isCall));
-  const head: Node = { ...none, index: -1, at: 0, isCall: false };
-  let last = head;
+  const head: EventNode = { ...emptyLinks, index: -1, at: 0, isCall: false };
+  let lastNode = head;
   for (const node of nodes) {
-    last.next = node;
-    node.previous = last;
-    last = node;
+    lastNode.next = node;
+    node.previous = lastNode;
+    lastNode = node;
   }
   return head;
 }
 
-function unlinkOperation(call: Node): void {
+function unlinkOperation(call: EventNode): void {
   unlink(call);
   if (call.answer !== undefined) unlink(call.answer);
 }
 
 /** Undoes `unlinkOperation` in reverse order. Unlinked nodes still point to their neighbours. */
-function relinkOperation(call: Node): void {
+function relinkOperation(call: EventNode): void {
   if (call.answer !== undefined) link(call.answer);
   link(call);
 }
 
-function unlink(node: Node): void {
+function unlink(node: EventNode): void {
   if (node.previous !== undefined) node.previous.next = node.next;
   if (node.next !== undefined) node.next.previous = node.previous;
 }
 
-function link(node: Node): void {
+function link(node: EventNode): void {
   if (node.next !== undefined) node.next.previous = node;
   if (node.previous !== undefined) node.previous.next = node;
 }

@@ -16,7 +16,7 @@ type PendingOperation = {
 export class KeyHistory {
   readonly #completedOperations: KeyOperation[] = [];
   readonly #pendingOperations = new Set<PendingOperation>();
-  #time = 0;
+  #logicalTime = 0;
 
   get size(): number {
     return this.#completedOperations.length;
@@ -24,27 +24,31 @@ export class KeyHistory {
 
   /** Returns a unique, increasing logical timestamp. */
   now(): number {
-    this.#time += 1;
-    return this.#time;
+    this.#logicalTime += 1;
+    return this.#logicalTime;
   }
 
   /** Records the start of a write and returns a function that records its result. */
-  begin(key: string, operation: RegisterAction): (done: RegisterAction) => void {
-    const pending = { key, calledAt: this.now(), operation };
-    this.#pendingOperations.add(pending);
-    return done => {
-      if (this.#pendingOperations.delete(pending)) this.#add({ ...pending, operation: done });
+  begin(key: string, operation: RegisterAction): (completedAction: RegisterAction) => void {
+    const pendingOperation = { key, calledAt: this.now(), operation };
+    this.#pendingOperations.add(pendingOperation);
+    return completedAction => {
+      if (this.#pendingOperations.delete(pendingOperation))
+        this.#add({ ...pendingOperation, operation: completedAction });
     };
   }
 
   /** Records a completed read that began at `calledAt`. */
-  read(key: string, calledAt: number, saw: KeyValue): void {
-    this.#add({ key, calledAt, operation: { type: 'read', saw } });
+  read(key: string, calledAt: number, observedValue: KeyValue): void {
+    this.#add({ key, calledAt, operation: { type: 'read', saw: observedValue } });
   }
 
   check(): void {
-    const pending = [...this.#pendingOperations].map(item => ({ ...item, returnedAt: undefined }));
-    const verdict = checkKeys([...this.#completedOperations, ...pending]);
+    const pendingOperations = [...this.#pendingOperations].map(item => ({
+      ...item,
+      returnedAt: undefined,
+    }));
+    const verdict = checkKeys([...this.#completedOperations, ...pendingOperations]);
     const detail = 'key' in verdict ? ` (key ${verdict.key}): ${verdict.detail}` : '';
     assertInvariant(
       verdict.type === 'linearizable',

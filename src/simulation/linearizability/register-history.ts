@@ -1,8 +1,8 @@
 import { unreachable } from '../../common/assert.ts';
 import {
   checkLinearizability,
+  defaultStepsMax,
   type Specification,
-  stepsMaxDefault,
   type Timed,
 } from './checker.ts';
 
@@ -32,17 +32,21 @@ export type KeyVerdict =
 /** Checks linearizability for each key separately, since the keys are independent. */
 export function checkKeys(
   history: readonly KeyOperation[],
-  stepsMax = stepsMaxDefault,
+  stepsMax = defaultStepsMax,
 ): KeyVerdict {
-  const byKey = new Map<string, KeyOperation[]>();
-  for (const timed of history) {
-    const operations = byKey.get(timed.key);
-    if (operations === undefined) byKey.set(timed.key, [timed]);
-    else operations.push(timed);
+  const operationsByKey = new Map<string, KeyOperation[]>();
+  for (const timedOperation of history) {
+    const operations = operationsByKey.get(timedOperation.key);
+    if (operations === undefined) operationsByKey.set(timedOperation.key, [timedOperation]);
+    else operations.push(timedOperation);
   }
   let steps = 0;
-  for (const [key, operations] of byKey) {
-    const verdict = checkLinearizability(register, operations.filter(isRelevant), stepsMax);
+  for (const [key, operations] of operationsByKey) {
+    const verdict = checkLinearizability(
+      registerSpecification,
+      operations.filter(constrainsHistory),
+      stepsMax,
+    );
     if (verdict.type !== 'linearizable') {
       return { type: verdict.type, key, detail: verdict.detail };
     }
@@ -52,16 +56,16 @@ export function checkKeys(
 }
 
 /** Excludes reads that never returned, since they do not constrain the history. */
-const isRelevant = ({ operation, returnedAt }: KeyOperation): boolean =>
+const constrainsHistory = ({ operation, returnedAt }: KeyOperation): boolean =>
   operation.type !== 'read' || returnedAt !== undefined;
 
 type Register = { readonly value: KeyValue };
 
 /** The sequential specification of a single key. */
-const register: Specification<Register, RegisterAction> = {
+const registerSpecification: Specification<Register, RegisterAction> = {
   initial: { value: undefined },
   step: (state, { operation: action, returnedAt }) => {
-    const isKnown = returnedAt !== undefined;
+    const hasReturned = returnedAt !== undefined;
     switch (action.type) {
       case 'read':
         return action.saw === state.value ? state : undefined;
@@ -69,11 +73,11 @@ const register: Specification<Register, RegisterAction> = {
         return { value: action.value };
       case 'add': {
         const sum = String(BigInt(state.value ?? '0') + BigInt(action.by));
-        return isKnown && action.saw !== sum ? undefined : { value: sum };
+        return hasReturned && action.saw !== sum ? undefined : { value: sum };
       }
       case 'compareAndSet': {
         const wouldWrite = state.value === action.expected;
-        if (isKnown && action.wrote !== wouldWrite) return undefined;
+        if (hasReturned && action.wrote !== wouldWrite) return undefined;
         return wouldWrite ? { value: action.value } : state;
       }
       default:

@@ -10,7 +10,7 @@ export class StoreHistory {
   readonly #completedOperations: Timed<StoreOperation>[] = [];
   readonly #pendingOperations = new Set<PendingOperation>();
   /** The IDs of the leases whose grant was acknowledged. */
-  readonly #leases: number[] = [];
+  readonly #grantedLeases: number[] = [];
   #newestRevision = 0;
   readonly #now: () => number;
   readonly #clockDrift: number;
@@ -25,7 +25,7 @@ export class StoreHistory {
   }
 
   get leases(): readonly number[] {
-    return this.#leases;
+    return this.#grantedLeases;
   }
 
   /** The highest revision that a range read has returned. */
@@ -43,8 +43,10 @@ export class StoreHistory {
       const kind = classify(operation);
       counts.set(kind, (counts.get(kind) ?? 0) + 1);
     }
-    const parts = [...counts].sort(([a], [b]) => (a < b ? -1 : 1)).map(entry => entry.join(' '));
-    return `${this.size} operations (${parts.join(', ')}), ${this.#pendingOperations.size} of unknown outcome`;
+    const countLabels = [...counts]
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(entry => entry.join(' '));
+    return `${this.size} operations (${countLabels.join(', ')}), ${this.#pendingOperations.size} of unknown outcome`;
   }
 
   /**
@@ -55,22 +57,22 @@ export class StoreHistory {
     readonly done: (result: ObservedResult) => void;
     readonly rejected: () => void;
   } {
-    const pending: PendingOperation = {
+    const pendingOperation: PendingOperation = {
       calledAt: this.#now(),
       operation: { ...request, told: undefined },
     };
-    this.#pendingOperations.add(pending);
+    this.#pendingOperations.add(pendingOperation);
     return {
       done: result => {
-        if (!this.#pendingOperations.delete(pending)) return;
-        this.record(pending.calledAt, { ...pending.operation, told: result });
+        if (!this.#pendingOperations.delete(pendingOperation)) return;
+        this.record(pendingOperation.calledAt, { ...pendingOperation.operation, told: result });
       },
-      rejected: () => void this.#pendingOperations.delete(pending),
+      rejected: () => void this.#pendingOperations.delete(pendingOperation),
     };
   }
 
   record(calledAt: number, operation: StoreOperation): void {
-    if (operation.type === 'grant') this.#leases.push(operation.lease);
+    if (operation.type === 'grant') this.#grantedLeases.push(operation.lease);
     const { revision = 0 } = operation.type === 'range' ? operation : {};
     this.#newestRevision = Math.max(this.#newestRevision, revision);
     this.#completedOperations.push({ calledAt, returnedAt: this.#now(), operation });
@@ -78,11 +80,11 @@ export class StoreHistory {
 
   /** Returns all completed and pending operations, in no particular order. */
   operations(): readonly Timed<StoreOperation>[] {
-    const pending = [...this.#pendingOperations].map(entry => ({
+    const pendingOperations = [...this.#pendingOperations].map(entry => ({
       ...entry,
       returnedAt: undefined,
     }));
-    return [...this.#completedOperations, ...pending];
+    return [...this.#completedOperations, ...pendingOperations];
   }
 
   getVerdict(stepsMax?: number): HistoryVerdict {

@@ -20,7 +20,7 @@ import {
 type TimedOperation = Timed<StoreOperation>;
 
 /** Tolerance for durations rounded to milliseconds and for consecutive clock readings. */
-const roundingMs = 3;
+const roundingToleranceMs = 3;
 
 /**
  * The sequential specification of all keys and leases as one object. The history must include all
@@ -43,10 +43,16 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
     this.#clockDrift = clockDrift;
   }
 
-  step(before: StoreState, timed: TimedOperation, beforeMs: number): StoreState | undefined {
-    const state = expireObservedLeases(before, timed.operation, beforeMs);
-    const after = this.#apply(state, timed);
-    return after && this.#pruner.allowsExpiries(before, after) ? after : undefined;
+  step(
+    previousState: StoreState,
+    timedOperation: TimedOperation,
+    earliestReturnMs: number,
+  ): StoreState | undefined {
+    const state = expireObservedLeases(previousState, timedOperation.operation, earliestReturnMs);
+    const nextState = this.#apply(state, timedOperation);
+    return nextState && this.#pruner.allowsExpiries(previousState, nextState)
+      ? nextState
+      : undefined;
   }
 
   #apply(state: StoreState, { operation, calledAt }: TimedOperation): StoreState | undefined {
@@ -64,29 +70,30 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
       }
       case 'keepAlive':
       case 'timeToLive': {
-        const { lease, aliveMs } = operation;
-        if (aliveMs === undefined) return state.leases.has(lease) ? undefined : markObserved(state);
-        return this.#extendLease(state, { lease, aliveMs, calledAt });
+        const { lease, aliveMs: remainingTtlMs } = operation;
+        if (remainingTtlMs === undefined)
+          return state.leases.has(lease) ? undefined : markObserved(state);
+        return this.#extendLease(state, { lease, aliveMs: remainingTtlMs, calledAt });
       }
       default:
         return unreachable(operation);
     }
   }
 
-  spontaneousSteps(state: StoreState, beforeMs: number): readonly StoreState[] {
+  spontaneousSteps(state: StoreState, earliestReturnMs: number): readonly StoreState[] {
     const states: StoreState[] = [];
     for (const [lease, { earliestExpiryMs }] of state.leases) {
       // The expiry of a lease without keys is invisible, so defer it until a client observes it.
-      if (earliestExpiryMs > beforeMs || !hasAttachedKeys(state, lease)) continue;
+      if (earliestExpiryMs > earliestReturnMs || !hasAttachedKeys(state, lease)) continue;
       const draft = new StoreDraft(state);
       draft.endLease(lease);
-      const after = draft.commit();
-      if (!this.#pruner.allowsExpiries(state, after)) continue;
+      const nextState = draft.commit();
+      if (!this.#pruner.allowsExpiries(state, nextState)) continue;
       if (state.ended !== undefined && lease > state.ended) {
-        states.push(createState({ ...after, revision: state.revision, ended: lease }));
+        states.push(createState({ ...nextState, revision: state.revision, ended: lease }));
       }
-      if (this.#pruner.allowsTransition(state, after, false))
-        states.push(createState({ ...after, ended: lease }));
+      if (this.#pruner.allowsTransition(state, nextState, false))
+        states.push(createState({ ...nextState, ended: lease }));
     }
     return states;
   }
@@ -114,28 +121,32 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
 
   #transact(
     state: StoreState,
-    { when, steps, told: result }: StoreTransaction,
+    { when: conditions, steps, told: result }: StoreTransaction,
     calledAt: number,
   ): StoreState | undefined {
-    const succeeds = when.every(
+    const conditionsHold = conditions.every(
       ({ key, revision }) => (state.keys.get(key)?.revision ?? 0) === revision,
     );
     const draft = new StoreDraft(state);
-    const results = succeeds ? this.#runSteps(draft, steps, calledAt) : [];
+    const results = conditionsHold ? this.#runSteps(draft, steps, calledAt) : [];
     if (results === 'aborted') {
       return result === undefined || result.type === 'aborted' ? markObserved(state) : undefined;
     }
-    const after = draft.commit();
+    const nextState = draft.commit();
     if (
       result !== undefined &&
-      !matchesOutcome(result, { succeeds, found: results, revision: after.revision })
+      !matchesOutcome(result, {
+        succeeds: conditionsHold,
+        found: results,
+        revision: nextState.revision,
+      })
     ) {
       return undefined;
     }
     const hasRevision = result?.type === 'done' && result.revision !== undefined;
-    if (after.revision === state.revision)
-      return hasRevision && succeeds ? markRevisionRead(after) : after;
-    return this.#pruner.allowsTransition(state, after, hasRevision) ? after : undefined;
+    if (nextState.revision === state.revision)
+      return hasRevision && conditionsHold ? markRevisionRead(nextState) : nextState;
+    return this.#pruner.allowsTransition(state, nextState, hasRevision) ? nextState : undefined;
   }
 
   #runSteps(
@@ -176,16 +187,24 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
 
   #extendLease(
     state: StoreState,
-    { lease, aliveMs, calledAt }: { lease: number; aliveMs: number; calledAt: number },
+    {
+      lease,
+      aliveMs: remainingTtlMs,
+      calledAt,
+    }: { lease: number; aliveMs: number; calledAt: number },
   ): StoreState | undefined {
-    const existing = state.leases.get(lease);
-    if (existing === undefined || aliveMs > existing.ttlMs) return undefined;
+    const existingLease = state.leases.get(lease);
+    if (existingLease === undefined || remainingTtlMs > existingLease.ttlMs) return undefined;
     const earliestExpiryMs = Math.max(
-      existing.earliestExpiryMs,
-      this.#earliestExpiry(calledAt, aliveMs),
+      existingLease.earliestExpiryMs,
+      this.#earliestExpiry(calledAt, remainingTtlMs),
     );
-    const aliveCount = existing.aliveCount + 1;
-    const leases = new Map(state.leases).set(lease, { ...existing, earliestExpiryMs, aliveCount });
+    const aliveCount = existingLease.aliveCount + 1;
+    const leases = new Map(state.leases).set(lease, {
+      ...existingLease,
+      earliestExpiryMs,
+      aliveCount,
+    });
     return { ...markObserved(state), leases };
   }
 
@@ -195,7 +214,7 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
 
   /** Returns when a duration that starts at `fromMs` elapses on the fastest allowed clock. */
   #earliestExpiry(fromMs: number, durationMs: number): number {
-    return fromMs + durationMs / (1 + this.#clockDrift) - roundingMs;
+    return fromMs + durationMs / (1 + this.#clockDrift) - roundingToleranceMs;
   }
 }
 
@@ -203,11 +222,13 @@ function applyRangeRead(
   state: StoreState,
   range: Extract<StoreOperation, { readonly type: 'range' }>,
 ): StoreState | undefined {
-  const { isPast, revision = state.revision } = range;
+  const { isPast: isHistorical, revision = state.revision } = range;
   // Reads of an earlier revision were already checked when the search moved past that revision.
-  if (isPast && revision < state.revision) return state;
+  if (isHistorical && revision < state.revision) return state;
   if (revision !== state.revision || !matchesRange(state, range)) return undefined;
-  return isPast || range.revision === undefined ? markObserved(state) : markRevisionRead(state);
+  return isHistorical || range.revision === undefined
+    ? markObserved(state)
+    : markRevisionRead(state);
 }
 
 type Outcome = {
@@ -218,10 +239,10 @@ type Outcome = {
 
 const matchesOutcome = (
   result: ObservedResult,
-  { succeeds, found: results, revision }: Outcome,
+  { succeeds: conditionsHold, found: results, revision }: Outcome,
 ): boolean =>
   result.type === 'done' &&
-  result.succeeded === succeeds &&
+  result.succeeded === conditionsHold &&
   result.found.every((value, index) => value === undefined || value === results[index]) &&
   (result.revision === undefined || result.revision === revision);
 
@@ -231,11 +252,11 @@ const matchesOutcome = (
 function expireObservedLeases(
   state: StoreState,
   operation: StoreOperation,
-  beforeMs: number,
+  earliestReturnMs: number,
 ): StoreState {
   const expiredLeases = findEndedLeases(operation).filter(lease => {
     const { earliestExpiryMs = Number.POSITIVE_INFINITY } = state.leases.get(lease) ?? {};
-    return earliestExpiryMs <= beforeMs && !hasAttachedKeys(state, lease);
+    return earliestExpiryMs <= earliestReturnMs && !hasAttachedKeys(state, lease);
   });
   if (expiredLeases.length === 0) return state;
   const draft = new StoreDraft(state);

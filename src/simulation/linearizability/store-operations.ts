@@ -77,11 +77,11 @@ export function findEndedLeases(operation: StoreOperation): readonly number[] {
     case 'timeToLive':
       return operation.aliveMs === undefined ? [operation.lease] : [];
     case 'transaction': {
-      const { steps, told } = operation;
+      const { steps, told: observedResult } = operation;
       return steps.flatMap((step, index) => {
-        if (step.type === 'put' && told?.type === 'aborted') return step.lease ?? [];
-        const hadEnded = told?.type === 'done' && told.found[index] === 0;
-        return step.type === 'revoke' && hadEnded ? step.lease : [];
+        if (step.type === 'put' && observedResult?.type === 'aborted') return step.lease ?? [];
+        const hadLeaseEnded = observedResult?.type === 'done' && observedResult.found[index] === 0;
+        return step.type === 'revoke' && hadLeaseEnded ? step.lease : [];
       });
     }
     default:

@@ -2,7 +2,7 @@ import type { Timed } from './checker.ts';
 import type { StoreOperation, StoreTransaction } from './store-operations.ts';
 import { hasCount, hasRows, type StoreState } from './store-state.ts';
 
-type Range = Extract<StoreOperation, { readonly type: 'range' }>;
+type RangeRead = Extract<StoreOperation, { readonly type: 'range' }>;
 type KeyWrite = { readonly key: string; readonly value: string };
 
 /**
@@ -15,7 +15,7 @@ export class SearchPruner {
   /** The values that readers observed, by the revision that wrote them. */
   readonly #writesByRevision = new Map<number, KeyWrite[]>();
   /** Range read results, by revision. */
-  readonly #ranges = new Map<number, Range[]>();
+  readonly #rangeReadsByRevision = new Map<number, RangeRead[]>();
   /** For each revision, the number of non-writing operations that reported it as current. */
   readonly #readCounts = new Map<number, number>();
   /** The revision that wrote each observed `key=value` pair. */
@@ -25,16 +25,16 @@ export class SearchPruner {
   readonly #aliveCounts = new Map<number, number>();
 
   constructor(history: readonly Timed<StoreOperation>[]) {
-    const puts = new Set<string>();
+    const putPairs = new Set<string>();
     for (const { operation } of history) {
-      if (operation.type === 'transaction') this.#indexTransaction(operation, puts);
+      if (operation.type === 'transaction') this.#indexTransaction(operation, putPairs);
       if (operation.type !== 'keepAlive' && operation.type !== 'timeToLive') continue;
-      const { lease, aliveMs } = operation;
-      if (aliveMs === undefined) continue;
+      const { lease, aliveMs: remainingTtlMs } = operation;
+      if (remainingTtlMs === undefined) continue;
       this.#aliveCounts.set(lease, (this.#aliveCounts.get(lease) ?? 0) + 1);
     }
     for (const { operation } of history) {
-      if (operation.type === 'range') this.#indexRange(operation, puts);
+      if (operation.type === 'range') this.#indexRange(operation, putPairs);
     }
   }
 
@@ -57,13 +57,15 @@ export class SearchPruner {
     if (!this.#matchesWrites(after)) return false;
     // Every operation that saw the old revision as current must already be linearized.
     if (before.looks !== (this.#readCounts.get(before.revision) ?? 0)) return false;
-    return (this.#ranges.get(before.revision) ?? []).every(range => matchesRange(before, range));
+    return (this.#rangeReadsByRevision.get(before.revision) ?? []).every(range =>
+      matchesRange(before, range),
+    );
   }
 
   #matchesWrites({ keys, revision }: StoreState): boolean {
     for (const { key, value } of this.#writesByRevision.get(revision) ?? []) {
-      const stored = keys.get(key);
-      if (stored?.value !== value || stored.revision !== revision) return false;
+      const storedKey = keys.get(key);
+      if (storedKey?.value !== value || storedKey.revision !== revision) return false;
     }
     return [...keys].every(
       ([key, record]) =>
@@ -72,43 +74,51 @@ export class SearchPruner {
     );
   }
 
-  #indexTransaction({ steps, told }: StoreTransaction, puts: Set<string>): void {
-    for (const step of steps) if (step.type === 'put') puts.add(`${step.key}=${step.value}`);
-    if (told?.type !== 'done' || !told.succeeded || told.revision === undefined) return;
+  #indexTransaction(
+    { steps, told: observedResult }: StoreTransaction,
+    putPairs: Set<string>,
+  ): void {
+    for (const step of steps) if (step.type === 'put') putPairs.add(`${step.key}=${step.value}`);
+    if (
+      observedResult?.type !== 'done' ||
+      !observedResult.succeeded ||
+      observedResult.revision === undefined
+    )
+      return;
     const hasWritten = steps.some(({ type }, index) => {
-      const hasDeleted = type === 'delete' && told.found[index] !== 0;
+      const hasDeleted = type === 'delete' && observedResult.found[index] !== 0;
       return type === 'put' || type === 'add' || hasDeleted;
     });
-    if (hasWritten) this.#ackedRevisions.add(told.revision);
-    else this.#countRead(told.revision);
+    if (hasWritten) this.#ackedRevisions.add(observedResult.revision);
+    else this.#countRead(observedResult.revision);
   }
 
   #countRead(revision: number): void {
     this.#readCounts.set(revision, (this.#readCounts.get(revision) ?? 0) + 1);
   }
 
-  #indexRange(range: Range, puts: ReadonlySet<string>): void {
+  #indexRange(range: RangeRead, putPairs: ReadonlySet<string>): void {
     if (range.revision !== undefined) {
-      const { revision, isPast } = range;
-      getOrCreateList(this.#ranges, revision).push(range);
-      if (!isPast) this.#countRead(revision);
+      const { revision, isPast: isHistorical } = range;
+      getOrCreateList(this.#rangeReadsByRevision, revision).push(range);
+      if (!isHistorical) this.#countRead(revision);
     }
     for (const { key, value, revision } of range.rows ?? []) {
       getOrCreateList(this.#writesByRevision, revision).push({ key, value });
       // Only values written by a put are unique. An add may produce the same sum twice.
-      if (puts.has(`${key}=${value}`)) this.#revisionByValue.set(`${key}=${value}`, revision);
+      if (putPairs.has(`${key}=${value}`)) this.#revisionByValue.set(`${key}=${value}`, revision);
     }
   }
 }
 
-export const matchesRange = (state: StoreState, range: Range): boolean =>
+export const matchesRange = (state: StoreState, range: RangeRead): boolean =>
   range.rows === undefined
     ? hasCount(state, range, range.count)
     : range.count === range.rows.length && hasRows(state, range, range.rows);
 
 function getOrCreateList<Item>(lists: Map<number, Item[]>, revision: number): Item[] {
-  const existing = lists.get(revision);
-  if (existing !== undefined) return existing;
+  const existingList = lists.get(revision);
+  if (existingList !== undefined) return existingList;
   const list: Item[] = [];
   lists.set(revision, list);
   return list;

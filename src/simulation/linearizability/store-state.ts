@@ -1,6 +1,6 @@
 import type { StoreRange, StoreRow } from './store-operations.ts';
 
-type Key = {
+type StoredKey = {
   readonly value: string;
   readonly revision: number;
   /**
@@ -8,7 +8,7 @@ type Key = {
    */
   readonly lease: number;
 };
-type Lease = {
+type StoredLease = {
   readonly ttlMs: number;
   /** The earliest time at which the lease may expire, given the responses so far. */
   readonly earliestExpiryMs: number;
@@ -20,9 +20,9 @@ type Lease = {
 export type StoreState = {
   /** The store's revision, which increases by one with each atomic change. */
   readonly revision: number;
-  readonly keys: ReadonlyMap<string, Key>;
+  readonly keys: ReadonlyMap<string, StoredKey>;
   /** The live leases, by ID. */
-  readonly leases: ReadonlyMap<number, Lease>;
+  readonly leases: ReadonlyMap<number, StoredLease>;
   /** The most recently granted lease ID. */
   readonly lastLease: number;
   /**
@@ -38,18 +38,18 @@ export type StoreState = {
   readonly text: string;
 };
 
-type Content = Omit<StoreState, 'text'>;
+type StoreContent = Omit<StoreState, 'text'>;
 
-const byName = ([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number =>
+const compareByKey = ([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number =>
   a < b ? -1 : 1;
 
-export function createState(content: Content): StoreState {
+export function createState(content: StoreContent): StoreState {
   const keys = [...content.keys]
-    .sort(byName)
+    .sort(compareByKey)
     .map(([key, { value, revision, lease }]) => `${key}=${value}@${revision}~${lease}`);
   const leases = [...content.leases.keys()].sort((a, b) => a - b);
-  const { revision, lastLease, ended = '' } = content;
-  const text = `revision ${revision} [${keys.join(' ')}] leases [${leases}] ${lastLease} ${ended}`;
+  const { revision, lastLease, ended: justExpiredLease = '' } = content;
+  const text = `revision ${revision} [${keys.join(' ')}] leases [${leases}] ${lastLease} ${justExpiredLease}`;
   return { ...content, text };
 }
 
@@ -65,14 +65,19 @@ export const emptyStore: StoreState = createState({
 export function listKeys(
   state: Pick<StoreState, 'keys'>,
   { start, end }: StoreRange,
-): [string, Key][] {
-  return [...state.keys].filter(([key]) => key >= start && (end === '' || key < end)).sort(byName);
+): [string, StoredKey][] {
+  return [...state.keys]
+    .filter(([key]) => key >= start && (end === '' || key < end))
+    .sort(compareByKey);
 }
 
 /** Whether the entries in the key range match the result of a range read exactly. */
 export function hasRows(state: StoreState, bounds: StoreRange, rows: readonly StoreRow[]): boolean {
   const entries = listKeys(state, bounds);
-  const isSame = (row: StoreRow, [key, { value, revision, lease }]: [string, Key]): boolean =>
+  const matchesRow = (
+    row: StoreRow,
+    [key, { value, revision, lease }]: [string, StoredKey],
+  ): boolean =>
     row.key === key &&
     row.value === value &&
     row.revision === revision &&
@@ -81,7 +86,7 @@ export function hasRows(state: StoreState, bounds: StoreRange, rows: readonly St
     entries.length === rows.length &&
     rows.every((row, index) => {
       const entry = entries[index];
-      return entry !== undefined && isSame(row, entry);
+      return entry !== undefined && matchesRow(row, entry);
     })
   );
 }
@@ -101,8 +106,8 @@ export const markObserved = (state: StoreState): StoreState =>
 
 /** A mutable copy of the store state, used to build one atomic change. */
 export class StoreDraft {
-  readonly keys: Map<string, Key>;
-  readonly leases: Map<number, Lease>;
+  readonly keys: Map<string, StoredKey>;
+  readonly leases: Map<number, StoredLease>;
   readonly #initialState: StoreState;
   readonly #revision: number;
   #privateLeaseCount = 0;
@@ -124,7 +129,7 @@ export class StoreDraft {
   }
 
   /** Writes the key with a new private lease, whose ID clients do not know. */
-  putWithTtl(key: string, value: string, lease: Lease): void {
+  putWithTtl(key: string, value: string, lease: StoredLease): void {
     this.#privateLeaseCount += 1;
     const leaseId = -1000 * this.#revision - this.#privateLeaseCount;
     this.put(key, value, leaseId);

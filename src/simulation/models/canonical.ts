@@ -5,20 +5,22 @@ export const toCanonicalJson = (value: unknown): string =>
 function sortKeys(_: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   const fields = value as Readonly<Record<string, unknown>>;
-  const inOrder: Record<string, unknown> = {};
+  const sortedObject: Record<string, unknown> = {};
   const names = Object.keys(fields).sort((a, b) => (a < b ? -1 : 1));
-  for (const name of names) inOrder[name] = fields[name];
-  return inOrder;
+  for (const name of names) sortedObject[name] = fields[name];
+  return sortedObject;
 }
 
 /**
  * Fields with a remaining time. They depend on the leader's clock, so the models cannot predict
  * them.
  */
-const clockFields = ['remainingMs', 'ttlMs', 'dueInMs'];
+const clockDependentFields = ['remainingMs', 'ttlMs', 'dueInMs'];
 
 /** Removes the clock-dependent fields from a query result. */
-export const withoutTimes = (answer: unknown): unknown =>
+export const omitClockFields = (answer: unknown): unknown =>
   JSON.parse(
-    JSON.stringify(answer, (key, value) => (clockFields.includes(key) ? undefined : value)),
+    JSON.stringify(answer, (key, value) =>
+      clockDependentFields.includes(key) ? undefined : value,
+    ),
   );

@@ -103,7 +103,7 @@ export const customModel: MachineModel<'custom'> = {
       const { version: active = 0, revision, json } = machines.get(machine) ?? {};
       const isStart = json === undefined && fromRevision === undefined && version > active;
       const isNext = json !== undefined && active === previous?.version;
-      draft.demand(isStart || (isNext && revision === fromRevision), 'machineChanged');
+      draft.require(isStart || (isNext && revision === fromRevision), 'machineChanged');
       const create = () => toJson(json === undefined ? initial : migrate?.(parseState(json)));
       const next = runOrAbort(() => guard(create));
       save(draft, machine, { version, revision: fromRevision ?? 0, json: next });

@@ -1,10 +1,10 @@
 import type { NewJob } from '../../machines/jobs/add.ts';
 import {
-  defaultRules,
-  type Flow,
+  defaultRetryRules,
+  initialRunState,
+  type JobDependencies,
   type JobRecord,
   type JobRules,
-  neverRun,
 } from '../../machines/jobs/job.ts';
 import {
   findJob,
@@ -13,7 +13,7 @@ import {
   isFinished,
   listJobs,
   putJob,
-  transition,
+  transitionJob,
 } from './jobs-data.ts';
 import { ModelAborted, type ModelDraft } from './model-draft.ts';
 
@@ -23,13 +23,17 @@ function resolveRules(draft: ModelDraft, { queue, rules }: NewJob): JobRules {
   const overrides = [rules, queueRules].map(given =>
     Object.fromEntries(Object.entries(given ?? {}).filter(([, value]) => value !== undefined)),
   );
-  return { ...defaultRules, ...overrides[1], ...overrides[0] };
+  return { ...defaultRetryRules, ...overrides[1], ...overrides[0] };
 }
 
 export const endedUnsuccessfully = (job: JobRecord | undefined): boolean =>
   job !== undefined && isFinished(job) && job.state !== 'done';
 
-function resolveFlow(draft: ModelDraft, { after }: NewJob, index: number): Flow | undefined {
+function resolveFlow(
+  draft: ModelDraft,
+  { after }: NewJob,
+  index: number,
+): JobDependencies | undefined {
   if (after === undefined) return undefined;
   const parents = [...new Set(after.ids.map(id => findJob(draft, id)))];
   if (parents.includes(undefined)) throw new ModelAborted(`parentNotFound ${index}`);
@@ -45,7 +49,7 @@ export function buildJob(
   draft: ModelDraft,
   request: NewJob,
   number: number,
-  flow: Flow | undefined,
+  flow: JobDependencies | undefined,
 ): JobRecord {
   const { name, queue, type, group, payload, delayMs, startsAtMs, ttlMs } = request;
   const { nowMs, wallMs } = draft.at;
@@ -53,7 +57,7 @@ export function buildJob(
   const startsLaterMs = startsAtMs > wallMs ? startsAtMs : 0;
   const isBlocked = (flow?.open.length ?? 0) > 0;
   return {
-    ...{ number, name, queue, type, group, payload, flow, run: neverRun },
+    ...{ number, name, queue, type, group, payload, flow, run: initialRunState },
     priority: request.priority ?? priority,
     rules: resolveRules(draft, request),
     state: isBlocked ? 'blocked' : delayMs + startsLaterMs > 0 ? 'scheduled' : 'ready',
@@ -72,14 +76,15 @@ export function addJob(draft: ModelDraft, request: NewJob, index: number): numbe
   const number = draft.nextToken();
   const { maxJobs = Number.POSITIVE_INFINITY } = getQueueSettings(draft, queue);
   const liveJobs = listJobs(draft).filter(job => job.queue === queue && !isFinished(job));
-  draft.demand(liveJobs.length < maxJobs, `queueAtLimit ${maxJobs}`);
+  draft.require(liveJobs.length < maxJobs, `queueAtLimit ${maxJobs}`);
   const flow = resolveFlow(draft, request, index);
   const job = buildJob(draft, request, number, flow);
   putJob(draft, job);
   const hasFailedParent = flow?.open.some(parent =>
     endedUnsuccessfully(getJobsData(draft).jobs.get(parent)),
   );
-  if (hasFailedParent && flow?.ifDead === 'cancel') transition(draft, job, { state: 'cancelled' });
+  if (hasFailedParent && flow?.ifDead === 'cancel')
+    transitionJob(draft, job, { state: 'cancelled' });
   return number;
 }
 

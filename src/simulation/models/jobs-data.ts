@@ -82,33 +82,40 @@ export const isWaiting = ({ state }: JobRecord): boolean =>
 export const listChildren = (draft: ModelDraft, { number }: JobRecord): readonly JobRecord[] =>
   listJobs(draft).filter(job => !isFinished(job) && job.flow?.parents.includes(number));
 
-/** Moves a job to a new state, at the back of that state's queue unless `to` gives a position. */
-export function transition(
+/**
+ * Moves a job to a new state, at the back of that state's queue unless `changes` gives a position.
+ */
+export function transitionJob(
   draft: ModelDraft,
   job: JobRecord,
-  to: Partial<JobRecord> & { readonly state: JobState },
+  changes: Partial<JobRecord> & { readonly state: JobState },
 ): void {
   const { nowMs, wallMs } = draft.at;
-  const position = to.place ?? draft.nextToken();
+  const position = changes.place ?? draft.nextToken();
   const { keepMs = 7 * dayMs } = getQueueSettings(draft, job.queue);
-  const isTerminal = isFinished(to as JobRecord);
-  const untilMs = isTerminal ? nowMs + keepMs : 0;
+  const isTerminal = isFinished(changes as JobRecord);
+  const retainedUntilMs = isTerminal ? nowMs + keepMs : 0;
   // A finished job stays readable for ten seconds even when the retention count is exceeded.
-  const isSurplus =
+  const exceedsRetentionCount =
     isTerminal &&
-    countRetained(draft, job.queue, to.state) + 1 > maxRetained(draft, job.queue, to.state);
-  const dueAtMs = isSurplus ? Math.min(untilMs, nowMs + 10_000) : untilMs;
-  const expiresAtMs = isTerminal ? untilMs : job.expiresAtMs;
-  const tellsFrom = isTerminal && listChildren(draft, job).length > 0 ? 1 : 0;
-  const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextChildToNotify: tellsFrom };
-  putJob(draft, { ...job, ...defaults, ...to, place: position, changedAtMs: wallMs });
+    countRetained(draft, job.queue, changes.state) + 1 >
+      getRetentionLimit(draft, job.queue, changes.state);
+  const dueAtMs = exceedsRetentionCount
+    ? Math.min(retainedUntilMs, nowMs + 10_000)
+    : retainedUntilMs;
+  const expiresAtMs = isTerminal ? retainedUntilMs : job.expiresAtMs;
+  const firstChildToNotify = isTerminal && listChildren(draft, job).length > 0 ? 1 : 0;
+  const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextChildToNotify: firstChildToNotify };
+  putJob(draft, { ...job, ...defaults, ...changes, place: position, changedAtMs: wallMs });
   forgetIdleGroup(draft, job);
 }
 
 export function forgetIdleGroup(draft: ModelDraft, job: JobRecord): void {
   const { lastServed } = getJobsData(draft);
-  const isIdle = !listJobs(draft).some(other => isSameGroup(other, job) && isReadyOrClaimed(other));
-  if (isIdle)
+  const isGroupIdle = !listJobs(draft).some(
+    other => isSameGroup(other, job) && isReadyOrClaimed(other),
+  );
+  if (isGroupIdle)
     draft.change<JobsData>('jobs', { lastServed: withKey(lastServed, groupKey(job), undefined) });
 }
 
@@ -122,7 +129,7 @@ const listByState = (draft: ModelDraft, queue: string, state: JobState): readonl
   sortInQueueOrder(listJobs(draft).filter(job => job.queue === queue && job.state === state));
 const countRetained = (draft: ModelDraft, queue: string, state: JobState): number =>
   listByState(draft, queue, state).length;
-const maxRetained = (draft: ModelDraft, queue: string, state: JobState): number =>
+const getRetentionLimit = (draft: ModelDraft, queue: string, state: JobState): number =>
   (getQueueSettings(draft, queue).keep as Record<string, number> | undefined)?.[state] ?? 1000;
 
 /**
@@ -134,21 +141,26 @@ export function applyRetention(draft: ModelDraft, job: JobRecord): void {
     return;
   }
   const { queue, state } = job;
-  const retained = listByState(draft, queue, state);
-  const [oldest] = retained;
-  if (oldest !== undefined && retained.length > maxRetained(draft, queue, state))
-    deleteIfUnreferenced(draft, oldest);
-  const remaining = getJobsData(draft).jobs.get(job.number);
-  if (remaining?.dueAtMs === job.dueAtMs)
-    putJob(draft, { ...remaining, dueAtMs: remaining.expiresAtMs });
+  const retainedJobs = listByState(draft, queue, state);
+  const [oldestJob] = retainedJobs;
+  if (oldestJob !== undefined && retainedJobs.length > getRetentionLimit(draft, queue, state))
+    deleteIfUnreferenced(draft, oldestJob);
+  const remainingJob = getJobsData(draft).jobs.get(job.number);
+  if (remainingJob?.dueAtMs === job.dueAtMs)
+    putJob(draft, { ...remainingJob, dueAtMs: remainingJob.expiresAtMs });
 }
 
 export function deleteIfUnreferenced(draft: ModelDraft, job: JobRecord): void {
   const { keepMs = 7 * dayMs } = getQueueSettings(draft, job.queue);
   if (listChildren(draft, job).length === 0) dropJob(draft, job);
   else {
-    const untilMs = draft.at.nowMs + keepMs;
-    putJob(draft, { ...job, place: draft.nextToken(), dueAtMs: untilMs, expiresAtMs: untilMs });
+    const retainedUntilMs = draft.at.nowMs + keepMs;
+    putJob(draft, {
+      ...job,
+      place: draft.nextToken(),
+      dueAtMs: retainedUntilMs,
+      expiresAtMs: retainedUntilMs,
+    });
   }
 }
 
@@ -171,22 +183,22 @@ export function failJob(
   draft: ModelDraft,
   job: JobRecord,
   end: 'failed' | 'leaseExpired' | 'timedOut',
-  { error, isFinal = false, delayMs }: Partial<Failure> = {},
+  { error, isFinal = false, delayMs }: Partial<FailureOptions> = {},
 ): void {
   const run = endAttempt(draft, job, end, error);
   if (isFinal || run.attempt === job.rules.maxAttempts)
-    transition(draft, job, { state: 'dead', run });
+    transitionJob(draft, job, { state: 'dead', run });
   else {
-    const waitMs = delayMs ?? computeBackoffMs(job);
-    const dueAtMs = draft.at.nowMs + waitMs;
-    transition(
+    const retryDelayMs = delayMs ?? computeBackoffMs(job);
+    const dueAtMs = draft.at.nowMs + retryDelayMs;
+    transitionJob(
       draft,
       job,
-      waitMs === 0 ? { state: 'ready', run } : { state: 'failed', run, dueAtMs },
+      retryDelayMs === 0 ? { state: 'ready', run } : { state: 'failed', run, dueAtMs },
     );
   }
 }
-type Failure = {
+type FailureOptions = {
   readonly error: Attempt['error'];
   readonly isFinal: boolean;
   readonly delayMs: number | undefined;
@@ -195,7 +207,8 @@ type Failure = {
 function computeBackoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): number {
   if (backoff.kind === 'fixed') return backoff.ms;
   let ms = backoff.ms;
-  for (let tried = 1; tried < attempt && ms < backoff.maxMs; tried += 1) ms *= 2;
+  for (let attemptNumber = 1; attemptNumber < attempt && ms < backoff.maxMs; attemptNumber += 1)
+    ms *= 2;
   const jitter = Number((BigInt(token % 1_048_576) * 2_654_435_761n) % 4_294_967_296n) / 2 ** 32;
   return Math.floor(Math.min(ms, backoff.maxMs) * (1 + jitter / 4));
 }

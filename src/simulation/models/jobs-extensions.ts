@@ -15,7 +15,7 @@ import {
   putJob,
   sortInQueueOrder,
 } from './jobs-data.ts';
-import { queues, randomJob, randomNewJob, randomRules } from './jobs-generators.ts';
+import { queueNames, randomJob, randomNewJob, randomRules } from './jobs-generators.ts';
 import type { GeneratorContext, MachineModel } from './model.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
 
@@ -35,8 +35,8 @@ export function dropEndedWindows(draft: ModelDraft): void {
 function addOnce(draft: ModelDraft, { deduplication, ...request }: Request, index: number) {
   if (deduplication === undefined) return addAll(draft, [request], index).jobs;
   const { id, mode, windowMs } = deduplication;
-  draft.demand(request.name === undefined, 'idAndDeduplication');
-  draft.demand(mode !== 'debounce' || request.delayMs > 0, 'debounceWithoutDelay');
+  draft.require(request.name === undefined, 'idAndDeduplication');
+  draft.require(mode !== 'debounce' || request.delayMs > 0, 'debounceWithoutDelay');
   dropEndedWindows(draft);
   const held = findKey(draft, request.queue, id);
   if (held?.mode === 'debounce' && mode === 'debounce') {
@@ -112,7 +112,7 @@ function randomRequest(random: Random, context: GeneratorContext): Request {
 /** Generates an operation that needs `jobExtensionsLevel`. */
 export function randomExtension(random: Random, context: GeneratorContext): Operation {
   const roll = random.next();
-  const queue = random.pick(queues);
+  const queue = random.pick(queueNames);
   const { id, token } = randomJob(random, context);
   if (roll < 0.5) {
     const jobs = Array.from({ length: 1 + random.below(2) }, () => randomRequest(random, context));

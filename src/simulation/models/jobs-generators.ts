@@ -12,37 +12,41 @@ type OperationOf<Op extends Operation['op']> = Extract<Operation, { readonly op:
 type NewJob = OperationOf<'jobs.add'>['jobs'][number];
 type SettleRequest = OperationOf<'jobs.settle'>['words'][number];
 
-export const queues = ['red', 'blue'] as const;
+export const queueNames = ['red', 'blue'] as const;
 /** Generated jobs use only a few names, so that duplicates are tested. */
-const names = ['one', 'two', 'three'] as const;
+const jobNames = ['one', 'two', 'three'] as const;
 const toJsonBytes = (value: string): ByteString => encodeUtf8(JSON.stringify(value));
 
 export function randomRules(random: Random, ttlMs: number): NonNullable<NewJob['rules']> {
-  const ms = Math.ceil(ttlMs * random.between(0.2, 1));
+  const baseDurationMs = Math.ceil(ttlMs * random.between(0.2, 1));
   return {
     maxAttempts: random.chance(0.8) ? 1 + random.below(3) : undefined,
-    backoff: { kind: random.pick(['fixed', 'exponential'] as const), ms, maxMs: 4 * ms },
-    leaseMs: 2 * ms,
-    timeoutMs: random.chance(0.3) ? 3 * ms : undefined,
+    backoff: {
+      kind: random.pick(['fixed', 'exponential'] as const),
+      ms: baseDurationMs,
+      maxMs: 4 * baseDurationMs,
+    },
+    leaseMs: 2 * baseDurationMs,
+    timeoutMs: random.chance(0.3) ? 3 * baseDurationMs : undefined,
   };
 }
 
 export function randomNewJob(random: Random, { value, ttlMs, draft }: GeneratorContext): NewJob {
-  const name = random.chance(0.3) ? random.pick(names) : undefined;
-  const laterMs = Math.ceil(ttlMs * random.next());
-  const roll = random.next();
+  const name = random.chance(0.3) ? random.pick(jobNames) : undefined;
+  const startDelayMs = Math.ceil(ttlMs * random.next());
+  const randomFraction = random.next();
   return {
     name,
-    queue: random.pick(queues),
+    queue: random.pick(queueNames),
     type: 'any',
     group: random.pick(['', '', 'a', 'b'] as const),
     payload: toJsonBytes(name !== undefined && random.chance(0.7) ? name : value),
     priority: random.pick([undefined, 500, 500, 0, 1000] as const),
-    delayMs: roll < 0.15 ? laterMs : 0,
-    startsAtMs: roll > 0.85 ? draft.at.wallMs + laterMs : 0,
+    delayMs: randomFraction < 0.15 ? startDelayMs : 0,
+    startsAtMs: randomFraction > 0.85 ? draft.at.wallMs + startDelayMs : 0,
     ttlMs: random.chance(0.2) ? Math.ceil(ttlMs * random.between(0.5, 2)) : undefined,
     rules: random.chance(0.3) ? undefined : randomRules(random, ttlMs),
-    after: roll > 0.3 && roll < 0.5 ? randomParents(random, draft) : undefined,
+    after: randomFraction > 0.3 && randomFraction < 0.5 ? randomParents(random, draft) : undefined,
   };
 }
 
@@ -61,7 +65,7 @@ function randomSettings(
   random: Random,
   { ttlMs }: GeneratorContext,
 ): OperationOf<'jobs.configure'> {
-  const all = {
+  const candidateSettings = {
     isPaused: random.chance(0.2),
     concurrency: 1 + random.below(3),
     groupConcurrency: 1 + random.below(2),
@@ -72,10 +76,10 @@ function randomSettings(
     priority: 700,
     rules: { maxAttempts: 2, backoff: undefined, leaseMs: ttlMs, timeoutMs: undefined },
   };
-  const queue = random.pick(queues);
+  const queue = random.pick(queueNames);
   if (random.chance(0.4)) return resetQueue(queue);
   const name = random.pick(settingNames as [SettingName, ...SettingName[]]);
-  const settings = { ...noSettings, [name]: all[name] };
+  const settings = { ...noSettings, [name]: candidateSettings[name] };
   return { op: 'jobs.configure', queue, settings, unset: [] };
 }
 
@@ -123,30 +127,39 @@ function randomSettleRequest(random: Random, context: GeneratorContext): SettleR
 }
 
 export function randomOperation(random: Random, context: GeneratorContext): Operation {
-  const roll = random.next();
-  if (roll < 0.4) {
+  const randomFraction = random.next();
+  if (randomFraction < 0.4) {
     return {
       op: 'jobs.add',
       jobs: Array.from({ length: 1 + random.below(3) }, () => randomNewJob(random, context)),
     };
   }
-  if (roll < 0.6) {
+  if (randomFraction < 0.6) {
     // Sometimes reuse a claim ID, to simulate a retried request.
     const id = random.chance(0.3) ? context.holder : context.value;
-    const claim = { id, worker: context.holder, queues, max: 1 + random.below(3) };
+    const claim = { id, worker: context.holder, queues: queueNames, max: 1 + random.below(3) };
     return { op: 'jobs.claim', takers: [{ ...claim, leaseMs: undefined }] };
   }
-  if (roll < 0.63) return { op: 'jobs.finish', ...randomJob(random, context), result: undefined };
-  if (roll < 0.67) return randomSettings(random, context);
-  if (roll < 0.87) {
+  if (randomFraction < 0.63)
+    return { op: 'jobs.finish', ...randomJob(random, context), result: undefined };
+  if (randomFraction < 0.67) return randomSettings(random, context);
+  if (randomFraction < 0.87) {
     return {
       op: 'jobs.settle',
       words: [randomSettleRequest(random, context), randomSettleRequest(random, context)],
     };
   }
   const action = random.pick(['cancel', 'retry', 'promote', 'remove'] as const);
-  if (roll < 0.95) return { op: 'jobs.steer', action, ids: [randomJob(random, context).id] };
+  if (randomFraction < 0.95)
+    return { op: 'jobs.steer', action, ids: [randomJob(random, context).id] };
   const state = random.pick(['ready', 'dead', 'cancelled'] as const);
-  const from = { line: 0, place: 0 };
-  return { op: 'jobs.steerMany', action, queue: random.pick(queues), state, olderThanMs: 0, from };
+  const startCursor = { line: 0, place: 0 };
+  return {
+    op: 'jobs.steerMany',
+    action,
+    queue: random.pick(queueNames),
+    state,
+    olderThanMs: 0,
+    from: startCursor,
+  };
 }

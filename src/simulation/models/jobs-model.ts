@@ -1,4 +1,4 @@
-import { defaultRules, type JobRecord } from '../../machines/jobs/job.ts';
+import { defaultRetryRules, type JobRecord } from '../../machines/jobs/job.ts';
 import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { addAll, endedUnsuccessfully } from './jobs-add.ts';
@@ -19,7 +19,7 @@ import {
   listJobs,
   putJob,
   sortInQueueOrder,
-  transition,
+  transitionJob,
 } from './jobs-data.ts';
 import { dropEndedWindows, extensionOperations } from './jobs-extensions.ts';
 import { randomJob, randomOperation } from './jobs-generators.ts';
@@ -34,23 +34,25 @@ type JobAction = OperationOf<'jobs.steer'>['action'];
 /** Returns the next job to claim from a queue, or undefined if none is available. */
 function findNextJob(draft: ModelDraft, queue: string): JobRecord | undefined {
   const queueJobs = listJobs(draft).filter(job => job.queue === queue);
-  const claimed = queueJobs.filter(({ state }) => state === 'claimed');
+  const claimedJobs = queueJobs.filter(({ state }) => state === 'claimed');
   const { isPaused, concurrency, groupConcurrency, rate } = getQueueSettings(draft, queue);
-  if (isPaused || claimed.length >= (concurrency ?? Number.POSITIVE_INFINITY)) return undefined;
+  if (isPaused || claimedJobs.length >= (concurrency ?? Number.POSITIVE_INFINITY)) return undefined;
   const { window } = getJobsData(draft).queues.get(queue) ?? {};
   const isRateExhausted = rate !== undefined && window !== undefined && window.count >= rate.count;
   if (isRateExhausted && window.sinceMs + rate.perMs > draft.at.nowMs) return undefined;
-  const eligible = queueJobs.filter(({ state, group }) => {
-    const runningCount = claimed.filter(item => item.group === group).length;
+  const eligibleJobs = queueJobs.filter(({ state, group }) => {
+    const runningCount = claimedJobs.filter(item => item.group === group).length;
     return state === 'ready' && runningCount < (groupConcurrency ?? Number.POSITIVE_INFINITY);
   });
-  const topPriority = Math.max(...eligible.map(({ priority }) => priority));
-  const first = sortInQueueOrder(eligible.filter(({ priority }) => priority === topPriority));
+  const topPriority = Math.max(...eligibleJobs.map(({ priority }) => priority));
+  const topPriorityJobs = sortInQueueOrder(
+    eligibleJobs.filter(({ priority }) => priority === topPriority),
+  );
   const getGroupOrder = (job: JobRecord): number =>
     getJobsData(draft).lastServed.get(groupKey(job)) ??
-    first.find(({ group }) => group === job.group)?.place ??
+    topPriorityJobs.find(({ group }) => group === job.group)?.place ??
     0;
-  return first.toSorted((a, b) => getGroupOrder(a) - getGroupOrder(b))[0];
+  return topPriorityJobs.toSorted((a, b) => getGroupOrder(a) - getGroupOrder(b))[0];
 }
 
 function claimJobs(
@@ -92,7 +94,7 @@ function claimJob(
   };
   const dueAtMs = Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
   const claimedRun = { ...run, attempt: run.attempt + 1, token, claim };
-  transition(draft, job, { state: 'claimed', place: token, dueAtMs, run: claimedRun });
+  transitionJob(draft, job, { state: 'claimed', place: token, dueAtMs, run: claimedRun });
   const { lastServed, queues } = getJobsData(draft);
   const otherJobs = listJobs(draft).filter(
     item => item.queue === queue && item.group !== job.group && isReadyOrClaimed(item),
@@ -100,15 +102,15 @@ function claimJob(
   if (otherJobs.length > 0) {
     draft.change<JobsData>('jobs', { lastServed: withKey(lastServed, groupKey(job), token) });
   }
-  const existing = queues.get(queue);
-  const { rate } = existing?.settings ?? {};
-  if (existing === undefined || rate === undefined) return token;
+  const queueConfig = queues.get(queue);
+  const { rate } = queueConfig?.settings ?? {};
+  if (queueConfig === undefined || rate === undefined) return token;
   const isWindowOpen =
-    existing.window !== undefined && existing.window.sinceMs + rate.perMs > nowMs;
+    queueConfig.window !== undefined && queueConfig.window.sinceMs + rate.perMs > nowMs;
   const window = isWindowOpen
-    ? { sinceMs: existing.window?.sinceMs ?? 0, count: (existing.window?.count ?? 0) + 1 }
+    ? { sinceMs: queueConfig.window?.sinceMs ?? 0, count: (queueConfig.window?.count ?? 0) + 1 }
     : { sinceMs: nowMs, count: 1 };
-  draft.change<JobsData>('jobs', { queues: withKey(queues, queue, { ...existing, window }) });
+  draft.change<JobsData>('jobs', { queues: withKey(queues, queue, { ...queueConfig, window }) });
   return token;
 }
 
@@ -117,13 +119,13 @@ function applySettle(draft: ModelDraft, job: JobRecord, request: SettleRequest):
   if (claim === undefined) return;
   if (request.type === 'fail') failJob(draft, job, 'failed', request);
   else if (request.type === 'complete') {
-    transition(draft, job, {
+    transitionJob(draft, job, {
       state: 'done',
       run: { ...endAttempt(draft, job, 'done'), result: request.result },
     });
   } else if (request.type === 'release') {
     const run = { ...job.run, attempt: attempt - 1, claim: undefined };
-    transition(draft, job, { state: 'ready', place: claim.place, run });
+    transitionJob(draft, job, { state: 'ready', place: claim.place, run });
   } else {
     const leaseEndsAtMs = draft.at.nowMs + claim.leaseMs;
     const dueAtMs = Math.min(leaseEndsAtMs, claim.timesOutAtMs ?? leaseEndsAtMs);
@@ -145,21 +147,21 @@ function settleEndedClaim(
   request: SettleRequest,
 ): 'accepted' | 'cancelled' | 'stale' {
   const lastAttempt = job.run.attempts.at(-1);
-  const isLast = lastAttempt?.token === request.token;
-  if (isLast && lastAttempt.end === 'cancelled') return 'cancelled';
-  const isRepeat = {
+  const isLastAttempt = lastAttempt?.token === request.token;
+  if (isLastAttempt && lastAttempt.end === 'cancelled') return 'cancelled';
+  const isRetryByType = {
     complete:
-      isLast &&
+      isLastAttempt &&
       lastAttempt.end === 'done' &&
       (request as { result?: string }).result === job.run.result,
     fail:
-      isLast &&
+      isLastAttempt &&
       lastAttempt.end === 'failed' &&
       (request as { error?: string }).error === lastAttempt.error,
-    release: !isLast,
+    release: !isLastAttempt,
     heartbeat: false,
   };
-  return isRepeat[request.type] ? 'accepted' : 'stale';
+  return isRetryByType[request.type] ? 'accepted' : 'stale';
 }
 
 function settleJob(draft: ModelDraft, request: SettleRequest) {
@@ -176,25 +178,25 @@ function settleJob(draft: ModelDraft, request: SettleRequest) {
 const jobActions: Readonly<Record<JobAction, (draft: ModelDraft, job: JobRecord) => boolean>> = {
   cancel: (draft, job) => {
     if (isFinished(job)) return false;
-    transition(draft, job, { state: 'cancelled', run: endAttempt(draft, job, 'cancelled') });
+    transitionJob(draft, job, { state: 'cancelled', run: endAttempt(draft, job, 'cancelled') });
     return true;
   },
   retry: (draft, job) => {
     if (!isFinished(job) || job.state === 'done') return false;
     const { jobs } = getJobsData(draft);
-    const open = (job.flow?.parents ?? []).filter(number => {
+    const pendingParents = (job.flow?.parents ?? []).filter(number => {
       const parent = jobs.get(number);
       if (parent === undefined || parent.state === 'done') return false;
       return !isFinished(parent) || job.flow?.ifDead !== 'run';
     });
-    const flow = job.flow && { ...job.flow, open };
-    const state = open.length > 0 ? 'blocked' : 'ready';
-    transition(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
+    const flow = job.flow && { ...job.flow, open: pendingParents };
+    const state = pendingParents.length > 0 ? 'blocked' : 'ready';
+    transitionJob(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
     return true;
   },
   promote: (draft, job) => {
     if (job.state !== 'scheduled' && job.state !== 'failed') return false;
-    transition(draft, job, { state: 'ready' });
+    transitionJob(draft, job, { state: 'ready' });
     return true;
   },
   remove: (draft, job) => {
@@ -217,15 +219,15 @@ const getDeadline = (job: JobRecord): number =>
 /**
  * Returns the next job whose timer is due. Deadlines take precedence over scheduled start times.
  */
-function nextDue(draft: ModelDraft): JobRecord | undefined {
+function findNextDueJob(draft: ModelDraft): JobRecord | undefined {
   const { nowMs, wallMs } = draft.at;
-  const [overdue] = listJobs(draft)
+  const [overdueJob] = listJobs(draft)
     .filter(job => getDeadline(job) <= nowMs)
     .sort((a, b) => getDeadline(a) - getDeadline(b) || a.number - b.number);
-  const [starting] = listJobs(draft)
+  const [startingJob] = listJobs(draft)
     .filter(job => job.startsAtMs > 0 && job.startsAtMs <= wallMs)
     .sort((a, b) => a.startsAtMs - b.startsAtMs || a.number - b.number);
-  return overdue ?? starting;
+  return overdueJob ?? startingJob;
 }
 
 /** Updates the blocked children of a finished job, in order of job number. */
@@ -234,11 +236,12 @@ function notifyChildren(draft: ModelDraft, parent: JobRecord): void {
   for (const child of listChildren(draft, parent)) {
     const { flow } = child;
     if (child.state !== 'blocked' || !flow?.open.includes(parent.number)) continue;
-    const open = flow.open.filter(number => number !== parent.number);
-    const updatedFlow = { ...flow, open };
+    const pendingParents = flow.open.filter(number => number !== parent.number);
+    const updatedFlow = { ...flow, open: pendingParents };
     if (endedUnsuccessfully(parent) && flow.ifDead !== 'run') {
-      if (flow.ifDead === 'cancel') transition(draft, child, { state: 'cancelled' });
-    } else if (open.length === 0) transition(draft, child, { state: 'ready', flow: updatedFlow });
+      if (flow.ifDead === 'cancel') transitionJob(draft, child, { state: 'cancelled' });
+    } else if (pendingParents.length === 0)
+      transitionJob(draft, child, { state: 'ready', flow: updatedFlow });
     else putJob(draft, { ...child, flow: updatedFlow });
   }
 }
@@ -247,23 +250,24 @@ function runDueTimers(draft: ModelDraft): void {
   dropEndedWindows(draft);
   notifyAllChildren(draft);
   const { nowMs } = draft.at;
-  for (let job = nextDue(draft); job !== undefined; job = nextDue(draft)) {
+  for (let job = findNextDueJob(draft); job !== undefined; job = findNextDueJob(draft)) {
     const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
     const isExpired = job.expiresAtMs > 0 && job.expiresAtMs <= nowMs;
     if (isFinished(job)) applyRetention(draft, job);
     else if (!isWaiting(job))
       failJob(draft, job, timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired');
-    else transition(draft, job, { state: isExpired ? 'expired' : 'ready' });
+    else transitionJob(draft, job, { state: isExpired ? 'expired' : 'ready' });
     notifyAllChildren(draft);
   }
 }
 
 function notifyAllChildren(draft: ModelDraft): void {
-  const next = (): JobRecord | undefined => {
+  const findNextParent = (): JobRecord | undefined => {
     const parents = listJobs(draft).filter(({ nextChildToNotify }) => nextChildToNotify > 0);
     return parents.sort((a, b) => a.number - b.number)[0];
   };
-  for (let parent = next(); parent !== undefined; parent = next()) notifyChildren(draft, parent);
+  for (let parent = findNextParent(); parent !== undefined; parent = findNextParent())
+    notifyChildren(draft, parent);
 }
 
 /** The reference model of the jobs state machine. */
@@ -280,18 +284,20 @@ export const jobsModel: MachineModel<'jobs'> = {
   operations: {
     ...extensionOperations,
     'jobs.add': (draft, { jobs }) => addAll(draft, jobs),
-    'jobs.claim': (draft, { takers }) => ({
-      tokens: takers.flatMap(item => claimJobs(draft, item)),
+    'jobs.claim': (draft, { takers: claimRequests }) => ({
+      tokens: claimRequests.flatMap(item => claimJobs(draft, item)),
     }),
-    'jobs.settle': (draft, { words }) => ({ outcomes: words.map(item => settleJob(draft, item)) }),
+    'jobs.settle': (draft, { words: settleRequests }) => ({
+      outcomes: settleRequests.map(item => settleJob(draft, item)),
+    }),
     'jobs.steer': (draft, { action, ids }) => ({
       outcomes: ids.map(id => runJobAction(draft, action, id)),
     }),
     'jobs.steerMany': (draft, { action, queue, state, olderThanMs }) => {
-      const matching = sortInQueueOrder(
+      const matchingJobs = sortInQueueOrder(
         listJobs(draft).filter(job => job.queue === queue && job.state === state),
       );
-      const oldJobs = matching.filter(job => draft.at.wallMs - job.changedAtMs >= olderThanMs);
+      const oldJobs = matchingJobs.filter(job => draft.at.wallMs - job.changedAtMs >= olderThanMs);
       return {
         count: oldJobs.filter(job => jobActions[action](draft, job)).length,
         next: undefined,
@@ -302,16 +308,19 @@ export const jobsModel: MachineModel<'jobs'> = {
       if (job?.run.claim === undefined || job.run.token !== token) {
         throw new ModelAborted('jobNotHeld');
       }
-      transition(draft, job, { state: 'done', run: { ...endAttempt(draft, job, 'done'), result } });
+      transitionJob(draft, job, {
+        state: 'done',
+        run: { ...endAttempt(draft, job, 'done'), result },
+      });
       return {};
     },
     'jobs.configure': (draft, { queue, settings: request, unset }) => {
       const { queues } = getJobsData(draft);
-      const existing = queues.get(queue);
+      const queueConfig = queues.get(queue);
       const settings = Object.fromEntries(
         Object.entries(request).map(([name, value]) => [
           name,
-          value ?? existing?.settings[name as keyof QueueSettings],
+          value ?? queueConfig?.settings[name as keyof QueueSettings],
         ]),
       ) as Record<string, unknown>;
       for (const name of unset) settings[name] = undefined;
@@ -319,8 +328,8 @@ export const jobsModel: MachineModel<'jobs'> = {
       const item = {
         queue,
         settings,
-        rules: defaultRules,
-        window: existing?.window,
+        rules: defaultRetryRules,
+        window: queueConfig?.window,
       } as QueueConfig;
       draft.change<JobsData>('jobs', {
         queues: withKey(queues, queue, isDefault ? undefined : item),

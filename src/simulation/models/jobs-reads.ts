@@ -5,12 +5,12 @@ import type { ModelDraft } from './model-draft.ts';
 
 function toJobDetails(draft: ModelDraft, job: JobRecord) {
   const {
-    place: _,
+    place: _place,
     dueAtMs,
     startsAtMs,
-    expiresAtMs: __,
+    expiresAtMs: _expiresAtMs,
     flow,
-    nextChildToNotify: ___,
+    nextChildToNotify: _nextChildToNotify,
     ...rest
   } = job;
   const parents = flow?.parents ?? [];
@@ -32,12 +32,12 @@ function toJobDetails(draft: ModelDraft, job: JobRecord) {
 
 export const jobsQueries: MachineModel<'jobs'>['queries'] = {
   'jobs.workers': draft => {
-    const counts: Record<string, number> = {};
+    const jobCountByWorker: Record<string, number> = {};
     for (const { run } of listJobs(draft)) {
       const { worker } = run.claim ?? {};
-      if (worker !== undefined) counts[worker] = (counts[worker] ?? 0) + 1;
+      if (worker !== undefined) jobCountByWorker[worker] = (jobCountByWorker[worker] ?? 0) + 1;
     }
-    const workers = Object.entries(counts).sort(([a], [b]) => (a < b ? -1 : 1));
+    const workers = Object.entries(jobCountByWorker).sort(([a], [b]) => (a < b ? -1 : 1));
     return { workers: workers.map(([worker, jobs]) => ({ worker, jobs })) };
   },
   'jobs.get': (draft, { id }: { readonly id: string }) => {

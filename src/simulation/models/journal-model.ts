@@ -35,13 +35,13 @@ export const journalModel: MachineModel<'journal'> = {
   create: (): JournalData => ({ lastSeq: 0, batches: new Map(), appended: [] }),
   operations: {
     'journal.append': (draft, { batchId, data }) => {
-      const { lastSeq, appended } = getJournalData(draft);
+      const { lastSeq, appended: appendedBatches } = getJournalData(draft);
       const objects = splitJsonArray(data).map(object => Buffer.from(object).toString());
       const range = { batchId, first: lastSeq + 1, last: lastSeq + objects.length };
       const { term, index } = draft.at;
       draft.change<JournalData>('journal', {
         lastSeq: range.last,
-        appended: [...appended, { batch: { ...range, term, index }, objects }],
+        appended: [...appendedBatches, { batch: { ...range, term, index }, objects }],
       });
       return range;
     },
@@ -56,8 +56,8 @@ export const journalModel: MachineModel<'journal'> = {
   due: () => undefined,
   leaseEnded: () => undefined,
   passed: draft => {
-    const { batches, appended } = getJournalData(draft);
-    for (const { batch } of appended) batches.set(batch.batchId, batch);
+    const { batches, appended: appendedBatches } = getJournalData(draft);
+    for (const { batch } of appendedBatches) batches.set(batch.batchId, batch);
     draft.change<JournalData>('journal', { appended: [] });
   },
   operation: (random, { value }) => {

@@ -34,7 +34,7 @@ export type KeysData = {
   readonly touched: readonly string[];
 };
 
-export const noKeys: KeysData = {
+export const emptyKeysData: KeysData = {
   keys: new Map(),
   locks: new Map(),
   waitQueues: new Map(),
@@ -49,11 +49,11 @@ export const getKeysData = (draft: ModelDraft): KeysData => draft.get('keys');
 
 /** Returns the current revision, including the changes of the transaction in progress. */
 export function getRevision(draft: ModelDraft): number {
-  const { revision, isTouched } = getKeysData(draft);
-  return revision + (isTouched ? 1 : 0);
+  const { revision, isTouched: hasChanges } = getKeysData(draft);
+  return revision + (hasChanges ? 1 : 0);
 }
 
-export function touch(draft: ModelDraft, patch: Partial<KeysData>): void {
+export function markChanged(draft: ModelDraft, patch: Partial<KeysData>): void {
   draft.change<KeysData>('keys', { ...patch, isTouched: true });
 }
 
@@ -62,37 +62,37 @@ export function writeKey(
   key: string,
   fields: Pick<KeyData, 'value' | 'type' | 'lease'>,
 ): KeyData {
-  touch(draft, {});
+  markChanged(draft, {});
   const { keys } = getKeysData(draft);
   const previousRecord = keys.get(key);
   const modRevision = getRevision(draft);
   const { version = 0, createRevision = modRevision } = previousRecord ?? {};
   const record = { ...fields, version: version + 1, createRevision, modRevision };
-  touch(draft, { keys: withKey(keys, key, record), touched: touchedWith(draft, [key]) });
+  markChanged(draft, { keys: withKey(keys, key, record), touched: addChangedKeys(draft, [key]) });
   return record;
 }
 
-export function removeKeys(draft: ModelDraft, removed: readonly string[]): void {
-  if (removed.length === 0) return;
+export function removeKeys(draft: ModelDraft, removedKeys: readonly string[]): void {
+  if (removedKeys.length === 0) return;
   const keys = new Map(getKeysData(draft).keys);
-  for (const key of removed) keys.delete(key);
-  touch(draft, { keys, touched: touchedWith(draft, removed) });
+  for (const key of removedKeys) keys.delete(key);
+  markChanged(draft, { keys, touched: addChangedKeys(draft, removedKeys) });
 }
 
-const touchedWith = (draft: ModelDraft, keys: readonly string[]): readonly string[] => [
+const addChangedKeys = (draft: ModelDraft, keys: readonly string[]): readonly string[] => [
   ...new Set([...getKeysData(draft).touched, ...keys]),
 ];
 
-export type Bounds = { readonly start: string; readonly end: string };
-export type Row = readonly [key: string, record: KeyData];
+export type KeyBounds = { readonly start: string; readonly end: string };
+export type KeyRow = readonly [key: string, record: KeyData];
 
-export const listRows = (keys: ReadonlyMap<string, KeyData>, { start, end }: Bounds): Row[] =>
+export const listRows = (keys: ReadonlyMap<string, KeyData>, { start, end }: KeyBounds): KeyRow[] =>
   [...keys]
     .filter(([key]) => key >= start && (end === '' || key < end))
     .sort(([a], [b]) => (a < b ? -1 : 1));
 
 /** Converts a stored key and its record to the format used in responses. */
-export const toItem = ([key, record]: Row, withValue: boolean, ttlMs?: number) => ({
+export const toItem = ([key, record]: KeyRow, withValue: boolean, ttlMs?: number) => ({
   key,
   value: withValue ? record.value : undefined,
   type: record.type,
@@ -107,8 +107,8 @@ export const toItem = ([key, record]: Row, withValue: boolean, ttlMs?: number) =
 
 /** Compacts old key revisions when their number exceeds the limit, keeping 80% of the limit. */
 export function compactHistory(draft: ModelDraft): void {
-  const { revision, oldest, setsMax } = getKeysData(draft);
-  if (revision - oldest <= setsMax) return;
-  const newOldest = Math.min(revision - 1, revision - Math.floor(0.8 * setsMax));
-  draft.change<KeysData>('keys', { oldest: Math.max(oldest, newOldest) });
+  const { revision, oldest: oldestRevision, setsMax: revisionsMax } = getKeysData(draft);
+  if (revision - oldestRevision <= revisionsMax) return;
+  const newOldestRevision = Math.min(revision - 1, revision - Math.floor(0.8 * revisionsMax));
+  draft.change<KeysData>('keys', { oldest: Math.max(oldestRevision, newOldestRevision) });
 }

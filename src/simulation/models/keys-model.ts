@@ -2,15 +2,15 @@ import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 import type { Random } from '../core/random.ts';
 import {
-  type Bounds,
   compactHistory,
+  emptyKeysData,
   getKeysData,
   getRevision,
+  type KeyBounds,
   type KeyData,
+  type KeyRow,
   type KeysData,
   listRows,
-  noKeys,
-  type Row,
   removeKeys,
   toItem,
   writeKey,
@@ -28,8 +28,8 @@ import type { GeneratorContext, MachineModel, NamedQuery } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 
 type LeaseOptions = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
-type NumericComparison = Bounds & { readonly is: string; readonly number: number };
-type RangeQuery = Bounds & {
+type NumericComparison = KeyBounds & { readonly is: string; readonly number: number };
+type RangeQuery = KeyBounds & {
   readonly limit: number;
   readonly revision: number;
   readonly withValues: boolean;
@@ -41,41 +41,41 @@ type RangeQuery = Bounds & {
  */
 function resolveLease(
   draft: ModelDraft,
-  before: KeyData | undefined,
+  previousRecord: KeyData | undefined,
   { ttlMs, lease }: LeaseOptions,
 ): number {
-  draft.demand(ttlMs === undefined || lease === undefined, 'ttlAndLease');
+  draft.require(ttlMs === undefined || lease === undefined, 'ttlAndLease');
   if (lease !== undefined) {
     requireSharedLease(draft, lease);
     return lease;
   }
   if (ttlMs === undefined) return 0;
-  const previousLease = before?.lease ?? 0;
+  const previousLease = previousRecord?.lease ?? 0;
   if (!getLeases(draft).get(previousLease)?.isPrivate) return grantLease(draft, ttlMs, true);
   renewLease(draft, previousLease, ttlMs);
   return previousLease;
 }
 
-const compare = <T extends string | number>(left: T, is: string, right: T): boolean => {
-  if (is === '=') return left === right;
-  if (is === '!=') return left !== right;
-  return is === '<' ? left < right : left > right;
+const compare = <T extends string | number>(left: T, operator: string, right: T): boolean => {
+  if (operator === '=') return left === right;
+  if (operator === '!=') return left !== right;
+  return operator === '<' ? left < right : left > right;
 };
 
 /** Tests a predicate on every key in the range. An empty range is treated as one absent key. */
 function holdsForAll(
   draft: ModelDraft,
-  bounds: Bounds,
-  holds: (record: KeyData | undefined) => boolean,
+  bounds: KeyBounds,
+  predicate: (record: KeyData | undefined) => boolean,
 ): boolean {
   const rows = listRows(getKeysData(draft).keys, bounds);
-  return rows.length === 0 ? holds(undefined) : rows.every(([, record]) => holds(record));
+  return rows.length === 0 ? predicate(undefined) : rows.every(([, record]) => predicate(record));
 }
 
 const compareField =
   (field: 'version' | 'createRevision' | 'modRevision' | 'lease') =>
-  (draft: ModelDraft, { is, number, ...bounds }: NumericComparison): boolean =>
-    holdsForAll(draft, bounds, record => compare(record?.[field] ?? 0, is, number));
+  (draft: ModelDraft, { is: operator, number, ...bounds }: NumericComparison): boolean =>
+    holdsForAll(draft, bounds, record => compare(record?.[field] ?? 0, operator, number));
 
 const getRevisionRange = (draft: ModelDraft) => ({
   revision: getRevision(draft),
@@ -84,17 +84,19 @@ const getRevisionRange = (draft: ModelDraft) => ({
 
 export const keysModel: MachineModel<'keys'> = {
   name: 'keys',
-  create: (): KeysData => noKeys,
+  create: (): KeysData => emptyKeysData,
   operations: {
     ...lockOperations,
     'keys.put': (draft, { key, value, type, ttlMs, lease, wantsPrevious }) => {
-      const before = getKeysData(draft).keys.get(key);
-      const previous = wantsPrevious && before ? toItem([key, before], true) : undefined;
-      const leaseId = resolveLease(draft, before, { ttlMs, lease });
+      const previousRecord = getKeysData(draft).keys.get(key);
+      const previousItems =
+        wantsPrevious && previousRecord ? toItem([key, previousRecord], true) : undefined;
+      const leaseId = resolveLease(draft, previousRecord, { ttlMs, lease });
       const record = writeKey(draft, key, { value, type, lease: leaseId });
-      if (before !== undefined && before.lease !== leaseId) endPrivateLease(draft, before.lease);
+      if (previousRecord !== undefined && previousRecord.lease !== leaseId)
+        endPrivateLease(draft, previousRecord.lease);
       const item = toItem([key, record], false, ttlMs);
-      return { revision: getRevision(draft), item, previous } as never;
+      return { revision: getRevision(draft), item, previous: previousItems } as never;
     },
     'keys.delete': (draft, { wantsPrevious, ...bounds }) => {
       const rows = listRows(getKeysData(draft).keys, bounds);
@@ -104,8 +106,12 @@ export const keysModel: MachineModel<'keys'> = {
       );
       const leases = new Set(rows.map(([, { lease }]) => lease));
       for (const lease of [...leases].sort((a, b) => a - b)) endPrivateLease(draft, lease);
-      const previous = wantsPrevious ? rows.map(row => toItem(row, true)) : [];
-      return { revision: getRevision(draft), deleted: rows.length, previous } as never;
+      const previousItems = wantsPrevious ? rows.map(row => toItem(row, true)) : [];
+      return {
+        revision: getRevision(draft),
+        deleted: rows.length,
+        previous: previousItems,
+      } as never;
     },
     'keys.range': (draft, { limit, withValues, ...bounds }) => {
       const rows = listRows(getKeysData(draft).keys, bounds);
@@ -113,21 +119,21 @@ export const keysModel: MachineModel<'keys'> = {
       return { revision: getRevision(draft), count: rows.length, items } as never;
     },
     'keys.add': (draft, { key, by }) => {
-      const before = getKeysData(draft).keys.get(key);
-      const { value: text = '0', type = 'text/plain', lease = 0 } = before ?? {};
-      draft.demand(/^-?\d{1,19}$/.test(text), 'notANumber');
+      const previousRecord = getKeysData(draft).keys.get(key);
+      const { value: text = '0', type = 'text/plain', lease = 0 } = previousRecord ?? {};
+      draft.require(/^-?\d{1,19}$/.test(text), 'notANumber');
       const value = String(BigInt(text) + BigInt(by));
       const record = writeKey(draft, key, { value, type, lease });
       return { revision: getRevision(draft), item: toItem([key, record], true) } as never;
     },
     'keys.compact': (draft, { revision }) => {
-      const { revision: newest, oldest } = getKeysData(draft);
-      draft.demand(revision <= newest, 'futureRevision');
-      draft.change<KeysData>('keys', { oldest: Math.max(oldest, revision) });
+      const { revision: newestRevision, oldest: oldestRevision } = getKeysData(draft);
+      draft.require(revision <= newestRevision, 'futureRevision');
+      draft.change<KeysData>('keys', { oldest: Math.max(oldestRevision, revision) });
       return getRevisionRange(draft);
     },
-    'keys.limit': (draft, { setsMax }) => {
-      draft.change<KeysData>('keys', { setsMax });
+    'keys.limit': (draft, { setsMax: revisionsMax }) => {
+      draft.change<KeysData>('keys', { setsMax: revisionsMax });
       compactHistory(draft);
       return getRevisionRange(draft);
     },
@@ -137,9 +143,9 @@ export const keysModel: MachineModel<'keys'> = {
     'keys.createRevision': compareField('createRevision'),
     'keys.modRevision': compareField('modRevision'),
     'keys.lease': compareField('lease'),
-    'keys.value': (draft, { is, value, ...bounds }) =>
+    'keys.value': (draft, { is: operator, value, ...bounds }) =>
       holdsForAll(draft, bounds, record =>
-        record === undefined ? is === '!=' : compare<string>(record.value, is, value),
+        record === undefined ? operator === '!=' : compare<string>(record.value, operator, value),
       ),
     'keys.token': (draft, { lock, token }) => isHeldWithToken(draft, lock, token),
   },
@@ -151,10 +157,10 @@ export const keysModel: MachineModel<'keys'> = {
   due: () => undefined,
   leaseEnded: (draft, lease) => {
     const allRows = listRows(getKeysData(draft).keys, { start: '', end: '' });
-    const attached = allRows.filter(([, record]) => record.lease === lease);
+    const attachedRows = allRows.filter(([, record]) => record.lease === lease);
     removeKeys(
       draft,
-      attached.map(([key]) => key),
+      attachedRows.map(([key]) => key),
     );
     releaseLeaseLocks(draft, lease);
   },
@@ -171,45 +177,47 @@ export const keysModel: MachineModel<'keys'> = {
 
 /** Reads a range at the current revision. `StateChecker` handles historical reads. */
 function queryRange(draft: ModelDraft, { limit, withValues, countOnly, ...bounds }: RangeQuery) {
-  const { keys, revision, oldest } = getKeysData(draft);
+  const { keys, revision, oldest: oldestRevision } = getKeysData(draft);
   const rows = listRows(keys, bounds);
   const page = countOnly ? [] : rows.slice(0, limit);
-  const next: Row | undefined = countOnly ? undefined : rows[limit];
+  const nextRow: KeyRow | undefined = countOnly ? undefined : rows[limit];
   return {
     items: page.map(row => toItem(row, withValues)),
-    next: next?.[0],
-    isMore: next !== undefined,
+    next: nextRow?.[0],
+    isMore: nextRow !== undefined,
     count: rows.length,
     revision,
-    oldest,
+    oldest: oldestRevision,
   };
 }
 
-const names = ['x0', 'x1', 'x2', 'x3', 'x4'] as const;
-const locks = ['l0', 'l1'] as const;
+const keyNames = ['x0', 'x1', 'x2', 'x3', 'x4'] as const;
+const lockNames = ['l0', 'l1'] as const;
 
-export const randomName = (random: Random) => encodeUtf8(random.pick(names));
+export const randomKeyName = (random: Random) => encodeUtf8(random.pick(keyNames));
 
 /** Returns a random range that covers one key or several. */
 function randomBounds(random: Random) {
-  const start = randomName(random);
-  const ends = [`${start}\0`, `${start}\0`, randomName(random), 'y'] as const;
-  return { start, end: encodeUtf8(random.pick(ends)) };
+  const start = randomKeyName(random);
+  const candidateEnds = [`${start}\0`, `${start}\0`, randomKeyName(random), 'y'] as const;
+  return { start, end: encodeUtf8(random.pick(candidateEnds)) };
 }
 
 function randomOperation(random: Random, context: GeneratorContext): Operation {
-  const chance = random.next();
-  if (chance < 0.45) return randomPut(random, context);
-  if (chance < 0.55) {
+  const randomFraction = random.next();
+  if (randomFraction < 0.45) return randomPut(random, context);
+  if (randomFraction < 0.55) {
     return { op: 'keys.delete', ...randomBounds(random), wantsPrevious: random.chance(0.3) };
   }
-  if (chance < 0.65) {
+  if (randomFraction < 0.65) {
     const limit = random.below(4);
     return { op: 'keys.range', ...randomBounds(random), limit, withValues: random.chance(0.5) };
   }
-  if (chance < 0.7) return { op: 'keys.add', key: encodeUtf8('x9'), by: random.below(5) - 2 };
+  if (randomFraction < 0.7)
+    return { op: 'keys.add', key: encodeUtf8('x9'), by: random.below(5) - 2 };
   const { revision } = getKeysData(context.draft);
-  if (chance < 0.73) return { op: 'keys.compact', revision: Math.floor(revision * random.next()) };
+  if (randomFraction < 0.73)
+    return { op: 'keys.compact', revision: Math.floor(revision * random.next()) };
   return randomLockOperation(random, context);
 }
 
@@ -217,10 +225,11 @@ function randomOperation(random: Random, context: GeneratorContext): Operation {
 function randomLeaseOptions(
   random: Random,
   context: GeneratorContext,
-  canBeNone: boolean,
+  allowsNoLease: boolean,
 ): LeaseOptions {
   const hasTtl = context.ttlMs > 0;
-  if (!hasTtl || (canBeNone && random.chance(0.4))) return { ttlMs: undefined, lease: undefined };
+  if (!hasTtl || (allowsNoLease && random.chance(0.4)))
+    return { ttlMs: undefined, lease: undefined };
   if (random.chance(0.3))
     return { ttlMs: undefined, lease: Math.max(1, randomLease(random, context)) };
   return { ttlMs: Math.ceil(context.ttlMs * random.between(1, 2)), lease: undefined };
@@ -232,7 +241,7 @@ function randomPut(random: Random, context: GeneratorContext): Operation {
   const leaseOptions = randomLeaseOptions(random, context, true);
   return {
     op: 'keys.put',
-    key: randomName(random),
+    key: randomKeyName(random),
     value,
     type: 'text/plain',
     ...leaseOptions,
@@ -249,7 +258,7 @@ function randomToken(random: Random, { draft }: GeneratorContext, lock: string):
 }
 
 function randomLockOperation(random: Random, context: GeneratorContext): Operation {
-  const lock = random.pick(locks);
+  const lock = random.pick(lockNames);
   const { ttlMs, holder } = context;
   if (ttlMs === 0) return randomPut(random, context);
   if (random.chance(0.4)) {
@@ -268,23 +277,26 @@ function randomLockOperation(random: Random, context: GeneratorContext): Operati
 }
 
 function randomCondition(random: Random, context: GeneratorContext): Condition {
-  const is = random.pick(['=', '!=', '<', '>'] as const);
+  const operator = random.pick(['=', '!=', '<', '>'] as const);
   const bounds = randomBounds(random);
   const { revision } = getKeysData(context.draft);
-  const lock = random.pick(locks);
+  const lock = random.pick(lockNames);
   return random.pick<Condition>([
-    { on: 'keys.version', ...bounds, is, number: random.below(4) },
-    { on: 'keys.createRevision', ...bounds, is, number: random.below(revision + 1) },
-    { on: 'keys.modRevision', ...bounds, is, number: random.below(revision + 1) },
-    { on: 'keys.lease', ...bounds, is, number: randomLease(random, context) },
-    { on: 'keys.value', ...bounds, is, value: encodeUtf8(context.value) },
+    { on: 'keys.version', ...bounds, is: operator, number: random.below(4) },
+    { on: 'keys.createRevision', ...bounds, is: operator, number: random.below(revision + 1) },
+    { on: 'keys.modRevision', ...bounds, is: operator, number: random.below(revision + 1) },
+    { on: 'keys.lease', ...bounds, is: operator, number: randomLease(random, context) },
+    { on: 'keys.value', ...bounds, is: operator, value: encodeUtf8(context.value) },
     { on: 'keys.token', lock, token: randomToken(random, context, lock) },
   ]);
 }
 
 function randomQuery(random: Random): NamedQuery {
   if (random.chance(0.3)) {
-    return { name: 'keys.lock', query: { lock: random.pick(locks), limit: 1 + random.below(3) } };
+    return {
+      name: 'keys.lock',
+      query: { lock: random.pick(lockNames), limit: 1 + random.below(3) },
+    };
   }
   const query = {
     ...randomBounds(random),

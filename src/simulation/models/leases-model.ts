@@ -20,10 +20,11 @@ type LeasesData = {
 export const readDeadlines = (draft: ModelDraft): LeasesData['deadlines'] =>
   draft.get<LeasesData>('leases').deadlines;
 
-function checkpoint(draft: ModelDraft, keptAlive: readonly number[]): void {
+function checkpointDeadlines(draft: ModelDraft, keptAliveLeases: readonly number[]): void {
   const deadlines = new Map(readDeadlines(draft));
   for (const [lease, { ttlMs }] of getLeases(draft)) {
-    if (keptAlive.includes(lease)) deadlines.set(lease, draft.at.nowMs + ttlMs + keepAliveMarginMs);
+    if (keptAliveLeases.includes(lease))
+      deadlines.set(lease, draft.at.nowMs + ttlMs + keepAliveMarginMs);
     else if (!deadlines.has(lease)) deadlines.set(lease, draft.at.nowMs + ttlMs);
   }
   draft.change<LeasesData>('leases', { deadlines });
@@ -32,31 +33,31 @@ function checkpoint(draft: ModelDraft, keptAlive: readonly number[]): void {
 function updateDeadline(draft: ModelDraft, lease: number, value: LeaseData | undefined): void {
   const deadlines = readDeadlines(draft);
   if (deadlines === undefined) return;
-  const isShortened = (value?.ttlMs ?? 0) < (getLeases(draft).get(lease)?.ttlMs ?? 0);
-  const previousMs = isShortened ? 0 : (deadlines.get(lease) ?? 0);
-  const deadlineMs = value && Math.max(previousMs, draft.at.nowMs + value.ttlMs);
+  const isTtlShortened = (value?.ttlMs ?? 0) < (getLeases(draft).get(lease)?.ttlMs ?? 0);
+  const previousDeadlineMs = isTtlShortened ? 0 : (deadlines.get(lease) ?? 0);
+  const deadlineMs = value && Math.max(previousDeadlineMs, draft.at.nowMs + value.ttlMs);
   draft.change<LeasesData>('leases', { deadlines: withKey(deadlines, lease, deadlineMs) });
 }
 
 export const getLeases = (draft: ModelDraft): ReadonlyMap<number, LeaseData> =>
   draft.get<LeasesData>('leases').granted;
 
-function put(draft: ModelDraft, lease: number, value: LeaseData | undefined): void {
+function storeLease(draft: ModelDraft, lease: number, value: LeaseData | undefined): void {
   updateDeadline(draft, lease, value);
   draft.change<LeasesData>('leases', { granted: withKey(getLeases(draft), lease, value) });
 }
 
 export function grantLease(draft: ModelDraft, ttlMs: number, isPrivate: boolean): number {
   const lease = draft.nextToken();
-  put(draft, lease, { ttlMs, isPrivate, renewals: 0 });
+  storeLease(draft, lease, { ttlMs, isPrivate, renewals: 0 });
   return lease;
 }
 
 /** Returns a lease, or aborts the transaction if it does not exist. */
 export function requireLease(draft: ModelDraft, lease: number): LeaseData {
-  const existing = getLeases(draft).get(lease);
-  if (existing === undefined) throw new ModelAborted('leaseNotFound');
-  return existing;
+  const existingLease = getLeases(draft).get(lease);
+  if (existingLease === undefined) throw new ModelAborted('leaseNotFound');
+  return existingLease;
 }
 
 /**
@@ -64,24 +65,24 @@ export function requireLease(draft: ModelDraft, lease: number): LeaseData {
  * created implicitly for a TTL.
  */
 export function requireSharedLease(draft: ModelDraft, lease: number): LeaseData {
-  const existing = requireLease(draft, lease);
-  draft.demand(!existing.isPrivate, 'leaseIsPrivate');
-  return existing;
+  const existingLease = requireLease(draft, lease);
+  draft.require(!existingLease.isPrivate, 'leaseIsPrivate');
+  return existingLease;
 }
 
 export function renewLease(draft: ModelDraft, lease: number, ttlMs?: number): void {
-  const existing = requireLease(draft, lease);
-  put(draft, lease, {
-    ...existing,
-    ttlMs: ttlMs ?? existing.ttlMs,
-    renewals: existing.renewals + 1,
+  const existingLease = requireLease(draft, lease);
+  storeLease(draft, lease, {
+    ...existingLease,
+    ttlMs: ttlMs ?? existingLease.ttlMs,
+    renewals: existingLease.renewals + 1,
   });
 }
 
 /** Removes all the given leases before notifying the other models. Returns how many existed. */
 export function endLeases(draft: ModelDraft, leases: readonly number[]): number {
   const leasesToEnd = [...new Set(leases)].filter(lease => getLeases(draft).has(lease));
-  for (const lease of leasesToEnd) put(draft, lease, undefined);
+  for (const lease of leasesToEnd) storeLease(draft, lease, undefined);
   for (const lease of leasesToEnd.sort((a, b) => a - b)) draft.leaseEnded(lease);
   return leasesToEnd.length;
 }
@@ -108,14 +109,14 @@ export const leasesModel: MachineModel<'leases'> = {
   operations: {
     'leases.grant': (draft, { ttlMs }) => ({ lease: grantLease(draft, ttlMs, false), ttlMs }),
     'leases.revoke': (draft, { leases }) => ({ ended: endLeases(draft, leases) }),
-    'leases.checkpoint': (draft, { keptAlive }) => {
-      checkpoint(draft, keptAlive);
+    'leases.checkpoint': (draft, { keptAlive: keptAliveLeases }) => {
+      checkpointDeadlines(draft, keptAliveLeases);
       return {};
     },
     'leases.expire': (draft, { leases }) => {
-      const granted = getLeases(draft);
+      const grantedLeases = getLeases(draft);
       const unrenewedLeases = leases.filter(
-        entry => granted.get(entry.lease)?.renewals === entry.renewals,
+        entry => grantedLeases.get(entry.lease)?.renewals === entry.renewals,
       );
       return {
         ended: endLeases(
@@ -142,8 +143,8 @@ export const leasesModel: MachineModel<'leases'> = {
       };
     },
     'leases.get': (draft, { lease }: { readonly lease: number }) => {
-      const existing = getLeases(draft).get(lease);
-      return { found: existing && toLeaseInfo([lease, existing]) };
+      const existingLease = getLeases(draft).get(lease);
+      return { found: existingLease && toLeaseInfo([lease, existingLease]) };
     },
   },
   due: () => undefined,

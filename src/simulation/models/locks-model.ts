@@ -3,7 +3,7 @@ import {
   getRevision,
   type KeysData,
   type LockData,
-  touch,
+  markChanged,
   type WaiterData,
 } from './keys-data.ts';
 import {
@@ -31,23 +31,23 @@ const getLock = (draft: ModelDraft, lock: string): LockData | undefined =>
 
 /** Returns the lock if it is held with this fencing token, and otherwise aborts the transaction. */
 function requireLock(draft: ModelDraft, lock: string, token: number): LockData {
-  const current = getLock(draft, lock);
-  if (current?.token !== token) throw new ModelAborted('staleToken');
-  return current;
+  const currentLock = getLock(draft, lock);
+  if (currentLock?.token !== token) throw new ModelAborted('staleToken');
+  return currentLock;
 }
 
 function setWaiters(draft: ModelDraft, lock: string, waiters: readonly WaiterData[]): void {
-  touch(draft, { waitQueues: withKey(getKeysData(draft).waitQueues, lock, waiters) });
+  markChanged(draft, { waitQueues: withKey(getKeysData(draft).waitQueues, lock, waiters) });
 }
 
 function grantLock(draft: ModelDraft, lock: string, fields: Omit<LockData, 'revision'>): void {
-  touch(draft, {});
+  markChanged(draft, {});
   const revision = getRevision(draft);
-  touch(draft, { locks: withKey(getKeysData(draft).locks, lock, { ...fields, revision }) });
+  markChanged(draft, { locks: withKey(getKeysData(draft).locks, lock, { ...fields, revision }) });
 }
 
 function releaseLock(draft: ModelDraft, lock: string): void {
-  touch(draft, { locks: withKey(getKeysData(draft).locks, lock, undefined) });
+  markChanged(draft, { locks: withKey(getKeysData(draft).locks, lock, undefined) });
 }
 
 /** Grants the lock to the first waiter with a live lease and renews that lease. */
@@ -68,27 +68,27 @@ function grantToNextWaiter(draft: ModelDraft, lock: string): void {
 /** Returns the lease for a lock holder or waiter: the longer of the existing and requested ones. */
 function resolveLease(
   draft: ModelDraft,
-  before: number | undefined,
+  previousLeaseId: number | undefined,
   leaseOptions: LeaseOptions,
 ): number {
   const { ttlMs = 0, lease } = leaseOptions;
-  const requestedMs = lease === undefined ? ttlMs : requireSharedLease(draft, lease).ttlMs;
-  const existing = getLeases(draft).get(before ?? 0);
-  const useRequested = (): number => {
-    if (lease === undefined) return grantLease(draft, requestedMs, true);
+  const requestedTtlMs = lease === undefined ? ttlMs : requireSharedLease(draft, lease).ttlMs;
+  const existingLease = getLeases(draft).get(previousLeaseId ?? 0);
+  const useRequestedLease = (): number => {
+    if (lease === undefined) return grantLease(draft, requestedTtlMs, true);
     renewLease(draft, lease);
     return lease;
   };
-  if (before === undefined || existing === undefined) return useRequested();
-  if (lease !== undefined && requestedMs >= existing.ttlMs) return useRequested();
-  if (lease === undefined && !existing.isPrivate && requestedMs > existing.ttlMs)
-    return useRequested();
+  if (previousLeaseId === undefined || existingLease === undefined) return useRequestedLease();
+  if (lease !== undefined && requestedTtlMs >= existingLease.ttlMs) return useRequestedLease();
+  if (lease === undefined && !existingLease.isPrivate && requestedTtlMs > existingLease.ttlMs)
+    return useRequestedLease();
   renewLease(
     draft,
-    before,
-    existing.isPrivate ? Math.max(existing.ttlMs, requestedMs) : existing.ttlMs,
+    previousLeaseId,
+    existingLease.isPrivate ? Math.max(existingLease.ttlMs, requestedTtlMs) : existingLease.ttlMs,
   );
-  return before;
+  return previousLeaseId;
 }
 
 const toLockResult = (draft: ModelDraft, lease: number) => ({
@@ -104,21 +104,21 @@ function enqueueWaiter(
   leaseOptions: LeaseOptions,
 ) {
   const waiters = getWaiters(draft, lock);
-  const existing = waiters.find(waiter => waiter.holder === holder);
-  const ticket = existing?.ticket ?? draft.nextToken();
-  const lease = resolveLease(draft, existing?.lease, leaseOptions);
+  const existingWaiter = waiters.find(waiter => waiter.holder === holder);
+  const ticket = existingWaiter?.ticket ?? draft.nextToken();
+  const lease = resolveLease(draft, existingWaiter?.lease, leaseOptions);
   const waiter = { holder, ticket, lease };
-  if (existing === undefined) setWaiters(draft, lock, [...waiters, waiter]);
-  else if (existing.lease !== lease) {
+  if (existingWaiter === undefined) setWaiters(draft, lock, [...waiters, waiter]);
+  else if (existingWaiter.lease !== lease) {
     setWaiters(
       draft,
       lock,
-      waiters.map(other => (other === existing ? waiter : other)),
+      waiters.map(other => (other === existingWaiter ? waiter : other)),
     );
-    endPrivateLease(draft, existing.lease);
+    endPrivateLease(draft, existingWaiter.lease);
   }
-  const ahead = getWaiters(draft, lock).findIndex(other => other.ticket === ticket);
-  return { ...toLockResult(draft, lease), token: undefined, ticket, ahead };
+  const waitersAhead = getWaiters(draft, lock).findIndex(other => other.ticket === ticket);
+  return { ...toLockResult(draft, lease), token: undefined, ticket, ahead: waitersAhead };
 }
 
 /** Removes an ended lease's waiters and locks, then passes the locks on in order of name. */
@@ -134,19 +134,19 @@ export function releaseLeaseLocks(draft: ModelDraft, lease: number): void {
 }
 
 export const lockOperations: LockOperations = {
-  'keys.acquire': (draft, { lock, holder, waits, ttlMs, lease: sharedLease }) => {
+  'keys.acquire': (draft, { lock, holder, waits: shouldWait, ttlMs, lease: sharedLease }) => {
     const leaseOptions = { ttlMs, lease: sharedLease };
-    draft.demand((ttlMs === undefined) !== (sharedLease === undefined), 'ttlOrLease');
-    const before = getLock(draft, lock);
-    if (before !== undefined && before.holder !== holder) {
-      draft.demand(waits, 'lockHeld');
+    draft.require((ttlMs === undefined) !== (sharedLease === undefined), 'ttlOrLease');
+    const previousLock = getLock(draft, lock);
+    if (previousLock !== undefined && previousLock.holder !== holder) {
+      draft.require(shouldWait, 'lockHeld');
       return enqueueWaiter(draft, lock, holder, leaseOptions);
     }
-    const lease = resolveLease(draft, before?.lease, leaseOptions);
-    const token = before?.token ?? draft.nextToken();
-    if (before?.lease !== lease) {
+    const lease = resolveLease(draft, previousLock?.lease, leaseOptions);
+    const token = previousLock?.token ?? draft.nextToken();
+    if (previousLock?.lease !== lease) {
       grantLock(draft, lock, { holder, token, lease });
-      endPrivateLease(draft, before?.lease ?? 0);
+      endPrivateLease(draft, previousLock?.lease ?? 0);
     }
     return { ...toLockResult(draft, lease), token, ticket: undefined, ahead: 0 };
   },

@@ -30,7 +30,7 @@ export class ModelDraft {
   readonly at: EntryContext;
   states: Readonly<Record<string, object>>;
   token: number;
-  readonly #leaseEnded: (draft: ModelDraft, lease: number) => void;
+  readonly #onLeaseEnded: (draft: ModelDraft, lease: number) => void;
 
   constructor(
     at: EntryContext,
@@ -40,7 +40,7 @@ export class ModelDraft {
     this.at = at;
     this.states = states;
     this.token = token;
-    this.#leaseEnded = leaseEnded;
+    this.#onLeaseEnded = leaseEnded;
   }
 
   get<State>(name: string): State {
@@ -52,8 +52,8 @@ export class ModelDraft {
   }
 
   /** Aborts the transaction with `reason` unless the condition is true. */
-  demand(holds: boolean, reason: string): void {
-    if (!holds) throw new ModelAborted(truncateUtf8(reason, reasonMaxBytes));
+  require(condition: boolean, reason: string): void {
+    if (!condition) throw new ModelAborted(truncateUtf8(reason, reasonMaxBytes));
   }
 
   nextToken(): number {
@@ -62,7 +62,7 @@ export class ModelDraft {
   }
 
   leaseEnded(lease: number): void {
-    this.#leaseEnded(this, lease);
+    this.#onLeaseEnded(this, lease);
   }
 }
 

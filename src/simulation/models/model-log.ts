@@ -12,8 +12,8 @@ import type { CustomData } from './custom-model.ts';
 import type { ModelDraft, ModelStates } from './model-draft.ts';
 import {
   commitDraft,
+  createEmptyStates,
   createModelDraft,
-  emptyStates,
   runModelTransaction,
 } from './model-transaction.ts';
 import { models } from './models.ts';
@@ -53,27 +53,27 @@ const emptyResult: ModelEntry = { applied: [], steps: [] };
  * idempotency keys never expire here, because every run is shorter than their retention periods.
  */
 export class ModelLog {
-  #current: ModelStates;
+  #currentStates: ModelStates;
   #clock: LogClock = initialClock;
   level = 1;
   readonly #history: (ModelStates & Pick<LogClock, 'nowMs' | 'wallMs'>)[];
   readonly #sessions = new Map<number, ModelSession>();
-  readonly #idempotency = new Map<string, IdempotencyRecord>();
+  readonly #idempotencyRecords = new Map<string, IdempotencyRecord>();
   #idempotencyBytes = 0;
   #idempotencyMaxBytes = stateLimits.idempotency.maxBytes;
 
   /** `definitions` is the code of the custom state machines that the log may activate. */
   constructor(definitions: readonly MachineDefinition[] = []) {
-    const draft = createModelDraft({ ...initialClock, index: 0 }, emptyStates());
+    const draft = createModelDraft({ ...initialClock, index: 0 }, createEmptyStates());
     draft.change<CustomData>('custom', { definitions });
-    this.#current = { states: draft.states, token: draft.token };
-    this.#history = [{ ...this.#current, ...initialClock }];
+    this.#currentStates = { states: draft.states, token: draft.token };
+    this.#history = [{ ...this.#currentStates, ...initialClock }];
   }
 
   /** Applies an entry. Must be called in log order. */
   apply(entry: Entry): ModelEntry {
     const outcome = entry.kind === 'noop' ? emptyResult : this.#applyCommand(entry);
-    this.#history[entry.index] = { ...this.#current, ...this.#clock };
+    this.#history[entry.index] = { ...this.#currentStates, ...this.#clock };
     return outcome;
   }
 
@@ -85,17 +85,17 @@ export class ModelLog {
     );
   }
 
-  #draftAt({ term, index }: Entry): ModelDraft {
+  #createDraft({ term, index }: Entry): ModelDraft {
     const { nowMs, wallMs } = this.#clock;
-    return createModelDraft({ term, index, nowMs, wallMs }, this.#current);
+    return createModelDraft({ term, index, nowMs, wallMs }, this.#currentStates);
   }
 
   #applyCommand(entry: Entry): ModelEntry {
     const command = decodeCommand(entry.payload);
     this.#clock = advanceClock(this.#clock, entry);
-    const due = this.#runDueTimers(entry);
-    const { applied, steps } = this.#run(entry, command);
-    return { applied, steps: [...due, ...steps] };
+    const timerSteps = this.#runDueTimers(entry);
+    const { applied, steps } = this.#runCommand(entry, command);
+    return { applied, steps: [...timerSteps, ...steps] };
   }
 
   /**
@@ -103,15 +103,15 @@ export class ModelLog {
    * limits timers per entry, but simulations never reach that limit.
    */
   #runDueTimers(entry: Entry): readonly ModelStep[] {
-    const before = this.#draftAt(entry);
-    const after = this.#draftAt(entry);
+    const before = this.#createDraft(entry);
+    const after = this.#createDraft(entry);
     for (const model of models) model.due(after);
     if (after.states === before.states) return [];
-    this.#current = { states: after.states, token: after.token };
+    this.#currentStates = { states: after.states, token: after.token };
     return [{ isLeaderTick: false, before, after }];
   }
 
-  #run(entry: Entry, command: Command): ModelEntry {
+  #runCommand(entry: Entry, command: Command): ModelEntry {
     switch (command.type) {
       case 'openSession':
         this.#sessions.set(entry.index, { ackedBelow: 0, results: new Map() });
@@ -152,12 +152,12 @@ export class ModelLog {
     if (sessionState === undefined || item.sequence < sessionState.ackedBelow) {
       return { result: { type: 'sessionExpired' }, hadEffect: false };
     }
-    const cached = sessionState.results.get(item.sequence);
-    if (cached !== undefined) return { result: cached, hadEffect: false };
-    const replay = this.#findReplay(item);
-    if (replay !== undefined) {
-      sessionState.results.set(item.sequence, replay);
-      return { result: replay, hadEffect: false };
+    const cachedResult = sessionState.results.get(item.sequence);
+    if (cachedResult !== undefined) return { result: cachedResult, hadEffect: false };
+    const replayedResult = this.#findReplay(item);
+    if (replayedResult !== undefined) {
+      sessionState.results.set(item.sequence, replayedResult);
+      return { result: replayedResult, hadEffect: false };
     }
     const { result: outcome, steps } = this.#transact(entry, item.transaction, false);
     const [step] = steps;
@@ -168,14 +168,19 @@ export class ModelLog {
 
   #findReplay({ idempotency }: CommandItem): Result | undefined {
     if (idempotency === undefined) return undefined;
-    const record = this.#idempotency.get(idempotency.key);
+    const record = this.#idempotencyRecords.get(idempotency.key);
     if (record === undefined) {
       const neededBytes = this.#idempotencyBytes + bytesPerRecord;
       return neededBytes > this.#idempotencyMaxBytes ? { type: 'idempotencyFull' } : undefined;
     }
-    const { fingerprint, ...original } = record;
+    const { fingerprint, ...originalOutcome } = record;
     if (fingerprint !== idempotency.fingerprint) return { type: 'keyReused' };
-    return { type: 'remembered', ...original, isReplay: true, windowMs };
+    return {
+      type: 'remembered',
+      ...originalOutcome,
+      isReplay: true,
+      windowMs: idempotencyLifetimeMs,
+    };
   }
 
   #recordIdempotent(
@@ -185,9 +190,16 @@ export class ModelLog {
   ): Result {
     if (idempotency === undefined) return result;
     const { key, fingerprint } = idempotency;
-    this.#idempotency.set(key, { fingerprint, result, term, index });
+    this.#idempotencyRecords.set(key, { fingerprint, result, term, index });
     this.#idempotencyBytes += bytesPerRecord + encode(transactionResultCodec, result).length;
-    return { type: 'remembered', result, term, index, isReplay: false, windowMs };
+    return {
+      type: 'remembered',
+      result,
+      term,
+      index,
+      isReplay: false,
+      windowMs: idempotencyLifetimeMs,
+    };
   }
 
   /** Runs a transaction atomically. Returns its result and, unless it aborted, its state change. */
@@ -196,18 +208,18 @@ export class ModelLog {
     transaction: Transaction,
     isLeaderTick: boolean,
   ): { readonly result: TransactionResult; readonly steps: readonly ModelStep[] } {
-    const before = this.#draftAt(entry);
-    const after = this.#draftAt(entry);
+    const before = this.#createDraft(entry);
+    const after = this.#createDraft(entry);
     const result = runModelTransaction(after, transaction);
     if (result.type === 'aborted') return { result, steps: [] };
-    this.#current = commitDraft(after);
+    this.#currentStates = commitDraft(after);
     // Give the checkers the state from just before the commit, because committing clears the list
     // of journal batches that the transaction appended.
     return { result, steps: [{ isLeaderTick, before, after }] };
   }
 }
 
-const { lifetimeMs: windowMs } = stateLimits.idempotency;
+const { lifetimeMs: idempotencyLifetimeMs } = stateLimits.idempotency;
 
 export const serializeResults = (items: readonly ModelItem[]): string =>
   toCanonicalJson(

@@ -6,15 +6,15 @@ import { models } from './models.ts';
 /* Runs transactions and queries across all reference models. */
 
 /** Returns the state of all models for an empty log. */
-export const emptyStates = (): ModelStates => ({
+export const createEmptyStates = (): ModelStates => ({
   states: Object.fromEntries(models.map(model => [model.name, model.create()])),
   token: 0,
 });
 
 export const createModelDraft = (at: EntryContext, states: ModelStates): ModelDraft =>
-  new ModelDraft(at, states, leaseEnded);
+  new ModelDraft(at, states, notifyLeaseEnded);
 
-function leaseEnded(draft: ModelDraft, lease: number): void {
+function notifyLeaseEnded(draft: ModelDraft, lease: number): void {
   for (const model of models) model.leaseEnded(draft, lease);
 }
 
@@ -30,23 +30,23 @@ export function runModelTransaction(
   { compare, success, failure }: Transaction,
 ): TransactionResult {
   const succeeded = compare.every(condition => evaluateCondition(draft, condition));
-  const answers: object[] = [];
+  const results: object[] = [];
   try {
     for (const operation of succeeded ? success : failure) {
-      answers.push(runModelOperation(draft, operation));
+      results.push(runModelOperation(draft, operation));
     }
   } catch (error) {
     if (!(error instanceof ModelAborted)) throw error;
-    return { type: 'aborted', place: answers.length, reason: error.reason };
+    return { type: 'aborted', place: results.length, reason: error.reason };
   }
-  return { type: 'done', succeeded, answers } as TransactionResult;
+  return { type: 'done', succeeded, answers: results } as TransactionResult;
 }
 
 /** Commits the draft's transaction and returns the resulting state. */
 export function commitDraft(draft: ModelDraft): ModelStates {
-  const after = createModelDraft(draft.at, draft);
-  for (const model of models) model.passed(after);
-  return { states: after.states, token: after.token };
+  const committedDraft = createModelDraft(draft.at, draft);
+  for (const model of models) model.passed(committedDraft);
+  return { states: committedDraft.states, token: committedDraft.token };
 }
 
 const evaluateCondition = (draft: ModelDraft, condition: Condition): boolean =>

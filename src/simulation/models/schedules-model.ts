@@ -11,19 +11,19 @@ type SchedulesData = { readonly schedules: ReadonlyMap<string, ScheduleRecord> }
 const getSchedules = (draft: ModelDraft): ReadonlyMap<string, ScheduleRecord> =>
   draft.get<SchedulesData>('schedules').schedules;
 
-const set = (draft: ModelDraft, id: string, scheduled: ScheduleRecord | undefined): void =>
+const storeSchedule = (draft: ModelDraft, id: string, schedule: ScheduleRecord | undefined): void =>
   draft.change<SchedulesData>('schedules', {
-    schedules: withKey(getSchedules(draft), id, scheduled),
+    schedules: withKey(getSchedules(draft), id, schedule),
   });
 
 /** Returns all schedules, sorted by ID. */
 export const listSchedules = (draft: ModelDraft): readonly ScheduleRecord[] =>
   [...getSchedules(draft).values()].sort((a, b) => (a.id < b.id ? -1 : 1));
 
-function fireOne(draft: ModelDraft, id: string, slotMs: number): void {
-  const existing = getSchedules(draft).get(id);
-  if (existing === undefined) return;
-  const { queue, type, group, payload, priority, ttlMs, rules, overlap, fires } = existing;
+function fireSchedule(draft: ModelDraft, id: string, slotMs: number): void {
+  const existingSchedule = getSchedules(draft).get(id);
+  if (existingSchedule === undefined) return;
+  const { queue, type, group, payload, priority, ttlMs, rules, overlap, fires } = existingSchedule;
   const lastFire = fires.filter(({ job }) => job !== undefined).at(-1);
   const previousJob = getJobsData(draft).jobs.get(lastFire?.job ?? 0);
   const mayFire = overlap === 'allow' || previousJob === undefined || isFinished(previousJob);
@@ -35,11 +35,11 @@ function fireOne(draft: ModelDraft, id: string, slotMs: number): void {
   const hasJob = recentFires.some(fire => fire.job !== undefined);
   const history =
     hasJob || lastFire === undefined ? recentFires : [lastFire, ...recentFires.slice(1)];
-  set(draft, id, { ...existing, fires: history });
+  storeSchedule(draft, id, { ...existingSchedule, fires: history });
 }
 
-const ids = ['hourly', 'daily'] as const;
-const randomId = ({ value }: GeneratorContext): string => ids[value.length % 2] ?? 'hourly';
+const scheduleIds = ['hourly', 'daily'] as const;
+const randomId = ({ value }: GeneratorContext): string => scheduleIds[value.length % 2] ?? 'hourly';
 
 /** The reference model of job schedules. Each scheduled time fires at most once. */
 export const schedulesModel: MachineModel<'schedules'> = {
@@ -47,26 +47,31 @@ export const schedulesModel: MachineModel<'schedules'> = {
   create: (): SchedulesData => ({ schedules: new Map() }),
   operations: {
     'schedules.put': (draft, { op: _, id, ...spec }) => {
-      const existing = getSchedules(draft).get(id);
-      const isSame = toCanonicalJson(existing?.timing) === toCanonicalJson(spec.timing);
-      const throughMs = isSame && existing !== undefined ? existing.throughMs : draft.at.wallMs;
-      set(draft, id, { id, ...spec, throughMs, fires: existing?.fires ?? [] });
-      return { isNew: existing === undefined };
+      const existingSchedule = getSchedules(draft).get(id);
+      const isSameTiming =
+        toCanonicalJson(existingSchedule?.timing) === toCanonicalJson(spec.timing);
+      const throughMs =
+        isSameTiming && existingSchedule !== undefined
+          ? existingSchedule.throughMs
+          : draft.at.wallMs;
+      storeSchedule(draft, id, { id, ...spec, throughMs, fires: existingSchedule?.fires ?? [] });
+      return { isNew: existingSchedule === undefined };
     },
     'schedules.remove': (draft, { id }) => {
-      const wasThere = getSchedules(draft).has(id);
-      set(draft, id, undefined);
-      return { wasThere };
+      const existed = getSchedules(draft).has(id);
+      storeSchedule(draft, id, undefined);
+      return { wasThere: existed };
     },
     'schedules.fire': (draft, { id, slotsMs, throughMs }) => {
-      const existing = getSchedules(draft).get(id);
-      if (existing === undefined || existing.throughMs >= throughMs) return { jobs: 0 };
+      const existingSchedule = getSchedules(draft).get(id);
+      if (existingSchedule === undefined || existingSchedule.throughMs >= throughMs)
+        return { jobs: 0 };
       const dueSlotsMs = slotsMs.filter(
-        slotMs => slotMs > existing.throughMs && slotMs <= throughMs,
+        slotMs => slotMs > existingSchedule.throughMs && slotMs <= throughMs,
       );
-      for (const slotMs of dueSlotsMs) fireOne(draft, id, slotMs);
+      for (const slotMs of dueSlotsMs) fireSchedule(draft, id, slotMs);
       const firedSchedule = getSchedules(draft).get(id);
-      if (firedSchedule !== undefined) set(draft, id, { ...firedSchedule, throughMs });
+      if (firedSchedule !== undefined) storeSchedule(draft, id, { ...firedSchedule, throughMs });
       return { jobs: dueSlotsMs.length };
     },
   },

@@ -29,7 +29,7 @@ export const isInactive = ({ state }: Instance): boolean => inactiveStates.inclu
 
 /** Builds the message that explains, for each node, why the instance cannot be placed there. */
 export const explainUnplaceable = (scores: readonly NodeScore[]): Instance['message'] => {
-  const nodeReasons = scores.map(({ node, why }) => `${node}: ${why}`);
+  const nodeReasons = scores.map(({ node, why: reason }) => `${node}: ${reason}`);
   return encodeUtf8(nodeReasons.join('; ') || 'no server runs services');
 };
 
@@ -94,14 +94,14 @@ export class ServicesDraft {
 
   findDesired({ deployment, unit: name }: Instance): DesiredUnit | undefined {
     const units = this.deployments.get(deployment)?.plan.units ?? [];
-    const match = units.find(({ unit }) => unit.name === name);
-    return match && { of: deployment, ...match };
+    const matchingUnit = units.find(({ unit }) => unit.name === name);
+    return matchingUnit && { of: deployment, ...matchingUnit };
   }
 
-  createInstance({ of, unit, version }: DesiredUnit, replica: number): Instance {
+  createInstance({ of: deploymentName, unit, version }: DesiredUnit, replica: number): Instance {
     const id = generateInstanceName(this.draft.nextToken(), name => this.#instances.has(name));
     return {
-      ...{ id, deployment: of, unit: unit.name, replica, version, needs: unit.needs },
+      ...{ id, deployment: deploymentName, unit: unit.name, replica, version, needs: unit.needs },
       services: unit.services,
       ...{ state: 'pending', node: undefined, epoch: 0, prefers: undefined, dueAtMs: 0 },
       ...{ replaces: undefined, comesFrom: undefined, failures: 0, starts: 0, addresses: [] },
@@ -112,39 +112,40 @@ export class ServicesDraft {
 
   /** Scores the candidate nodes for a group of services. Returns all scores and the best node. */
   chooseNode(
-    { of, unit }: DesiredUnit,
+    { of: deploymentName, unit }: DesiredUnit,
     replica: number,
-    matches: (node: string) => boolean,
-    without?: Instance,
+    isCandidate: (node: string) => boolean,
+    excludedInstance?: Instance,
   ) {
     const nodes = [...this.nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
     const countUsage = (name: string) => {
-      const counts = emptyUsage();
+      const usage = emptyUsage();
       const reportedEpoch = this.nodes.get(name)?.standing?.shownEpoch ?? 0;
       for (const instance of this.instances) {
-        if (instance.node !== name || isInactive(instance) || instance.id === without?.id) continue;
-        counts.cpuMille += instance.needs.cpuMille;
-        counts.memoryMib += instance.needs.memoryMib;
+        if (instance.node !== name || isInactive(instance) || instance.id === excludedInstance?.id)
+          continue;
+        usage.cpuMille += instance.needs.cpuMille;
+        usage.memoryMib += instance.needs.memoryMib;
         if (isLeaving(instance)) continue;
-        if (instance.epoch > reportedEpoch) counts.recent += 1;
-        counts.units.set(unitKey(instance), (counts.units.get(unitKey(instance)) ?? 0) + 1);
+        if (instance.epoch > reportedEpoch) usage.recent += 1;
+        usage.units.set(unitKey(instance), (usage.units.get(unitKey(instance)) ?? 0) + 1);
       }
-      return counts;
+      return usage;
     };
     return scoreNodes(
       nodes,
       countUsage,
-      { deployment: of, unit, replica, isCandidate: matches },
+      { deployment: deploymentName, unit, replica, isCandidate },
       this.policy.weights,
     );
   }
 
   /** Whether the instance's group of services was removed from its deployment or has changed. */
   isRegrouped(instance: Instance): boolean {
-    const desired = this.findDesired(instance)?.unit.services ?? [];
+    const desiredServices = this.findDesired(instance)?.unit.services ?? [];
     return (
-      new Set([...desired, ...instance.services]).size !== desired.length ||
-      desired.length !== instance.services.length
+      new Set([...desiredServices, ...instance.services]).size !== desiredServices.length ||
+      desiredServices.length !== instance.services.length
     );
   }
 
@@ -152,41 +153,50 @@ export class ServicesDraft {
    * Returns an instance that still runs one of these services as part of an earlier grouping. It
    * must stop before the new group may start.
    */
-  findBlocker({ of, unit }: DesiredUnit): Instance | undefined {
+  findBlocker({ of: deploymentName, unit }: DesiredUnit): Instance | undefined {
     return this.instances
       .filter(
         instance =>
-          instance.deployment === of && !isInactive(instance) && this.isRegrouped(instance),
+          instance.deployment === deploymentName &&
+          !isInactive(instance) &&
+          this.isRegrouped(instance),
       )
       .find(instance => instance.services.some(service => unit.services.includes(service)));
   }
 
   /** Places an instance, trying each node filter in order. It stays pending if no node fits. */
   place(
-    desired: DesiredUnit,
+    desiredUnit: DesiredUnit,
     instance: Instance,
     ...filters: readonly ((node: string) => boolean)[]
   ): Instance {
-    let match = this.chooseNode(desired, instance.replica, filters[0] ?? (() => true));
+    let nodeChoice = this.chooseNode(desiredUnit, instance.replica, filters[0] ?? (() => true));
     for (const filter of filters.slice(1)) {
-      if (match.best === undefined) match = this.chooseNode(desired, instance.replica, filter);
+      if (nodeChoice.best === undefined)
+        nodeChoice = this.chooseNode(desiredUnit, instance.replica, filter);
     }
-    const blocker = this.findBlocker(desired);
-    if (blocker !== undefined) match = { scores: [], best: undefined };
-    const { version, unit } = desired;
+    const blockingInstance = this.findBlocker(desiredUnit);
+    if (blockingInstance !== undefined) nodeChoice = { scores: [], best: undefined };
+    const { version, unit } = desiredUnit;
     const placedInstance = {
-      ...{ ...instance, version, needs: unit.needs, addresses: [], node: match.best },
+      ...{ ...instance, version, needs: unit.needs, addresses: [], node: nodeChoice.best },
       services: unit.services,
       comesFrom: undefined,
     };
-    if (match.best === undefined) {
+    if (nodeChoice.best === undefined) {
       const message =
-        blocker === undefined
-          ? explainUnplaceable(match.scores)
+        blockingInstance === undefined
+          ? explainUnplaceable(nodeChoice.scores)
           : encodeUtf8('what ran its services before has to end first');
-      const isBound = unit.order === 'stopFirst' && instance.prefers === undefined;
-      const prefers = isBound ? blocker?.node : instance.prefers;
-      this.put({ ...placedInstance, state: 'pending', dueAtMs: 0, message, prefers });
+      const isBoundToNode = unit.order === 'stopFirst' && instance.prefers === undefined;
+      const preferredNode = isBoundToNode ? blockingInstance?.node : instance.prefers;
+      this.put({
+        ...placedInstance,
+        state: 'pending',
+        dueAtMs: 0,
+        message,
+        prefers: preferredNode,
+      });
     } else {
       const epoch = this.draft.nextToken();
       const dueAtMs = this.draft.at.nowMs + unit.startMaxMs;

@@ -9,15 +9,15 @@ import { ServicesDraft } from './services-data.ts';
 
 /* Generates random service operations for users, agents and the leader. Some are meant to fail. */
 
-type Op<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
+type OperationOf<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
 
-const deployments = ['shop', 'blog'] as const;
+const deploymentNames = ['shop', 'blog'] as const;
 const unitNames = ['web', 'store'] as const;
 export const nodeNames = ['n0', 'n1', 'n2'] as const;
-const by = 'somebody';
-const published = { host: '127.0.0.1', service: 'web', target: 80 };
+const author = 'somebody';
+const publishedPortTemplate = { host: '127.0.0.1', service: 'web', target: 80 };
 /** Port 80 is privileged and always rejected. The others may conflict between deployments. */
-const ports = [80, 8080, 8081, 8082, 8083, 8084] as const;
+const candidatePorts = [80, 8080, 8081, 8082, 8083, 8084] as const;
 
 export function randomUnit(random: Random, name: string, ttlMs: number): Unit {
   const ms = Math.ceil(ttlMs);
@@ -27,7 +27,9 @@ export function randomUnit(random: Random, name: string, ttlMs: number): Unit {
     driver: random.chance(0.97) ? 'mock' : 'none',
     content: encodeUtf8(random.pick(['a', 'b'] as const)),
     replicas: random.pick([0, 1, 2, 3, 3]),
-    publishes: random.chance(0.7) ? [] : [{ ...published, port: random.pick(ports) }],
+    publishes: random.chance(0.7)
+      ? []
+      : [{ ...publishedPortTemplate, port: random.pick(candidatePorts) }],
     needs: { cpuMille: random.pick([0, 0, 700] as const), memoryMib: 0 },
     constraints: random.chance(0.8) ? [] : [{ label: 'node.id', value: 'n1', isEqual: false }],
     restart: random.pick(['always', 'always', 'onFailure', 'never'] as const),
@@ -41,24 +43,24 @@ export function randomUnit(random: Random, name: string, ttlMs: number): Unit {
 export function randomDeployment(
   random: Random,
   { ttlMs }: GeneratorContext,
-): Op<'services.deploy'> {
+): OperationOf<'services.deploy'> {
   const units = unitNames.filter(() => random.chance(0.8));
-  const [first] = units;
+  const [firstUnitName] = units;
   // Sometimes put all services in one group, so that they are placed together.
-  const isGrouped = first !== undefined && random.chance(0.2);
-  const grouped = isGrouped
-    ? [{ ...randomUnit(random, first, ttlMs), services: [...unitNames] }]
+  const isGrouped = firstUnitName !== undefined && random.chance(0.2);
+  const groupedUnits = isGrouped
+    ? [{ ...randomUnit(random, firstUnitName, ttlMs), services: [...unitNames] }]
     : [];
   return {
     op: 'services.deploy',
-    name: random.pick(deployments),
-    units: isGrouped ? grouped : units.map(name => randomUnit(random, name, ttlMs)),
+    name: random.pick(deploymentNames),
+    units: isGrouped ? groupedUnits : units.map(name => randomUnit(random, name, ttlMs)),
     source: encodeUtf8(''),
-    by,
+    by: author,
   };
 }
 
-function randomRenewal(random: Random, context: GeneratorContext): Op<'services.renew'> {
+function randomRenewal(random: Random, context: GeneratorContext): OperationOf<'services.renew'> {
   const { nodes } = new ServicesDraft(context.draft);
   const liveNodes = nodeNames.filter(() => random.chance(0.7));
   return {
@@ -85,7 +87,7 @@ function randomRenewal(random: Random, context: GeneratorContext): Op<'services.
   };
 }
 
-const fenceAndGraceMs = [
+const fenceAndGracePairsMs = [
   [2000, 3500],
   [5000, 8000],
   [10_000, 15_500],
@@ -93,7 +95,7 @@ const fenceAndGraceMs = [
 
 const reportKinds = ['running', 'healthy', 'healthy', 'unhealthy', 'ended', 'givenUp'] as const;
 
-function randomReport(random: Random, instance: Instance): Op<'services.report'> {
+function randomReport(random: Random, instance: Instance): OperationOf<'services.report'> {
   return {
     op: 'services.report',
     instance: instance.id,
@@ -106,7 +108,7 @@ function randomReport(random: Random, instance: Instance): Op<'services.report'>
 }
 
 /** Returns an operation that starts or stops an agent, sometimes with a wrong epoch. */
-function randomAgent(random: Random, { draft }: GeneratorContext): Operation {
+function randomAgentOperation(random: Random, { draft }: GeneratorContext): Operation {
   const node = random.pick(nodeNames);
   if (random.chance(0.5)) return { op: 'services.begin', node };
   const { agentEpoch = 0 } = new ServicesDraft(draft).nodes.get(node) ?? {};
@@ -116,10 +118,10 @@ function randomAgent(random: Random, { draft }: GeneratorContext): Operation {
 /** Returns a random operation from a user, an agent or the leader. */
 export function randomServiceOperation(random: Random, context: GeneratorContext): Operation {
   const instance = randomInstance(random, context);
-  const roll = random.next();
-  if (roll < 0.55 && instance !== undefined) return randomReport(random, instance);
-  if (roll < 0.75) return randomRenewal(random, context);
-  if (roll < 0.78) return randomAgent(random, context);
+  const randomFraction = random.next();
+  if (randomFraction < 0.55 && instance !== undefined) return randomReport(random, instance);
+  if (randomFraction < 0.75) return randomRenewal(random, context);
+  if (randomFraction < 0.78) return randomAgentOperation(random, context);
   return randomUserOperation(random, context);
 }
 
@@ -133,33 +135,33 @@ function randomInstance(random: Random, { draft }: GeneratorContext): Instance |
 
 /** Returns a random user operation, such as deploy, scale or move. */
 export function randomUserOperation(random: Random, context: GeneratorContext): Operation {
-  const name = random.pick(deployments);
+  const name = random.pick(deploymentNames);
   const service = random.pick(unitNames);
   const instance = randomInstance(random, context);
   const ttlMs = Math.ceil(context.ttlMs);
-  const roll = random.next();
-  if (roll < 0.4) return randomDeployment(random, context);
-  if (roll < 0.6 && instance !== undefined) {
-    const to = random.pick([undefined, ...nodeNames]);
+  const randomFraction = random.next();
+  if (randomFraction < 0.4) return randomDeployment(random, context);
+  if (randomFraction < 0.6 && instance !== undefined) {
+    const targetNode = random.pick([undefined, ...nodeNames]);
     const deployment = random.pick([undefined, instance.deployment, instance.deployment, 'other']);
-    return { op: 'services.move', deployment, instance: instance.id, to, by };
+    return { op: 'services.move', deployment, instance: instance.id, to: targetNode, by: author };
   }
   const weights = { level: undefined, recent: random.below(20), same: undefined };
   const balancing = { levels: random.pick([0, 3]), afterMs: ttlMs, quietMs: 2 * ttlMs };
-  const [fenceMs, graceMs] = random.pick<readonly [number, number]>(fenceAndGraceMs);
+  const [fenceMs, graceMs] = random.pick<readonly [number, number]>(fenceAndGracePairsMs);
   return random.pick<Operation>([
-    { op: 'services.configure', change: { ...noPolicyChange, fenceMs, graceMs }, by },
-    { op: 'services.configure', change: { ...noPolicyChange, weights }, by },
-    { op: 'services.configure', change: { ...noPolicyChange, balancing }, by },
-    { op: 'services.scale', name, service, replicas: random.below(4), by },
-    { op: 'services.restart', name, service: random.pick([undefined, service]), by },
-    { op: 'services.rollBack', name, by },
-    { op: 'services.remove', name, by },
+    { op: 'services.configure', change: { ...noPolicyChange, fenceMs, graceMs }, by: author },
+    { op: 'services.configure', change: { ...noPolicyChange, weights }, by: author },
+    { op: 'services.configure', change: { ...noPolicyChange, balancing }, by: author },
+    { op: 'services.scale', name, service, replicas: random.below(4), by: author },
+    { op: 'services.restart', name, service: random.pick([undefined, service]), by: author },
+    { op: 'services.rollBack', name, by: author },
+    { op: 'services.remove', name, by: author },
     {
       op: 'services.mark',
       node: random.pick(nodeNames),
       as: random.pick(['open', 'open', 'open', 'cordoned', 'draining']),
-      by,
+      by: author,
     },
   ]);
 }

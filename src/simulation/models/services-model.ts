@@ -1,6 +1,6 @@
 import { encode } from '../../common/codec/codec.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import { newNode, type ServiceNode } from '../../machines/services/node.ts';
+import { createNode, type ServiceNode } from '../../machines/services/node.ts';
 import { defaultPolicy, initialBalance, type Plan } from '../../machines/services/state.ts';
 import { type Unit, unitCodec } from '../../machines/services/unit.ts';
 import type { MachineModel } from './model.ts';
@@ -19,12 +19,12 @@ import {
   startReplacement,
 } from './services-lifecycle.ts';
 
-type Op<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
+type OperationOf<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
 
 /** Applies a change to the services state and then reconciles. */
 function updateAndReconcile<Result>(
   draft: ModelDraft,
-  change: (fleet: ServicesDraft) => Result,
+  change: (services: ServicesDraft) => Result,
 ): Result {
   const fleet = new ServicesDraft(draft);
   const result = change(fleet);
@@ -36,40 +36,55 @@ function updateAndReconcile<Result>(
 const fingerprintUnit = (unit: Unit): string =>
   encode(unitCodec, { ...unit, replicas: 1 }).toString('hex');
 
-function deploy(fleet: ServicesDraft, desired: Omit<Op<'services.deploy'>, 'op'>): boolean {
-  const { name, units, source, by } = desired;
-  const { draft, deployments } = fleet;
-  draft.demand(new Set(units.map(unit => unit.name)).size === units.length, 'doubleUnit');
+function deploy(
+  services: ServicesDraft,
+  request: Omit<OperationOf<'services.deploy'>, 'op'>,
+): boolean {
+  const { name, units, source, by: author } = request;
+  const { draft, deployments } = services;
+  draft.require(new Set(units.map(unit => unit.name)).size === units.length, 'doubleUnit');
   const usedPorts = [...deployments.values()].flatMap(other =>
     other.name === name ? [] : other.plan.units.flatMap(({ unit }) => unit.publishes),
   );
-  for (const published of units.flatMap(unit => unit.publishes)) {
-    const { port } = published;
-    draft.demand(port >= 1024, `lowPort ${port}`);
-    draft.demand(!usedPorts.some(other => other.port === port), `doublePort ${port}`);
-    usedPorts.push(published);
+  for (const publishedPort of units.flatMap(unit => unit.publishes)) {
+    const { port } = publishedPort;
+    draft.require(port >= 1024, `lowPort ${port}`);
+    draft.require(!usedPorts.some(other => other.port === port), `doublePort ${port}`);
+    usedPorts.push(publishedPort);
   }
   for (const { driver } of units) {
-    const nodes = [...fleet.nodes.values()].filter(({ standing }) => standing !== undefined);
-    const isAvailable = nodes.some(({ standing }) => standing?.drivers.includes(driver));
-    const isKnown = nodes.length > 0 && nodes.every(({ standing }) => standing?.drivers.length);
-    draft.demand(isAvailable || !isKnown, `noDriver ${driver}`);
+    const nodes = [...services.nodes.values()].filter(
+      ({ standing: nodeStatus }) => nodeStatus !== undefined,
+    );
+    const isAvailable = nodes.some(({ standing: nodeStatus }) =>
+      nodeStatus?.drivers.includes(driver),
+    );
+    const areAllDriversReported =
+      nodes.length > 0 && nodes.every(({ standing: nodeStatus }) => nodeStatus?.drivers.length);
+    draft.require(isAvailable || !areAllDriversReported, `noDriver ${driver}`);
   }
-  const existing = deployments.get(name);
+  const existingDeployment = deployments.get(name);
   const plan: Plan = {
     source,
     units: units.map(unit => {
-      const same = [existing?.plan, existing?.before]
+      const identicalUnit = [existingDeployment?.plan, existingDeployment?.before]
         .flatMap(plan => plan?.units ?? [])
         .find(other => fingerprintUnit(other.unit) === fingerprintUnit(unit));
-      return { unit, version: same?.version ?? draft.nextToken() };
+      return { unit, version: identicalUnit?.version ?? draft.nextToken() };
     }),
   };
-  const summarize = ({ units: all }: Plan): string =>
-    all.map(({ unit, version }) => `${version}*${unit.replicas}`).join();
-  if (existing !== undefined && summarize(existing.plan) === summarize(plan)) return false;
-  deployments.set(name, { name, plan, before: existing?.plan, by, changedAtMs: draft.at.wallMs });
-  fleet.resetBackoff(({ deployment }) => deployment === name);
+  const summarize = ({ units: planUnits }: Plan): string =>
+    planUnits.map(({ unit, version }) => `${version}*${unit.replicas}`).join();
+  if (existingDeployment !== undefined && summarize(existingDeployment.plan) === summarize(plan))
+    return false;
+  deployments.set(name, {
+    name,
+    plan,
+    before: existingDeployment?.plan,
+    by: author,
+    changedAtMs: draft.at.wallMs,
+  });
+  services.resetBackoff(({ deployment }) => deployment === name);
   return true;
 }
 
@@ -85,16 +100,16 @@ function listPlacements(draft: ModelDraft, name: string) {
 
 function changeUnits(
   draft: ModelDraft,
-  { name, service, by }: { name: string; service: string | undefined; by: string },
+  { name, service, by: author }: { name: string; service: string | undefined; by: string },
   change: (entry: Plan['units'][number]) => Plan['units'][number],
 ): void {
-  updateAndReconcile(draft, fleet => {
-    const existing = fleet.deployments.get(name);
-    if (existing === undefined) return draft.demand(false, 'deploymentNotFound');
+  updateAndReconcile(draft, services => {
+    const existingDeployment = services.deployments.get(name);
+    if (existingDeployment === undefined) return draft.require(false, 'deploymentNotFound');
     const matches = (entry: Unit): boolean =>
       service === undefined || entry.services.includes(service);
-    const { plan } = existing;
-    draft.demand(
+    const { plan } = existingDeployment;
+    draft.require(
       plan.units.some(({ unit }) => matches(unit)),
       'serviceNotFound',
     );
@@ -102,56 +117,72 @@ function changeUnits(
     const isScaled = units.some(
       ({ unit }, index) => unit.replicas !== plan.units[index]?.unit.replicas,
     );
-    const before = isScaled ? plan : existing.before;
-    const changed = { by, before, plan: { ...plan, units }, changedAtMs: draft.at.wallMs };
-    fleet.deployments.set(name, { name, ...changed });
-    fleet.resetBackoff(({ deployment }) => deployment === name);
+    const previousPlan = isScaled ? plan : existingDeployment.before;
+    const changedFields = {
+      by: author,
+      before: previousPlan,
+      plan: { ...plan, units },
+      changedAtMs: draft.at.wallMs,
+    };
+    services.deployments.set(name, { name, ...changedFields });
+    services.resetBackoff(({ deployment }) => deployment === name);
     return undefined;
   });
 }
 
-function renew(fleet: ServicesDraft, { nodes, isFirst }: Op<'services.renew'>): void {
-  const { nowMs } = fleet.draft.at;
-  for (const { standing, ...renewal } of nodes) {
-    const existing = fleet.nodes.get(renewal.name) ?? newNode(renewal.name);
-    if (isStale(existing, renewal)) continue;
-    const heardAtMs = fleet.draft.at.wallMs;
+function renewNodes(
+  services: ServicesDraft,
+  { nodes, isFirst }: OperationOf<'services.renew'>,
+): void {
+  const { nowMs } = services.draft.at;
+  for (const { standing: nodeStatus, ...renewal } of nodes) {
+    const existingNode = services.nodes.get(renewal.name) ?? createNode(renewal.name);
+    if (isStale(existingNode, renewal)) continue;
+    const heardAtMs = services.draft.at.wallMs;
     const renewalFields =
-      standing === undefined ? {} : { renewedAtMs: nowMs, heardAtMs, isLost: false };
-    fleet.nodes.set(renewal.name, { ...existing, ...renewal, standing, ...renewalFields });
+      nodeStatus === undefined ? {} : { renewedAtMs: nowMs, heardAtMs, isLost: false };
+    services.nodes.set(renewal.name, {
+      ...existingNode,
+      ...renewal,
+      standing: nodeStatus,
+      ...renewalFields,
+    });
   }
-  for (const node of [...fleet.nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
-    const silentMs = nowMs - node.renewedAtMs;
-    if (!node.isLost && isFirst) fleet.nodes.set(node.name, { ...node, renewedAtMs: nowMs });
+  for (const node of [...services.nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+    const sinceRenewalMs = nowMs - node.renewedAtMs;
+    if (!node.isLost && isFirst) services.nodes.set(node.name, { ...node, renewedAtMs: nowMs });
     else if (
       !node.isLost &&
-      silentMs >= fleet.policy.graceMs &&
-      nowMs >= fleet.policy.settlesAtMs
+      sinceRenewalMs >= services.policy.graceMs &&
+      nowMs >= services.policy.settlesAtMs
     ) {
-      fleet.nodes.set(node.name, { ...node, isLost: true });
-      loseNode(fleet, node.name);
+      services.nodes.set(node.name, { ...node, isLost: true });
+      loseNode(services, node.name);
     }
   }
-  rebalance(fleet);
+  rebalance(services);
 }
 
 type GossipVersion = Pick<ServiceNode, 'incarnation' | 'sequence'>;
-function isStale(existing: ServiceNode, { incarnation, sequence }: GossipVersion): boolean {
-  if (incarnation === existing.incarnation) return sequence <= existing.sequence;
-  return incarnation < existing.incarnation && !existing.isLost;
+function isStale(existingNode: ServiceNode, { incarnation, sequence }: GossipVersion): boolean {
+  if (incarnation === existingNode.incarnation) return sequence <= existingNode.sequence;
+  return incarnation < existingNode.incarnation && !existingNode.isLost;
 }
 
-function report(draft: ModelDraft, update: Op<'services.report'>): { isCurrent: boolean } {
+function applyReport(
+  draft: ModelDraft,
+  update: OperationOf<'services.report'>,
+): { isCurrent: boolean } {
   const target = new ServicesDraft(draft).get(update.instance);
   if (target?.epoch !== update.epoch || isInactive(target)) return { isCurrent: false };
-  updateAndReconcile(draft, fleet => {
+  updateAndReconcile(draft, services => {
     const isStopping = ['draining', 'stopping', 'overdue'].includes(target.state);
-    if (update.is === 'ended') handleExit(fleet, target, update);
-    else if (update.is === 'givenUp') reschedule(fleet, target, `${target.node} gives it up`);
+    if (update.is === 'ended') handleExit(services, target, update);
+    else if (update.is === 'givenUp') reschedule(services, target, `${target.node} gives it up`);
     else if (isStopping) return;
-    else if (update.is === 'healthy') markHealthy(fleet, target, update.addresses);
-    else if (update.is === 'unhealthy') markUnhealthy(fleet, target, update.message);
-    else if (target.state === 'starting') fleet.put({ ...target, state: 'running' });
+    else if (update.is === 'healthy') markHealthy(services, target, update.addresses);
+    else if (update.is === 'unhealthy') markUnhealthy(services, target, update.message);
+    else if (target.state === 'starting') services.put({ ...target, state: 'running' });
   });
   return { isCurrent: true };
 }
@@ -166,14 +197,14 @@ export const servicesModel: MachineModel<'services'> = {
   }),
   operations: {
     'services.deploy': (draft, desired) => {
-      const isChanged = updateAndReconcile(draft, fleet => deploy(fleet, desired));
+      const isChanged = updateAndReconcile(draft, services => deploy(services, desired));
       return { isChanged, placed: listPlacements(draft, desired.name) };
     },
     'services.remove': (draft, { name }) => {
-      const wasThere = new ServicesDraft(draft).deployments.has(name);
+      const existed = new ServicesDraft(draft).deployments.has(name);
       // Removing an unknown deployment must not trigger reconciliation.
-      if (wasThere) updateAndReconcile(draft, ({ deployments }) => deployments.delete(name));
-      return { wasThere };
+      if (existed) updateAndReconcile(draft, ({ deployments }) => deployments.delete(name));
+      return { wasThere: existed };
     },
     'services.scale': (draft, desired) => {
       const { replicas } = desired;
@@ -184,82 +215,91 @@ export const servicesModel: MachineModel<'services'> = {
       changeUnits(draft, desired, ({ unit }) => ({ unit, version: draft.nextToken() }));
       return {};
     },
-    'services.rollBack': (draft, { name, by }) => {
-      updateAndReconcile(draft, fleet => {
-        const existing = fleet.deployments.get(name);
-        draft.demand(existing !== undefined, 'deploymentNotFound');
+    'services.rollBack': (draft, { name, by: author }) => {
+      updateAndReconcile(draft, services => {
+        const existing = services.deployments.get(name);
+        draft.require(existing !== undefined, 'deploymentNotFound');
         const { before } = existing ?? {};
-        if (before === undefined) return draft.demand(false, 'nothingBefore');
+        if (before === undefined) return draft.require(false, 'nothingBefore');
         const units = before.units.map(({ unit }) => unit);
-        deploy(fleet, { name, units, source: before.source, by });
+        deploy(services, { name, units, source: before.source, by: author });
         return undefined;
       });
       return { placed: listPlacements(draft, name) };
     },
-    'services.move': (draft, { deployment, instance, to, by }) => {
-      updateAndReconcile(draft, fleet => {
-        const target = fleet.get(instance);
-        const desired = target && fleet.findDesired(target);
+    'services.move': (draft, { deployment, instance, to, by: author }) => {
+      updateAndReconcile(draft, services => {
+        const target = services.get(instance);
+        const desired = target && services.findDesired(target);
         const matches = deployment === undefined || target?.deployment === deployment;
         if (target === undefined || desired === undefined || !matches) {
-          return draft.demand(false, 'instanceNotFound');
+          return draft.require(false, 'instanceNotFound');
         }
-        const isBeingReplaced = fleet.instances.some(({ replaces }) => replaces === target.id);
-        const isSettled = ['healthy', 'unhealthy'].includes(target.state);
-        draft.demand(isSettled && !isBeingReplaced && target.replaces === undefined, 'notSettled');
-        draft.demand(to === undefined || fleet.nodes.has(to), 'nodeNotFound');
-        draft.demand(to !== target.node, `nowhereToGo it is on ${to}`);
-        draft.demand(fleet.findBlocker(desired) === undefined, 'notSettled');
+        const isBeingReplaced = services.instances.some(({ replaces }) => replaces === target.id);
+        const isRunning = ['healthy', 'unhealthy'].includes(target.state);
+        draft.require(isRunning && !isBeingReplaced && target.replaces === undefined, 'notSettled');
+        draft.require(to === undefined || services.nodes.has(to), 'nodeNotFound');
+        draft.require(to !== target.node, `nowhereToGo it is on ${to}`);
+        draft.require(services.findBlocker(desired) === undefined, 'notSettled');
         const isCandidate = (node: string): boolean =>
           node !== target.node && (to === undefined || node === to);
-        const { scores } = fleet.chooseNode(desired, target.replica, isCandidate);
-        const reasons = scores.map(({ node, why }) => `${node}: ${why}`).join('; ');
-        const hasStarted = startReplacement(fleet, desired, target, isCandidate, `${by} moves it`);
-        draft.demand(hasStarted, `nowhereToGo ${reasons || 'no server runs services'}`);
+        const { scores } = services.chooseNode(desired, target.replica, isCandidate);
+        const reasons = scores.map(({ node, why: reason }) => `${node}: ${reason}`).join('; ');
+        const hasStarted = startReplacement(
+          services,
+          desired,
+          target,
+          isCandidate,
+          `${author} moves it`,
+        );
+        draft.require(hasStarted, `nowhereToGo ${reasons || 'no server runs services'}`);
         return undefined;
       });
       return {};
     },
-    'services.mark': (draft, { node: name, as }) => {
-      updateAndReconcile(draft, fleet => {
-        const node = fleet.nodes.get(name);
-        if (node === undefined) return draft.demand(false, 'nodeNotFound');
-        fleet.nodes.set(name, {
+    'services.mark': (draft, { node: name, as: newStatus }) => {
+      updateAndReconcile(draft, services => {
+        const node = services.nodes.get(name);
+        if (node === undefined) return draft.require(false, 'nodeNotFound');
+        services.nodes.set(name, {
           ...node,
-          isCordoned: as !== 'open',
-          isDraining: as === 'draining',
+          isCordoned: newStatus !== 'open',
+          isDraining: newStatus === 'draining',
         });
-        if (node.isDraining && as !== 'draining')
-          fleet.resetBackoff(target => target.node === name);
+        if (node.isDraining && newStatus !== 'draining')
+          services.resetBackoff(target => target.node === name);
         return undefined;
       });
       return {};
     },
     'services.renew': (draft, renewal) => {
-      updateAndReconcile(draft, fleet => renew(fleet, renewal));
+      updateAndReconcile(draft, services => renewNodes(services, renewal));
       return {};
     },
     'services.begin': (draft, { node: name }) => {
       const agentEpoch = draft.nextToken();
-      updateAndReconcile(draft, fleet => {
-        const existing = fleet.nodes.get(name) ?? { ...newNode(name), renewedAtMs: draft.at.nowMs };
-        fleet.nodes.set(name, { ...existing, agentEpoch });
+      updateAndReconcile(draft, services => {
+        const existing = services.nodes.get(name) ?? {
+          ...createNode(name),
+          renewedAtMs: draft.at.nowMs,
+        };
+        services.nodes.set(name, { ...existing, agentEpoch });
       });
       return { epoch: agentEpoch };
     },
     'services.leave': (draft, { node: name, epoch }) =>
-      updateAndReconcile(draft, fleet => {
-        const node = fleet.nodes.get(name);
+      updateAndReconcile(draft, services => {
+        const node = services.nodes.get(name);
         if (node?.agentEpoch !== epoch) return { isCurrent: false };
-        fleet.nodes.set(name, { ...node, isLost: true });
-        loseNode(fleet, name);
+        services.nodes.set(name, { ...node, isLost: true });
+        loseNode(services, name);
         return { isCurrent: true };
       }),
-    'services.report': report,
+    'services.report': applyReport,
     'services.configure': (draft, { change }) => {
       const { policy: before } = new ServicesDraft(draft);
       const { fenceMs = before.fenceMs, graceMs = before.graceMs } = change;
-      const { level, recent, same } = change.weights;
+      const { level, recent, same: identicalUnit } = change.weights;
       const { levels, afterMs, quietMs } = change.balancing;
       const policy = {
         ...{ fenceMs, graceMs },
@@ -270,7 +310,7 @@ export const servicesModel: MachineModel<'services'> = {
         weights: {
           level: level ?? before.weights.level,
           recent: recent ?? before.weights.recent,
-          same: same ?? before.weights.same,
+          same: identicalUnit ?? before.weights.same,
         },
         balancing: {
           levels: levels ?? before.balancing.levels,
@@ -278,9 +318,9 @@ export const servicesModel: MachineModel<'services'> = {
           quietMs: quietMs ?? before.balancing.quietMs,
         },
       };
-      draft.demand(policy.graceMs >= 1.5 * policy.fenceMs + 500, 'graceTooShort');
-      updateAndReconcile(draft, fleet => {
-        fleet.policy = policy;
+      draft.require(policy.graceMs >= 1.5 * policy.fenceMs + 500, 'graceTooShort');
+      updateAndReconcile(draft, services => {
+        services.policy = policy;
       });
       return { policy };
     },
@@ -303,10 +343,10 @@ export const servicesModel: MachineModel<'services'> = {
       ({ dueAtMs }) => dueAtMs > 0 && dueAtMs <= nowMs,
     );
     if (dueInstances.length === 0) return;
-    updateAndReconcile(draft, fleet => {
+    updateAndReconcile(draft, services => {
       for (const { id } of dueInstances) {
-        const target = fleet.get(id);
-        if (target !== undefined) handleDeadline(fleet, target);
+        const target = services.get(id);
+        if (target !== undefined) handleDeadline(services, target);
       }
     });
   },

@@ -4,15 +4,15 @@ import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { Agent, type AgentState } from '../../orchestrator/agent/agent.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import { SimulatedClient, type Write } from './client.ts';
 import type { SimulatedRuntime } from './service-driver.ts';
 
 const queryTimeoutMs = 2000;
 /** The mean time between agent faults. */
-const faultMeanMs = 8000;
+const meanFaultIntervalMs = 8000;
 /** The time an agent needs to start and to stop leftover instances. */
-const startMs = 1000;
+const agentStartupMs = 1000;
 
 /** Runs a callback unless the agent process has exited. Defers it while the agent is paused. */
 type ProcessRunner = (run: () => void) => void;
@@ -29,15 +29,15 @@ export class SimulatedAgent {
   readonly #runtime: SimulatedRuntime;
   readonly #random: Random;
   readonly #client: SimulatedClient;
-  #pending: PendingOperation[] = [];
+  #pendingOperations: PendingOperation[] = [];
   /** The contents of the agent's state file, which survive restarts. */
   #savedState: AgentState | undefined;
-  #boot = 1;
+  #bootCount = 1;
   /** The highest log index that the current agent process has observed. */
-  #seenIndex = 0;
+  #highestSeenIndex = 0;
   #agent: Agent | undefined;
   #generation = 0;
-  #deferred: (() => void)[] | undefined;
+  #deferredTasks: (() => void)[] | undefined;
   #isStable = false;
 
   constructor(
@@ -51,8 +51,8 @@ export class SimulatedAgent {
     this.#server = server;
     this.#env = env;
     this.#runtime = runtime;
-    this.#random = new Random(mix(env.options.seed, 81, index));
-    this.#client = new SimulatedClient(300 + index, servers, env, () => this.#next());
+    this.#random = new Random(mixSeed(env.options.seed, 81, index));
+    this.#client = new SimulatedClient(300 + index, servers, env, () => this.#nextWrite());
   }
 
   start(): void {
@@ -75,9 +75,9 @@ export class SimulatedAgent {
 
   /** Simulates a reboot of the machine, which restarts the agent. */
   powerLost(): void {
-    this.#boot += 1;
+    this.#bootCount += 1;
     this.#killAgent();
-    this.#after(startMs, () => this.#startAgent());
+    this.#schedule(agentStartupMs, () => this.#startAgent());
   }
 
   #startAgent(): void {
@@ -91,12 +91,12 @@ export class SimulatedAgent {
       backend: {
         getAssignments: () => this.#queryAssignments(runIfAlive),
         register: async () => {
-          const answer = await this.#submit(runIfAlive, {
+          const result = await this.#submit(runIfAlive, {
             op: 'services.begin',
             node: this.#server.id,
           });
-          if (answer?.op !== 'services.begin') throw new Error('agent registration failed');
-          return answer.epoch;
+          if (result?.op !== 'services.begin') throw new Error('agent registration failed');
+          return result.epoch;
         },
         report: async report => {
           this.#env.coverage.increment(`report: ${report.is}`);
@@ -111,17 +111,17 @@ export class SimulatedAgent {
       now: () => clock.at(now()),
       after: (delayMs, run) => {
         let isActive = true;
-        this.#after(clock.trueDuration(Math.max(1, delayMs)), () => {
+        this.#schedule(clock.trueDuration(Math.max(1, delayMs)), () => {
           if (isActive) runIfAlive(run);
         });
         return () => {
           isActive = false;
         };
       },
-      boot: `${this.#boot}`,
+      boot: `${this.#bootCount}`,
       memory: this.#savedState,
-      keepMemory: memory => {
-        this.#savedState = memory;
+      keepMemory: state => {
+        this.#savedState = state;
       },
     });
     flushPromises();
@@ -131,7 +131,7 @@ export class SimulatedAgent {
   #createRunner(generation: number): ProcessRunner {
     const runIfAlive: ProcessRunner = run => {
       if (generation !== this.#generation) return;
-      if (this.#deferred !== undefined) this.#deferred.push(() => runIfAlive(run));
+      if (this.#deferredTasks !== undefined) this.#deferredTasks.push(() => runIfAlive(run));
       else {
         this.#env.flushPromises();
         run();
@@ -144,20 +144,20 @@ export class SimulatedAgent {
     this.#agent?.stop();
     this.#agent = undefined;
     this.#generation += 1;
-    this.#deferred = undefined;
-    this.#pending = [];
-    this.#seenIndex = 0;
+    this.#deferredTasks = undefined;
+    this.#pendingOperations = [];
+    this.#highestSeenIndex = 0;
   }
 
   #resume(): void {
-    const deferredTasks = this.#deferred ?? [];
-    this.#deferred = undefined;
+    const deferredTasks = this.#deferredTasks ?? [];
+    this.#deferredTasks = undefined;
     for (const callback of deferredTasks) callback();
   }
 
   /** Schedules the next agent fault. */
   #scheduleFault(): void {
-    this.#after(2 * faultMeanMs * this.#random.next(), () => {
+    this.#schedule(2 * meanFaultIntervalMs * this.#random.next(), () => {
       if (this.#isStable) return;
       const downtimeMs = 3000 * this.#random.next();
       if (this.#random.chance(0.2)) {
@@ -167,15 +167,15 @@ export class SimulatedAgent {
       }
       // An agent that is down cannot stop its instances, so allow them to run alongside their
       // replacements until it is back.
-      this.#runtime.markAgentDown(this.#server.id, this.#env.now() + downtimeMs + startMs);
+      this.#runtime.markAgentDown(this.#server.id, this.#env.now() + downtimeMs + agentStartupMs);
       if (this.#random.chance(0.5)) {
         this.#recordEvent('agent paused');
-        this.#deferred ??= [];
-        this.#after(downtimeMs, () => this.#resume());
+        this.#deferredTasks ??= [];
+        this.#schedule(downtimeMs, () => this.#resume());
       } else {
         this.#recordEvent('agent crashed');
         this.#killAgent();
-        this.#after(downtimeMs, () => this.#startAgent());
+        this.#schedule(downtimeMs, () => this.#startAgent());
       }
       this.#scheduleFault();
     });
@@ -183,7 +183,7 @@ export class SimulatedAgent {
 
   /** Shuts the agent down gracefully, so that its instances are rescheduled immediately. */
   async #close(downtimeMs: number): Promise<void> {
-    if (this.#agent === undefined || this.#deferred !== undefined) return;
+    if (this.#agent === undefined || this.#deferredTasks !== undefined) return;
     this.#recordEvent('agent shut down');
     const { clock } = this.#server;
     const runIfAlive = this.#createRunner(this.#generation);
@@ -191,11 +191,11 @@ export class SimulatedAgent {
     await this.#agent.close(
       ms =>
         new Promise(resolve =>
-          this.#after(clock.trueDuration(ms), () => runIfAlive(() => resolve(undefined))),
+          this.#schedule(clock.trueDuration(ms), () => runIfAlive(() => resolve(undefined))),
         ),
     );
     this.#killAgent();
-    this.#after(downtimeMs, () => this.#startAgent());
+    this.#schedule(downtimeMs, () => this.#startAgent());
   }
 
   #recordEvent(event: string): void {
@@ -206,26 +206,34 @@ export class SimulatedAgent {
   #queryAssignments(
     runIfAlive: ProcessRunner,
   ): Promise<QueryResult<'services.duties'> | undefined> {
-    const query = { node: this.#server.id, standing: this.#nodeStatus() };
-    const minIndex = this.#seenIndex;
-    const demand = { consistency: 'local', maxStalenessMs: 0, minIndex } as const;
+    const query = { node: this.#server.id, standing: this.#buildNodeStatus() };
+    const minIndex = this.#highestSeenIndex;
+    const readOptions = { consistency: 'local', maxStalenessMs: 0, minIndex } as const;
     return new Promise(resolve => {
-      const answer = (response: QueryResult<'services.duties'> | undefined, index = 0): void =>
+      const resolveResponse = (
+        response: QueryResult<'services.duties'> | undefined,
+        index = 0,
+      ): void =>
         runIfAlive(() => {
-          this.#seenIndex = Math.max(this.#seenIndex, index);
+          this.#highestSeenIndex = Math.max(this.#highestSeenIndex, index);
           resolve(response);
         });
-      this.#server.endpoint.query({ name: 'services.duties', query, demand }, response =>
-        // Simulate the latency of the response.
-        this.#after(5 * this.#random.next(), () =>
-          answer(response?.answer as QueryResult<'services.duties'> | undefined, response?.index),
-        ),
+      this.#server.endpoint.query(
+        { name: 'services.duties', query, demand: readOptions },
+        response =>
+          // Simulate the latency of the response.
+          this.#schedule(5 * this.#random.next(), () =>
+            resolveResponse(
+              response?.answer as QueryResult<'services.duties'> | undefined,
+              response?.index,
+            ),
+          ),
       );
-      this.#after(queryTimeoutMs, () => answer(undefined));
+      this.#schedule(queryTimeoutMs, () => resolveResponse(undefined));
     });
   }
 
-  #nodeStatus() {
+  #buildNodeStatus() {
     return {
       level: 1 + this.#random.below(5),
       ...{ cpuMille: 100, memoryMille: 100, labels: [], driverNotes: [] },
@@ -238,21 +246,21 @@ export class SimulatedAgent {
 
   #submit(runIfAlive: ProcessRunner, operation: Operation): Promise<OperationResult | undefined> {
     return new Promise(resolve =>
-      this.#pending.push({
+      this.#pendingOperations.push({
         operation,
-        onResult: (answer, index = 0) =>
+        onResult: (result, index = 0) =>
           runIfAlive(() => {
-            this.#seenIndex = Math.max(this.#seenIndex, index);
-            resolve(answer);
+            this.#highestSeenIndex = Math.max(this.#highestSeenIndex, index);
+            resolve(result);
           }),
       }),
     );
   }
 
-  #next(): Write | undefined {
-    const [pending] = this.#pending.splice(0, 1);
-    if (pending === undefined) return undefined;
-    const { operation, onResult } = pending;
+  #nextWrite(): Write | undefined {
+    const [pendingOperation] = this.#pendingOperations.splice(0, 1);
+    if (pendingOperation === undefined) return undefined;
+    const { operation, onResult } = pendingOperation;
     return {
       transaction: singleOperation(operation),
       done: (result, { index }) =>
@@ -261,7 +269,7 @@ export class SimulatedAgent {
     };
   }
 
-  #after(delayMs: number, run: () => void): void {
+  #schedule(delayMs: number, run: () => void): void {
     this.#env.queue.push(this.#env.now() + delayMs, run);
   }
 }

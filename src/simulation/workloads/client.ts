@@ -16,7 +16,7 @@ import type { ProposalOutcome } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant, SimulationFailure } from '../core/failure.ts';
 import { getWorkloadLevel } from '../core/options.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import { randomKey, randomKeyWrite } from './key-write.ts';
 import { randomTransaction } from './random-transaction.ts';
 import { randomStoreWrite, toObservedResult } from './store-write.ts';
@@ -24,7 +24,7 @@ import { randomStoreWrite, toObservedResult } from './store-write.ts';
 /** The probability that a response to a client is lost. */
 const responseLossRate = 0.05;
 
-const quorum = { consistency: 'quorum', maxStalenessMs: 0 } as const;
+const quorumReadOptions = { consistency: 'quorum', maxStalenessMs: 0 } as const;
 
 export type Write = {
   readonly transaction: Transaction;
@@ -36,7 +36,7 @@ export type Write = {
 };
 /** Produces a client's next write, or undefined if there is nothing to write yet. */
 export type ClientTask = (name: string) => Write | undefined;
-type Outstanding = Write & {
+type OutstandingWrite = Write & {
   readonly session: number;
   readonly sequence: number;
   readonly payload: Uint8Array;
@@ -56,11 +56,11 @@ export class SimulatedClient {
   readonly #random: Random;
   readonly #extraRandom: Random;
   readonly #storeRandom: Random;
-  readonly #task: ClientTask;
+  readonly #createWrite: ClientTask;
   #session: number | undefined;
   #sequence = 0;
-  #target: number;
-  #outstanding: Outstanding | undefined;
+  #targetServerIndex: number;
+  #outstandingWrite: OutstandingWrite | undefined;
   /** The current attempt number. Responses to earlier attempts are ignored. */
   #attempt = 0;
   #timeoutMs: number;
@@ -70,27 +70,29 @@ export class SimulatedClient {
     index: number,
     servers: readonly SimulatedServer[],
     env: Environment,
-    task?: ClientTask,
+    createWrite?: ClientTask,
   ) {
     this.#index = index;
-    this.#task = task ?? (name => this.#randomWrite(name));
+    this.#createWrite = createWrite ?? (name => this.#randomWrite(name));
     this.#servers = servers;
     this.#env = env;
     const { seed } = env.options;
-    this.#random = new Random(mix(seed, 5, index));
-    this.#extraRandom = new Random(mix(seed, 15, index));
-    this.#storeRandom = new Random(mix(seed, 42, index));
-    this.#target = this.#random.below(servers.length);
+    this.#random = new Random(mixSeed(seed, 5, index));
+    this.#extraRandom = new Random(mixSeed(seed, 15, index));
+    this.#storeRandom = new Random(mixSeed(seed, 42, index));
+    this.#targetServerIndex = this.#random.below(servers.length);
     this.#timeoutMs = env.options.clients.timeoutMs;
   }
 
   /** Whether the client has an unacknowledged write that it will retry. */
   get isWriting(): boolean {
-    return this.#outstanding !== undefined;
+    return this.#outstandingWrite !== undefined;
   }
 
   start(): void {
-    this.#after(this.#env.options.clients.pauseMs * this.#random.next(), () => this.#next());
+    this.#schedule(this.#env.options.clients.pauseMs * this.#random.next(), () =>
+      this.#startNextRequest(),
+    );
   }
 
   /** Raises the request timeout before liveness is checked, so that slow requests can complete. */
@@ -104,24 +106,24 @@ export class SimulatedClient {
     this.#attempt += 1;
   }
 
-  #after(delayMs: number, run: () => void): void {
+  #schedule(delayMs: number, run: () => void): void {
     this.#env.queue.push(this.#env.now() + delayMs, run);
   }
 
   /** Starts the next request. No write may be outstanding. */
-  #next(): void {
+  #startNextRequest(): void {
     if (this.#session === undefined) this.#openSession();
     else if (this.#random.chance(0.2)) this.#read();
     else {
-      this.#outstanding = this.#newWrite(this.#session);
-      if (this.#outstanding === undefined) this.#scheduleNext();
+      this.#outstandingWrite = this.#newWrite(this.#session);
+      if (this.#outstandingWrite === undefined) this.#scheduleNext();
       else this.#write();
     }
   }
 
-  #newWrite(session: number): Outstanding | undefined {
+  #newWrite(session: number): OutstandingWrite | undefined {
     const sequence = this.#sequence + 1;
-    const write = this.#task(`${this.#index}-${sequence}`);
+    const write = this.#createWrite(`${this.#index}-${sequence}`);
     if (write === undefined) return undefined;
     this.#sequence = sequence;
     const { transaction, idempotency } = write;
@@ -132,35 +134,40 @@ export class SimulatedClient {
 
   #randomWrite(name: string): Write {
     if (this.#env.options.workload.hasStore) {
-      return this.#storeRandom.chance(0.7) ? this.#newStoreWrite(name) : this.#newPut(name);
+      return this.#storeRandom.chance(0.7)
+        ? this.#newStoreWrite(name)
+        : this.#newJournalAppend(name);
     }
     if (this.#extraRandom.chance(0.3)) return this.#newMixedWrite(name);
-    return this.#random.chance(0.5) ? this.#newPut(name) : this.#newKeyWrite(name);
+    return this.#random.chance(0.5) ? this.#newJournalAppend(name) : this.#newKeyWrite(name);
   }
 
   #openSession(): void {
     const attempt = this.#beginAttempt();
     const nonce = `${this.#index} ${this.#attempt}`;
-    this.#server().endpoint.openSession(encodeCommand({ type: 'openSession', nonce }), response => {
-      this.#deliverResponse(attempt, () => {
-        if (response.type === 'opened') this.#session = response.session;
-        else this.#followRedirect(response);
-        this.#scheduleNext();
-      });
-    });
+    this.#targetServer().endpoint.openSession(
+      encodeCommand({ type: 'openSession', nonce }),
+      response => {
+        this.#deliverResponse(attempt, () => {
+          if (response.type === 'opened') this.#session = response.session;
+          else this.#followRedirect(response);
+          this.#scheduleNext();
+        });
+      },
+    );
   }
 
-  #newPut(batchId: string): Write {
+  #newJournalAppend(batchId: string): Write {
     const count = 1 + this.#random.below(this.#env.options.clients.batchMax);
     const { hasWeakReads } = this.#env.options.workload;
     // Use unique contents so that readers can detect misplaced journal entries.
-    const object = (index: number): string => (hasWeakReads ? `"${batchId}.${index}"` : '{}');
-    const objects = Array.from({ length: count }, (_, index) => object(index));
+    const formatObject = (index: number): string => (hasWeakReads ? `"${batchId}.${index}"` : '{}');
+    const objects = Array.from({ length: count }, (_, index) => formatObject(index));
     const data = new TextEncoder().encode(`[${objects.join()}]`);
     const append = { op: 'journal.append', batchId, count, data } as const;
     return {
       transaction: singleOperation(append),
-      idempotency: this.#idempotency('put'),
+      idempotency: this.#pickIdempotencyKey('put'),
       done: (result, position) => {
         assertInvariant(
           result.type === 'done',
@@ -175,11 +182,11 @@ export class SimulatedClient {
   }
 
   /** Sometimes picks an idempotency key from a small rotating set, so that clients collide. */
-  #idempotency(kind: string): Idempotency | undefined {
+  #pickIdempotencyKey(kind: string): Idempotency | undefined {
     const { workload, timings } = this.#env.options;
     if (!workload.hasIdempotencyKeys || !this.#extraRandom.chance(0.4)) return undefined;
-    const round = Math.floor(this.#env.now() / (2 * timings.electionTimeoutMs));
-    const key = `${round}-${this.#extraRandom.below(3)}`;
+    const timeWindow = Math.floor(this.#env.now() / (2 * timings.electionTimeoutMs));
+    const key = `${timeWindow}-${this.#extraRandom.below(3)}`;
     const purpose = this.#extraRandom.chance(0.1) ? `another ${kind}` : kind;
     return { key, fingerprint: `${key} for ${purpose}` };
   }
@@ -191,7 +198,7 @@ export class SimulatedClient {
     const context = { holder: `${this.#index}`, value, ttlMs, draft: checker.stateChecker.latest };
     return {
       transaction: randomTransaction(this.#extraRandom, context, getWorkloadLevel(options)),
-      idempotency: this.#idempotency('mixture'),
+      idempotency: this.#pickIdempotencyKey('mixture'),
       done: ({ type }) => this.#env.coverage.increment(`transaction across machines ${type}`),
     };
   }
@@ -206,13 +213,13 @@ export class SimulatedClient {
   #newStoreWrite(value: string): Write {
     const { checker, options, coverage } = this.#env;
     const { store } = checker;
-    const { leases, newestRevision: seen } = store;
+    const { leases, newestRevision: newestReadRevision } = store;
     const { ttlMs } = options.workload;
     const { request, transaction } = randomStoreWrite(this.#storeRandom, {
       value,
       ttlMs,
       leases,
-      seen,
+      seen: newestReadRevision,
     });
     coverage.increment('store write');
     if (request.type === 'transaction') {
@@ -232,83 +239,84 @@ export class SimulatedClient {
   }
 
   #write(): void {
-    const outstanding = this.#outstanding;
-    if (outstanding === undefined) return;
-    outstanding.tries += 1;
-    if (outstanding.tries === 2) this.#env.coverage.increment('write retried');
+    const outstandingWrite = this.#outstandingWrite;
+    if (outstandingWrite === undefined) return;
+    outstandingWrite.tries += 1;
+    if (outstandingWrite.tries === 2) this.#env.coverage.increment('write retried');
     const attempt = this.#beginAttempt();
-    this.#server().endpoint.submit(outstanding, outstanding.payload, response => {
+    this.#targetServer().endpoint.submit(outstandingWrite, outstandingWrite.payload, response => {
       this.#deliverResponse(attempt, () => {
-        if (response.type === 'acknowledged') this.#acknowledged(outstanding, response.ack);
-        else if (response.type === 'notAdmitted') this.#notAdmitted(outstanding, response.reason);
+        if (response.type === 'acknowledged') this.#onAcknowledged(outstandingWrite, response.ack);
+        else if (response.type === 'notAdmitted')
+          this.#onNotAdmitted(outstandingWrite, response.reason);
         else this.#followRedirect(response);
       });
     });
   }
 
-  #acknowledged({ done }: Outstanding, { result, position }: Acknowledgement): void {
+  #onAcknowledged({ done }: OutstandingWrite, { result, position }: Acknowledgement): void {
     switch (result.type) {
       case 'remembered': {
         const { term, index, isReplay } = result;
         if (!isReplay && index < position.index)
           this.#env.coverage.increment('retried write deduplicated');
         done(result.result, { term, index } as LogPosition);
-        this.#done(isReplay ? 'idempotent write replayed' : 'idempotent write recorded');
+        this.#finishWrite(isReplay ? 'idempotent write replayed' : 'idempotent write recorded');
         break;
       }
       case 'keyReused':
-        this.#done('idempotency key conflict');
+        this.#finishWrite('idempotency key conflict');
         break;
       case 'idempotencyFull':
-        this.#done('idempotency table full');
+        this.#finishWrite('idempotency table full');
         break;
       case 'sessionExpired':
         throw new SimulationFailure('a client session expired unexpectedly');
       default:
         done(result, position);
-        this.#done('write done');
+        this.#finishWrite('write done');
     }
   }
 
-  #notAdmitted({ notAdmitted }: Outstanding, reason: AdmissionRejection['reason']): void {
+  #onNotAdmitted({ notAdmitted }: OutstandingWrite, reason: AdmissionRejection['reason']): void {
     notAdmitted?.();
     const isFull = reason === 'idempotencyFull';
-    this.#done(isFull ? 'idempotency table full' : 'command above the feature level');
+    this.#finishWrite(isFull ? 'idempotency table full' : 'command above the feature level');
   }
 
-  #done(counter: string): void {
-    this.#env.coverage.increment(counter);
-    this.#outstanding = undefined;
+  #finishWrite(coverageCounter: string): void {
+    this.#env.coverage.increment(coverageCounter);
+    this.#outstandingWrite = undefined;
     this.ackedCount += 1;
     this.#scheduleNext();
   }
 
   #read(): void {
     const { checker } = this.#env;
-    const ackedBefore = checker.lastAckedSeq;
+    const lastAckedSeq = checker.lastAckedSeq;
     const key = randomKey(this.#random);
     const calledAt = checker.keys.now();
     const attempt = this.#beginAttempt();
-    const lastReadIndex = checker.stateChecker.lastReadIndex(this.#server().processName);
-    this.#server().endpoint.read(quorum, key, result => {
+    const lastReadIndex = checker.stateChecker.lastReadIndex(this.#targetServer().processName);
+    this.#targetServer().endpoint.read(quorumReadOptions, key, result => {
       if (result === undefined) {
         this.#deliverResponse(attempt, () => this.#switchServer());
         return;
       }
       // Check the read when the server responds, since it may become stale in transit.
       checker.stateChecker.checkRead(result, lastReadIndex);
-      checker.checkRead(result.lastSeq, ackedBefore);
+      checker.checkRead(result.lastSeq, lastAckedSeq);
       checker.keys.read(key, calledAt, result.value);
       this.#env.coverage.increment('linearizable read');
       this.#deliverResponse(attempt, () => this.#scheduleNext());
     });
   }
 
-  #server(): SimulatedServer {
-    const server = this.#servers[this.#target];
+  #targetServer(): SimulatedServer {
+    const server = this.#servers[this.#targetServerIndex];
     if (server === undefined)
       throw new SimulationFailure(
-        `the client targets server ${this.#target}, which does not exist`,
+        `the client targets server ${this.#targetServerIndex}, which does not exist`,
       );
     return server;
   }
@@ -317,7 +325,7 @@ export class SimulatedClient {
   #beginAttempt(): number {
     this.#attempt += 1;
     const attempt = this.#attempt;
-    this.#after(this.#timeoutMs, () => {
+    this.#schedule(this.#timeoutMs, () => {
       if (attempt === this.#attempt) this.#switchServer();
     });
     return attempt;
@@ -325,7 +333,7 @@ export class SimulatedClient {
 
   #deliverResponse(attempt: number, run: () => void): void {
     if (this.#random.chance(responseLossRate)) return;
-    this.#after(this.#env.options.network.delayMs, () => {
+    this.#schedule(this.#env.options.network.delayMs, () => {
       if (attempt === this.#attempt) run();
     });
   }
@@ -333,22 +341,22 @@ export class SimulatedClient {
   #followRedirect(response: ProposalOutcome): void {
     const leader = response.type === 'refused' ? response.leader : undefined;
     const leaderIndex = this.#servers.findIndex(({ id }) => id === leader);
-    if (leaderIndex >= 0) this.#target = leaderIndex;
-    else this.#target = this.#random.below(this.#servers.length);
+    if (leaderIndex >= 0) this.#targetServerIndex = leaderIndex;
+    else this.#targetServerIndex = this.#random.below(this.#servers.length);
     this.#scheduleNext();
   }
 
   #switchServer(): void {
-    this.#target = this.#random.below(this.#servers.length);
+    this.#targetServerIndex = this.#random.below(this.#servers.length);
     this.#scheduleNext();
   }
 
   #scheduleNext(): void {
     this.#attempt += 1;
     const attempt = this.#attempt;
-    this.#after(this.#env.options.clients.pauseMs * this.#random.between(0.2, 1.8), () => {
+    this.#schedule(this.#env.options.clients.pauseMs * this.#random.between(0.2, 1.8), () => {
       if (attempt !== this.#attempt || this.#isStopped) return;
-      if (this.#outstanding === undefined) this.#next();
+      if (this.#outstandingWrite === undefined) this.#startNextRequest();
       else this.#write();
     });
   }

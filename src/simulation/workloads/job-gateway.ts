@@ -11,7 +11,7 @@ type PendingClaim = {
   /** The time at which the worker stopped waiting and requested the claim's final result. */
   settlingAtMs: number | undefined;
 };
-type Stream = {
+type DispatcherStream = {
   readonly server: SimulatedServer;
   readonly startCount: number;
   readonly dispatcher: DispatcherConnection;
@@ -27,7 +27,7 @@ export class SimulatedJobGateway {
   readonly #random: Random;
   readonly #disconnectRate: number;
   readonly #pendingClaims = new Map<string, PendingClaim>();
-  #stream: Stream | undefined;
+  #stream: DispatcherStream | undefined;
   #isStopped = false;
 
   constructor(
@@ -45,7 +45,7 @@ export class SimulatedJobGateway {
     const pauseMs = this.#env.options.timings.heartbeatIntervalMs * this.#random.between(0.2, 1);
     this.#env.queue.push(this.#env.now() + pauseMs, () => {
       if (this.#isStopped) return;
-      if (this.#isBroken()) this.#connect();
+      if (this.#isStreamBroken()) this.#connect();
       this.start();
     });
   }
@@ -59,37 +59,41 @@ export class SimulatedJobGateway {
   hasOverdueClaim(timeoutMs: number): boolean {
     const cutoffMs = this.#env.now() - timeoutMs;
     return [...this.#pendingClaims.values()].some(
-      ({ settlingAtMs = Number.POSITIVE_INFINITY }) => settlingAtMs < cutoffMs,
+      ({ settlingAtMs: stoppedWaitingAtMs = Number.POSITIVE_INFINITY }) =>
+        stoppedWaitingAtMs < cutoffMs,
     );
   }
 
   claim(request: ClaimRequest, onJobs: PendingClaim['onJobs']): void {
-    const pending: PendingClaim = { request, onJobs, settlingAtMs: undefined };
-    this.#pendingClaims.set(request.id, pending);
-    if (this.#stream !== undefined) this.#sendClaim(this.#stream, pending);
+    const pendingClaim: PendingClaim = { request, onJobs, settlingAtMs: undefined };
+    this.#pendingClaims.set(request.id, pendingClaim);
+    if (this.#stream !== undefined) this.#sendClaim(this.#stream, pendingClaim);
   }
 
   /** Stops waiting for jobs and requests the claim's final result. */
   stopWaiting(id: string): void {
-    const pending = this.#pendingClaims.get(id);
-    if (pending === undefined) return;
-    pending.settlingAtMs = this.#env.now();
+    const pendingClaim = this.#pendingClaims.get(id);
+    if (pendingClaim === undefined) return;
+    pendingClaim.settlingAtMs = this.#env.now();
     this.#afterLatency(() => this.#stream?.dispatcher.stopWaiting(id));
   }
 
-  #sendClaim({ dispatcher }: Stream, { request, settlingAtMs }: PendingClaim): void {
+  #sendClaim(
+    { dispatcher }: DispatcherStream,
+    { request, settlingAtMs: stoppedWaitingAtMs }: PendingClaim,
+  ): void {
     this.#afterLatency(() => {
       dispatcher.claim(request);
-      if (settlingAtMs !== undefined) dispatcher.stopWaiting(request.id);
+      if (stoppedWaitingAtMs !== undefined) dispatcher.stopWaiting(request.id);
     });
   }
 
-  #isBroken(): boolean {
+  #isStreamBroken(): boolean {
     const { server, startCount } = this.#stream ?? {};
-    const isGone = server?.process === undefined || server.startCount !== startCount;
+    const isServerGone = server?.process === undefined || server.startCount !== startCount;
     // Like the real gateway, eventually abandon an unresponsive server.
-    const isSilent = server?.isPaused === true && this.#random.chance(0.1);
-    return isGone || isSilent || this.#random.chance(this.#disconnectRate / 5);
+    const abandonsPausedServer = server?.isPaused === true && this.#random.chance(0.1);
+    return isServerGone || abandonsPausedServer || this.#random.chance(this.#disconnectRate / 5);
   }
 
   #connect(): void {
@@ -109,7 +113,8 @@ export class SimulatedJobGateway {
       dispatcher.close();
     };
     this.#stream = { server, startCount: server.startCount, dispatcher: { ...dispatcher, close } };
-    for (const pending of this.#pendingClaims.values()) this.#sendClaim(this.#stream, pending);
+    for (const pendingClaim of this.#pendingClaims.values())
+      this.#sendClaim(this.#stream, pendingClaim);
   }
 
   #receiveJobs(id: string, jobs: ClaimedJobs): void {
@@ -118,10 +123,10 @@ export class SimulatedJobGateway {
       this.#disconnect();
       return;
     }
-    const pending = this.#pendingClaims.get(id);
+    const pendingClaim = this.#pendingClaims.get(id);
     this.#pendingClaims.delete(id);
     this.#env.checker.stateChecker.jobs.recordDelivery(jobs.map(({ run }) => run.token));
-    pending?.onJobs(jobs);
+    pendingClaim?.onJobs(jobs);
   }
 
   #disconnect(): void {

@@ -1,4 +1,9 @@
-import { defaultRules, getJobId, isTerminal, type JobRecord } from '../../machines/jobs/job.ts';
+import {
+  defaultRetryRules,
+  getJobId,
+  isTerminal,
+  type JobRecord,
+} from '../../machines/jobs/job.ts';
 import { evictionGraceMs } from '../../machines/jobs/lifecycle.ts';
 import { jobs as machine } from '../../machines/jobs/machine.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
@@ -7,7 +12,7 @@ import type { Environment } from '../cluster/environment.ts';
 import type { ClaimedJobs } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant, SimulationFailure } from '../core/failure.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import { findLatestLeader } from '../faults/operator.ts';
 import { getJobsData, listConfiguredQueues, listJobs } from '../models/jobs-data.ts';
 import { randomExtension } from '../models/jobs-extensions.ts';
@@ -20,7 +25,7 @@ import { type SettleRequest, SimulatedWorker, type SubmitSettle } from './worker
 
 /** Limits the number of jobs, because the reference model takes quadratic time. */
 const jobsMax = 300;
-const unfinishedMax = 30;
+const unfinishedJobsMax = 30;
 /** The maximum number of job outcomes, such as completions and failures, sent in one write. */
 const settleBatchMax = 5;
 
@@ -36,10 +41,10 @@ function requireResult<Op extends OperationResult['op']>(
   result: TransactionResult,
   op: Op,
 ): ResultFor<Op> {
-  const [answer] = result.type === 'done' ? result.answers : [];
-  if (answer?.op !== op)
+  const [operationResult] = result.type === 'done' ? result.answers : [];
+  if (operationResult?.op !== op)
     throw new SimulationFailure(`unexpected result of ${op}: ${JSON.stringify(result)}`);
-  return answer as ResultFor<Op>;
+  return operationResult as ResultFor<Op>;
 }
 
 /**
@@ -56,12 +61,12 @@ export class JobWorkload {
   readonly #random: Random;
   readonly #gateway: SimulatedJobGateway;
   readonly #pendingSettles: PendingSettle[] = [];
-  readonly #parts: readonly { start(): void; stop(): void }[];
+  readonly #components: readonly { start(): void; stop(): void }[];
   /** The client that submits the workers' job outcomes, such as completions and failures. */
   readonly #settleClient: SimulatedClient;
   /** Adds jobs, or cleans up at the end of the run. */
   readonly #producer: SimulatedClient;
-  #isClosed = false;
+  #isProducerClosed = false;
 
   /**
    * With `index` 0, the workload adds jobs and its workers crash or stall at random. With `index`
@@ -70,7 +75,7 @@ export class JobWorkload {
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     const isFaulty = index === 0;
     const createRandom = (offset: number): Random =>
-      new Random(mix(env.options.seed, 61, index, offset));
+      new Random(mixSeed(env.options.seed, 61, index, offset));
     this.#env = env;
     this.#servers = servers;
     this.#name = `shop ${index}`;
@@ -98,14 +103,14 @@ export class JobWorkload {
     this.#settleClient = createClient(0, () => this.#nextSettle());
     this.#producer = createClient(1, name => {
       if (!isFaulty) return this.#nextCleanup();
-      return this.#isClosed ? this.#nextScheduleRemoval() : this.#nextAdd(name);
+      return this.#isProducerClosed ? this.#nextScheduleRemoval() : this.#nextAdd(name);
     });
     if (!isFaulty) for (const client of [this.#settleClient, this.#producer]) client.stabilize();
-    this.#parts = [this.#gateway, ...workers, this.#settleClient];
+    this.#components = [this.#gateway, ...workers, this.#settleClient];
   }
 
   start(): void {
-    for (const part of [...this.#parts, this.#producer]) part.start();
+    for (const component of [...this.#components, this.#producer]) component.start();
   }
 
   /**
@@ -113,16 +118,19 @@ export class JobWorkload {
    * times a second keeps slow servers from converging (seed 1027).
    */
   stop(): void {
-    for (const part of this.#parts) part.stop();
-    this.#isClosed = true;
+    for (const component of this.#components) component.stop();
+    this.#isProducerClosed = true;
     this.#producer.stabilize();
   }
 
   #nextScheduleRemoval(): Write | undefined {
     const schedules = listSchedules(this.#env.checker.stateChecker.latest);
     if (schedules.length === 0) return undefined;
-    const success = schedules.map(({ id }) => ({ op: 'schedules.remove', id }) as const);
-    return { transaction: { compare: [], success, failure: [] }, done: () => undefined };
+    const removeOperations = schedules.map(({ id }) => ({ op: 'schedules.remove', id }) as const);
+    return {
+      transaction: { compare: [], success: removeOperations, failure: [] },
+      done: () => undefined,
+    };
   }
 
   /** Batches the job outcomes that workers have reported into one write. */
@@ -155,17 +163,17 @@ export class JobWorkload {
   #nextCleanup(): Write | undefined {
     const { checker, coverage } = this.#env;
     const draft = checker.stateChecker.latest;
-    const stuck = listJobs(draft).filter(job => this.#isStuck(draft, job));
+    const stuckJobs = listJobs(draft).filter(job => this.#isStuck(draft, job));
     const operations: Operation[] = [
       ...listSchedules(draft).map(({ id }) => ({ op: 'schedules.remove', id }) as const),
       ...listConfiguredQueues(draft).map(resetQueue),
     ];
-    if (stuck.length > 0)
-      operations.push({ op: 'jobs.steer', action: 'cancel', ids: stuck.map(getJobId) });
+    if (stuckJobs.length > 0)
+      operations.push({ op: 'jobs.steer', action: 'cancel', ids: stuckJobs.map(getJobId) });
     if (operations.length === 0) return undefined;
     return {
       transaction: { compare: [], success: operations, failure: [] },
-      done: () => coverage.increment('stuck jobs cancelled', stuck.length),
+      done: () => coverage.increment('stuck jobs cancelled', stuckJobs.length),
     };
   }
 
@@ -174,14 +182,14 @@ export class JobWorkload {
    * leader's clock, another workload may hold a 30 s lease on it, or its parent may have failed.
    */
   #isStuck(draft: ModelDraft, { startsAtMs, run: { claim }, state, flow }: JobRecord): boolean {
-    const isLong = claim !== undefined && claim.leaseMs >= defaultRules.leaseMs;
+    const hasLongLease = claim !== undefined && claim.leaseMs >= defaultRetryRules.leaseMs;
     const { jobs } = getJobsData(draft);
     const areParentsFinished = flow?.open.every(parent =>
       isTerminal(jobs.get(parent) ?? { state: 'dead' }),
     );
     return (
       startsAtMs > 0 ||
-      (isLong && !claim.id.startsWith(this.#name)) ||
+      (hasLongLease && !claim.id.startsWith(this.#name)) ||
       (state === 'blocked' && areParentsFinished === true)
     );
   }
@@ -190,8 +198,8 @@ export class JobWorkload {
     const { checker, options } = this.#env;
     const { latest: draft } = checker.stateChecker;
     const allJobs = listJobs(draft);
-    const openCount = allJobs.filter(job => !isTerminal(job)).length;
-    if (allJobs.length >= jobsMax || openCount >= unfinishedMax) return undefined;
+    const unfinishedCount = allJobs.filter(job => !isTerminal(job)).length;
+    if (allJobs.length >= jobsMax || unfinishedCount >= unfinishedJobsMax) return undefined;
     const { ttlMs, hasJobExtensions } = options.workload;
     if (hasJobExtensions && this.#random.chance(0.5)) {
       const context = { holder: 'producer', value: name, ttlMs, draft };
@@ -232,23 +240,23 @@ export class JobWorkload {
     // upgrade.
     if (stateChecker.level < machine.since) return;
     this.#producer.stop();
-    const drainer = new JobWorkload(1, this.#servers, this.#env);
-    drainer.start();
+    const drainWorkload = new JobWorkload(1, this.#servers, this.#env);
+    drainWorkload.start();
     const { electionTimeoutMs } = options.timings;
     const timeoutMs = 20_000 + 100 * (electionTimeoutMs + options.clients.pauseMs);
     const listUnfinished = () => listJobs(stateChecker.latest).filter(job => !isTerminal(job));
     await runUntil(now() + timeoutMs, () => listUnfinished().length === 0);
-    const [unfinished] = listUnfinished();
+    const [unfinishedJob] = listUnfinished();
     assertInvariant(
-      unfinished === undefined,
-      `liveness: a job never finished: ${JSON.stringify(unfinished)}`,
+      unfinishedJob === undefined,
+      `liveness: a job never finished: ${JSON.stringify(unfinishedJob)}`,
     );
     this.#env.coverage.increment('all jobs finished');
-    await drainer.#assertIdle(runUntil, timeoutMs);
-    const isServed = !drainer.#gateway.hasOverdueClaim(5 * electionTimeoutMs);
-    assertInvariant(isServed, 'liveness: a waiting worker never received a response');
-    drainer.stop();
-    drainer.#producer.stop();
+    await drainWorkload.#assertIdle(runUntil, timeoutMs);
+    const areClaimsAnswered = !drainWorkload.#gateway.hasOverdueClaim(5 * electionTimeoutMs);
+    assertInvariant(areClaimsAnswered, 'liveness: a waiting worker never received a response');
+    drainWorkload.stop();
+    drainWorkload.#producer.stop();
     stateChecker.jobs.check(stateChecker.latest);
     for (const { process } of this.#servers) process?.checkJobs();
   }
@@ -261,9 +269,10 @@ export class JobWorkload {
     const { clients, workload } = options;
     await runUntil(now() + 10 * (electionTimeoutMs + clients.pauseMs + workload.ttlMs));
     // Finished jobs beyond the retention count stay readable for a while before they are deleted.
-    const isSurplus = (job: JobRecord): boolean => isTerminal(job) && job.dueAtMs < job.expiresAtMs;
+    const exceedsRetentionCount = (job: JobRecord): boolean =>
+      isTerminal(job) && job.dueAtMs < job.expiresAtMs;
     const { stateChecker } = checker;
-    if (listJobs(stateChecker.latest).some(isSurplus))
+    if (listJobs(stateChecker.latest).some(exceedsRetentionCount))
       await runUntil(now() + 1.5 * evictionGraceMs);
     // Responses may be lost several times in a row, and each retry appends an entry.
     await runUntil(

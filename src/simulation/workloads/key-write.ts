@@ -22,10 +22,10 @@ export const randomKey = (random: Random): ByteString =>
 
 export function randomKeyWrite(random: Random, value: string): KeyWrite {
   if (random.chance(0.4))
-    return addition(random.pick(counterKeys as [ByteString, ...ByteString[]]));
+    return createAddition(random.pick(counterKeys as [ByteString, ...ByteString[]]));
   const key = random.pick(stringKeys as [ByteString, ...ByteString[]]);
-  if (random.chance(0.2)) return deletion(key);
-  return random.chance(0.3) ? compareAndSet(key, value) : assignment(key, value);
+  if (random.chance(0.2)) return createDeletion(key);
+  return random.chance(0.3) ? createCompareAndSet(key, value) : createAssignment(key, value);
 }
 
 const toTransaction = (operation: Operation): Transaction => ({
@@ -34,7 +34,7 @@ const toTransaction = (operation: Operation): Transaction => ({
   failure: [],
 });
 
-const put = (key: ByteString, value: string): Operation => ({
+const createPut = (key: ByteString, value: string): Operation => ({
   op: 'keys.put',
   key,
   value: encodeUtf8(value),
@@ -44,12 +44,17 @@ const put = (key: ByteString, value: string): Operation => ({
   wantsPrevious: false,
 });
 
-function assignment(key: ByteString, value: string): KeyWrite {
+function createAssignment(key: ByteString, value: string): KeyWrite {
   const action: RegisterAction = { type: 'write', value };
-  return { key, transaction: toTransaction(put(key, value)), action, withResult: () => action };
+  return {
+    key,
+    transaction: toTransaction(createPut(key, value)),
+    action,
+    withResult: () => action,
+  };
 }
 
-function deletion(key: ByteString): KeyWrite {
+function createDeletion(key: ByteString): KeyWrite {
   const action: RegisterAction = { type: 'write', value: undefined };
   const range = { start: key, end: endOfKey(key) };
   const transaction = toTransaction({ op: 'keys.delete', ...range, wantsPrevious: false });
@@ -57,7 +62,7 @@ function deletion(key: ByteString): KeyWrite {
 }
 
 /** Creates the key if it does not exist. */
-function compareAndSet(key: ByteString, value: string): KeyWrite {
+function createCompareAndSet(key: ByteString, value: string): KeyWrite {
   const action: RegisterAction = {
     type: 'compareAndSet',
     expected: undefined,
@@ -69,7 +74,7 @@ function compareAndSet(key: ByteString, value: string): KeyWrite {
     key,
     transaction: {
       compare: [{ on: 'keys.version', ...absentComparison }],
-      success: [put(key, value)],
+      success: [createPut(key, value)],
       failure: [],
     },
     action,
@@ -77,7 +82,7 @@ function compareAndSet(key: ByteString, value: string): KeyWrite {
   };
 }
 
-function addition(key: ByteString): KeyWrite {
+function createAddition(key: ByteString): KeyWrite {
   const action: RegisterAction = { type: 'add', by: 1, saw: undefined };
   return {
     key,

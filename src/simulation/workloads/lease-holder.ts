@@ -1,10 +1,10 @@
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import { getLeases } from '../models/leases-model.ts';
 
 /** The maximum number of leases in one keep-alive request. */
-const leasesMax = 4;
+const leasesPerRequestMax = 4;
 
 /**
  * Sends keep-alives for random leases to random servers. Checks that each returned TTL is honoured,
@@ -19,7 +19,7 @@ export class SimulatedLeaseHolder {
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
     this.#env = env;
-    this.#random = new Random(mix(env.options.seed, 33, index));
+    this.#random = new Random(mixSeed(env.options.seed, 33, index));
   }
 
   start(): void {
@@ -41,18 +41,18 @@ export class SimulatedLeaseHolder {
     const liveLeases = [...getLeases(checker.stateChecker.latest).keys()];
     // Include a lease ID that has not been granted yet.
     const candidates = [...liveLeases, checker.stateChecker.latest.token + 1];
-    const count = Math.min(leasesMax, candidates.length);
+    const count = Math.min(leasesPerRequestMax, candidates.length);
     const leases = Array.from(
       { length: count },
       () => candidates[this.#random.below(candidates.length)] ?? 0,
     );
     const consistency = this.#random.pick(['lease', 'quorum', 'quorum', 'local'] as const);
-    const demand = { consistency, maxStalenessMs: 0, minIndex: 0 };
+    const readOptions = { consistency, maxStalenessMs: 0, minIndex: 0 };
     const earliestExpiryMs = checker.stateChecker.earliestExpiryMs(leases);
     const calledAt = checker.store.now();
     const grantedLeases = new Set(checker.store.leases);
     this.#pickServer()?.endpoint.query(
-      { name: 'leases.keepAlive', query: { leases }, demand },
+      { name: 'leases.keepAlive', query: { leases }, demand: readOptions },
       response => {
         if (response === undefined) return;
         const { index, fromMs } = response;
@@ -63,8 +63,8 @@ export class SimulatedLeaseHolder {
         for (const { lease, ttlMs } of renewedLeases.filter(entry =>
           grantedLeases.has(entry.lease),
         )) {
-          const aliveMs = ttlMs > 0 ? ttlMs : undefined;
-          checker.store.record(calledAt, { type: 'keepAlive', lease, aliveMs });
+          const remainingTtlMs = ttlMs > 0 ? ttlMs : undefined;
+          checker.store.record(calledAt, { type: 'keepAlive', lease, aliveMs: remainingTtlMs });
         }
         checker.stateChecker.checkKeepAlive(
           { leases: renewedLeases, index, fromMs, earliestExpiryMs },

@@ -5,13 +5,13 @@ import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { getWorkloadLevel } from '../core/options.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import { randomTransaction } from './random-transaction.ts';
 
 const lossRate = 0.05;
 const duplicationRate = 0.1;
 /** The maximum number of requests in one log entry. */
-const itemsMax = 4;
+const requestsPerEntryMax = 4;
 
 type PendingRequest = { readonly request: Uint8Array; sentAtMs: number };
 
@@ -25,7 +25,7 @@ export class SimulatedPipeline implements AckSubscriber {
   readonly #env: Environment;
   readonly #servers: readonly SimulatedServer[];
   readonly #random: Random;
-  readonly #depth: number;
+  readonly #inFlightMax: number;
   #session: number | undefined;
   /** The time of the last request to open a session. */
   #sessionRequestedAtMs = Number.NEGATIVE_INFINITY;
@@ -40,13 +40,13 @@ export class SimulatedPipeline implements AckSubscriber {
     this.#index = index;
     this.#servers = servers;
     this.#env = env;
-    this.#random = new Random(mix(env.options.seed, 14, index));
-    this.#depth = env.options.workload.pipelineDepth;
+    this.#random = new Random(mixSeed(env.options.seed, 14, index));
+    this.#inFlightMax = env.options.workload.pipelineDepth;
   }
 
   start(): void {
     const pauseMs = this.#env.options.clients.pauseMs * this.#random.between(0.2, 1);
-    this.#after(pauseMs, () => {
+    this.#schedule(pauseMs, () => {
       if (this.#isStopped) return;
       this.#tick();
       this.start();
@@ -88,27 +88,33 @@ export class SimulatedPipeline implements AckSubscriber {
     }
     if (this.#unsubscribe === undefined || this.#random.chance(0.02))
       this.#subscribe(this.#session);
-    const capacity = (network.isStable ? 1 : this.#depth) - this.#pendingRequests.size;
-    if (capacity > 0) this.#send(this.#session, this.#createRequests(Math.min(capacity, itemsMax)));
+    const capacity = (network.isStable ? 1 : this.#inFlightMax) - this.#pendingRequests.size;
+    if (capacity > 0)
+      this.#send(this.#session, this.#createRequests(Math.min(capacity, requestsPerEntryMax)));
     const cutoffMs = now() - Math.max(options.clients.timeoutMs, minIntervalMs);
-    const timedOut = [...this.#pendingRequests].filter(([, { sentAtMs }]) => sentAtMs < cutoffMs);
-    if (timedOut.length > 0)
-      this.#sendAgain(
+    const timedOutRequests = [...this.#pendingRequests].filter(
+      ([, { sentAtMs }]) => sentAtMs < cutoffMs,
+    );
+    if (timedOutRequests.length > 0)
+      this.#resend(
         this.#session,
-        timedOut.map(([sequence]) => sequence),
+        timedOutRequests.map(([sequence]) => sequence),
       );
   }
 
   #createRequests(max: number): number[] {
     return Array.from({ length: 1 + this.#random.below(max) }, () => {
       this.#sequence += 1;
-      const request = encodeRequest({ idempotency: undefined, transaction: this.#transaction() });
+      const request = encodeRequest({
+        idempotency: undefined,
+        transaction: this.#createTransaction(),
+      });
       this.#pendingRequests.set(this.#sequence, { request, sentAtMs: 0 });
       return this.#sequence;
     });
   }
 
-  #transaction(): Transaction {
+  #createTransaction(): Transaction {
     const name = `p${this.#index}-${this.#sequence}`;
     const { checker, options } = this.#env;
     if (!options.workload.hasStore && this.#random.chance(0.5)) {
@@ -149,11 +155,11 @@ export class SimulatedPipeline implements AckSubscriber {
     this.#unsubscribe = undefined;
   }
 
-  #sendAgain(session: number, sequences: readonly number[]): void {
+  #resend(session: number, sequences: readonly number[]): void {
     this.#env.coverage.increment('pipelined requests sent again', sequences.length);
     this.#disconnect();
-    for (let index = 0; index < sequences.length; index += itemsMax) {
-      this.#send(session, sequences.slice(index, index + itemsMax));
+    for (let index = 0; index < sequences.length; index += requestsPerEntryMax) {
+      this.#send(session, sequences.slice(index, index + requestsPerEntryMax));
     }
   }
 
@@ -179,7 +185,7 @@ export class SimulatedPipeline implements AckSubscriber {
     const server = this.#server;
     const { delayMs, jitterMs } = this.#env.options.network;
     const latencyMs = delayMs + this.#random.delay(jitterMs + this.#env.options.clients.pauseMs);
-    this.#after(latencyMs, () => server?.endpoint.propose(payload));
+    this.#schedule(latencyMs, () => server?.endpoint.propose(payload));
   }
 
   #pickServer(): SimulatedServer {
@@ -187,7 +193,7 @@ export class SimulatedPipeline implements AckSubscriber {
     return this.#random.pick([first, ...rest]);
   }
 
-  #after(delayMs: number, run: () => void): void {
+  #schedule(delayMs: number, run: () => void): void {
     this.#env.queue.push(this.#env.now() + delayMs, run);
   }
 }

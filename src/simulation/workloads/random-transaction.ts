@@ -33,20 +33,20 @@ export function randomTransaction(
   context: GeneratorContext,
   level: number,
 ): Transaction {
-  const operations = (max: number): Operation[] =>
+  const randomOperations = (max: number): Operation[] =>
     Array.from({ length: random.below(max + 1) }, (_, index) =>
       randomModel(random, context, level).operation(random, {
         ...context,
         value: `${context.value}.${index}`,
       }),
     );
-  const condition = (): Condition | undefined =>
+  const randomCondition = (): Condition | undefined =>
     randomModel(random, context, level).condition(random, context);
-  const compare = random.chance(0.4) ? [condition(), condition()] : [];
+  const conditions = random.chance(0.4) ? [randomCondition(), randomCondition()] : [];
   return {
-    compare: compare.flatMap(item => item ?? []),
-    success: operations(4),
-    failure: compare.length > 0 ? operations(2) : [],
+    compare: conditions.flatMap(item => item ?? []),
+    success: randomOperations(4),
+    failure: conditions.length > 0 ? randomOperations(2) : [],
   };
 }
 

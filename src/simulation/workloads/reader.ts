@@ -3,7 +3,7 @@ import type { Environment } from '../cluster/environment.ts';
 import type { KeyReadResult } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { getWorkloadLevel } from '../core/options.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import { getRevision } from '../models/keys-data.ts';
 import { randomKey } from './key-write.ts';
 import { randomQuery } from './random-transaction.ts';
@@ -20,18 +20,18 @@ export class SimulatedReader {
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
     this.#env = env;
-    this.#random = new Random(mix(env.options.seed, 7, index));
-    this.#extraRandom = new Random(mix(env.options.seed, 12, index));
-    this.#queryRandom = new Random(mix(env.options.seed, 32, index));
-    this.#historyRandom = new Random(mix(env.options.seed, 24, index));
+    this.#random = new Random(mixSeed(env.options.seed, 7, index));
+    this.#extraRandom = new Random(mixSeed(env.options.seed, 12, index));
+    this.#queryRandom = new Random(mixSeed(env.options.seed, 32, index));
+    this.#historyRandom = new Random(mixSeed(env.options.seed, 24, index));
   }
 
   #readJournal(server: SimulatedServer): void {
     const { checker, coverage } = this.#env;
-    const from = 1 + this.#extraRandom.below(checker.lastAckedSeq + 2);
-    server.endpoint.readJournal(from, 1 + this.#extraRandom.below(20), entries => {
+    const firstSeq = 1 + this.#extraRandom.below(checker.lastAckedSeq + 2);
+    server.endpoint.readJournal(firstSeq, 1 + this.#extraRandom.below(20), entries => {
       coverage.increment('journal entries read', entries.length);
-      checker.stateChecker.checkJournalEntries(from, entries);
+      checker.stateChecker.checkJournalEntries(firstSeq, entries);
     });
   }
 
@@ -62,8 +62,8 @@ export class SimulatedReader {
       : 0;
     const consistency = this.#queryRandom.pick(['lease', 'quorum', 'local', 'bounded'] as const);
     const maxStalenessMs = 2 * options.timings.electionTimeoutMs;
-    const by = server.processName;
-    const lastReadIndex = stateChecker.lastReadIndex(by);
+    const processName = server.processName;
+    const lastReadIndex = stateChecker.lastReadIndex(processName);
     server.endpoint.query(
       { name, query, demand: { consistency, maxStalenessMs, minIndex } },
       response => {
@@ -72,7 +72,7 @@ export class SimulatedReader {
         stateChecker.checkQuery(
           name,
           query,
-          { ...response, by },
+          { ...response, by: processName },
           Math.max(minIndex, lastReadIndex),
         );
       },
@@ -94,17 +94,17 @@ export class SimulatedReader {
     const pauseMs = this.#random.next() * options.timings.heartbeatIntervalMs * 0.5;
     queue.push(this.#env.now() + pauseMs, () => {
       const server = this.#servers[this.#random.below(this.#servers.length)];
-      const ackedBefore = checker.lastAckedSeq;
+      const lastAckedSeq = checker.lastAckedSeq;
       const key = randomKey(this.#random);
       const calledAt = checker.keys.now();
       const beganAtMs = this.#env.now();
       const readOptions = this.#pickConsistency();
       const checkLinearizable = ({ lastSeq, value }: KeyReadResult): void => {
-        checker.checkRead(lastSeq, ackedBefore);
+        checker.checkRead(lastSeq, lastAckedSeq);
         // Skip slow reads: too many overlapping reads exhaust the linearizability search (seed
         // 157).
-        const tookMs = this.#env.now() - beganAtMs;
-        if (tookMs <= options.timings.electionTimeoutMs) checker.keys.read(key, calledAt, value);
+        const elapsedMs = this.#env.now() - beganAtMs;
+        if (elapsedMs <= options.timings.electionTimeoutMs) checker.keys.read(key, calledAt, value);
       };
       if (server !== undefined && this.#extraRandom.chance(0.05)) this.#readJournal(server);
       if (server !== undefined && this.#historyRandom.chance(0.1)) this.#readHistorical(server);

@@ -21,8 +21,8 @@ type SimulatedTask = RunId & {
 };
 
 /** The maximum time that the driver takes to start or stop an instance. */
-const startMaxMs = 300;
-const killMaxMs = 50;
+const startDelayMaxMs = 300;
+const killDelayMaxMs = 50;
 const meanLifetimeMs = 60_000;
 
 /**
@@ -47,7 +47,8 @@ export class SimulatedRuntime {
   }
 
   powerLost(node: NodeId): void {
-    for (const task of this.#listOnNode(node)) task.end({ isSuccess: false, message: 'no power' });
+    for (const task of this.#listTasksOnNode(node))
+      task.end({ isSuccess: false, message: 'no power' });
   }
 
   /** Records that a node's agent is unavailable until `untilMs`. */
@@ -60,19 +61,20 @@ export class SimulatedRuntime {
     return {
       checkAvailability: async () => undefined,
       version: async () => '1',
-      listRunning: async () => this.#listOnNode(node).map(task => ({ ...task, ...task.running })),
-      start: async work => {
-        const isFailure = this.isFaulty && random.chance(0.1);
+      listRunning: async () =>
+        this.#listTasksOnNode(node).map(task => ({ ...task, ...task.running })),
+      start: async instanceSpec => {
+        const shouldFailStart = this.isFaulty && random.chance(0.1);
         // The instance exists from now on, even if the agent crashes before the call returns.
-        const task = isFailure ? undefined : this.#startInstance(node, work, random);
-        await this.#wait(startMaxMs * random.next());
+        const task = shouldFailStart ? undefined : this.#startInstance(node, instanceSpec, random);
+        await this.#wait(startDelayMaxMs * random.next());
         if (task === undefined) throw new Error('it does not start');
         return task.running;
       },
     };
   }
 
-  #listOnNode(node: NodeId): SimulatedTask[] {
+  #listTasksOnNode(node: NodeId): SimulatedTask[] {
     return [...this.#tasks].filter(task => task.node === node);
   }
 
@@ -81,9 +83,9 @@ export class SimulatedRuntime {
     { instance, epoch, deployment, unit, replica }: InstanceSpec,
     random: Random,
   ): SimulatedTask {
-    let end = (_: ExitResult): void => undefined;
+    let endInstance = (_: ExitResult): void => undefined;
     const ended = new Promise<ExitResult>(resolve => {
-      end = exit => {
+      endInstance = exit => {
         if (!this.#tasks.delete(task)) return;
         this.#env.flushPromises();
         this.#env.trace?.(`${node} ${instance} has ended: ${exit.message}`);
@@ -91,31 +93,33 @@ export class SimulatedRuntime {
       };
     });
     const endLater = (maxMs: number): void =>
-      this.#after(maxMs * random.next(), () => end({ isSuccess: false, message: 'told to end' }));
-    const healthyAtMs = this.#env.now() + 2 * startMaxMs * random.next();
-    const running: RunningInstance = {
+      this.#schedule(maxMs * random.next(), () =>
+        endInstance({ isSuccess: false, message: 'told to end' }),
+      );
+    const healthyAtMs = this.#env.now() + 2 * startDelayMaxMs * random.next();
+    const runningInstance: RunningInstance = {
       addresses: [],
       ended,
-      stop: () => endLater(startMaxMs),
-      kill: () => endLater(killMaxMs),
+      stop: () => endLater(startDelayMaxMs),
+      kill: () => endLater(killDelayMaxMs),
       check: async () => {
         if (this.#env.now() < healthyAtMs) return undefined;
         return this.isFaulty && random.chance(0.02) ? 'unwell' : '';
       },
     };
     const replicaKey = `${deployment}/${unit}/${replica}`;
-    const recorded = new ServicesDraft(this.#env.checker.stateChecker.latest).get(instance);
+    const recordedInstance = new ServicesDraft(this.#env.checker.stateChecker.latest).get(instance);
     // The cluster's record may already describe a later run of this instance, with other services.
-    const services = recorded?.epoch === epoch ? recorded.services : [];
+    const services = recordedInstance?.epoch === epoch ? recordedInstance.services : [];
     const task = {
-      ...{ instance, epoch, node, replicaKey, deployment, services, running },
-      end: (exit: ExitResult) => end(exit),
+      ...{ instance, epoch, node, replicaKey, deployment, services, running: runningInstance },
+      end: (exit: ExitResult) => endInstance(exit),
     };
     this.#checkNoDuplicate(task);
     this.#tasks.add(task);
     this.#env.trace?.(`${node} ${instance} runs for ${replicaKey}, epoch ${epoch}`);
-    this.#after(meanLifetimeMs * 2 * random.next(), () => {
-      if (this.isFaulty) end({ isSuccess: random.chance(0.3), message: 'by itself' });
+    this.#schedule(meanLifetimeMs * 2 * random.next(), () => {
+      if (this.isFaulty) endInstance({ isSuccess: random.chance(0.3), message: 'by itself' });
     });
     return task;
   }
@@ -123,12 +127,12 @@ export class SimulatedRuntime {
   #checkNoDuplicate(task: SimulatedTask): void {
     const { instance, replicaKey, node } = task;
     const { checker, coverage, now, fail } = this.#env;
-    const recorded = new ServicesDraft(checker.stateChecker.latest);
+    const recordedState = new ServicesDraft(checker.stateChecker.latest);
     for (const other of this.#tasks) {
-      if (other.replicaKey !== replicaKey && !shareService(task, other)) continue;
+      if (other.replicaKey !== replicaKey && !sharesServiceAcrossGroups(task, other)) continue;
       const isReplacement =
-        recorded.get(instance)?.replaces === other.instance ||
-        recorded.get(other.instance)?.replaces === instance;
+        recordedState.get(instance)?.replaces === other.instance ||
+        recordedState.get(other.instance)?.replaces === instance;
       if (isReplacement) coverage.increment('instances overlap during a replacement');
       else if ((this.#agentDownUntilMs.get(other.node) ?? 0) >= now()) {
         coverage.increment('instances overlap while an agent is down');
@@ -139,13 +143,13 @@ export class SimulatedRuntime {
     }
   }
 
-  #after(delayMs: number, run: () => void): void {
+  #schedule(delayMs: number, run: () => void): void {
     this.#env.queue.push(this.#env.now() + delayMs, run);
   }
 
   #wait(delayMs: number): Promise<void> {
     return new Promise(resolve =>
-      this.#after(delayMs, () => {
+      this.#schedule(delayMs, () => {
         this.#env.flushPromises();
         resolve();
       }),
@@ -154,7 +158,7 @@ export class SimulatedRuntime {
 }
 
 /** Whether the same service is running as part of two different service groups, which is a bug. */
-const shareService = (task: SimulatedTask, other: SimulatedTask): boolean =>
+const sharesServiceAcrossGroups = (task: SimulatedTask, other: SimulatedTask): boolean =>
   task.deployment === other.deployment &&
   task.replicaKey.split('/')[1] !== other.replicaKey.split('/')[1] &&
   task.services.some(service => other.services.includes(service));

@@ -3,7 +3,7 @@ import { singleOperation } from '../../machines/runtime/transaction.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import { type ServicesData, ServicesDraft } from '../models/services-data.ts';
 import { randomDeployment, randomUserOperation } from '../models/services-generators.ts';
 import { SimulatedAgent } from './agent.ts';
@@ -24,24 +24,24 @@ export class ServiceWorkload {
   readonly #env: Environment;
   readonly #runtime: SimulatedRuntime;
   readonly #agents: readonly SimulatedAgent[];
-  readonly #user: SimulatedClient;
+  readonly #userClient: SimulatedClient;
   readonly #random: Random;
   #nextChangeAtMs = 0;
   #isConverging = false;
 
   constructor(_index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#env = env;
-    this.#random = new Random(mix(env.options.seed, 80));
+    this.#random = new Random(mixSeed(env.options.seed, 80));
     this.#runtime = new SimulatedRuntime(env);
     this.#agents = servers.map(
       (_, index) => new SimulatedAgent(index, servers, env, this.#runtime),
     );
-    this.#user = new SimulatedClient(400, servers, env, name => this.#nextChange(name));
+    this.#userClient = new SimulatedClient(400, servers, env, name => this.#nextChange(name));
   }
 
   start(): void {
     for (const agent of this.#agents) agent.start();
-    this.#user.start();
+    this.#userClient.start();
   }
 
   powerLost(id: NodeId): void {
@@ -55,11 +55,11 @@ export class ServiceWorkload {
     if (now() < this.#nextChangeAtMs) return undefined;
     this.#nextChangeAtMs = now() + 2 * meanChangeIntervalMs * this.#random.next();
     const context = { holder: 'people', value, ttlMs: options.workload.ttlMs, draft };
-    const isEmpty = draft.get<ServicesData>('services').deployments.size === 0;
-    const generate = isEmpty ? randomDeployment : randomUserOperation;
+    const hasNoDeployments = draft.get<ServicesData>('services').deployments.size === 0;
+    const generateOperation = hasNoDeployments ? randomDeployment : randomUserOperation;
     const operation = this.#isConverging
       ? this.#nextUncordon(draft)
-      : generate(this.#random, context);
+      : generateOperation(this.#random, context);
     if (operation === undefined) return undefined;
     return {
       transaction: singleOperation(operation),
@@ -83,29 +83,29 @@ export class ServiceWorkload {
     const { now, checker, coverage } = this.#env;
     this.#isConverging = true;
     this.#runtime.isFaulty = false;
-    this.#user.stabilize();
+    this.#userClient.stabilize();
     for (const agent of this.#agents) agent.stabilize();
     const findMismatch = (): string | undefined => {
       const { instances, deployments } = new ServicesDraft(checker.stateChecker.latest);
       const desiredUnits = [...deployments.values()].flatMap(({ plan }) => plan.units);
-      const count = desiredUnits.reduce((sum, { unit }) => sum + unit.replicas, 0);
+      const desiredCount = desiredUnits.reduce((sum, { unit }) => sum + unit.replicas, 0);
       const healthyInstances = instances.filter(({ state }) => state === 'healthy');
       const idleInstances = instances.filter(
         ({ state }) => state === 'stopped' || state === 'pending',
       );
-      const names = healthyInstances.map(({ id }) => id).sort();
-      if (healthyInstances.length + idleInstances.length !== count)
-        return `expected ${count} instances, healthy: ${names}`;
-      const { running } = this.#runtime;
-      return names.join() === running.join()
+      const healthyIds = healthyInstances.map(({ id }) => id).sort();
+      if (healthyInstances.length + idleInstances.length !== desiredCount)
+        return `expected ${desiredCount} instances, healthy: ${healthyIds}`;
+      const { running: runningIds } = this.#runtime;
+      return healthyIds.join() === runningIds.join()
         ? undefined
-        : `running: ${running}, expected: ${names}`;
+        : `running: ${runningIds}, expected: ${healthyIds}`;
     };
     await runUntil(now() + convergenceTimeoutMs, () => findMismatch() === undefined);
     const mismatch = findMismatch();
     assertInvariant(mismatch === undefined, `liveness: services did not converge: ${mismatch}`);
     coverage.increment('services converged');
-    this.#user.stop();
+    this.#userClient.stop();
     for (const agent of this.#agents) agent.stop();
   }
 }

@@ -4,11 +4,11 @@ import { keyRange } from '../../machines/kv/key-range.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 import type { StoreRange, StoreRow } from '../linearizability/store-operations.ts';
 import { randomBounds } from './store-write.ts';
 
-const limit = 100;
+const rangeReadLimit = 100;
 
 /** Reads key ranges and lease TTLs from random servers for the linearizability check. */
 export class SimulatedStoreReader {
@@ -19,16 +19,16 @@ export class SimulatedStoreReader {
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
     this.#env = env;
-    this.#random = new Random(mix(env.options.seed, 43, index));
+    this.#random = new Random(mixSeed(env.options.seed, 43, index));
   }
 
   start(): void {
     const { queue, options, now } = this.#env;
     const pauseMs = options.timings.heartbeatIntervalMs * this.#random.between(0.1, 1);
     queue.push(now() + pauseMs, () => {
-      const chance = this.#random.next();
-      if (chance < 0.15) this.#readHistorical();
-      else if (chance < 0.3) this.#readTtl();
+      const randomFraction = this.#random.next();
+      if (randomFraction < 0.15) this.#readHistorical();
+      else if (randomFraction < 0.3) this.#readTtl();
       else this.#readRange();
       this.start();
     });
@@ -62,14 +62,17 @@ export class SimulatedStoreReader {
     const revision = Math.max(1, newestRevision - this.#random.below(8));
     const calledAt = checker.store.now();
     const query = { ...toRangeQuery(bounds), revision };
-    const demand = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
-    this.#pickServer()?.endpoint.query({ name: 'keys.range', query, demand }, response => {
-      if (response === undefined) return;
-      this.#env.coverage.increment('store historical read');
-      const { count, items } = response.answer as QueryResult<'keys.range'>;
-      const observation = { revision, count, rows: items.map(toStoreRow), isPast: true };
-      checker.store.record(calledAt, { type: 'range', ...bounds, ...observation });
-    });
+    const readOptions = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
+    this.#pickServer()?.endpoint.query(
+      { name: 'keys.range', query, demand: readOptions },
+      response => {
+        if (response === undefined) return;
+        this.#env.coverage.increment('store historical read');
+        const { count, items } = response.answer as QueryResult<'keys.range'>;
+        const observation = { revision, count, rows: items.map(toStoreRow), isPast: true };
+        checker.store.record(calledAt, { type: 'range', ...bounds, ...observation });
+      },
+    );
   }
 
   #readTtl(): void {
@@ -82,9 +85,9 @@ export class SimulatedStoreReader {
     this.#pickServer()?.endpoint.query(request, response => {
       if (response === undefined) return;
       this.#env.coverage.increment('lease TTL read');
-      const { found } = response.answer as QueryResult<'leases.get'>;
-      const aliveMs = found && (found.remainingMs ?? 0);
-      checker.store.record(calledAt, { type: 'timeToLive', lease, aliveMs });
+      const { found: leaseInfo } = response.answer as QueryResult<'leases.get'>;
+      const remainingTtlMs = leaseInfo && (leaseInfo.remainingMs ?? 0);
+      checker.store.record(calledAt, { type: 'timeToLive', lease, aliveMs: remainingTtlMs });
     });
   }
 
@@ -102,7 +105,7 @@ export class SimulatedStoreReader {
 }
 
 const toRangeQuery = ({ start, end }: StoreRange) =>
-  keyRange({ start: encodeUtf8(start), end: encodeUtf8(end), limit });
+  keyRange({ start: encodeUtf8(start), end: encodeUtf8(end), limit: rangeReadLimit });
 
 export const toStoreRow = ({
   key,

@@ -86,9 +86,16 @@ function createGrant(ttlMs: number): StoreWrite {
   };
 }
 
-const createWrite = (when: StoreTransaction['when'], steps: readonly StoreStep[]): StoreWrite => ({
-  transaction: { compare: when.map(toCondition), success: steps.map(toOperation), failure: [] },
-  request: { type: 'transaction', when, steps },
+const createWrite = (
+  conditions: StoreTransaction['when'],
+  steps: readonly StoreStep[],
+): StoreWrite => ({
+  transaction: {
+    compare: conditions.map(toCondition),
+    success: steps.map(toOperation),
+    failure: [],
+  },
+  request: { type: 'transaction', when: conditions, steps },
 });
 
 const toCondition = ({ key, revision }: StoreTransaction['when'][number]): Condition => {
@@ -119,14 +126,16 @@ function toOperation(step: StoreStep): Operation {
 /** Converts a transaction result to the format of the linearizability history. */
 export function toObservedResult(result: TransactionResult): ObservedResult {
   if (result.type === 'aborted') return { type: 'aborted' };
-  const { succeeded, answers } = result;
-  const revisions = answers.flatMap(answer => ('revision' in answer ? answer.revision : []));
+  const { succeeded, answers: results } = result;
+  const revisions = results.flatMap(operationResult =>
+    'revision' in operationResult ? operationResult.revision : [],
+  );
   const revision = revisions.length === 0 ? undefined : Math.max(...revisions);
-  return { type: 'done', succeeded, revision, found: answers.map(toStepResult) };
+  return { type: 'done', succeeded, revision, found: results.map(toStepResult) };
 }
 
-function toStepResult(answer: OperationResult): string | number | undefined {
-  if (answer.op === 'keys.delete') return answer.deleted;
-  if (answer.op === 'keys.add') return answer.item.value;
-  return answer.op === 'leases.revoke' ? answer.ended : undefined;
+function toStepResult(operationResult: OperationResult): string | number | undefined {
+  if (operationResult.op === 'keys.delete') return operationResult.deleted;
+  if (operationResult.op === 'keys.add') return operationResult.item.value;
+  return operationResult.op === 'leases.revoke' ? operationResult.ended : undefined;
 }

@@ -6,7 +6,7 @@ import type { Environment } from '../cluster/environment.ts';
 import type { WatchStream } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
-import { mix, Random } from '../core/random.ts';
+import { mixSeed, Random } from '../core/random.ts';
 
 type Connection = {
   readonly server: SimulatedServer;
@@ -27,7 +27,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
   /** The revision up to which all changes were received. Undefined before the first message. */
   #lastRevision: number | undefined;
   /** The offset in the model's change history after the last received change. */
-  #offset = 0;
+  #historyOffset = 0;
   waitingBytes = 0;
   /** Whether the connection is closed, so that the server must stop sending. */
   isClosed = false;
@@ -35,7 +35,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
     this.#env = env;
-    this.#random = new Random(mix(env.options.seed, 13, index));
+    this.#random = new Random(mixSeed(env.options.seed, 13, index));
     this.#prefix = this.#random.pick(['', '', 'a', 'x', 'n'] as const);
   }
 
@@ -44,7 +44,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
     const { stateChecker } = this.#env.checker;
     return (
       this.#lastRevision !== undefined &&
-      stateChecker.nextChange(this.#prefix, this.#offset) === undefined
+      stateChecker.nextChange(this.#prefix, this.#historyOffset) === undefined
     );
   }
 
@@ -56,15 +56,16 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
     });
   }
 
-  send(changes: readonly WatchChange<'keys'>[], through: number): void {
+  send(changes: readonly WatchChange<'keys'>[], throughRevision: number): void {
     const { stateChecker } = this.#env.checker;
-    if (this.#lastRevision === undefined) this.#offset = stateChecker.offsetAfter(through);
+    if (this.#lastRevision === undefined)
+      this.#historyOffset = stateChecker.offsetAfter(throughRevision);
     // Changes within one revision are atomic and may arrive in any order.
     const sortedChanges = [...changes].sort(
       (a, b) => a.revision - b.revision || (a.key < b.key ? -1 : 1),
     );
     for (const { key, revision, item } of sortedChanges) {
-      const next = stateChecker.nextChange(this.#prefix, this.#offset);
+      const next = stateChecker.nextChange(this.#prefix, this.#historyOffset);
       const value = item?.value;
       const actual = `${key} ${revision} ${value}`;
       const { change } = next ?? {};
@@ -73,17 +74,17 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
         actual === expected,
         `a watcher received "${actual}", expected "${expected}"`,
       );
-      this.#offset = next?.offset ?? this.#offset;
+      this.#historyOffset = next?.offset ?? this.#historyOffset;
       this.waitingBytes += key.length + (value?.length ?? 0);
       this.#env.coverage.increment('watch event delivered');
     }
-    const missedChange = stateChecker.nextChange(this.#prefix, this.#offset)?.change;
-    const isComplete = missedChange === undefined || missedChange.revision > through;
+    const missedChange = stateChecker.nextChange(this.#prefix, this.#historyOffset)?.change;
+    const isComplete = missedChange === undefined || missedChange.revision > throughRevision;
     assertInvariant(
       isComplete,
-      `a watcher advanced to revision ${through} but missed ${missedChange?.revision}`,
+      `a watcher advanced to revision ${throughRevision} but missed ${missedChange?.revision}`,
     );
-    this.#lastRevision = Math.max(through, this.#lastRevision ?? 0);
+    this.#lastRevision = Math.max(throughRevision, this.#lastRevision ?? 0);
   }
 
   end({ reason }: ReadRejection): void {
@@ -95,12 +96,13 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
 
   #tick(): void {
     const connection = this.#connection;
-    const isBroken =
+    const isConnectionBroken =
       connection?.startCount !== connection?.server.startCount || this.#random.chance(0.03);
     // Like the real client, abandon a server that has no leader and therefore sends nothing.
-    const isSilent = connection !== undefined && connection.server.replica?.leader === undefined;
-    const isAbandoned = isSilent && this.#random.chance(0.2);
-    if (connection === undefined || isBroken || isAbandoned) this.#connect();
+    const isLeaderless =
+      connection !== undefined && connection.server.replica?.leader === undefined;
+    const shouldAbandon = isLeaderless && this.#random.chance(0.2);
+    if (connection === undefined || isConnectionBroken || shouldAbandon) this.#connect();
     else if (this.#random.chance(0.7)) {
       this.waitingBytes = 0;
       connection.stream.drained();

@@ -4,7 +4,7 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { ClaimedJobs } from '../cluster/replies.ts';
 import type { Random } from '../core/random.ts';
-import { queues } from '../models/jobs-generators.ts';
+import { queueNames } from '../models/jobs-generators.ts';
 import type { SimulatedJobGateway } from './job-gateway.ts';
 
 type SettleOperation = Extract<Operation, { readonly op: 'jobs.settle' }>;
@@ -20,7 +20,7 @@ const behaviours = ['works', 'works', 'works', 'sleeps', 'dies'] as const;
 type Behaviour = (typeof behaviours)[number];
 
 /** The maximum number of jobs in one claim. */
-const jobsMax = 3;
+const jobsPerClaimMax = 3;
 
 /**
  * A worker that claims, runs and settles jobs in a loop. A faulty worker may crash during a job, or
@@ -34,7 +34,7 @@ export class SimulatedWorker {
   readonly #random: Random;
   readonly #isFaulty: boolean;
   #restartCount = 0;
-  #requests = 0;
+  #claimCount = 0;
   #isStopped = false;
 
   constructor(
@@ -52,7 +52,7 @@ export class SimulatedWorker {
   }
 
   start(): void {
-    this.#after(this.#random.next() * this.#env.options.clients.pauseMs, () => this.#claim());
+    this.#schedule(this.#random.next() * this.#env.options.clients.pauseMs, () => this.#claim());
   }
 
   stop(): void {
@@ -60,20 +60,20 @@ export class SimulatedWorker {
   }
 
   #claim(): void {
-    this.#requests += 1;
-    const id = `${this.#name} ${this.#requests}`;
+    this.#claimCount += 1;
+    const id = `${this.#name} ${this.#claimCount}`;
     const { electionTimeoutMs } = this.#env.options.timings;
-    const [first, second] = this.#random.chance(0.5) ? queues : [queues[1], queues[0]];
+    const [first, second] = this.#random.chance(0.5) ? queueNames : [queueNames[1], queueNames[0]];
     const request = {
       id,
       worker: `${this.#name}, life ${this.#restartCount}`,
       queues: [first, second],
-      max: 1 + this.#random.below(jobsMax),
+      max: 1 + this.#random.below(jobsPerClaimMax),
       leaseMs: this.#random.chance(0.5) ? this.#env.options.workload.ttlMs : undefined,
     };
     this.#gateway.claim(request, jobs => this.#runJobs(jobs));
     // End the long poll after a random timeout.
-    this.#after(this.#random.between(1, 5) * electionTimeoutMs, () =>
+    this.#schedule(this.#random.between(1, 5) * electionTimeoutMs, () =>
       this.#gateway.stopWaiting(id),
     );
   }
@@ -90,29 +90,29 @@ export class SimulatedWorker {
     if (behaviour !== 'works') coverage.increment(`worker ${behaviour}`);
     if (behaviour === 'dies') {
       this.#restartCount += 1;
-      this.#after(options.workload.ttlMs, () => this.#claim());
+      this.#schedule(options.workload.ttlMs, () => this.#claim());
       return;
     }
     let remainingJobCount = jobs.length;
     for (const job of jobs) {
-      this.#work(job, behaviour, () => {
+      this.#runJob(job, behaviour, () => {
         remainingJobCount -= 1;
         if (remainingJobCount === 0) this.start();
       });
     }
   }
 
-  #work(job: ClaimedJobs[number], behaviour: Behaviour, ended: () => void): void {
+  #runJob(job: ClaimedJobs[number], behaviour: Behaviour, onEnded: () => void): void {
     const { ttlMs } = this.#env.options.workload;
     const leaseMs = Math.min(job.run.claim?.leaseMs ?? ttlMs, 2 * ttlMs);
-    const durationMs = leaseMs * this.#pickDuration(behaviour);
+    const durationMs = leaseMs * this.#pickLeaseMultiple(behaviour);
     const claim = { id: getJobId(job), token: job.run.token };
     if (behaviour === 'works' && this.#random.chance(0.5)) {
       const heartbeat = { type: 'heartbeat', ...claim, progress: encodeUtf8('"half"') } as const;
-      this.#after(durationMs / 2, () => this.#settle(job, heartbeat, () => undefined));
+      this.#schedule(durationMs / 2, () => this.#settle(job, heartbeat, () => undefined));
     }
     const request = this.#pickOutcome(claim);
-    this.#after(durationMs, () => this.#settle(job, request, ended));
+    this.#schedule(durationMs, () => this.#settle(job, request, onEnded));
   }
 
   /**
@@ -120,20 +120,21 @@ export class SimulatedWorker {
    * half the lease. Reporting the result takes time too, so the lease could otherwise expire on
    * every attempt (seed 1064).
    */
-  #pickDuration(behaviour: Behaviour): number {
+  #pickLeaseMultiple(behaviour: Behaviour): number {
     if (behaviour === 'sleeps') return this.#random.between(1, 3);
     return this.#random.next() * (this.#isFaulty ? 1 : 0.5);
   }
 
   #pickOutcome(claim: { readonly id: string; readonly token: number }): SettleRequest {
-    const roll = this.#isFaulty ? this.#random.next() : 0;
-    if (roll < 0.7) return { type: 'complete', ...claim, result: encodeUtf8(`${claim.token}`) };
-    if (roll < 0.85) return { type: 'release', ...claim };
+    const randomFraction = this.#isFaulty ? this.#random.next() : 0;
+    if (randomFraction < 0.7)
+      return { type: 'complete', ...claim, result: encodeUtf8(`${claim.token}`) };
+    if (randomFraction < 0.85) return { type: 'release', ...claim };
     const isFinal = this.#random.chance(0.2);
     return { type: 'fail', ...claim, error: encodeUtf8('"moody"'), isFinal, delayMs: undefined };
   }
 
-  #after(delayMs: number, run: () => void): void {
+  #schedule(delayMs: number, run: () => void): void {
     this.#env.queue.push(this.#env.now() + delayMs, () => {
       if (!this.#isStopped) run();
     });

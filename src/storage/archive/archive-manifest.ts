@@ -28,16 +28,20 @@ export function createMemoryManifestStore(): ArchiveManifestStore {
  */
 export function computeManifest(
   files: readonly (SeqRange & { readonly throughIndex: number })[],
-  stored: ArchiveManifest | undefined,
+  storedManifest: ArchiveManifest | undefined,
 ): ArchiveManifest {
   const newestFile = files.at(-1);
-  const lastSeq = Math.max(stored?.lastSeq ?? 0, newestFile?.lastSeq ?? 0);
-  const throughIndex = Math.max(stored?.throughIndex ?? 0, newestFile?.throughIndex ?? 0);
+  const lastSeq = Math.max(storedManifest?.lastSeq ?? 0, newestFile?.lastSeq ?? 0);
+  const throughIndex = Math.max(storedManifest?.throughIndex ?? 0, newestFile?.throughIndex ?? 0);
   // After a crash, the newest file may be missing from the manifest. A gap before that file is not
   // data loss: the file was fetched from a peer that had already deleted the entries in between.
   const followsGap =
-    newestFile !== undefined && stored !== undefined && newestFile.firstSeq > stored.lastSeq + 1;
-  const firstSeq = followsGap ? newestFile.firstSeq : (stored?.firstSeq ?? files[0]?.firstSeq ?? 1);
+    newestFile !== undefined &&
+    storedManifest !== undefined &&
+    newestFile.firstSeq > storedManifest.lastSeq + 1;
+  const firstSeq = followsGap
+    ? newestFile.firstSeq
+    : (storedManifest?.firstSeq ?? files[0]?.firstSeq ?? 1);
   return { firstSeq, lastSeq, throughIndex };
 }
 

@@ -18,10 +18,10 @@ import {
  * Journal batches are copied to archive files before the log is compacted. A file gets its final
  * name once it is durable and is immutable from then on. The name encodes the range it contains.
  */
-const flushBytes = mebibyte;
+const flushThresholdBytes = mebibyte;
 const temporaryName = 'entries.new';
-const namePattern = /^entries-(\d+)-(\d+)-(\d+)-(\d+)\.jrn$/;
-export const isArchiveName = (name: string): boolean => namePattern.test(name);
+const archiveNamePattern = /^entries-(\d+)-(\d+)-(\d+)-(\d+)\.jrn$/;
+export const isArchiveName = (name: string): boolean => archiveNamePattern.test(name);
 /** A new file is started once the current one exceeds this size. */
 const fileMaxBytes = 16 * mebibyte;
 
@@ -38,7 +38,7 @@ export type Retention = {
 export class JournalArchive {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
-  readonly #store: ArchiveManifestStore;
+  readonly #manifestStore: ArchiveManifestStore;
   /** The files not known to be corrupt, in sequence order. */
   #files: ArchiveFile[];
   #manifest: ArchiveManifest;
@@ -65,7 +65,7 @@ export class JournalArchive {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
     this.#files = files;
-    this.#store = store;
+    this.#manifestStore = store;
     this.#manifest = computeManifest(files, store.archiveFloor);
   }
 
@@ -95,8 +95,8 @@ export class JournalArchive {
 
   #saveManifest(manifest: ArchiveManifest): void {
     this.#manifest = manifest;
-    if (!isDeepStrictEqual(this.#store.archiveFloor, manifest)) {
-      this.#store.update({ archiveFloor: manifest });
+    if (!isDeepStrictEqual(this.#manifestStore.archiveFloor, manifest)) {
+      this.#manifestStore.update({ archiveFloor: manifest });
     }
   }
 
@@ -133,10 +133,10 @@ export class JournalArchive {
     const names = [...this.#corruptFiles.keys()].map(path => basename(path));
     const hasFile = ({ firstSeq, lastSeq }: SeqRange): boolean =>
       names.some(name => name.includes(`-${firstSeq}-${lastSeq}-`));
-    const withoutFile = this.missing.filter(range => !hasFile(range));
+    const rangesWithoutFile = this.missing.filter(range => !hasFile(range));
     return [
       ...names,
-      ...withoutFile.map(({ firstSeq, lastSeq }) => `entries-*-${firstSeq}-${lastSeq}-*.jrn`),
+      ...rangesWithoutFile.map(({ firstSeq, lastSeq }) => `entries-*-${firstSeq}-${lastSeq}-*.jrn`),
     ];
   }
 
@@ -170,39 +170,39 @@ export class JournalArchive {
 
   /** Closes and deletes the temporary file after a failed write or an interrupted source. */
   async #abortWrite(): Promise<void> {
-    const pending = this.#pendingFile;
-    if (pending === undefined) return;
+    const pendingFile = this.#pendingFile;
+    if (pendingFile === undefined) return;
     this.#pendingFile = undefined;
-    await pending.file.close();
-    await this.#fileSystem.inBackground.remove(pending.path);
+    await pendingFile.file.close();
+    await this.#fileSystem.inBackground.remove(pendingFile.path);
   }
 
   async #add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
-    let pending: PendingFile | undefined;
+    let pendingFile: PendingFile | undefined;
     let lastBatch: ArchivedBatch | undefined;
     const { lastSeq } = this;
     for await (const batch of batches) {
       if (batch.firstSeq <= lastSeq) continue;
       if (lastBatch !== undefined) assertContiguous(batch, lastBatch);
-      const isFull = pending !== undefined && pending.frames.sizeBytes > fileMaxBytes;
+      const isFull = pendingFile !== undefined && pendingFile.frames.sizeBytes > fileMaxBytes;
       // Start a new file only between Raft log entries. A file's name promises that all batches up
       // to its last log index have been archived.
       if (
         isFull &&
-        pending !== undefined &&
+        pendingFile !== undefined &&
         lastBatch !== undefined &&
         batch.index > lastBatch.index
       ) {
-        await this.#finishNext(pending, lastBatch, lastBatch.index);
-        pending = undefined;
+        await this.#commitAppendedFile(pendingFile, lastBatch, lastBatch.index);
+        pendingFile = undefined;
       }
-      pending ??= await this.#beginFile(batch.firstSeq);
-      pending.frames.add(encodeBatchHeader(batch), batch.data);
-      if (pending.frames.bufferedBytes >= flushBytes) await pending.frames.flush();
+      pendingFile ??= await this.#beginFile(batch.firstSeq);
+      pendingFile.frames.add(encodeBatchHeader(batch), batch.data);
+      if (pendingFile.frames.bufferedBytes >= flushThresholdBytes) await pendingFile.frames.flush();
       lastBatch = batch;
     }
-    if (pending !== undefined && lastBatch !== undefined) {
-      await this.#finishNext(pending, lastBatch, throughIndex);
+    if (pendingFile !== undefined && lastBatch !== undefined) {
+      await this.#commitAppendedFile(pendingFile, lastBatch, throughIndex);
     }
     this.#throughIndex = Math.max(this.#throughIndex, throughIndex);
   }
@@ -224,13 +224,13 @@ export class JournalArchive {
     });
   }
 
-  async #finishNext(
-    pending: PendingFile,
+  async #commitAppendedFile(
+    pendingFile: PendingFile,
     lastBatch: ArchivedBatch,
     throughIndex: number,
   ): Promise<void> {
     const { firstSeq, lastSeq } = this.#manifest;
-    const newFile = await this.#finishFile(pending, lastBatch, throughIndex);
+    const newFile = await this.#finishFile(pendingFile, lastBatch, throughIndex);
     this.#files.push(newFile);
     // A gap means that the peer we fetched from has deleted all older entries, so delete ours too.
     const followsGap = newFile.firstSeq > lastSeq + 1;
@@ -256,22 +256,22 @@ export class JournalArchive {
     return this.#enqueue(async () => {
       if (gap.firstSeq !== this.lastSeq + 1) return;
       const { lastSeq, throughIndex } = gap;
-      this.#files.push(await this.#writeAll(gap, batches, throughIndex));
+      this.#files.push(await this.#writeRangeFile(gap, batches, throughIndex));
       this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
     });
   }
 
-  async #writeAll(
+  async #writeRangeFile(
     gap: SeqRange,
     batches: AsyncIterable<ArchivedBatch>,
     throughIndex?: number,
   ): Promise<ArchiveFile> {
-    const pending = await this.#beginFile(gap.firstSeq);
+    const pendingFile = await this.#beginFile(gap.firstSeq);
     let lastBatch: ArchivedBatch | undefined;
     for await (const batch of batches) {
       assertContiguous(batch, lastBatch ?? { ...batch, firstSeq: gap.firstSeq, count: 0 });
-      pending.frames.add(encodeBatchHeader(batch), batch.data);
-      if (pending.frames.bufferedBytes >= flushBytes) await pending.frames.flush();
+      pendingFile.frames.add(encodeBatchHeader(batch), batch.data);
+      if (pendingFile.frames.bufferedBytes >= flushThresholdBytes) await pendingFile.frames.flush();
       lastBatch = batch;
     }
     if (lastBatch === undefined || lastBatch.firstSeq + lastBatch.count - 1 !== gap.lastSeq) {
@@ -279,11 +279,11 @@ export class JournalArchive {
         `journal entries ${gap.firstSeq} to ${gap.lastSeq} were not received completely`,
       );
     }
-    return this.#finishFile(pending, lastBatch, throughIndex ?? lastBatch.index);
+    return this.#finishFile(pendingFile, lastBatch, throughIndex ?? lastBatch.index);
   }
 
   async #fillGap(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
-    const newFile = await this.#writeAll(gap, batches);
+    const newFile = await this.#writeRangeFile(gap, batches);
     this.#files = [...this.#files, newFile].sort((a, b) => a.firstSeq - b.firstSeq);
     for (const path of this.#corruptFiles.keys()) {
       const [, firstSeq = 0, lastSeq = 0] = parseFileName(basename(path)) ?? [];
@@ -301,9 +301,9 @@ export class JournalArchive {
       if (file.firstSeq > nextSeq)
         throw new CorruptFileError(`the file with journal entry ${nextSeq} is missing`);
       for await (const batch of this.readFile(file)) {
-        const end = batch.firstSeq + batch.count;
-        if (end > fromSeq) yield batch;
-        nextSeq = Math.max(nextSeq, end);
+        const endSeq = batch.firstSeq + batch.count;
+        if (endSeq > fromSeq) yield batch;
+        nextSeq = Math.max(nextSeq, endSeq);
       }
     }
     if (nextSeq <= this.lastSeq)
@@ -330,19 +330,19 @@ export class JournalArchive {
 
   /** Applies the retention limits by removing the oldest files. */
   async drop({ maxBytes, maxAgeMs }: Retention, nowMs: number): Promise<void> {
-    const heldSeq = Math.min(...[...this.#retentionHolds].map(({ fromSeq }) => fromSeq));
-    let bytes = this.sizeBytes;
+    const lowestHeldSeq = Math.min(...[...this.#retentionHolds].map(({ fromSeq }) => fromSeq));
+    let retainedBytes = this.sizeBytes;
     let firstSeq: number | undefined;
     // Measure file ages from the newest file's timestamp if it is behind our clock. Entry
     // timestamps lag after the leader's machine is suspended, which would expire files too early.
     const asOfMs = Math.min(nowMs, this.#files.at(-1)?.wallMs ?? nowMs);
     // Always keep the newest file, whose name records where the archive ends.
-    for (const [index, oldest] of this.#files.slice(0, -1).entries()) {
-      const isTooLarge = maxBytes !== undefined && bytes > maxBytes;
-      const isTooOld = maxAgeMs !== undefined && asOfMs - oldest.wallMs > maxAgeMs;
+    for (const [index, oldestFile] of this.#files.slice(0, -1).entries()) {
+      const isTooLarge = maxBytes !== undefined && retainedBytes > maxBytes;
+      const isTooOld = maxAgeMs !== undefined && asOfMs - oldestFile.wallMs > maxAgeMs;
       // A file held by a reader can wait: retention runs again after the next snapshot.
-      if ((!isTooLarge && !isTooOld) || oldest.lastSeq >= heldSeq) break;
-      bytes -= oldest.sizeBytes;
+      if ((!isTooLarge && !isTooOld) || oldestFile.lastSeq >= lowestHeldSeq) break;
+      retainedBytes -= oldestFile.sizeBytes;
       firstSeq = this.#files[index + 1]?.firstSeq;
     }
     if (firstSeq === undefined) return;
@@ -354,10 +354,10 @@ export class JournalArchive {
   /** Removes files oldest first, so that a crash leaves no gap. */
   async #removeBefore(firstSeq: number): Promise<void> {
     const { remove, syncDirectory } = this.#fileSystem.inBackground;
-    for (let oldest = this.#files[0]; oldest !== undefined; oldest = this.#files[0]) {
-      if (oldest.lastSeq >= firstSeq) return;
+    for (let oldestFile = this.#files[0]; oldestFile !== undefined; oldestFile = this.#files[0]) {
+      if (oldestFile.lastSeq >= firstSeq) return;
       this.#files.shift();
-      await remove(oldest.path);
+      await remove(oldestFile.path);
       await syncDirectory(this.#directory);
     }
   }
@@ -371,11 +371,11 @@ export class JournalArchive {
   }
 
   async #finishFile(
-    pending: PendingFile,
+    pendingFile: PendingFile,
     lastBatch: ArchivedBatch,
     throughIndex: number,
   ): Promise<ArchiveFile> {
-    const { file, frames, firstSeq } = pending;
+    const { file, frames, firstSeq } = pendingFile;
     await frames.flush();
     await file.datasync();
     await file.close();
@@ -383,7 +383,7 @@ export class JournalArchive {
     const lastSeq = lastBatch.firstSeq + lastBatch.count - 1;
     const name = `entries-${throughIndex}-${firstSeq}-${lastSeq}-${wallMs}.jrn`;
     const path = join(this.#directory, name);
-    await this.#fileSystem.inBackground.rename(pending.path, path);
+    await this.#fileSystem.inBackground.rename(pendingFile.path, path);
     this.#pendingFile = undefined;
     await this.#fileSystem.inBackground.syncDirectory(this.#directory);
     const { sizeBytes } = frames;
@@ -405,4 +405,4 @@ function assertContiguous({ firstSeq }: ArchivedBatch, lastBatch: ArchivedBatch)
 }
 
 const parseFileName = (name: string): number[] | undefined =>
-  namePattern.exec(name)?.slice(1).map(Number);
+  archiveNamePattern.exec(name)?.slice(1).map(Number);

@@ -3,7 +3,11 @@ import { accessSync, constants } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { makeDirectories } from '../../common/platform/make-directory.ts';
-import { type DirectoryLock, lockDirectory, sweepDrafts } from '../fs/directory-lock.ts';
+import {
+  type DirectoryLock,
+  lockDirectory,
+  removeTemporaryPidFiles,
+} from '../fs/directory-lock.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { DurableJsonAdapter, Metadata } from '../metadata/metadata.ts';
 import { newDocument } from '../metadata/metadata-document.ts';
@@ -18,12 +22,12 @@ export type DataDirectory = {
   readonly lock: DirectoryLock;
 };
 
-type Owner = { readonly clusterName: string; readonly nodeId: string };
+type ServerIdentity = { readonly clusterName: string; readonly nodeId: string };
 
 /** Opens or creates a server's data directory and locks it for this process. */
 export async function openDataDirectory(
   path: string,
-  owner: Owner,
+  server: ServerIdentity,
   fileSystem: FileSystem,
   beforeWrite?: () => void,
 ): Promise<DataDirectory> {
@@ -32,7 +36,7 @@ export async function openDataDirectory(
   try {
     await finishInstall(fileSystem, path);
     removeTemporaryFiles(path, fileSystem);
-    return { path, lock, ...openMetadata(path, owner, fileSystem) };
+    return { path, lock, ...openMetadata(path, server, fileSystem) };
   } catch (error) {
     lock.release();
     throw error;
@@ -56,16 +60,16 @@ export function createDataDirectory(path: string, fileSystem: FileSystem): void 
 function removeTemporaryFiles(path: string, fileSystem: FileSystem): void {
   const names = fileSystem.list(path);
   for (const name of names) if (isTemporaryFile(name)) fileSystem.remove(join(path, name));
-  sweepDrafts(path, names);
+  removeTemporaryPidFiles(path, names);
 }
 
 function openMetadata(
   path: string,
-  owner: Owner,
+  server: ServerIdentity,
   fileSystem: FileSystem,
 ): { metadata: Metadata; isNew: boolean } {
-  const file = join(path, 'metadata.json');
-  const adapter = new DurableJsonAdapter(file, fileSystem);
+  const metadataPath = join(path, 'metadata.json');
+  const adapter = new DurableJsonAdapter(metadataPath, fileSystem);
   const isNew = adapter.read() === null;
   const stateFiles = fileSystem.list(path).filter(isStateFile);
   if (isNew && stateFiles.length > 0) {
@@ -74,30 +78,30 @@ function openMetadata(
         'file, or replace this server with one that has an empty data directory',
     );
   }
-  const metadata = new Metadata(adapter, newDocument({ ...owner, directoryId: randomUUID() }));
-  assertOwner(path, metadata, owner);
+  const metadata = new Metadata(adapter, newDocument({ ...server, directoryId: randomUUID() }));
+  assertSameServer(path, metadata, server);
   metadata.beginIncarnation(Math.random());
   return { metadata, isNew };
 }
 
-function assertOwner(path: string, metadata: Metadata, owner: Owner): void {
+function assertSameServer(path: string, metadata: Metadata, server: ServerIdentity): void {
   const { clusterName, nodeId } = metadata;
-  if (clusterName !== owner.clusterName) {
+  if (clusterName !== server.clusterName) {
     throw new StartupError(
       `the data directory ${path} belongs to the cluster "${clusterName}", ` +
-        `not to "${owner.clusterName}"; choose another directory, ` +
+        `not to "${server.clusterName}"; choose another directory, ` +
         'or correct clusterName in the configuration',
     );
   }
-  if (nodeId !== owner.nodeId) {
+  if (nodeId !== server.nodeId) {
     throw new StartupError(
-      `the data directory ${path} belongs to the server ${nodeId}, not to ${owner.nodeId}; ` +
+      `the data directory ${path} belongs to the server ${nodeId}, not to ${server.nodeId}; ` +
         'choose another directory with --data-dir',
     );
   }
 }
 
-const reasons: Readonly<Record<string, string>> = {
+const reasonsByErrorCode: Readonly<Record<string, string>> = {
   EEXIST: 'a file with that name exists',
   ENOTDIR: 'a part of its path is not a directory',
   EACCES: 'permission is denied',
@@ -109,5 +113,5 @@ const reasons: Readonly<Record<string, string>> = {
 
 const describeError = (error: unknown): string => {
   const { code, message } = error as NodeJS.ErrnoException;
-  return (code === undefined ? undefined : reasons[code]) ?? message;
+  return (code === undefined ? undefined : reasonsByErrorCode[code]) ?? message;
 };

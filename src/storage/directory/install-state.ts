@@ -36,8 +36,8 @@ export async function installState(
     await fileSystem.inBackground.removeDirectory(stagingPath);
     throw error;
   }
-  const time = new Date().toISOString().replaceAll(':', '-');
-  fileSystem.rename(stagingPath, join(directory, `${stagedPrefix}${time}`));
+  const timestamp = new Date().toISOString().replaceAll(':', '-');
+  fileSystem.rename(stagingPath, join(directory, `${stagedPrefix}${timestamp}`));
   return finishInstall(fileSystem, directory);
 }
 
@@ -70,22 +70,26 @@ export async function finishInstall(
     fileSystem.rename(join(directory, pendingName), installingPath);
     fileSystem.syncDirectory(directory);
   }
-  const incomingFiles = metadataFirst(fileSystem.list(installingPath)).toReversed();
+  const incomingFiles = sortMetadataFirst(fileSystem.list(installingPath)).toReversed();
   moveFiles(fileSystem, incomingFiles, installingPath, directory);
   await removeDirectory(installingPath);
   fileSystem.syncDirectory(directory);
   return backupDirectory;
 }
 
-function moveOldState(fileSystem: FileSystem, directory: string, time: string): string | undefined {
+function moveOldState(
+  fileSystem: FileSystem,
+  directory: string,
+  timestamp: string,
+): string | undefined {
   const names = fileSystem
     .list(directory)
     .filter(name => isStateFile(name) || isDatabaseFile(name) || isQuarantineName(name));
   if (names.length === 0) return undefined;
-  const backupDirectory = join(directory, `before-recovery-${time}`);
+  const backupDirectory = join(directory, `before-recovery-${timestamp}`);
   fileSystem.makeDirectory(backupDirectory);
   fileSystem.syncDirectory(directory);
-  moveFiles(fileSystem, metadataFirst(names), directory, backupDirectory);
+  moveFiles(fileSystem, sortMetadataFirst(names), directory, backupDirectory);
   return backupDirectory;
 }
 
@@ -93,7 +97,7 @@ function moveOldState(fileSystem: FileSystem, directory: string, time: string): 
  * Sorts metadata.json first. It is moved out first and moved in last, so that older releases, which
  * require it, refuse to start from a half-replaced directory.
  */
-const metadataFirst = (names: readonly string[]): string[] =>
+const sortMetadataFirst = (names: readonly string[]): string[] =>
   names.toSorted((a, b) => Number(b === metadataName) - Number(a === metadataName));
 
 function moveFiles(fileSystem: FileSystem, names: string[], from: string, to: string): void {

@@ -13,7 +13,7 @@ import { type FileLock, tryLock } from '../../common/platform/flock.ts';
  */
 export type DirectoryLock = FileLock;
 
-type Owner = {
+type LockHolder = {
   readonly pid: number;
   readonly startedAt: string;
   /**
@@ -22,15 +22,15 @@ type Owner = {
   readonly host?: string;
 };
 
-const attempts = 10;
-const draftPrefix = '.gossip-raft-lock-';
+const linkAttemptsMax = 10;
+const temporaryPidFilePrefix = '.gossip-raft-lock-';
 
 /**
  * Locks the directory for this process, or throws a StartupError if it is in use. `beforeWrite`
  * runs under the lock before the PID file is written, so that it can free disk space.
  */
 export function lockDirectory(directory: string, beforeWrite?: () => void): DirectoryLock {
-  const lock = acquire(directory, 'exclusive');
+  const lock = acquireLock(directory, 'exclusive');
   try {
     beforeWrite?.();
     const pidFile = createPidFile(directory);
@@ -56,13 +56,13 @@ export function lockDirectory(directory: string, beforeWrite?: () => void): Dire
  * to the directory.
  */
 export const lockDirectoryForReading = (directory: string): DirectoryLock =>
-  acquire(directory, 'shared');
+  acquireLock(directory, 'shared');
 
 /** Removes temporary PID files left by processes that crashed while taking the lock. */
-export function sweepDrafts(directory: string, names: readonly string[]): void {
+export function removeTemporaryPidFiles(directory: string, names: readonly string[]): void {
   for (const name of names) {
     const path = join(directory, name);
-    if (name.startsWith(draftPrefix) || isStaleLegacyDraft(name, path)) {
+    if (name.startsWith(temporaryPidFilePrefix) || isStaleLegacyPidFile(name, path)) {
       rmSync(path, { force: true });
     }
   }
@@ -72,19 +72,20 @@ export function sweepDrafts(directory: string, names: readonly string[]): void {
  * Whether this is a temporary lock file (`lock.PID`) left by a release up to 0.3.0. The content is
  * checked too, so that a user's file with such a name is not deleted.
  */
-function isStaleLegacyDraft(name: string, path: string): boolean {
+function isStaleLegacyPidFile(name: string, path: string): boolean {
   const pid = /^lock\.(?:dead\.)?(\d+)$/.exec(name)?.[1];
-  if (pid === undefined || readOwner(path) === undefined) return false;
+  if (pid === undefined || readLockHolder(path) === undefined) return false;
   return !isAlive({ pid: Number(pid), startedAt: '' });
 }
 
-function acquire(directory: string, mode: 'shared' | 'exclusive'): FileLock {
+function acquireLock(directory: string, mode: 'shared' | 'exclusive'): FileLock {
   const lock = tryLock(directory, mode);
   try {
     const path = join(directory, 'lock');
-    const owner = readOwner(path);
-    if (owner !== undefined && isHeldBy(owner, path)) throw inUse(directory, owner);
-    if (lock === undefined) throw inUse(directory, undefined);
+    const lockHolder = readLockHolder(path);
+    if (lockHolder !== undefined && isHeldBy(lockHolder, path))
+      throw directoryInUseError(directory, lockHolder);
+    if (lock === undefined) throw directoryInUseError(directory, undefined);
     return lock;
   } catch (error) {
     lock?.release();
@@ -95,27 +96,27 @@ function acquire(directory: string, mode: 'shared' | 'exclusive'): FileLock {
 function createPidFile(directory: string): FileLock {
   const path = join(directory, 'lock');
   const startedAt = readProcessStat(process.pid).startTime ?? '';
-  const self: Owner = { pid: process.pid, startedAt, host: hostname() };
-  const draft = join(directory, `${draftPrefix}${randomUUID()}`);
+  const thisProcess: LockHolder = { pid: process.pid, startedAt, host: hostname() };
+  const temporaryPath = join(directory, `${temporaryPidFilePrefix}${randomUUID()}`);
   let lock: FileLock | undefined;
   const release = (): void => {
-    releaseIfOwn(path, self);
+    removeOwnPidFile(path, thisProcess);
     lock?.release();
   };
   try {
-    writeFileSync(draft, JSON.stringify(self), { mode: 0o600 });
+    writeFileSync(temporaryPath, JSON.stringify(thisProcess), { mode: 0o600 });
     // Also lock the PID file, opened for writing: on NFS, other hosts cannot see a directory lock.
-    lock = tryLock(draft, 'exclusive', 'r+');
-    for (let attempt = 0; attempt < attempts; attempt += 1) {
-      if (tryLink(draft, path)) return { release };
-      removeIfDead(directory, path);
+    lock = tryLock(temporaryPath, 'exclusive', 'r+');
+    for (let attempt = 0; attempt < linkAttemptsMax; attempt += 1) {
+      if (tryLink(temporaryPath, path)) return { release };
+      removeStalePidFile(directory, path);
     }
-    throw inUse(directory, undefined);
+    throw directoryInUseError(directory, undefined);
   } catch (error) {
     lock?.release();
     throw error;
   } finally {
-    rmSync(draft, { force: true });
+    rmSync(temporaryPath, { force: true });
   }
 }
 
@@ -123,24 +124,25 @@ function createPidFile(directory: string): FileLock {
  * Whether the process named in the PID file still holds the lock. Tests the file's flock, which
  * works across PID namespaces. Releases up to 0.3.0 take no flock, so their PID is checked instead.
  */
-function isHeldBy(owner: Owner, path: string): boolean {
-  if (owner.host === undefined) return isAlive(owner);
+function isHeldBy(lockHolder: LockHolder, path: string): boolean {
+  if (lockHolder.host === undefined) return isAlive(lockHolder);
   try {
-    const probe = tryLock(path, 'shared');
-    probe?.release();
-    return probe === undefined;
+    const probeLock = tryLock(path, 'shared');
+    probeLock?.release();
+    return probeLock === undefined;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return false;
     throw error;
   }
 }
 
-const readOwner = (path: string): Owner | undefined => parseLockOwner(readIfPresent(path) ?? '');
+const readLockHolder = (path: string): LockHolder | undefined =>
+  parseLockHolder(readIfPresent(path) ?? '');
 
 /** Creating a hard link is atomic, so the lock file is never seen half written. */
-function tryLink(draft: string, path: string): boolean {
+function tryLink(temporaryPath: string, path: string): boolean {
   try {
-    linkSync(draft, path);
+    linkSync(temporaryPath, path);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;
@@ -148,19 +150,20 @@ function tryLink(draft: string, path: string): boolean {
   }
 }
 
-function removeIfDead(directory: string, path: string): void {
+function removeStalePidFile(directory: string, path: string): void {
   const text = readIfPresent(path);
   if (text === undefined) return;
-  const owner = parseLockOwner(text);
-  if (owner !== undefined && isHeldBy(owner, path)) throw inUse(directory, owner);
+  const lockHolder = parseLockHolder(text);
+  if (lockHolder !== undefined && isHeldBy(lockHolder, path))
+    throw directoryInUseError(directory, lockHolder);
   // A power loss can leave our own PID file empty or filled with zeros.
-  if (owner === undefined && text.replaceAll('\0', '') !== '') {
+  if (lockHolder === undefined && text.replaceAll('\0', '') !== '') {
     throw new StartupError(
       `${path} is not a gossip-raft lock file, but that name is reserved; move the file away`,
     );
   }
   // Rename before deleting, because another process may have replaced the file since it was read.
-  const movedPath = join(directory, `${draftPrefix}${randomUUID()}`);
+  const movedPath = join(directory, `${temporaryPidFilePrefix}${randomUUID()}`);
   try {
     renameSync(path, movedPath);
     if (readIfPresent(movedPath) !== text) linkSync(movedPath, path);
@@ -170,8 +173,8 @@ function removeIfDead(directory: string, path: string): void {
   rmSync(movedPath, { force: true });
 }
 
-function releaseIfOwn(path: string, self: Owner): void {
-  if (readIfPresent(path) === JSON.stringify(self)) rmSync(path, { force: true });
+function removeOwnPidFile(path: string, thisProcess: LockHolder): void {
+  if (readIfPresent(path) === JSON.stringify(thisProcess)) rmSync(path, { force: true });
 }
 
 function readIfPresent(path: string): string | undefined {
@@ -182,9 +185,9 @@ function readIfPresent(path: string): string | undefined {
   }
 }
 
-function parseLockOwner(text: string): Owner | undefined {
+function parseLockHolder(text: string): LockHolder | undefined {
   try {
-    const { pid, startedAt, host } = JSON.parse(text) as Partial<Owner>;
+    const { pid, startedAt, host } = JSON.parse(text) as Partial<LockHolder>;
     return Number.isSafeInteger(pid) && typeof startedAt === 'string'
       ? { pid: pid as number, startedAt, ...(typeof host === 'string' && { host }) }
       : undefined;
@@ -193,7 +196,7 @@ function parseLockOwner(text: string): Owner | undefined {
   }
 }
 
-function isAlive({ pid, startedAt }: Owner): boolean {
+function isAlive({ pid, startedAt }: LockHolder): boolean {
   try {
     process.kill(pid, 0);
   } catch (error) {
@@ -218,12 +221,15 @@ function readProcessStat(pid: number): { readonly state?: string; readonly start
   return state === undefined || startTime === undefined ? {} : { state, startTime };
 }
 
-function inUse(directory: string, owner: Owner | undefined): StartupError {
-  const holder = owner === undefined ? 'another process' : `process ${owner.pid}`;
-  const isElsewhere = owner?.host !== undefined && owner.host !== hostname();
-  const location = isElsewhere ? ` on the host or container ${JSON.stringify(owner.host)}` : '';
+function directoryInUseError(directory: string, lockHolder: LockHolder | undefined): StartupError {
+  const holderDescription =
+    lockHolder === undefined ? 'another process' : `process ${lockHolder.pid}`;
+  const isOtherHost = lockHolder?.host !== undefined && lockHolder.host !== hostname();
+  const location = isOtherHost
+    ? ` on the host or container ${JSON.stringify(lockHolder.host)}`
+    : '';
   return new StartupError(
-    `the data directory ${directory} is in use by ${holder}${location}; ` +
+    `the data directory ${directory} is in use by ${holderDescription}${location}; ` +
       'stop that process, or choose another directory with --data-dir',
   );
 }

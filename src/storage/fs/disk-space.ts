@@ -12,15 +12,15 @@ const metadataReserveBytes = mebibyte / 4;
 /** On a small disk, the space reserved for emergencies is capped at this fraction of its size. */
 const reserveFraction = 1 / 20;
 /** With less free space than this at startup, the log's reserve file is deleted to make room. */
-const startBytes = mebibyte / 2;
-const pollMs = 1000;
+const startupFreeMinBytes = mebibyte / 2;
+const pollIntervalMs = 1000;
 /**
  * How many disk checks to skip after failing to recreate a reserve file. Under a quota, the disk
  * can report free space even though writes keep failing.
  */
 const refillBackoffPolls = 10;
-const warnAbove = 0.8;
-const warnAgainBelow = 0.75;
+const warnUsedFraction = 0.8;
+const warnResetFraction = 0.75;
 
 export type DiskSpaceListener = {
   /** Called when disk usage reaches 80%. */
@@ -44,7 +44,7 @@ export class DiskSpace {
   readonly #reserveBytes: number;
   #isFull = false;
   #hasWarned = false;
-  #backoffPolls = 0;
+  #backoffPollsLeft = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(fileSystem: FileSystem, directory: string, reserveBytes: number) {
@@ -61,7 +61,7 @@ export class DiskSpace {
   /** Deletes the log's reserve file if the disk is nearly full. Call it before the first write. */
   freeSpaceForStartup(): void {
     const { freeBytes } = this.#fileSystem.getSpace(this.#directory);
-    if (freeBytes < startBytes) this.#releaseReserveFile(logReserveName);
+    if (freeBytes < startupFreeMinBytes) this.#releaseReserveFile(logReserveName);
   }
 
   /**
@@ -71,7 +71,7 @@ export class DiskSpace {
     const fileSystem = this.#fileSystem;
     return {
       ...fileSystem,
-      openLogFile: async path => this.#reservedFile(await fileSystem.openLogFile(path)),
+      openLogFile: async path => this.#withReserveRetry(await fileSystem.openLogFile(path)),
       writeAndSync: (path, text) => {
         try {
           fileSystem.writeAndSync(path, text);
@@ -83,7 +83,7 @@ export class DiskSpace {
     };
   }
 
-  #reservedFile(file: LogFile): LogFile {
+  #withReserveRetry(file: LogFile): LogFile {
     const write = async (buffer: Uint8Array, offset: number): Promise<void> => {
       try {
         await file.write(buffer, offset);
@@ -115,7 +115,7 @@ export class DiskSpace {
           .finally(() => {
             if (this.#timer !== undefined) scheduleNextPoll();
           });
-      }, pollMs);
+      }, pollIntervalMs);
       this.#timer.unref();
     };
     scheduleNextPoll();
@@ -128,22 +128,22 @@ export class DiskSpace {
 
   async #poll(listener: DiskSpaceListener): Promise<void> {
     const { freeBytes, totalBytes } = this.#fileSystem.getSpace(this.#directory);
-    this.#warn(1 - freeBytes / totalBytes, listener);
+    this.#warnIfFilling(1 - freeBytes / totalBytes, listener);
     const missingBytes = this.#missingReserves().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     // Require extra headroom, or refilling the reserve would make the disk full again.
-    const looksFree = freeBytes > missingBytes + 1.5 * this.#reserveBytes;
-    const hasSpace = looksFree && (missingBytes === 0 || (await this.#refillReserve()));
+    const hasHeadroom = freeBytes > missingBytes + 1.5 * this.#reserveBytes;
+    const hasSpace = hasHeadroom && (missingBytes === 0 || (await this.#refillReserve()));
     // Treat a missing reserve file as low space, because deleting it is what freed the space.
-    const isLow = freeBytes < this.#reserveBytes || missingBytes > 0;
-    const isFull = !hasSpace && (this.#isFull || isLow);
+    const isLowOnSpace = freeBytes < this.#reserveBytes || missingBytes > 0;
+    const isFull = !hasSpace && (this.#isFull || isLowOnSpace);
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
     listener.full(isFull);
   }
 
-  #warn(usedFraction: number, listener: DiskSpaceListener): void {
-    if (usedFraction < warnAgainBelow) this.#hasWarned = false;
-    if (usedFraction < warnAbove || this.#hasWarned) return;
+  #warnIfFilling(usedFraction: number, listener: DiskSpaceListener): void {
+    if (usedFraction < warnResetFraction) this.#hasWarned = false;
+    if (usedFraction < warnUsedFraction || this.#hasWarned) return;
     this.#hasWarned = true;
     listener.filling(usedFraction);
   }
@@ -159,17 +159,17 @@ export class DiskSpace {
 
   /** Recreates missing reserves. Returns false if space runs out, for example under a quota. */
   async #refillReserve(): Promise<boolean> {
-    this.#backoffPolls -= 1;
-    if (this.#backoffPolls > 0) return false;
-    let isComplete = true;
+    this.#backoffPollsLeft -= 1;
+    if (this.#backoffPollsLeft > 0) return false;
+    let areAllCreated = true;
     for (const { name, sizeBytes } of this.#missingReserves()) {
-      isComplete = (await this.#tryReserve(name, sizeBytes)) && isComplete;
+      areAllCreated = (await this.#tryCreateReserve(name, sizeBytes)) && areAllCreated;
     }
-    if (!isComplete) this.#backoffPolls = refillBackoffPolls;
-    return isComplete;
+    if (!areAllCreated) this.#backoffPollsLeft = refillBackoffPolls;
+    return areAllCreated;
   }
 
-  async #tryReserve(name: string, sizeBytes: number): Promise<boolean> {
+  async #tryCreateReserve(name: string, sizeBytes: number): Promise<boolean> {
     const path = join(this.#directory, `${name}.new`);
     const { rename, remove } = this.#fileSystem.inBackground;
     try {

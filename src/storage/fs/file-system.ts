@@ -62,22 +62,22 @@ export class FsyncError extends Error {
 }
 
 /** Syncs the file, wrapping any failure in an FsyncError. */
-export const syncOnce = (file: LogFile): Promise<void> =>
+export const syncWithoutRetry = (file: LogFile): Promise<void> =>
   file.datasync().catch((error: Error) => {
     throw new FsyncError(error);
   });
 
 async function writeAll(handle: FileHandle, buffer: Uint8Array, offset: number): Promise<void> {
-  let doneBytes = 0;
-  while (doneBytes < buffer.length) {
+  let transferredBytes = 0;
+  while (transferredBytes < buffer.length) {
     const { bytesWritten } = await handle.write(
       buffer,
-      doneBytes,
-      buffer.length - doneBytes,
-      offset + doneBytes,
+      transferredBytes,
+      buffer.length - transferredBytes,
+      offset + transferredBytes,
     );
     if (bytesWritten === 0) throw new Error('the write failed: 0 bytes were written');
-    doneBytes += bytesWritten;
+    transferredBytes += bytesWritten;
   }
 }
 
@@ -108,22 +108,22 @@ class NodeLogFile implements LogFile {
     this.#dsyncHandle ??= reopenWithDsync(this.#handle);
     const dsyncHandle = await this.#dsyncHandle;
     await writeAll(dsyncHandle ?? this.#handle, buffer, offset);
-    if (dsyncHandle === undefined) await syncOnce(this);
+    if (dsyncHandle === undefined) await syncWithoutRetry(this);
   }
 
   async read(buffer: Uint8Array, offset: number): Promise<number> {
-    let doneBytes = 0;
-    while (doneBytes < buffer.length) {
+    let transferredBytes = 0;
+    while (transferredBytes < buffer.length) {
       const { bytesRead } = await this.#handle.read(
         buffer,
-        doneBytes,
-        buffer.length - doneBytes,
-        offset + doneBytes,
+        transferredBytes,
+        buffer.length - transferredBytes,
+        offset + transferredBytes,
       );
       if (bytesRead === 0) break;
-      doneBytes += bytesRead;
+      transferredBytes += bytesRead;
     }
-    return doneBytes;
+    return transferredBytes;
   }
 
   datasync(): Promise<void> {

@@ -8,7 +8,7 @@ import type { LogFile } from './file-system.ts';
  * is chained to the previous one, so reordered frames are detected too.
  */
 const frameHeaderBytes = 8;
-const readBytes = mebibyte;
+const readChunkBytes = mebibyte;
 
 /** Thrown when a file is corrupt or not of the expected type. */
 export class CorruptFileError extends Error {
@@ -70,8 +70,8 @@ export class FrameReader {
   }
 
   async readMagic(magic: Uint8Array, fileType: string): Promise<void> {
-    const start = await this.#readExactly(magic.length);
-    if (start?.equals(magic) !== true)
+    const actualMagic = await this.#readExactly(magic.length);
+    if (actualMagic?.equals(magic) !== true)
       throw new CorruptFileError(`${this.#path} is not a ${fileType}`);
   }
 
@@ -82,8 +82,8 @@ export class FrameReader {
     const sizeBytes = header.readUInt32LE(0);
     // Check against the file size, so that a corrupt length cannot cause a huge allocation.
     this.#fileBytes ??= await this.#file.sizeBytes();
-    const isWithin = sizeBytes <= this.#fileBytes;
-    const payload = isWithin ? await this.#readExactly(sizeBytes) : undefined;
+    const fitsInFile = sizeBytes <= this.#fileBytes;
+    const payload = fitsInFile ? await this.#readExactly(sizeBytes) : undefined;
     if (payload === undefined) throw new CorruptFileError(`${this.#path} is truncated`);
     this.#crc = crc32(payload, this.#crc);
     if (this.#crc !== header.readUInt32LE(4)) {
@@ -101,19 +101,19 @@ export class FrameReader {
   /** Consumes `sizeBytes` bytes. Returns undefined if the file ends first. */
   async #readExactly(sizeBytes: number): Promise<Buffer | undefined> {
     while (this.#buffer.length < sizeBytes) {
-      const combinedBuffer = Buffer.allocUnsafeSlow(Math.max(readBytes, sizeBytes));
+      const combinedBuffer = Buffer.allocUnsafeSlow(Math.max(readChunkBytes, sizeBytes));
       const leftoverBytes = this.#buffer.copy(combinedBuffer);
-      const free = combinedBuffer.subarray(leftoverBytes);
-      const count = await this.#file.read(free, this.#offset).catch((error: Error) => {
+      const freeSpace = combinedBuffer.subarray(leftoverBytes);
+      const bytesRead = await this.#file.read(freeSpace, this.#offset).catch((error: Error) => {
         // Treat an unreadable sector like a corrupt one.
         const isIoError = (error as NodeJS.ErrnoException).code === 'EIO';
         throw isIoError
           ? new CorruptFileError(`${this.#path} cannot be read (${error.message})`)
           : error;
       });
-      if (count === 0) return undefined;
-      this.#offset += count;
-      this.#buffer = combinedBuffer.subarray(0, leftoverBytes + count);
+      if (bytesRead === 0) return undefined;
+      this.#offset += bytesRead;
+      this.#buffer = combinedBuffer.subarray(0, leftoverBytes + bytesRead);
     }
     const bytes = this.#buffer.subarray(0, sizeBytes);
     this.#buffer = this.#buffer.subarray(sizeBytes);

@@ -7,12 +7,12 @@ import { join } from 'node:path';
  * mounted into a read-only container.
  */
 export function resolveOutputRoot(dataRoot: string, nodeId: string): string {
-  const directory = join(dataRoot, nodeId);
-  const inside = join(directory, 'gossip-raft-output');
+  const serverDirectory = join(dataRoot, nodeId);
+  const nestedOutputRoot = join(serverDirectory, 'gossip-raft-output');
   // Keep using this directory if it exists: it holds the agent's records of running services.
-  if (existsSync(inside)) return inside;
+  if (existsSync(nestedOutputRoot)) return nestedOutputRoot;
   if (isWritable(dataRoot) || isWritable(join(dataRoot, 'logs'))) return dataRoot;
-  return isWritable(directory) ? inside : dataRoot;
+  return isWritable(serverDirectory) ? nestedOutputRoot : dataRoot;
 }
 
 function isWritable(path: string): boolean {

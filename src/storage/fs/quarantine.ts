@@ -5,8 +5,8 @@ import type { FileSystem } from './file-system.ts';
  * Files that the server can no longer use but an operator may want to recover, such as a corrupt
  * log or removed committed entries, go to a quarantine directory instead of being deleted.
  */
-const namePattern = /^damaged-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z$/;
-export const isQuarantineName = (name: string): boolean => namePattern.test(name);
+const quarantineNamePattern = /^damaged-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z$/;
+export const isQuarantineName = (name: string): boolean => quarantineNamePattern.test(name);
 /** Older quarantine directories are deleted, so recurring corruption cannot fill the disk. */
 const quarantinesMax = 4;
 
@@ -19,9 +19,9 @@ export async function quarantineFiles(
   directory: string,
   files: readonly QuarantineItem[],
 ): Promise<string> {
-  const time = new Date().toISOString().replaceAll(':', '-');
-  const destination = join(directory, `damaged-${time}`);
-  await dropOldest(fileSystem, directory);
+  const timestamp = new Date().toISOString().replaceAll(':', '-');
+  const destination = join(directory, `damaged-${timestamp}`);
+  await removeOldestQuarantines(fileSystem, directory);
   fileSystem.makeDirectory(destination);
   const { copy, rename, syncDirectory } = fileSystem.inBackground;
   for (const { path, isCopied } of files) {
@@ -33,7 +33,7 @@ export async function quarantineFiles(
   return destination;
 }
 
-async function dropOldest(fileSystem: FileSystem, directory: string): Promise<void> {
+async function removeOldestQuarantines(fileSystem: FileSystem, directory: string): Promise<void> {
   const names = fileSystem.list(directory).filter(isQuarantineName);
   const namesToDelete = names.sort().slice(0, Math.max(0, names.length - quarantinesMax + 1));
   for (const name of namesToDelete)

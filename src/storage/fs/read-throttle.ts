@@ -10,21 +10,21 @@ const waitMinMs = 20;
 export class ReadThrottle {
   /** The rate limit, which may be changed at any time. */
   bytesPerSecond: number;
-  readonly #wait: (ms: number) => Promise<unknown>;
-  #owedMs = 0;
+  readonly #wait: (delayMs: number) => Promise<unknown>;
+  #pendingDelayMs = 0;
 
-  constructor(bytesPerSecond: number, wait: (ms: number) => Promise<unknown>) {
+  constructor(bytesPerSecond: number, wait: (delayMs: number) => Promise<unknown>) {
     this.bytesPerSecond = bytesPerSecond;
     this.#wait = wait;
   }
 
   /** Accounts for a completed read and resolves when the next one may start. */
   async consume(bytes: number): Promise<void> {
-    this.#owedMs += (1000 * bytes) / this.bytesPerSecond;
-    if (this.#owedMs < waitMinMs) return;
-    const ms = this.#owedMs;
-    this.#owedMs = 0;
-    await this.#wait(ms);
+    this.#pendingDelayMs += (1000 * bytes) / this.bytesPerSecond;
+    if (this.#pendingDelayMs < waitMinMs) return;
+    const delayMs = this.#pendingDelayMs;
+    this.#pendingDelayMs = 0;
+    await this.#wait(delayMs);
   }
 }
 
@@ -39,9 +39,9 @@ export const withReadThrottle = (
       write: (buffer, offset) => file.write(buffer, offset),
       writeThrough: (buffer, offset) => file.writeThrough(buffer, offset),
       read: async (buffer, offset) => {
-        const count = await file.read(buffer, offset);
-        await throttle.consume(count);
-        return count;
+        const bytesRead = await file.read(buffer, offset);
+        await throttle.consume(bytesRead);
+        return bytesRead;
       },
       datasync: () => file.datasync(),
       truncate: sizeBytes => file.truncate(sizeBytes),

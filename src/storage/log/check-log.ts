@@ -21,11 +21,11 @@ export type LogCorruption = {
 /** Verifies a segment's durable prefix. Returns a description of the first problem, if any. */
 export async function findSegmentCorruption(
   fileSystem: Pick<FileSystem, 'openToRead'>,
-  durable: DurableSegment,
+  durableSegment: DurableSegment,
 ): Promise<string | undefined> {
   try {
-    const file = await fileSystem.openToRead(durable.path);
-    return await verifyRecords(file, durable).finally(() => file.close());
+    const file = await fileSystem.openToRead(durableSegment.path);
+    return await verifyRecords(file, durableSegment).finally(() => file.close());
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     return 'the file is missing';
@@ -42,17 +42,17 @@ async function verifyRecords(
     return 'the header is invalid';
   }
   const reader = new RecordReader({ file, endOffset });
-  let index = firstIndex;
+  let expectedIndex = firstIndex;
   let previousCrc = 0;
   for (let offset = segmentHeaderBytes; offset < endOffset; ) {
     const record = await reader.at(offset);
-    const isNext =
+    const isExpectedRecord =
       record?.previousCrc === previousCrc &&
-      (record.type === 'mark' || record.entry.index === index);
-    if (record === undefined || !isNext) {
-      return `invalid record at byte ${offset}, in entry ${index}`;
+      (record.type === 'mark' || record.entry.index === expectedIndex);
+    if (record === undefined || !isExpectedRecord) {
+      return `invalid record at byte ${offset}, in entry ${expectedIndex}`;
     }
-    if (record.type === 'entry') index += 1;
+    if (record.type === 'entry') expectedIndex += 1;
     previousCrc = record.crc;
     offset += record.sizeBytes;
   }

@@ -4,7 +4,7 @@ import { encodeEntry, recordBytes } from './record.ts';
 import { addCheckpoint, type Segment } from './segment.ts';
 
 /** Larger buffers are not retained for reuse. */
-const reuseMaxBytes = mebibyte;
+const retainedBufferMaxBytes = mebibyte;
 
 /**
  * Encodes the entries of a group commit into one reusable buffer. Fresh buffers would need zeroing,
@@ -32,9 +32,9 @@ export class GroupEncoder {
   }
 
   #getBuffer(sizeBytes: number): Buffer {
-    if (sizeBytes > reuseMaxBytes) return Buffer.allocUnsafe(sizeBytes);
+    if (sizeBytes > retainedBufferMaxBytes) return Buffer.allocUnsafe(sizeBytes);
     if (sizeBytes > this.#buffer.length) {
-      this.#buffer = Buffer.allocUnsafe(Math.min(reuseMaxBytes, 2 * sizeBytes));
+      this.#buffer = Buffer.allocUnsafe(Math.min(retainedBufferMaxBytes, 2 * sizeBytes));
     }
     return this.#buffer;
   }

@@ -10,14 +10,14 @@ import { recordBytes } from './record.ts';
 export class LogTail {
   readonly #maxBytes: number;
   readonly #entries: Entry[] = [];
-  #bytes = 0;
+  #sizeBytes = 0;
   #lastIndex: number;
   /** Entries up to this index may be evicted. */
-  #releasedIndex: number;
+  #evictableThroughIndex: number;
 
   constructor(lastIndex: number, maxBytes: number) {
     this.#lastIndex = lastIndex;
-    this.#releasedIndex = Number.POSITIVE_INFINITY;
+    this.#evictableThroughIndex = Number.POSITIVE_INFINITY;
     this.#maxBytes = maxBytes;
   }
 
@@ -31,7 +31,7 @@ export class LogTail {
   }
 
   get sizeBytes(): number {
-    return this.#bytes;
+    return this.#sizeBytes;
   }
 
   entries(): readonly Entry[] {
@@ -41,9 +41,9 @@ export class LogTail {
   push(entry: Entry): void {
     assert(entry.index === this.#lastIndex + 1, 'the log tail must have no gaps');
     this.#entries.push(entry);
-    this.#bytes += recordBytes(entry);
+    this.#sizeBytes += recordBytes(entry);
     this.#lastIndex = entry.index;
-    this.#trim();
+    this.#evictOldEntries();
   }
 
   /** Copies the payloads from `fromIndex` onward, because their backing buffer will be reused. */
@@ -56,46 +56,49 @@ export class LogTail {
 
   /** Marks entries up to `index` as durable and therefore evictable. */
   release(index: number): void {
-    this.#releasedIndex = index;
-    this.#trim();
+    this.#evictableThroughIndex = index;
+    this.#evictOldEntries();
   }
 
   truncate(fromIndex: number): void {
     while ((this.#entries.at(-1)?.index ?? 0) >= fromIndex) {
       const entry = this.#entries.pop();
-      if (entry !== undefined) this.#bytes -= recordBytes(entry);
+      if (entry !== undefined) this.#sizeBytes -= recordBytes(entry);
     }
     this.#lastIndex = fromIndex - 1;
-    this.#releasedIndex = Math.min(this.#releasedIndex, this.#lastIndex);
+    this.#evictableThroughIndex = Math.min(this.#evictableThroughIndex, this.#lastIndex);
   }
 
   /** Clears the cache. The next entry follows `lastIndex`. */
   reset(lastIndex: number): void {
     this.#entries.length = 0;
-    this.#bytes = 0;
+    this.#sizeBytes = 0;
     this.#lastIndex = lastIndex;
-    this.#releasedIndex = lastIndex;
+    this.#evictableThroughIndex = lastIndex;
   }
 
   /** Returns undefined if the first entry of the range has been evicted. */
   read(range: { fromIndex: number; throughIndex: number; maxBytes: number }): Entry[] | undefined {
     if (range.fromIndex > Math.min(this.#lastIndex, range.throughIndex)) return [];
-    const first = this.#entries[0];
-    if (first === undefined || range.fromIndex < first.index) return undefined;
-    const begin = range.fromIndex - first.index;
-    const end = findBatchEnd(this.#entries, begin, range.maxBytes, recordBytes);
-    return this.#entries.slice(begin, Math.min(end, range.throughIndex - first.index + 1));
+    const firstEntry = this.#entries[0];
+    if (firstEntry === undefined || range.fromIndex < firstEntry.index) return undefined;
+    const startOffset = range.fromIndex - firstEntry.index;
+    const endOffset = findBatchEnd(this.#entries, startOffset, range.maxBytes, recordBytes);
+    return this.#entries.slice(
+      startOffset,
+      Math.min(endOffset, range.throughIndex - firstEntry.index + 1),
+    );
   }
 
   /** Evicts only at twice the limit, which keeps the amortized cost per entry constant. */
-  #trim(): void {
-    if (this.#bytes <= 2 * this.#maxBytes) return;
-    let count = 0;
+  #evictOldEntries(): void {
+    if (this.#sizeBytes <= 2 * this.#maxBytes) return;
+    let evictedCount = 0;
     for (const entry of this.#entries) {
-      if (this.#bytes <= this.#maxBytes || entry.index > this.#releasedIndex) break;
-      this.#bytes -= recordBytes(entry);
-      count += 1;
+      if (this.#sizeBytes <= this.#maxBytes || entry.index > this.#evictableThroughIndex) break;
+      this.#sizeBytes -= recordBytes(entry);
+      evictedCount += 1;
     }
-    this.#entries.splice(0, count);
+    this.#entries.splice(0, evictedCount);
   }
 }

@@ -25,18 +25,18 @@ export class MemoryStore implements LogStore {
   readonly #listener: LogStoreListener;
   #base: Position;
   #entries: Entry[];
-  #diskBase: Position;
+  #durableBase: Position;
   #durableEntries: Entry[];
   #pendingWrites: PendingWrite[] = [];
   #generation = 0;
 
-  /** `disk` is the durable content left by the store before a restart. */
-  constructor(listener: LogStoreListener, disk: LogContent = emptyLog) {
+  /** `durableContent` is the durable content left by the store before a restart. */
+  constructor(listener: LogStoreListener, durableContent: LogContent = emptyLog) {
     this.#listener = listener;
-    this.#base = disk.base;
-    this.#entries = [...disk.entries];
-    this.#diskBase = disk.base;
-    this.#durableEntries = [...disk.entries];
+    this.#base = durableContent.base;
+    this.#entries = [...durableContent.entries];
+    this.#durableBase = durableContent.base;
+    this.#durableEntries = [...durableContent.entries];
   }
 
   get firstIndex(): LogIndex {
@@ -49,7 +49,7 @@ export class MemoryStore implements LogStore {
 
   /** The content that would survive a power failure now. */
   get durable(): LogContent {
-    return { base: this.#diskBase, entries: this.#durableEntries };
+    return { base: this.#durableBase, entries: this.#durableEntries };
   }
 
   get pendingCount(): number {
@@ -80,13 +80,13 @@ export class MemoryStore implements LogStore {
 
   /** Removes the entries up to and including `baseIndex`. The removal is durable immediately. */
   compact(baseIndex: number): void {
-    const last = this.#durableEntries[baseIndex - 1 - this.#diskBase.index];
-    assert(last !== undefined, 'entries must be durable before they are compacted');
-    const base = { term: last.term, index: last.index };
-    this.#durableEntries.splice(0, baseIndex - this.#diskBase.index);
+    const lastCompactedEntry = this.#durableEntries[baseIndex - 1 - this.#durableBase.index];
+    assert(lastCompactedEntry !== undefined, 'entries must be durable before they are compacted');
+    const base = { term: lastCompactedEntry.term, index: lastCompactedEntry.index };
+    this.#durableEntries.splice(0, baseIndex - this.#durableBase.index);
     this.#entries.splice(0, baseIndex - this.#base.index);
     this.#base = base;
-    this.#diskBase = base;
+    this.#durableBase = base;
   }
 
   read(range: {
@@ -98,10 +98,13 @@ export class MemoryStore implements LogStore {
   }
 
   readNow(range: { fromIndex: number; throughIndex: number; maxBytes: number }): readonly Entry[] {
-    const begin = range.fromIndex - 1 - this.#base.index;
-    if (begin < 0 || range.throughIndex < range.fromIndex) return [];
-    const end = findBatchEnd(this.#entries, begin, range.maxBytes, recordBytes);
-    return this.#entries.slice(begin, Math.min(end, range.throughIndex - this.#base.index));
+    const startOffset = range.fromIndex - 1 - this.#base.index;
+    if (startOffset < 0 || range.throughIndex < range.fromIndex) return [];
+    const endOffset = findBatchEnd(this.#entries, startOffset, range.maxBytes, recordBytes);
+    return this.#entries.slice(
+      startOffset,
+      Math.min(endOffset, range.throughIndex - this.#base.index),
+    );
   }
 
   entryAt(index: number): Entry | undefined {
@@ -112,7 +115,7 @@ export class MemoryStore implements LogStore {
   completeWrites(count: number = this.#pendingWrites.length): void {
     for (const write of this.#pendingWrites.splice(0, count)) this.#persist(write);
     const hasOnlyAppends = !this.#pendingWrites.some(({ type }) => type !== 'append');
-    const durableIndex = this.#diskBase.index + this.#durableEntries.length;
+    const durableIndex = this.#durableBase.index + this.#durableEntries.length;
     if (hasOnlyAppends && durableIndex > 0) {
       this.#listener.persisted(this.#generation, durableIndex as LogIndex);
     }
@@ -141,11 +144,11 @@ export class MemoryStore implements LogStore {
       case 'truncate':
         this.#durableEntries.length = Math.min(
           this.#durableEntries.length,
-          write.fromIndex - 1 - this.#diskBase.index,
+          write.fromIndex - 1 - this.#durableBase.index,
         );
         break;
       case 'reset':
-        this.#diskBase = write.base;
+        this.#durableBase = write.base;
         this.#durableEntries = [];
     }
   }

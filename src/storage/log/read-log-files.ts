@@ -8,7 +8,7 @@ import { LogTail } from './log-tail.ts';
 import { recordBytes } from './record.ts';
 import { scanSegment } from './scan-segment.ts';
 import {
-  groupMaxBytes,
+  groupCommitMaxBytes,
   parseSegmentName,
   type Segment,
   segmentName,
@@ -42,7 +42,7 @@ export type LogFiles = {
 export type SegmentProblem = { readonly path: string; readonly why: string };
 
 /** Headroom for the read buffer, since full segments vary slightly in size. */
-const growthFactor = 1.1;
+const bufferHeadroomFactor = 1.1;
 
 /** Reads all segments in order, truncates a torn write and checks that no durable entry is lost. */
 export async function readLogFiles(
@@ -69,10 +69,10 @@ class LogScanner implements LogFiles {
   readonly #watermark: LogWatermark | undefined;
   /** Files that the caller must close if opening the log fails. */
   readonly #openFiles: Set<LogFile>;
-  readonly #firstIndexes: readonly number[];
+  readonly #segmentFirstIndexes: readonly number[];
   readonly #snapshotIndex: number;
   #lastEntryBytes = 0;
-  #scratch = Buffer.alloc(0);
+  #readBuffer = Buffer.alloc(0);
 
   constructor(options: ReadOptions, watermark: LogWatermark | undefined, openFiles: Set<LogFile>) {
     this.#options = options;
@@ -80,14 +80,14 @@ class LogScanner implements LogFiles {
     this.#openFiles = openFiles;
     this.tail = new LogTail(0, options.tailMaxBytes);
     this.#snapshotIndex = options.snapshot?.position.index ?? 0;
-    this.#firstIndexes = options.fileSystem
+    this.#segmentFirstIndexes = options.fileSystem
       .list(options.directory)
       .flatMap(name => parseSegmentName(name) ?? [])
       .sort((a, b) => a - b);
   }
 
   async readAll(): Promise<void> {
-    for (const firstIndex of this.#firstIndexes) {
+    for (const firstIndex of this.#segmentFirstIndexes) {
       const path = this.#segmentPath(firstIndex);
       const expectedIndex = this.tail.lastIndex + 1;
       if (firstIndex !== expectedIndex && firstIndex <= this.#snapshotIndex + 1) {
@@ -95,12 +95,12 @@ class LogScanner implements LogFiles {
       }
       if (firstIndex === this.tail.lastIndex + 1) await this.#readSegment(firstIndex, path);
       else {
-        const why = `entries ${expectedIndex} to ${firstIndex - 1} are missing before it`;
-        this.corruption ??= { path, why };
+        const reason = `entries ${expectedIndex} to ${firstIndex - 1} are missing before it`;
+        this.corruption ??= { path, why: reason };
         this.unusable.push(path);
       }
     }
-    this.#scratch = Buffer.alloc(0);
+    this.#readBuffer = Buffer.alloc(0);
   }
 
   #segmentPath(firstIndex: number): string {
@@ -114,12 +114,12 @@ class LogScanner implements LogFiles {
       this.obsolete.push(segment.path);
     }
     this.obsolete.push(...this.unusable.splice(0));
-    const missing = {
+    const missingFileProblem = {
       path: this.#segmentPath(this.#watermark?.firstIndex ?? 0),
       why: 'the file is missing',
     };
     const wasExpected = this.#watermark !== undefined && this.#watermark.firstIndex < firstIndex;
-    this.repaired ??= this.corruption ?? (wasExpected ? missing : undefined);
+    this.repaired ??= this.corruption ?? (wasExpected ? missingFileProblem : undefined);
     this.segments = [];
     this.runs = [];
     this.corruption = undefined;
@@ -130,10 +130,17 @@ class LogScanner implements LogFiles {
     const { fileSystem, directory, directoryId } = this.#options;
     const file = await fileSystem.openLogFile(path);
     this.#openFiles.add(file);
-    const nextFirstIndex = this.#firstIndexes[this.#firstIndexes.indexOf(firstIndex) + 1];
-    const isKnown = this.#watermark && firstIndex <= this.#watermark.newestFirstIndex;
-    const bufferFor = (sizeBytes: number): Buffer => this.#bufferFor(sizeBytes);
-    const scanOptions = { firstIndex, directoryId, nextFirstIndex, isKnown, bufferFor };
+    const nextFirstIndex =
+      this.#segmentFirstIndexes[this.#segmentFirstIndexes.indexOf(firstIndex) + 1];
+    const isKnownDurable = this.#watermark && firstIndex <= this.#watermark.newestFirstIndex;
+    const getReadBuffer = (sizeBytes: number): Buffer => this.#getReadBuffer(sizeBytes);
+    const scanOptions = {
+      firstIndex,
+      directoryId,
+      nextFirstIndex,
+      isKnown: isKnownDurable,
+      bufferFor: getReadBuffer,
+    };
     const { segment, ending } = await scanSegment(file, path, scanOptions, entry =>
       this.#addEntry(entry),
     );
@@ -153,10 +160,10 @@ class LogScanner implements LogFiles {
   }
 
   /** Reuses one buffer for all segments, because every 64 MiB of new buffers triggers a full GC. */
-  #bufferFor(sizeBytes: number): Buffer {
-    if (sizeBytes > this.#scratch.length)
-      this.#scratch = Buffer.allocUnsafeSlow(Math.ceil(growthFactor * sizeBytes));
-    return this.#scratch.subarray(0, sizeBytes);
+  #getReadBuffer(sizeBytes: number): Buffer {
+    if (sizeBytes > this.#readBuffer.length)
+      this.#readBuffer = Buffer.allocUnsafeSlow(Math.ceil(bufferHeadroomFactor * sizeBytes));
+    return this.#readBuffer.subarray(0, sizeBytes);
   }
 
   async #close(file: LogFile): Promise<void> {
@@ -177,18 +184,18 @@ class LogScanner implements LogFiles {
    * tail or a missing segment would pass for a valid, shorter log.
    */
   checkWatermark(): void {
-    const isFetched = this.#options.snapshot?.isFetched === true;
-    const lastIndex = Math.max(this.tail.lastIndex, isFetched ? this.#snapshotIndex : 0);
+    const isSnapshotFetched = this.#options.snapshot?.isFetched === true;
+    const lastIndex = Math.max(this.tail.lastIndex, isSnapshotFetched ? this.#snapshotIndex : 0);
     const { newestFirstIndex = 0, durableIndex = 0 } = this.#watermark ?? {};
     const path = this.segments.at(-1)?.path ?? this.#options.directory;
-    if (newestFirstIndex > 0 && !this.#firstIndexes.includes(newestFirstIndex)) {
+    if (newestFirstIndex > 0 && !this.#segmentFirstIndexes.includes(newestFirstIndex)) {
       this.corruption ??= { path: this.#segmentPath(newestFirstIndex), why: 'the file is missing' };
     } else if (lastIndex < durableIndex) {
-      const why = `the log ends at entry ${lastIndex}, but entry ${durableIndex} was durable`;
-      this.corruption ??= { path, why };
-    } else if (!isFetched && !this.#reachesSnapshot()) {
-      const why = `the log lacks entry ${this.#snapshotIndex}, the last entry of the snapshot`;
-      this.corruption ??= { path, why };
+      const reason = `the log ends at entry ${lastIndex}, but entry ${durableIndex} was durable`;
+      this.corruption ??= { path, why: reason };
+    } else if (!isSnapshotFetched && !this.#reachesSnapshot()) {
+      const reason = `the log lacks entry ${this.#snapshotIndex}, the last entry of the snapshot`;
+      this.corruption ??= { path, why: reason };
     }
   }
 
@@ -205,10 +212,12 @@ class LogScanner implements LogFiles {
    * last group commit can be affected.
    */
   async #rewriteTail({ file, endOffset }: Segment): Promise<void> {
-    const bytes = Buffer.alloc(Math.min(endOffset, Math.max(groupMaxBytes, this.#lastEntryBytes)));
+    const bytes = Buffer.alloc(
+      Math.min(endOffset, Math.max(groupCommitMaxBytes, this.#lastEntryBytes)),
+    );
     const offset = endOffset - bytes.length;
-    const count = await file.read(bytes, offset);
-    await file.write(bytes.subarray(0, count), offset);
+    const bytesRead = await file.read(bytes, offset);
+    await file.write(bytes.subarray(0, bytesRead), offset);
   }
 
   /**

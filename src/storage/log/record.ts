@@ -20,7 +20,7 @@ import type { Entry, LogIndex, Term, WallMs } from '../../consensus/state/types.
 export const recordHeaderBytes = 48;
 const noopMagic = 0x47520001;
 const commandMagic = 0x47520002;
-const markMagic = 0x47520003;
+const markerMagic = 0x47520003;
 
 /** Larger payloads are never written, so a corrupt length cannot cause a huge allocation. */
 export const payloadMaxBytes = 64 * mebibyte;
@@ -46,32 +46,32 @@ export type LogRecord =
    */
   | (RecordHeader & { readonly type: 'mark' });
 
-type Fields = Omit<Entry, 'kind' | 'index' | 'term' | 'wallMs'> & {
+type RecordFields = Omit<Entry, 'kind' | 'index' | 'term' | 'wallMs'> & {
   readonly magic: number;
   readonly index: number;
   readonly term: number;
   readonly wallMs: number;
 };
 
-function encode(
+function encodeRecord(
   target: Buffer,
   offset: number,
-  fields: Fields,
-  chain: { previousCrc: number; durableBefore: number },
+  fields: RecordFields,
+  chainFields: { previousCrc: number; durableBefore: number },
 ): number {
   const { payload } = fields;
   target.writeUInt32LE(fields.magic, offset);
   target.writeUInt32LE(payload.length, offset + 4);
-  target.writeUInt32LE(chain.previousCrc, offset + 12);
+  target.writeUInt32LE(chainFields.previousCrc, offset + 12);
   target.writeDoubleLE(fields.index, offset + 16);
   target.writeDoubleLE(fields.term, offset + 24);
   target.writeDoubleLE(fields.wallMs, offset + 32);
-  target.writeDoubleLE(chain.durableBefore, offset + 40);
+  target.writeDoubleLE(chainFields.durableBefore, offset + 40);
   target.set(payload, offset + recordHeaderBytes);
-  const end = offset + recordHeaderBytes + payload.length;
-  const crc = crc32(target.subarray(offset + 12, end));
+  const payloadEnd = offset + recordHeaderBytes + payload.length;
+  const crc = crc32(target.subarray(offset + 12, payloadEnd));
   target.writeUInt32LE(crc, offset + 8);
-  target.fill(0, end, offset + paddedBytes(payload.length));
+  target.fill(0, payloadEnd, offset + paddedBytes(payload.length));
   return crc;
 }
 
@@ -80,33 +80,33 @@ export function encodeEntry(
   target: Buffer,
   offset: number,
   entry: Entry,
-  chain: { previousCrc: number; durableBefore: number },
+  chainFields: { previousCrc: number; durableBefore: number },
 ): number {
   const magic = entry.kind === 'noop' ? noopMagic : commandMagic;
-  return encode(target, offset, { magic, ...entry }, chain);
+  return encodeRecord(target, offset, { magic, ...entry }, chainFields);
 }
 
 const emptyPayload = new Uint8Array(0);
 
-export function encodeMark(
+export function encodeMarker(
   target: Buffer,
   offset: number,
-  chain: { previousCrc: number; durableBefore: number },
+  chainFields: { previousCrc: number; durableBefore: number },
 ): number {
-  const fields = { magic: markMagic, payload: emptyPayload, index: 0, term: 0, wallMs: 0 };
-  return encode(target, offset, fields, chain);
+  const fields = { magic: markerMagic, payload: emptyPayload, index: 0, term: 0, wallMs: 0 };
+  return encodeRecord(target, offset, fields, chainFields);
 }
 
 /** Decodes the record at `offset`. Returns undefined if it is incomplete or corrupt. */
 export function decodeRecord(source: Buffer, offset: number): LogRecord | undefined {
   if (offset + recordHeaderBytes > source.length) return undefined;
   const magic = source.readUInt32LE(offset);
-  if (magic !== noopMagic && magic !== commandMagic && magic !== markMagic) return undefined;
+  if (magic !== noopMagic && magic !== commandMagic && magic !== markerMagic) return undefined;
   const payloadBytes = source.readUInt32LE(offset + 4);
-  const end = offset + recordHeaderBytes + payloadBytes;
-  if (payloadBytes > payloadMaxBytes || end > source.length) return undefined;
+  const payloadEnd = offset + recordHeaderBytes + payloadBytes;
+  if (payloadBytes > payloadMaxBytes || payloadEnd > source.length) return undefined;
   const crc = source.readUInt32LE(offset + 8);
-  if (crc32(source.subarray(offset + 12, end)) !== crc) return undefined;
+  if (crc32(source.subarray(offset + 12, payloadEnd)) !== crc) return undefined;
 
   const header: RecordHeader = {
     offset,
@@ -115,13 +115,13 @@ export function decodeRecord(source: Buffer, offset: number): LogRecord | undefi
     previousCrc: source.readUInt32LE(offset + 12),
     durableBefore: source.readDoubleLE(offset + 40),
   };
-  if (magic === markMagic) return { type: 'mark', ...header };
+  if (magic === markerMagic) return { type: 'mark', ...header };
   const entry: Entry = {
     index: source.readDoubleLE(offset + 16) as LogIndex,
     term: source.readDoubleLE(offset + 24) as Term,
     wallMs: source.readDoubleLE(offset + 32) as WallMs,
     kind: magic === noopMagic ? 'noop' : 'command',
-    payload: source.subarray(offset + recordHeaderBytes, end),
+    payload: source.subarray(offset + recordHeaderBytes, payloadEnd),
   };
   return { type: 'entry', entry, ...header };
 }

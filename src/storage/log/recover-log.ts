@@ -47,28 +47,30 @@ export type OpenedFiles = {
   readonly repaired: SegmentProblem | undefined;
 };
 
-/** Opens and repairs a directory's log. On failure, the caller must close the files in `opened`. */
+/**
+ * Opens and repairs a directory's log. On failure, the caller must close the files in `openFiles`.
+ */
 export async function recoverLog(
   options: RecoverOptions,
-  opened: Set<LogFile>,
+  openFiles: Set<LogFile>,
 ): Promise<OpenedFiles> {
   const watermark = new WatermarkTracker(options.watermarkStore);
-  const files = await readLogFiles(options, watermark.stored, opened);
-  const { segments, tail, corruption } = files;
+  const logFiles = await readLogFiles(options, watermark.stored, openFiles);
+  const { segments, tail, corruption } = logFiles;
   tail.release(tail.lastIndex);
   const formerLastIndex = Math.max(watermark.stored?.durableIndex ?? 0, tail.lastIndex);
   const firstIndex = segments[0]?.firstIndex as LogIndex | undefined;
   const lastIndex = tail.lastIndex as LogIndex;
   const { base, needsReset } = findLogBase(
-    { runs: files.runs, firstIndex, lastIndex },
+    { runs: logFiles.runs, firstIndex, lastIndex },
     options.snapshot,
   );
   // Record the loss before any repair, so that a crash cannot erase the evidence of it.
   if (corruption !== undefined) beginRecovery(options, corruption);
   if (needsReset) watermark.beforeClear(base.index);
-  else if (files.obsolete.length > 0) watermark.beforeCompaction(firstIndex ?? base.index + 1);
-  const folder = await quarantineSegments(options, files, needsReset);
-  if (needsReset) await resetToSnapshot(base, files, options, opened);
+  else if (logFiles.obsolete.length > 0) watermark.beforeCompaction(firstIndex ?? base.index + 1);
+  const quarantineDirectory = await quarantineSegments(options, logFiles, needsReset);
+  if (needsReset) await resetToSnapshot(base, logFiles, options, openFiles);
   // The corrupt segment has been copied to quarantine, so continue with its valid prefix.
   const [newestSegment] = corruption === undefined ? [] : segments.slice(-1);
   if (newestSegment !== undefined) await truncateSegment(newestSegment, newestSegment.endOffset);
@@ -82,16 +84,16 @@ export async function recoverLog(
     tail,
     recovered: {
       base,
-      runs: needsReset ? [] : files.runs,
+      runs: needsReset ? [] : logFiles.runs,
       lastIndex: tail.lastIndex as LogIndex,
       tail: tail.entries(),
     },
-    repaired: files.repaired,
+    repaired: logFiles.repaired,
     shortfall: corruption && {
       formerLastIndex,
       file: corruption.path,
       why: corruption.why,
-      folder,
+      folder: quarantineDirectory,
     },
   };
 }
@@ -130,13 +132,13 @@ async function resetToSnapshot(
   base: Position,
   { segments, tail }: LogFiles,
   { fileSystem, directory, snapshot }: RecoverOptions,
-  opened: Set<LogFile>,
+  openFiles: Set<LogFile>,
 ): Promise<void> {
   // Mark the snapshot as fetched from a peer. A log that ends before a locally taken snapshot would
   // be treated as data loss at the next start.
   if (snapshot?.isFetched === false) await markAsFetched(fileSystem, directory, base);
   for (const { file, path } of segments.splice(0).reverse()) {
-    opened.delete(file);
+    openFiles.delete(file);
     await file.close();
     await fileSystem.inBackground.remove(path);
     await fileSystem.inBackground.syncDirectory(directory);

@@ -13,7 +13,7 @@ import {
 } from './segment.ts';
 
 /** The result of scanning a segment: its valid prefix, and what follows that prefix. */
-export type Scan = {
+export type SegmentScan = {
   readonly segment: Segment;
   readonly ending:
     | { readonly type: 'clean' }
@@ -48,17 +48,17 @@ export async function scanSegment(
   path: string,
   options: ScanOptions,
   onEntry: (entry: Entry) => void,
-): Promise<Scan> {
+): Promise<SegmentScan> {
   const content = options.bufferFor(await file.sizeBytes());
   content.fill(0, await file.read(content, 0));
   const segment = newSegment(file, path, options.firstIndex, content.length);
   if (!hasValidHeader(content, path, options)) {
     const isUninitialized =
       options.nextFirstIndex === undefined && !(options.isKnown ?? hasHeader(content));
-    const why = 'the header is invalid';
+    const reason = 'the header is invalid';
     return {
       segment,
-      ending: isUninitialized ? { type: 'uninitialized' } : { type: 'corrupt', why },
+      ending: isUninitialized ? { type: 'uninitialized' } : { type: 'corrupt', why: reason },
     };
   }
   for (
@@ -77,10 +77,11 @@ export async function scanSegment(
   const writtenContent = trimZeros(content);
   if (writtenContent.length <= segment.endOffset) return { segment, ending: { type: 'clean' } };
   // If no entry is missing, the trailing bytes are an unsynced marker record, which holds no data.
-  const isComplete = options.nextFirstIndex === segment.lastIndex + 1;
-  if (isComplete) return { segment, ending: { type: 'clean' } };
-  const isLast = options.nextFirstIndex === undefined;
-  if (isLast && !wasDurable(writtenContent, segment)) return { segment, ending: { type: 'torn' } };
+  const hasAllEntries = options.nextFirstIndex === segment.lastIndex + 1;
+  if (hasAllEntries) return { segment, ending: { type: 'clean' } };
+  const isLastSegment = options.nextFirstIndex === undefined;
+  if (isLastSegment && !wasDurable(writtenContent, segment))
+    return { segment, ending: { type: 'torn' } };
   const why = `invalid record at byte ${segment.endOffset}, in entry ${segment.lastIndex + 1}`;
   return { segment, ending: { type: 'corrupt', why } };
 }
@@ -113,8 +114,8 @@ function hasValidHeader(
 ): boolean {
   const header = content.subarray(0, segmentHeaderBytes);
   if (header.equals(encodeSegmentHeader(firstIndex, directoryId))) return true;
-  const isComplete = header.length === segmentHeaderBytes;
-  if (!isComplete || header.readUInt32LE(92) !== crc32(header.subarray(0, 92))) return false;
+  const isHeaderComplete = header.length === segmentHeaderBytes;
+  if (!isHeaderComplete || header.readUInt32LE(92) !== crc32(header.subarray(0, 92))) return false;
   const version = header.readUInt32LE(8);
   if (version !== segmentFormatVersion) {
     throw new StartupError(
@@ -137,22 +138,22 @@ const hasHeader = (content: Buffer): boolean =>
 function nextRecord(content: Buffer, segment: Segment): LogRecord | undefined {
   const record = decodeRecord(content, segment.endOffset);
   if (record === undefined || record.previousCrc !== segment.lastCrc) return undefined;
-  const isNext = record.type === 'mark' || record.entry.index === segment.lastIndex + 1;
-  return isNext ? record : undefined;
+  const isExpectedRecord = record.type === 'mark' || record.entry.index === segment.lastIndex + 1;
+  return isExpectedRecord ? record : undefined;
 }
 
 /** Trims trailing zeros a page at a time, because preallocation may far exceed the records. */
 function trimZeros(content: Buffer): Buffer {
   let end = content.length;
-  while (end > 0 && isZero(content.subarray(Math.max(0, end - zeros.length), end))) {
-    end = Math.max(0, end - zeros.length);
+  while (end > 0 && isZero(content.subarray(Math.max(0, end - zeroPage.length), end))) {
+    end = Math.max(0, end - zeroPage.length);
   }
   while (end > 0 && content[end - 1] === 0) end -= 1;
   return content.subarray(0, end);
 }
 
-const zeros = Buffer.alloc(4096);
-const isZero = (bytes: Buffer): boolean => bytes.equals(zeros.subarray(0, bytes.length));
+const zeroPage = Buffer.alloc(4096);
+const isZero = (bytes: Buffer): boolean => bytes.equals(zeroPage.subarray(0, bytes.length));
 
 /** Returns true if a later record proves that the first invalid entry was once durable. */
 function wasDurable(content: Buffer, segment: Segment): boolean {

@@ -5,10 +5,10 @@ import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import { isOutOfSpace } from '../fs/disk-space.ts';
-import { type FileSystem, FsyncError, type LogFile, syncOnce } from '../fs/file-system.ts';
+import { type FileSystem, FsyncError, type LogFile, syncWithoutRetry } from '../fs/file-system.ts';
 import {
   decodeRecord,
-  encodeMark,
+  encodeMarker,
   type LogRecord,
   recordBytes,
   recordBytesAt,
@@ -23,16 +23,16 @@ export const segmentHeaderBytes = 96;
 const segmentMagic = 'GRAFTLOG';
 export const segmentFormatVersion = 1;
 /** Spacing of the sparse offset index. A lookup scans forward from the nearest checkpoint. */
-const checkpointBytes = 64 * 1024;
+const checkpointSpacingBytes = 64 * 1024;
 /** Maximum size of one group commit. Further entries go into the next write. */
-export const groupMaxBytes = 8 * mebibyte;
+export const groupCommitMaxBytes = 8 * mebibyte;
 /** Number of zero bytes preallocated at a time. */
-export const fillBytes = mebibyte;
+export const preallocateBytes = mebibyte;
 /** Writes above this size skip preallocation: writing zeros first would cost more than it saves. */
 const preallocateGroupMaxBytes = 64 * 1024;
-const zeros = Buffer.alloc(fillBytes);
+const preallocationZeros = Buffer.alloc(preallocateBytes);
 /** Default size of one read. */
-const readBytes = 256 * 1024;
+const defaultReadBytes = 256 * 1024;
 const readMaxBytes = mebibyte;
 
 export type EntryOffset = { readonly index: number; readonly offset: number };
@@ -60,8 +60,8 @@ export const segmentName = (firstIndex: number): string =>
 
 /** Returns the first index encoded in a segment's name, or undefined for any other file. */
 export function parseSegmentName(name: string): number | undefined {
-  const digits = /^log-(\d{16})\.wal$/.exec(name)?.[1];
-  return digits === undefined ? undefined : Number(digits);
+  const indexDigits = /^log-(\d{16})\.wal$/.exec(name)?.[1];
+  return indexDigits === undefined ? undefined : Number(indexDigits);
 }
 
 export function encodeSegmentHeader(firstIndex: number, directoryId: string): Buffer {
@@ -90,13 +90,13 @@ export async function createSegment(
   directory: string,
   options: { firstIndex: number; directoryId: string; fillBytes: number },
 ): Promise<Segment> {
-  const { firstIndex, directoryId, fillBytes } = options;
+  const { firstIndex, directoryId, fillBytes: preallocateBytes } = options;
   const path = join(directory, segmentName(firstIndex));
   const file = await fileSystem.openLogFile(path);
-  const start = Buffer.alloc(segmentHeaderBytes + fillBytes);
-  encodeSegmentHeader(firstIndex, directoryId).copy(start);
+  const initialContent = Buffer.alloc(segmentHeaderBytes + preallocateBytes);
+  encodeSegmentHeader(firstIndex, directoryId).copy(initialContent);
   try {
-    await file.write(start, 0);
+    await file.write(initialContent, 0);
     await file.datasync();
   } catch (error) {
     // Nothing depends on the file yet, so remove it and let the next attempt start over.
@@ -111,7 +111,7 @@ export async function createSegment(
     firstIndex,
     lastIndex: firstIndex - 1,
     endOffset: segmentHeaderBytes,
-    filledBytes: start.length,
+    filledBytes: initialContent.length,
     isSynced: true,
     lastCrc: 0,
     checkpoints: [],
@@ -119,8 +119,9 @@ export async function createSegment(
 }
 
 export function addCheckpoint(segment: Segment, index: number, offset: number): void {
-  const last = segment.checkpoints.at(-1);
-  if (last !== undefined && offset - last.offset < checkpointBytes) return;
+  const lastCheckpoint = segment.checkpoints.at(-1);
+  if (lastCheckpoint !== undefined && offset - lastCheckpoint.offset < checkpointSpacingBytes)
+    return;
   segment.checkpoints.push({ index, offset });
 }
 
@@ -157,30 +158,30 @@ export class RecordReader {
   readonly #segment: Pick<Segment, 'file' | 'endOffset'>;
   readonly #chunkBytes: number;
   #chunk = Buffer.alloc(0);
-  #chunkAt = 0;
+  #chunkFileOffset = 0;
 
-  constructor(segment: Pick<Segment, 'file' | 'endOffset'>, chunkBytes = readBytes) {
+  constructor(segment: Pick<Segment, 'file' | 'endOffset'>, chunkBytes = defaultReadBytes) {
     this.#segment = segment;
     this.#chunkBytes = chunkBytes;
   }
 
   /** Returns the record's size if its header is already buffered, or else 0. */
   sizeAt(offset: number): number {
-    return recordBytesAt(this.#chunk, offset - this.#chunkAt) ?? 0;
+    return recordBytesAt(this.#chunk, offset - this.#chunkFileOffset) ?? 0;
   }
 
   /** Reads the record at an offset. Returns undefined if it is incomplete or corrupt. */
   async at(offset: number): Promise<LogRecord | undefined> {
-    if (this.#missingAt(offset) > 0) await this.#read(offset, this.#chunkBytes);
+    if (this.#missingBytesAt(offset) > 0) await this.#read(offset, this.#chunkBytes);
     // The header is buffered now, and may show that a large record needs a second read.
-    const missingBytes = this.#missingAt(offset);
+    const missingBytes = this.#missingBytesAt(offset);
     if (missingBytes > 0) await this.#read(offset, this.#chunk.length + missingBytes);
-    return decodeRecord(this.#chunk, offset - this.#chunkAt);
+    return decodeRecord(this.#chunk, offset - this.#chunkFileOffset);
   }
 
   /** Returns the number of bytes by which the record extends past the buffered chunk. */
-  #missingAt(offset: number): number {
-    const chunkOffset = offset - this.#chunkAt;
+  #missingBytesAt(offset: number): number {
+    const chunkOffset = offset - this.#chunkFileOffset;
     const sizeBytes = recordBytesAt(this.#chunk, chunkOffset) ?? recordHeaderBytes;
     return chunkOffset + sizeBytes - this.#chunk.length;
   }
@@ -188,10 +189,10 @@ export class RecordReader {
   async #read(offset: number, sizeBytes: number): Promise<void> {
     const { endOffset, file } = this.#segment;
     const chunk = Buffer.allocUnsafeSlow(Math.min(sizeBytes, endOffset - offset));
-    const count = await file.read(chunk, offset);
+    const bytesRead = await file.read(chunk, offset);
     // The rest of the buffer is uninitialized and may contain records from an earlier read.
-    this.#chunk = chunk.subarray(0, count);
-    this.#chunkAt = offset;
+    this.#chunk = chunk.subarray(0, bytesRead);
+    this.#chunkFileOffset = offset;
   }
 }
 
@@ -199,12 +200,12 @@ export class RecordReader {
 export function findScanOffset(segment: Segment, index: number): number {
   const { checkpoints, readEnd } = segment;
   if (readEnd?.index === index) return readEnd.offset;
-  const beyond = binarySearch(
+  const nextCheckpointIndex = binarySearch(
     0,
     checkpoints.length,
     slot => (checkpoints[slot]?.index ?? 0) > index,
   );
-  return checkpoints[beyond - 1]?.offset ?? segmentHeaderBytes;
+  return checkpoints[nextCheckpointIndex - 1]?.offset ?? segmentHeaderBytes;
 }
 
 /** Finds an entry's exact offset and the preceding record's CRC, for truncating the file there. */
@@ -243,7 +244,7 @@ export async function writeDurably(segment: Segment, bytes: Uint8Array): Promise
   if (!(mayWriteThrough && (await tryWriteThrough(segment, bytes)))) {
     await preallocate(segment, bytes.length);
     await segment.file.write(bytes, segment.endOffset);
-    await syncOnce(segment.file);
+    await syncWithoutRetry(segment.file);
   }
   segment.isSynced = true;
 }
@@ -267,17 +268,17 @@ async function tryWriteThrough({ file, endOffset }: Segment, bytes: Uint8Array):
 async function preallocate(segment: Segment, sizeBytes: number): Promise<void> {
   const neededBytes = segment.endOffset + sizeBytes;
   if (neededBytes <= segment.filledBytes || sizeBytes > preallocateGroupMaxBytes) return;
-  await segment.file.write(zeros, neededBytes);
-  segment.filledBytes = neededBytes + fillBytes;
+  await segment.file.write(preallocationZeros, neededBytes);
+  segment.filledBytes = neededBytes + preallocateBytes;
 }
 
 /**
  * Appends a marker record with the last durable index. Skips it if the disk is full, which is safe
  * because the next entry's record also carries that index.
  */
-export async function writeMark(segment: Segment, durableBefore: number): Promise<void> {
+export async function writeMarker(segment: Segment, durableBefore: number): Promise<void> {
   const buffer = Buffer.alloc(recordHeaderBytes);
-  const crc = encodeMark(buffer, 0, { previousCrc: segment.lastCrc, durableBefore });
+  const crc = encodeMarker(buffer, 0, { previousCrc: segment.lastCrc, durableBefore });
   segment.isSynced = false;
   try {
     await segment.file.write(buffer, segment.endOffset);
@@ -301,5 +302,5 @@ export async function truncateSegment(segment: Segment, offset: number): Promise
 }
 
 /** Returns the exclusive end of the entries, starting at `from`, that fit in one group commit. */
-export const groupEnd = (entries: readonly Entry[], from: number): number =>
-  findBatchEnd(entries, from, groupMaxBytes, recordBytes);
+export const findGroupCommitEnd = (entries: readonly Entry[], from: number): number =>
+  findBatchEnd(entries, from, groupCommitMaxBytes, recordBytes);

@@ -12,18 +12,18 @@ import { WatermarkTracker } from './log-watermark.ts';
 import { type OpenedFiles, type RecoverOptions, recoverLog } from './recover-log.ts';
 import {
   createSegment,
-  fillBytes,
+  findGroupCommitEnd,
   findTruncationPoint,
-  groupEnd,
+  preallocateBytes,
   readSegment,
   type Segment,
   truncateSegment,
   writeDurably,
-  writeMark,
+  writeMarker,
 } from './segment.ts';
 
 /** Idle time after which the log appends an unsynced marker record with its last durable index. */
-const markDelayMs = 100;
+const markerDelayMs = 100;
 /** Retry interval on a full disk. The log fails if its backlog exceeds `backlogMaxBytes`. */
 const diskFullRetryMs = 500;
 const backlogMaxBytes = 256 * mebibyte;
@@ -55,7 +55,7 @@ export class WriteAheadLog implements LogStore {
   readonly #encoder = new GroupEncoder();
   #durableIndex: number;
   #generation = 0;
-  #queue: DiskTask[] = [];
+  #diskTasks: DiskTask[] = [];
   #activeDrain: Promise<void> | undefined;
   #hasFailed = false;
   #isClosed = false;
@@ -70,7 +70,7 @@ export class WriteAheadLog implements LogStore {
   #removalVersion = 0;
   /** Resolves when all in-flight file reads have finished. */
   #activeReads: Promise<unknown> = Promise.resolve();
-  #markTimer: NodeJS.Timeout | undefined;
+  #markerTimer: NodeJS.Timeout | undefined;
   readonly #watermark: WatermarkTracker;
 
   private constructor(options: WriteAheadLogOptions, segments: Segment[], tail: LogTail) {
@@ -116,17 +116,18 @@ export class WriteAheadLog implements LogStore {
     const { directoryId } = this.#options;
     for (const segment of [...this.#segments]) {
       const { path, firstIndex, endOffset } = segment;
-      const version = this.#removalVersion;
-      const why = await findSegmentCorruption(fileSystem, {
+      const removalVersion = this.#removalVersion;
+      const problem = await findSegmentCorruption(fileSystem, {
         path,
         directoryId,
         firstIndex,
         endOffset,
       });
-      const slot = this.#segments.indexOf(segment);
+      const segmentIndex = this.#segments.indexOf(segment);
       // Ignore problems caused by a concurrent compaction or truncation.
-      if (why === undefined || slot < 0 || version !== this.#removalVersion) continue;
-      yield { path, why, nextFirstIndex: this.#segments[slot + 1]?.firstIndex };
+      if (problem === undefined || segmentIndex < 0 || removalVersion !== this.#removalVersion)
+        continue;
+      yield { path, why: problem, nextFirstIndex: this.#segments[segmentIndex + 1]?.firstIndex };
     }
   }
 
@@ -136,11 +137,11 @@ export class WriteAheadLog implements LogStore {
       assert(entry.index === this.#tail.lastIndex + 1, 'the log must have no gaps');
       this.#tail.push(entry);
     }
-    const last = this.#queue.at(-1);
-    if (last?.type === 'write' && last.logGeneration === logGeneration) {
-      for (const entry of entries) last.entries.push(entry);
+    const lastTask = this.#diskTasks.at(-1);
+    if (lastTask?.type === 'write' && lastTask.logGeneration === logGeneration) {
+      for (const entry of entries) lastTask.entries.push(entry);
     } else {
-      this.#queue.push({ type: 'write', entries: [...entries], logGeneration });
+      this.#diskTasks.push({ type: 'write', entries: [...entries], logGeneration });
     }
     this.#startDrain();
   }
@@ -149,7 +150,7 @@ export class WriteAheadLog implements LogStore {
     assert(fromIndex >= this.firstIndex, 'a truncation must stay within the log');
     this.#generation = logGeneration;
     this.#tail.truncate(fromIndex);
-    this.#queue.push({ type: 'truncate', fromIndex, logGeneration });
+    this.#diskTasks.push({ type: 'truncate', fromIndex, logGeneration });
     this.#startDrain();
   }
 
@@ -157,7 +158,7 @@ export class WriteAheadLog implements LogStore {
     this.#generation = logGeneration;
     this.#resetIndex = index;
     this.#tail.reset(index);
-    this.#queue.push({ type: 'reset', baseIndex: index, logGeneration });
+    this.#diskTasks.push({ type: 'reset', baseIndex: index, logGeneration });
     this.#startDrain();
   }
 
@@ -169,21 +170,26 @@ export class WriteAheadLog implements LogStore {
     const { fileSystem, directory } = this.#options;
     const { remove, syncDirectory } = fileSystem.inBackground;
     const baseIndex = this.#resetIndex;
-    let [oldest, next] = this.#segments;
+    let [oldestSegment, nextSegment] = this.#segments;
     this.#watermark.advance(this.#durableIndex);
     // Segments from before a reset are already being removed.
-    const isOlder = (oldest?.firstIndex ?? 0) <= this.#resetIndex;
-    if (isOlder || next === undefined || next.firstIndex > index) return undefined;
+    const predatesReset = (oldestSegment?.firstIndex ?? 0) <= this.#resetIndex;
+    if (predatesReset || nextSegment === undefined || nextSegment.firstIndex > index)
+      return undefined;
     this.#watermark.beforeCompaction(
       this.#segments.findLast(({ firstIndex }) => firstIndex <= index)?.firstIndex ?? 0,
     );
-    while (oldest !== undefined && next !== undefined && next.firstIndex <= index) {
+    while (
+      oldestSegment !== undefined &&
+      nextSegment !== undefined &&
+      nextSegment.firstIndex <= index
+    ) {
       this.#segments.shift();
-      this.#retireSegment(oldest);
+      this.#retireSegment(oldestSegment);
       // Remove the oldest first, so that a crash leaves no gap.
-      await remove(oldest.path);
+      await remove(oldestSegment.path);
       await syncDirectory(directory);
-      [oldest, next] = this.#segments;
+      [oldestSegment, nextSegment] = this.#segments;
     }
     // Report no compaction if a snapshot installation has cleared the log in the meantime.
     return baseIndex === this.#resetIndex ? this.firstIndex : undefined;
@@ -199,8 +205,8 @@ export class WriteAheadLog implements LogStore {
     throughIndex: LogIndex;
     maxBytes: number;
   }): Promise<readonly Entry[]> {
-    const inMemory = this.#tail.read(range);
-    if (inMemory !== undefined) return inMemory;
+    const cachedEntries = this.#tail.read(range);
+    if (cachedEntries !== undefined) return cachedEntries;
     // Return nothing after a close or reset, so that a closed file is not mistaken for corruption.
     if (this.#isClosed || range.fromIndex <= this.#resetIndex) return [];
     const segment = this.#segments.findLast(({ firstIndex }) => firstIndex <= range.fromIndex);
@@ -208,12 +214,12 @@ export class WriteAheadLog implements LogStore {
     const generation = this.#generation;
     // Stop where the cache begins: the files may still contain entries awaiting truncation.
     const throughIndex = Math.min(range.throughIndex, this.#tail.firstIndex - 1);
-    const reading = readSegment(segment, { ...range, throughIndex }).catch((error: Error) => {
+    const pendingRead = readSegment(segment, { ...range, throughIndex }).catch((error: Error) => {
       this.#fail(error);
       return { entries: [], endOffset: 0 };
     });
-    this.#activeReads = Promise.all([this.#activeReads, reading]).then(() => undefined);
-    const { entries, endOffset } = await reading;
+    this.#activeReads = Promise.all([this.#activeReads, pendingRead]).then(() => undefined);
+    const { entries, endOffset } = await pendingRead;
     if (generation !== this.#generation) return [];
     if (entries[0]?.index !== range.fromIndex) {
       this.#fail(new CorruptFileError(`${segment.path} has lost entry ${range.fromIndex}`));
@@ -226,7 +232,7 @@ export class WriteAheadLog implements LogStore {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    clearTimeout(this.#markTimer);
+    clearTimeout(this.#markerTimer);
     await this.#activeDrain;
     await this.#activeReads;
     if (!this.#hasFailed) await this.#recordDurableIndex().catch(() => undefined);
@@ -238,33 +244,33 @@ export class WriteAheadLog implements LogStore {
    * write fails, the log itself is still valid.
    */
   async #recordDurableIndex(): Promise<void> {
-    await this.#writeMark();
+    await this.#writeMarker();
     this.#watermark.advance(this.#durableIndex);
   }
 
   #startDrain(): void {
     if (this.#activeDrain !== undefined || this.#hasFailed || this.#isClosed) return;
-    clearTimeout(this.#markTimer);
+    clearTimeout(this.#markerTimer);
     this.#activeDrain = this.#drain()
       .catch((error: Error) => this.#fail(error))
       .finally(() => {
         this.#activeDrain = undefined;
         // New work may have been queued just after the drain loop ended.
-        if (this.#queue.length > 0) this.#startDrain();
-        else if (!this.#hasFailed && !this.#isClosed) this.#scheduleMark();
+        if (this.#diskTasks.length > 0) this.#startDrain();
+        else if (!this.#hasFailed && !this.#isClosed) this.#scheduleMarker();
       });
   }
 
   #fail(error: Error): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    this.#queue = [];
+    this.#diskTasks = [];
     // Never retry: a failed fsync marks the pages clean, so a second one would falsely succeed.
     this.#options.listener.failed(error);
   }
 
   async #drain(): Promise<void> {
-    for (let task = this.#queue.shift(); task !== undefined; task = this.#queue.shift()) {
+    for (let task = this.#diskTasks.shift(); task !== undefined; task = this.#diskTasks.shift()) {
       if (this.#hasFailed) return;
       if (task.type === 'write') await this.#write(task.entries);
       else await this.#remove(task);
@@ -273,7 +279,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   get #hasOnlyWrites(): boolean {
-    return this.#queue.every(({ type }) => type === 'write');
+    return this.#diskTasks.every(({ type }) => type === 'write');
   }
 
   /** Reports the durable index, unless a queued truncation or reset has made it stale. */
@@ -284,19 +290,19 @@ export class WriteAheadLog implements LogStore {
   }
 
   async #write(entries: readonly Entry[]): Promise<void> {
-    let from = 0;
-    while (from < entries.length && !this.#isClosed) {
-      const through = groupEnd(entries, from);
-      if (!(await this.#tryGroup(entries.slice(from, through)))) continue;
-      from = through;
-      if (from < entries.length) this.#reportDurable();
+    let groupStartOffset = 0;
+    while (groupStartOffset < entries.length && !this.#isClosed) {
+      const groupEndOffset = findGroupCommitEnd(entries, groupStartOffset);
+      if (!(await this.#tryWriteGroup(entries.slice(groupStartOffset, groupEndOffset)))) continue;
+      groupStartOffset = groupEndOffset;
+      if (groupStartOffset < entries.length) this.#reportDurable();
     }
   }
 
   /** Writes and syncs a batch of entries. On a full disk, waits and returns false for a retry. */
-  async #tryGroup(entries: readonly Entry[]): Promise<boolean> {
+  async #tryWriteGroup(entries: readonly Entry[]): Promise<boolean> {
     try {
-      const segment = await this.#segmentFor(entries[0]?.index ?? 0);
+      const segment = await this.#getAppendSegment(entries[0]?.index ?? 0);
       await this.#writeGroup(segment, entries);
       return true;
     } catch (error) {
@@ -322,14 +328,15 @@ export class WriteAheadLog implements LogStore {
   }
 
   /** Returns the segment to append to, starting a new one if the current segment is full. */
-  async #segmentFor(index: number): Promise<Segment> {
-    const current = this.#segments.at(-1);
-    if (current !== undefined && current.endOffset < this.#options.segmentMaxBytes) return current;
+  async #getAppendSegment(index: number): Promise<Segment> {
+    const currentSegment = this.#segments.at(-1);
+    if (currentSegment !== undefined && currentSegment.endOffset < this.#options.segmentMaxBytes)
+      return currentSegment;
     const { fileSystem, directory, directoryId, segmentMaxBytes } = this.#options;
     const segment = await createSegment(fileSystem, directory, {
       firstIndex: index,
       directoryId,
-      fillBytes: Math.min(fillBytes, segmentMaxBytes),
+      fillBytes: Math.min(preallocateBytes, segmentMaxBytes),
     });
     try {
       this.#watermark.afterRollover([...this.#segments, segment]);
@@ -358,11 +365,12 @@ export class WriteAheadLog implements LogStore {
     await this.#removeFilesFrom(fromIndex);
     const segment = this.#segments.at(-1);
     if (segment !== undefined && segment.lastIndex >= fromIndex) {
-      const point = await findTruncationPoint(segment, fromIndex);
-      if (point === undefined) throw new Error(`entry ${fromIndex} is not in ${segment.path}`);
-      segment.lastCrc = point.previousCrc;
+      const truncationPoint = await findTruncationPoint(segment, fromIndex);
+      if (truncationPoint === undefined)
+        throw new Error(`entry ${fromIndex} is not in ${segment.path}`);
+      segment.lastCrc = truncationPoint.previousCrc;
       segment.lastIndex = fromIndex - 1;
-      await truncateSegment(segment, point.offset);
+      await truncateSegment(segment, truncationPoint.offset);
     }
     this.#syncCount += 1;
   }
@@ -376,32 +384,36 @@ export class WriteAheadLog implements LogStore {
 
   async #removeFilesFrom(fromIndex: number): Promise<void> {
     const { fileSystem, directory } = this.#options;
-    for (let last = this.#segments.at(-1); last !== undefined; last = this.#segments.at(-1)) {
-      if (last.firstIndex < fromIndex) break;
+    for (
+      let lastSegment = this.#segments.at(-1);
+      lastSegment !== undefined;
+      lastSegment = this.#segments.at(-1)
+    ) {
+      if (lastSegment.firstIndex < fromIndex) break;
       this.#segments.pop();
       await this.#activeReads;
-      await last.file.close();
-      await fileSystem.inBackground.remove(last.path);
+      await lastSegment.file.close();
+      await fileSystem.inBackground.remove(lastSegment.path);
       await fileSystem.inBackground.syncDirectory(directory);
     }
   }
 
-  #scheduleMark(): void {
-    this.#markTimer = setTimeout(() => {
+  #scheduleMarker(): void {
+    this.#markerTimer = setTimeout(() => {
       if (this.#activeDrain !== undefined || this.#isClosed || this.#hasFailed) return;
-      this.#activeDrain = this.#writeMark()
+      this.#activeDrain = this.#writeMarker()
         .catch((error: Error) => this.#fail(error))
         .finally(() => {
           this.#activeDrain = undefined;
-          if (this.#queue.length > 0) this.#startDrain();
+          if (this.#diskTasks.length > 0) this.#startDrain();
         });
-    }, markDelayMs);
-    this.#markTimer.unref();
+    }, markerDelayMs);
+    this.#markerTimer.unref();
   }
 
-  async #writeMark(): Promise<void> {
+  async #writeMarker(): Promise<void> {
     const segment = this.#segments.at(-1);
     const isEmpty = segment === undefined || segment.lastIndex < segment.firstIndex;
-    if (!isEmpty) await writeMark(segment, this.#durableIndex);
+    if (!isEmpty) await writeMarker(segment, this.#durableIndex);
   }
 }

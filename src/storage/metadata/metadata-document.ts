@@ -6,7 +6,7 @@ import { leaseMaxMs } from '../../common/types.ts';
 /** The format version of metadata.json. Version 1 files lack a checksum; startup upgrades them. */
 export const formatVersion = 2;
 
-const count = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
+const counterSchema = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 const memberSchema = z.object({
   id: z.string(),
   // Missing in files from before release 0.2, where the configuration file supplies the address.
@@ -16,25 +16,25 @@ const memberSchema = z.object({
   isLeaving: z.boolean().default(false),
   hasMoved: z.boolean().default(false),
 });
-const positionSchema = z.object({ term: count, index: count });
+const positionSchema = z.object({ term: counterSchema, index: counterSchema });
 /** The log watermark: the range known to be durable, used to detect lost entries. */
 const logWatermarkSchema = z.object({
   /** First index of the oldest segment. */
-  firstIndex: count,
+  firstIndex: counterSchema,
   /** First index of the newest segment. If that segment is missing, data has been lost. */
-  newestFirstIndex: count,
+  newestFirstIndex: counterSchema,
   /** All entries up to this index were durable. */
-  durableIndex: count,
+  durableIndex: counterSchema,
 });
 export type LogWatermark = z.infer<typeof logWatermarkSchema>;
 
 /** The journal archive manifest: the range it should contain, used to detect missing files. */
 const archiveManifestSchema = z.object({
   /** Earlier journal entries were dropped by retention. */
-  firstSeq: count,
-  lastSeq: count,
+  firstSeq: counterSchema,
+  lastSeq: counterSchema,
   /** All journal entries up to this log index have been archived. */
-  throughIndex: count,
+  throughIndex: counterSchema,
 });
 export type ArchiveManifest = z.infer<typeof archiveManifestSchema>;
 
@@ -43,13 +43,13 @@ export type ArchiveManifest = z.infer<typeof archiveManifestSchema>;
  * field needs a default for existing files, and is written through `Metadata.update`.
  */
 const documentSchema = z.object({
-  formatVersion: count,
+  formatVersion: counterSchema,
   clusterName: z.string(),
   nodeId: z.string(),
   directoryId: z.string().min(1),
   /** Identifies the server's latest boot: a boot counter with random low bits. */
-  incarnation: count,
-  term: count,
+  incarnation: counterSchema,
+  term: counterSchema,
   vote: z.string().optional(),
   config: z
     .object({
@@ -58,7 +58,7 @@ const documentSchema = z.object({
        * one.
        */
       clusterId: z.string().min(1).optional(),
-      id: z.object({ term: count, version: count }),
+      id: z.object({ term: counterSchema, version: counterSchema }),
       members: z.array(memberSchema).readonly(),
     })
     .optional(),
@@ -75,7 +75,7 @@ const documentSchema = z.object({
   isOutdated: z.boolean().default(false),
   /** The latest known boot of each peer, used to detect a rollback of its data directory. */
   knownBoots: z
-    .array(z.object({ id: z.string(), directoryId: z.string(), incarnation: count }))
+    .array(z.object({ id: z.string(), directoryId: z.string(), incarnation: counterSchema }))
     .readonly()
     .default([]),
   /** A position known to be committed. Entries up to it must never be truncated. */
@@ -89,9 +89,15 @@ export type MetadataDocument = z.infer<typeof documentSchema>;
 
 /** Creates the metadata of a new data directory. */
 export const newDocument = (
-  owner: Pick<MetadataDocument, 'clusterName' | 'nodeId' | 'directoryId'>,
+  serverIdentity: Pick<MetadataDocument, 'clusterName' | 'nodeId' | 'directoryId'>,
 ): MetadataDocument =>
-  documentSchema.parse({ ...owner, formatVersion, incarnation: 0, term: 0, leaseOwedMs: 0 });
+  documentSchema.parse({
+    ...serverIdentity,
+    formatVersion,
+    incarnation: 0,
+    term: 0,
+    leaseOwedMs: 0,
+  });
 
 /**
  * Serializes the metadata with a checksum. Fields are written in schema order, so equal documents
@@ -108,7 +114,7 @@ export function encodeMetadata(document: MetadataDocument): string {
 
 /** Parses and verifies the file. Throws a StartupError that explains the problem and the remedy. */
 export function decodeMetadata(text: string, path: string): MetadataDocument {
-  const { checksum, ...content } = parse(text, path);
+  const { checksum, ...content } = parseJsonObject(text, path);
   const version = content['formatVersion'];
   if (typeof version === 'number' && version > formatVersion) {
     throw new StartupError(
@@ -125,7 +131,7 @@ export function decodeMetadata(text: string, path: string): MetadataDocument {
   throw corruptionError(path, describeIssue(result.error) ?? 'unreadable');
 }
 
-function parse(text: string, path: string): Record<string, unknown> {
+function parseJsonObject(text: string, path: string): Record<string, unknown> {
   try {
     return z.record(z.string(), z.unknown()).parse(JSON.parse(text));
   } catch {

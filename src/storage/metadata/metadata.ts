@@ -39,9 +39,9 @@ export class DurableJsonAdapter implements SyncAdapter<MetadataDocument> {
   }
 
   write(document: MetadataDocument): void {
-    const temporary = `${this.#path}.new`;
-    this.#fileSystem.writeAndSync(temporary, encodeMetadata(document));
-    this.#fileSystem.rename(temporary, this.#path);
+    const temporaryPath = `${this.#path}.new`;
+    this.#fileSystem.writeAndSync(temporaryPath, encodeMetadata(document));
+    this.#fileSystem.rename(temporaryPath, this.#path);
     this.#fileSystem.syncDirectory(dirname(this.#path));
   }
 }
@@ -55,8 +55,8 @@ export type MetadataPatch = Partial<
 export class Metadata implements MetadataStore {
   readonly #db: LowSync<MetadataDocument>;
 
-  constructor(adapter: SyncAdapter<MetadataDocument>, initial: MetadataDocument) {
-    this.#db = new LowSync(adapter, initial);
+  constructor(adapter: SyncAdapter<MetadataDocument>, initialDocument: MetadataDocument) {
+    this.#db = new LowSync(adapter, initialDocument);
     this.#db.read();
   }
 
@@ -140,10 +140,10 @@ export class Metadata implements MetadataStore {
   /** Rereads the file and describes how it differs from memory. Undefined if they match. */
   get corruption(): string | undefined {
     try {
-      const stored = this.#db.adapter.read();
-      if (stored === null) return 'the file is missing';
-      const isSame = encodeMetadata(stored) === encodeMetadata(this.#db.data);
-      return isSame ? undefined : 'the content differs from what this server wrote';
+      const storedDocument = this.#db.adapter.read();
+      if (storedDocument === null) return 'the file is missing';
+      const matchesMemory = encodeMetadata(storedDocument) === encodeMetadata(this.#db.data);
+      return matchesMemory ? undefined : 'the content differs from what this server wrote';
     } catch (error) {
       return (error as Error).message;
     }
@@ -168,13 +168,13 @@ export class Metadata implements MetadataStore {
   }
 
   #write(document: MetadataDocument): void {
-    const previous = this.#db.data;
+    const previousDocument = this.#db.data;
     this.#db.data = document;
     try {
       this.#db.write();
     } catch (error) {
       // Roll back, so that memory never holds state that is not on disk.
-      this.#db.data = previous;
+      this.#db.data = previousDocument;
       throw error;
     }
   }

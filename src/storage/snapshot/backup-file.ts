@@ -20,11 +20,11 @@ import { CorruptFileError, FrameReader, FrameWriter } from '../fs/frames.ts';
  * frame with totals. The first byte of each frame is its kind. In format 1, each frame holds an
  * entire item and the trailer has only a frame count. In formats 1 and 2, records are JSON.
  */
-const magic = Buffer.from('GRAFTBAK');
+const backupMagic = Buffer.from('GRAFTBAK');
 const formatVersion = 3;
-const flushBytes = mebibyte;
+const flushThresholdBytes = mebibyte;
 const chunkHeaderBytes = 24;
-const kinds = { header: 'H', record: 'R', batch: 'B', end: 'E' } as const;
+const frameTags = { header: 'H', record: 'R', batch: 'B', end: 'E' } as const;
 
 export type BackupHeader = {
   /** Name of the cluster that was backed up. */
@@ -40,7 +40,7 @@ export type BackupHeader = {
 };
 
 /** Returns the temporary path used while a backup is being written. */
-export const partPath = (path: string): string => `${path}.part`;
+export const partialBackupPath = (path: string): string => `${path}.part`;
 
 /**
  * Writes a backup atomically and returns its size. A failure leaves no file behind. Throws a
@@ -52,19 +52,19 @@ export async function writeBackup(
   header: BackupHeader,
   items: AsyncIterable<BackupItem>,
 ): Promise<number> {
-  const temporary = partPath(path);
+  const temporaryPath = partialBackupPath(path);
   try {
-    const sizeBytes = await write(fileSystem, temporary, header, items);
-    fileSystem.rename(temporary, path);
+    const sizeBytes = await writeBackupFile(fileSystem, temporaryPath, header, items);
+    fileSystem.rename(temporaryPath, path);
     fileSystem.syncDirectory(dirname(path));
     return sizeBytes;
   } catch (error) {
-    fileSystem.remove(temporary);
+    fileSystem.remove(temporaryPath);
     throw error;
   }
 }
 
-async function write(
+async function writeBackupFile(
   fileSystem: FileSystem,
   path: string,
   header: BackupHeader,
@@ -72,7 +72,7 @@ async function write(
 ): Promise<number> {
   fileSystem.remove(path);
   const file = await fileSystem.openLogFile(path);
-  const writer = new FrameWriter(file, magic);
+  const writer = new FrameWriter(file, backupMagic);
   const counter = new BackupCounter();
   let itemCount = 0;
   try {
@@ -81,14 +81,14 @@ async function write(
       counter.add(item);
       for (const chunk of splitIntoChunks(item, itemCount)) {
         writer.add(encodeKind(chunk.kind), encodeChunkHeader(chunk), chunk.data);
-        if (writer.bufferedBytes >= flushBytes) await writer.flush();
+        if (writer.bufferedBytes >= flushThresholdBytes) await writer.flush();
       }
       itemCount += 1;
     }
     const { totals } = counter;
     assertBackupComplete(totals, header);
-    const frames = writer.frameCount;
-    writer.add(encodeKind('end'), Buffer.from(JSON.stringify({ frames, totals })));
+    const frameCount = writer.frameCount;
+    writer.add(encodeKind('end'), Buffer.from(JSON.stringify({ frames: frameCount, totals })));
     await writer.flush();
     await file.datasync();
   } finally {
@@ -97,7 +97,7 @@ async function write(
   return writer.sizeBytes;
 }
 
-const encodeKind = (kind: keyof typeof kinds): Buffer => Buffer.from(kinds[kind]);
+const encodeKind = (kind: keyof typeof frameTags): Buffer => Buffer.from(frameTags[kind]);
 
 function encodeChunkHeader({ item, offset, sizeBytes }: BackupItemChunk): Buffer {
   const header = Buffer.alloc(chunkHeaderBytes);
@@ -154,7 +154,7 @@ async function* readItems(reader: FrameReader, path: string): AsyncGenerator<Bac
   for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
     const frameTag = String.fromCharCode(frame[0] ?? 0);
     const frameBody = frame.subarray(1);
-    if (frameTag === kinds.end) {
+    if (frameTag === frameTags.end) {
       verifyTrailer(frameBody, reader, counter.totals);
       assertBackupComplete(counter.totals, header);
       if (!assembler.isIdle) throw new CorruptBackupError('the last item is incomplete');
@@ -173,32 +173,32 @@ async function* readItems(reader: FrameReader, path: string): AsyncGenerator<Bac
 }
 
 function decodeKind(frameTag: string): BackupItem['type'] {
-  if (frameTag === kinds.record) return 'record';
-  if (frameTag === kinds.batch) return 'batch';
+  if (frameTag === frameTags.record) return 'record';
+  if (frameTag === frameTags.batch) return 'batch';
   throw new CorruptBackupError(
     `a frame (data block) has the unknown type ${JSON.stringify(frameTag)}`,
   );
 }
 
-function verifyTrailer(frame: Buffer, reader: FrameReader, actual: BackupTotals): void {
-  const { frames, totals = actual } = JSON.parse(frame.toString()) as {
+function verifyTrailer(frame: Buffer, reader: FrameReader, actualTotals: BackupTotals): void {
+  const { frames: frameCount, totals = actualTotals } = JSON.parse(frame.toString()) as {
     readonly frames: number;
     readonly totals?: BackupTotals;
   };
-  if (frames !== reader.frameCount - 1)
+  if (frameCount !== reader.frameCount - 1)
     throw new CorruptBackupError(
-      `the trailer lists ${frames} frames (data blocks), but the file has ${reader.frameCount - 1}`,
+      `the trailer lists ${frameCount} frames (data blocks), but the file has ${reader.frameCount - 1}`,
     );
-  assertTotalsMatch(actual, totals);
+  assertTotalsMatch(actualTotals, totals);
 }
 
 type Preamble = { readonly header: BackupHeader; readonly isChunked: boolean };
 
 async function readPreamble(reader: FrameReader, path: string): Promise<Preamble> {
-  await reader.readMagic(magic, 'backup');
+  await reader.readMagic(backupMagic, 'backup');
   const frame = await reader.next();
   if (frame === undefined) throw new CorruptFileError(`${path} is truncated`);
-  const isHeader = String.fromCharCode(frame[0] ?? 0) === kinds.header;
+  const isHeader = String.fromCharCode(frame[0] ?? 0) === frameTags.header;
   const header = isHeader ? JSON.parse(frame.subarray(1).toString()) : {};
   switch (header.formatVersion) {
     case 2:

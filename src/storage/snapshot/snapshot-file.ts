@@ -8,14 +8,14 @@ import { CorruptFileError, FrameReader, FrameWriter } from '../fs/frames.ts';
  * detects truncation. The file gets its final name once it is durable, and the name shows whether
  * it was fetched from another server. In format 1, records are JSON.
  */
-const magic = Buffer.from('GRAFTSNP');
+const snapshotMagic = Buffer.from('GRAFTSNP');
 const formatVersion = 2;
 const readableVersions: readonly unknown[] = [1, formatVersion];
 const recordTag = Buffer.from('R');
-const flushBytes = 256 * 1024;
+const flushThresholdBytes = 256 * 1024;
 const temporaryName = 'snapshot.new';
-const namePattern = /^snapshot-(\d{16})(-fetched)?\.snap$/;
-export const isSnapshotName = (name: string): boolean => namePattern.test(name);
+const snapshotNamePattern = /^snapshot-(\d{16})(-fetched)?\.snap$/;
+export const isSnapshotName = (name: string): boolean => snapshotNamePattern.test(name);
 
 export type SnapshotHeader = {
   readonly clusterName: string;
@@ -32,10 +32,10 @@ export type SnapshotHeader = {
 export type SavedSnapshot = { readonly path: string; readonly sizeBytes: number };
 
 /** Lists the snapshot paths in a directory, newest first. */
-export const snapshotPaths = (fileSystem: FileSystem, directory: string): string[] =>
+export const listSnapshotPaths = (fileSystem: FileSystem, directory: string): string[] =>
   fileSystem
     .list(directory)
-    .filter(name => namePattern.test(name))
+    .filter(name => snapshotNamePattern.test(name))
     .sort()
     .reverse()
     .map(name => join(directory, name));
@@ -51,34 +51,40 @@ export async function writeSnapshot(
   records: Iterable<Uint8Array>,
   isStopped: () => boolean = () => false,
 ): Promise<SavedSnapshot | undefined> {
-  const temporary = join(directory, temporaryName);
+  const temporaryPath = join(directory, temporaryName);
   try {
-    const sizeBytes = await writeRecords(fileSystem, temporary, header, records, isStopped);
+    const sizeBytes = await writeRecords(fileSystem, temporaryPath, header, records, isStopped);
     if (sizeBytes === undefined) return undefined;
-    const path = await installSnapshotFile(fileSystem, directory, temporary, header.position, '');
+    const path = await installSnapshotFile(
+      fileSystem,
+      directory,
+      temporaryPath,
+      header.position,
+      '',
+    );
     return { path, sizeBytes };
   } finally {
     // If the temporary file still exists, the write failed or was stopped.
-    await fileSystem.inBackground.remove(temporary);
+    await fileSystem.inBackground.remove(temporaryPath);
   }
 }
 
 /** Returns the file size, or undefined if the write was stopped. */
 async function writeRecords(
   fileSystem: FileSystem,
-  temporary: string,
+  temporaryPath: string,
   header: SnapshotHeader,
   records: Iterable<Uint8Array>,
   isStopped: () => boolean,
 ): Promise<number | undefined> {
-  fileSystem.remove(temporary);
-  const file = await fileSystem.openLogFile(temporary);
-  const writer = new FrameWriter(file, magic);
+  fileSystem.remove(temporaryPath);
+  const file = await fileSystem.openLogFile(temporaryPath);
+  const writer = new FrameWriter(file, snapshotMagic);
   try {
     writer.add(encodeJson({ formatVersion, ...header }));
     for (const record of records) {
       writer.add(recordTag, record);
-      if (writer.bufferedBytes < flushBytes) continue;
+      if (writer.bufferedBytes < flushThresholdBytes) continue;
       await writer.flush();
       if (isStopped()) return undefined;
     }
@@ -91,12 +97,13 @@ async function writeRecords(
 }
 
 /** Installs a completely downloaded snapshot under its final name. */
-export const installFetched = (
+export const installFetchedSnapshot = (
   fileSystem: FileSystem,
   directory: string,
-  temporary: string,
+  temporaryPath: string,
   position: Position,
-): Promise<string> => installSnapshotFile(fileSystem, directory, temporary, position, '-fetched');
+): Promise<string> =>
+  installSnapshotFile(fileSystem, directory, temporaryPath, position, '-fetched');
 
 /**
  * Marks a local snapshot as fetched from a peer, so that startup accepts a log that ends earlier.
@@ -117,22 +124,22 @@ const snapshotPath = (directory: string, index: number, suffix: string): string 
 async function installSnapshotFile(
   fileSystem: FileSystem,
   directory: string,
-  temporary: string,
+  temporaryPath: string,
   { index }: Position,
   suffix: string,
 ): Promise<string> {
-  const existingPaths = snapshotPaths(fileSystem, directory);
-  const newerPath = existingPaths.find(other => parseIndex(other) > index);
+  const existingPaths = listSnapshotPaths(fileSystem, directory);
+  const newerPath = existingPaths.find(other => parseSnapshotIndex(other) > index);
   if (newerPath !== undefined) {
     // A newer snapshot was fetched while this one was being written.
-    await fileSystem.inBackground.remove(temporary);
+    await fileSystem.inBackground.remove(temporaryPath);
     return newerPath;
   }
   const path = snapshotPath(directory, index, suffix);
   const { rename, remove, syncDirectory } = fileSystem.inBackground;
   // Sync before renaming, so that a file with a snapshot name always survives a power failure.
-  await syncFile(fileSystem, temporary);
-  await rename(temporary, path);
+  await syncFile(fileSystem, temporaryPath);
+  await rename(temporaryPath, path);
   await syncDirectory(directory);
   for (const other of existingPaths) if (other !== path) await remove(other);
   return path;
@@ -143,12 +150,13 @@ async function syncFile(fileSystem: FileSystem, path: string): Promise<void> {
   await file.datasync().finally(() => file.close());
 }
 
-const parseIndex = (path: string): number => Number(namePattern.exec(basename(path))?.[1]);
+const parseSnapshotIndex = (path: string): number =>
+  Number(snapshotNamePattern.exec(basename(path))?.[1]);
 
 /**
  * Returns true for a snapshot from another server. The local log may end before such a snapshot.
  */
-export const isFetched = (path: string): boolean => path.endsWith('-fetched.snap');
+export const isFetchedSnapshot = (path: string): boolean => path.endsWith('-fetched.snap');
 
 /** Verifies a snapshot and passes on its records in order. Throws a CorruptFileError if invalid. */
 export async function readSnapshot(
@@ -160,14 +168,18 @@ export async function readSnapshot(
   const file = await fileSystem.openToRead(path);
   try {
     const reader = new FrameReader(file, path);
-    await reader.readMagic(magic, 'snapshot');
+    await reader.readMagic(snapshotMagic, 'snapshot');
     const header = parseHeader(decodeJson(await reader.next()), path);
-    let last = await reader.next();
-    for (let next = await reader.next(); next !== undefined; next = await reader.next()) {
-      if (last !== undefined) onRecord(decodeRecord(last));
-      last = next;
+    let lastFrame = await reader.next();
+    for (
+      let nextFrame = await reader.next();
+      nextFrame !== undefined;
+      nextFrame = await reader.next()
+    ) {
+      if (lastFrame !== undefined) onRecord(decodeRecord(lastFrame));
+      lastFrame = nextFrame;
     }
-    const frameCount = (decodeJson(last) as { frames?: number } | undefined)?.frames;
+    const frameCount = (decodeJson(lastFrame) as { frames?: number } | undefined)?.frames;
     if (frameCount !== reader.frameCount - 1) throw new CorruptFileError(`${path} is truncated`);
     return { ...header, sizeBytes: await file.sizeBytes() };
   } finally {
@@ -183,7 +195,7 @@ export async function readSnapshotHeader(
   const file = await fileSystem.openToRead(path);
   try {
     const reader = new FrameReader(file, path);
-    await reader.readMagic(magic, 'snapshot');
+    await reader.readMagic(snapshotMagic, 'snapshot');
     return parseHeader(decodeJson(await reader.next()), path);
   } finally {
     await file.close();
@@ -219,8 +231,8 @@ function parseHeader(value: unknown, path: string): SnapshotHeader {
 /** Encodes JSON as Latin-1 (tag `L`) if every character fits in a byte, or else as UTF-8 (`U`). */
 function encodeJson(record: object): Buffer {
   const text = JSON.stringify(record);
-  const isWide = /[\u0100-\uffff]/.test(text);
-  return Buffer.from(`${isWide ? 'U' : 'L'}${text}`, isWide ? 'utf8' : 'latin1');
+  const needsUtf8 = /[\u0100-\uffff]/.test(text);
+  return Buffer.from(`${needsUtf8 ? 'U' : 'L'}${text}`, needsUtf8 ? 'utf8' : 'latin1');
 }
 
 /** Extracts a state record from a frame. Files in format version 1 store their records as JSON. */

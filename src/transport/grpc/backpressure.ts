@@ -7,7 +7,7 @@ const defaultTimeoutMs = 30_000;
 /**
  * Writes a reply with backpressure. Throws if the call is cancelled or the receiver stops reading.
  */
-export async function write<Reply>(
+export async function writeWithBackpressure<Reply>(
   call: ServerWritableStream<unknown, Reply>,
   reply: Reply,
   timeoutMs = defaultTimeoutMs,
@@ -16,11 +16,11 @@ export async function write<Reply>(
   if (call.write(reply)) return;
   // Draining the entire buffer can exceed the timeout on a slow link, so fail only without
   // progress.
-  for (let buffered = call.writableLength; !(await waitForDrain(call, timeoutMs)); ) {
-    if (call.writableLength >= buffered) {
+  for (let bufferedCount = call.writableLength; !(await waitForDrain(call, timeoutMs)); ) {
+    if (call.writableLength >= bufferedCount) {
       throw new Error(`the receiver has read nothing for ${timeoutMs / 1000} s`);
     }
-    buffered = call.writableLength;
+    bufferedCount = call.writableLength;
   }
 }
 

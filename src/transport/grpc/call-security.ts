@@ -4,11 +4,15 @@ import type { Connection } from '../../security/tls-acceptor.ts';
 /** The result of the TLS handshake on a call's connection. `peer` may since have been revoked. */
 export type CallSecurity = Pick<Connection, 'isTls' | 'peer' | 'certificateError'>;
 
-const plaintext: CallSecurity = { isTls: false, peer: undefined, certificateError: undefined };
-const tlsCalls = new WeakMap<Metadata, CallSecurity>();
+const plaintextSecurity: CallSecurity = {
+  isTls: false,
+  peer: undefined,
+  certificateError: undefined,
+};
+const securityByCall = new WeakMap<Metadata, CallSecurity>();
 
 export const getCallSecurity = ({ metadata }: { readonly metadata: Metadata }): CallSecurity =>
-  tlsCalls.get(metadata) ?? plaintext;
+  securityByCall.get(metadata) ?? plaintextSecurity;
 
 /**
  * Associates calls with their connections. `getAuthContext` of grpc-js parses the certificate on
@@ -34,7 +38,7 @@ export class ConnectionIndex {
       start: listen =>
         listen({
           onReceiveMetadata: (metadata, next) => {
-            tlsCalls.set(metadata, connection);
+            securityByCall.set(metadata, connection);
             next(metadata);
           },
         }),
@@ -42,5 +46,5 @@ export class ConnectionIndex {
   };
 }
 
-const endpointsKey = (ends: ReturnType<ServerInterceptingCall['getConnectionInfo']>): string =>
-  `${ends.remoteAddress} ${ends.remotePort} ${ends.localAddress} ${ends.localPort}`;
+const endpointsKey = (endpoints: ReturnType<ServerInterceptingCall['getConnectionInfo']>): string =>
+  `${endpoints.remoteAddress} ${endpoints.remotePort} ${endpoints.localAddress} ${endpoints.localPort}`;

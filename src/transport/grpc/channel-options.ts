@@ -42,10 +42,10 @@ export const channelOptions: ChannelOptions = {
 const requestMaxBytes = 4 * mebibyte;
 
 /** The maximum concurrent streams per connection. The client queues any further ones. */
-export const streamsMax = 1000;
+export const concurrentStreamsMax = 1000;
 
 export const serverOptions: ChannelOptions = {
-  'grpc.max_concurrent_streams': streamsMax,
+  'grpc.max_concurrent_streams': concurrentStreamsMax,
   // A gateway sends requests every few seconds, so a connection idle for this long is abandoned.
   'grpc.max_connection_idle_ms': 300_000,
   'grpc.enable_channelz': 0,

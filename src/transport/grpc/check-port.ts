@@ -3,9 +3,11 @@ import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
 
 /** Tries to listen on the endpoint. Resolves to the error, or to undefined if the port is free. */
 export function checkPort({ host, port }: Endpoint): Promise<NodeJS.ErrnoException | undefined> {
-  const probe = createServer();
+  const probeServer = createServer();
   return new Promise(resolve => {
-    probe.once('error', resolve);
-    probe.listen(port, resolveLocalhost(host), () => probe.close(() => resolve(undefined)));
+    probeServer.once('error', resolve);
+    probeServer.listen(port, resolveLocalhost(host), () =>
+      probeServer.close(() => resolve(undefined)),
+    );
   });
 }

@@ -11,7 +11,7 @@ export type MessageStream<Message> = {
  */
 export class CountedWriter<Message> {
   readonly #stream: MessageStream<Message>;
-  #waitingBytes = 0;
+  #bufferedBytes = 0;
 
   constructor(stream: MessageStream<Message>) {
     this.#stream = stream;
@@ -19,7 +19,7 @@ export class CountedWriter<Message> {
 
   /** Bytes that were written and have not left this process. */
   get waitingBytes(): number {
-    return this.#waitingBytes;
+    return this.#bufferedBytes;
   }
 
   get isOpen(): boolean {
@@ -28,9 +28,9 @@ export class CountedWriter<Message> {
 
   write(message: Message, sizeBytes: number, onFlushed?: () => void): void {
     if (!this.isOpen) return;
-    this.#waitingBytes += sizeBytes;
+    this.#bufferedBytes += sizeBytes;
     this.#stream.write(message, () => {
-      this.#waitingBytes -= sizeBytes;
+      this.#bufferedBytes -= sizeBytes;
       onFlushed?.();
     });
   }

@@ -19,50 +19,58 @@ import { tlsRequiredMessage } from './tls-required.ts';
  * The credentials for outgoing connections. A caller with a token already uses TLS in security mode
  * `accept`, where other callers still use plaintext.
  */
-export type Dial = { readonly store: CredentialStore; readonly hasToken: boolean };
+export type DialCredentials = { readonly store: CredentialStore; readonly hasToken: boolean };
 
 const handshakeTimeoutMs = 10_000;
-const lastMaterial = new WeakMap<Dial, TlsMaterial>();
+const lastTlsMaterial = new WeakMap<DialCredentials, TlsMaterial>();
 
 /** Whether a channel that is created now uses TLS. */
-export const isDialingTls = (dial: Dial | undefined): boolean => selectTls(dial) !== undefined;
+export const isDialingTls = (dial: DialCredentials | undefined): boolean =>
+  selectTls(dial) !== undefined;
 
 /**
  * Calls `run` whenever the TLS settings for outgoing connections change, so that channels can be
  * reopened. Returns an unsubscribe function.
  */
-export function onDialChange(dial: Dial | undefined, run: () => void): (() => void) | undefined {
+export function onDialChange(
+  dial: DialCredentials | undefined,
+  run: () => void,
+): (() => void) | undefined {
   let selectedTls = selectTls(dial);
   return dial?.store.onChange(() => {
-    const previous = selectedTls;
+    const previousTls = selectedTls;
     selectedTls = selectTls(dial);
-    if (selectedTls !== previous) run();
+    if (selectedTls !== previousTls) run();
   });
 }
 
 /**
  * Returns the settings for a channel to the named server. A TLS channel never falls back to
- * plaintext. `inspect` receives each verified certificate, and may return a reason to reject it.
+ * plaintext. `checkCertificate` receives each verified certificate, and may return a reason to
+ * reject it.
  */
 export function prepareChannel(
   server: string,
-  dial: Dial | undefined,
-  inspect?: (certificate: CertificateInfo) => string | undefined,
+  dial: DialCredentials | undefined,
+  checkCertificate?: (certificate: CertificateInfo) => string | undefined,
 ): [ChannelCredentials, ChannelOptions] {
-  const tls = selectTls(dial);
-  if (tls === undefined) return [credentials.createInsecure(), channelOptions];
-  const options = clientTlsOptions(tls, { kind: 'server', name: server });
-  const secure = credentials.createFromSecureContext(options.secureContext, {
+  const tlsMaterial = selectTls(dial);
+  if (tlsMaterial === undefined) return [credentials.createInsecure(), channelOptions];
+  const options = clientTlsOptions(tlsMaterial, { kind: 'server', name: server });
+  const tlsCredentials = credentials.createFromSecureContext(options.secureContext, {
     rejectUnauthorized: true,
     checkServerIdentity: (host, certificate) => {
       const identityError = options.checkServerIdentity(host, certificate);
       if (identityError !== undefined) return identityError;
-      const reason = inspect?.(describeCertificate(new X509Certificate(certificate.raw)));
+      const reason = checkCertificate?.(describeCertificate(new X509Certificate(certificate.raw)));
       return reason === undefined ? undefined : new Error(reason);
     },
   });
-  limitHandshakes(secure);
-  return [secure, { ...channelOptions, 'grpc.ssl_target_name_override': options.servername }];
+  addHandshakeTimeout(tlsCredentials);
+  return [
+    tlsCredentials,
+    { ...channelOptions, 'grpc.ssl_target_name_override': options.servername },
+  ];
 }
 
 /** Explains a call that failed because of TLS. Returns undefined for any other status. */
@@ -76,23 +84,23 @@ export function describeTlsFailure({ code, details }: StatusObject): string | un
  * made with `waitForReady` never surface that error.
  */
 export function probeTls(client: Client, report: (failure: string) => void): void {
-  const raw = (bytes: Buffer): Buffer => bytes;
+  const passThrough = (bytes: Buffer): Buffer => bytes;
   const options = { deadline: Date.now() + handshakeTimeoutMs };
   const method = '/grpc.health.v1.Health/Check';
-  client.makeUnaryRequest(method, raw, raw, Buffer.alloc(0), options, error => {
+  client.makeUnaryRequest(method, passThrough, passThrough, Buffer.alloc(0), options, error => {
     const failure = error && describeTlsFailure(error);
     if (failure) report(failure);
   });
 }
 
-function selectTls(dial: Dial | undefined): TlsMaterial | undefined {
+function selectTls(dial: DialCredentials | undefined): TlsMaterial | undefined {
   if (dial === undefined) return undefined;
   const { mode } = dial.store.current;
-  const tls = getDialMaterial(dial.store.current);
-  if (!dial.hasToken) return shouldDialTls(mode) ? tls : undefined;
-  if (tls !== undefined) lastMaterial.set(dial, tls);
+  const tlsMaterial = getDialMaterial(dial.store.current);
+  if (!dial.hasToken) return shouldDialTls(mode) ? tlsMaterial : undefined;
+  if (tlsMaterial !== undefined) lastTlsMaterial.set(dial, tlsMaterial);
   // Keep using TLS if security is switched off, or the token would travel in plaintext.
-  return lastMaterial.get(dial);
+  return lastTlsMaterial.get(dial);
 }
 
 /**
@@ -100,9 +108,9 @@ function selectTls(dial: Dial | undefined): TlsMaterial | undefined {
  * closed, so each attempt to reach a frozen server would leak a socket and keep this process from
  * exiting.
  */
-function limitHandshakes(secure: ChannelCredentials): void {
-  const createConnector = secure._createSecureConnector.bind(secure);
-  secure._createSecureConnector = (...settings) => {
+function addHandshakeTimeout(tlsCredentials: ChannelCredentials): void {
+  const createConnector = tlsCredentials._createSecureConnector.bind(tlsCredentials);
+  tlsCredentials._createSecureConnector = (...settings) => {
     const connector = createConnector(...settings);
     const connect = connector.connect.bind(connector);
     connector.connect = socket => {

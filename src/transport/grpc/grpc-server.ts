@@ -21,7 +21,7 @@ export type GrpcService = {
 
 export type GrpcServer = {
   /** Sets the server-wide status that the standard gRPC health service reports. */
-  setHealth(serving: ServingStatus): void;
+  setHealth(servingStatus: ServingStatus): void;
   /** Listens on an additional endpoint. Throws a StartupError on failure. */
   listen(endpoint: Endpoint): Promise<void>;
   /** Stops listening on the endpoint. Its connections get a short time to drain. */
@@ -52,8 +52,8 @@ export type GrpcServerOptions = {
 };
 
 /** How long connections may drain after the server stops listening on their endpoint. */
-const drainMs = 1000;
-const defaults = {
+const drainTimeoutMs = 1000;
+const listenerDefaults = {
   retryMs: 0,
   waiting: () => undefined,
   // Each client process uses a connection, and there must always be capacity left for peers.
@@ -81,8 +81,8 @@ export async function startGrpcServer(
   health.addToServer(server);
   new ReflectionService(reflectionDefinition).addToServer({
     addService: (definition, implementation) => {
-      const open = { definition, implementation };
-      const service = options.protectReflection?.(open) ?? open;
+      const unprotectedService = { definition, implementation };
+      const service = options.protectReflection?.(unprotectedService) ?? unprotectedService;
       server.addService(service.definition, service.implementation);
     },
   });
@@ -92,13 +92,13 @@ export async function startGrpcServer(
   };
   await listen(endpoint);
   return {
-    setHealth: serving => health.setStatus('', serving),
+    setHealth: servingStatus => health.setStatus('', servingStatus),
     listen,
     stopListening: address => {
       const removedListener = listeners.get(toGrpcAddress(address));
       listeners.delete(toGrpcAddress(address));
       removedListener?.listener.close();
-      removedListener?.injector.drain(drainMs);
+      removedListener?.injector.drain(drainTimeoutMs);
       removedListener?.injector.destroy();
     },
     close: () => {
@@ -128,7 +128,10 @@ async function listenAt(
     injector.injectConnection(connection.socket);
   };
   try {
-    return { injector, listener: await Listener.open(address, { ...defaults, ...options, admit }) };
+    return {
+      injector,
+      listener: await Listener.open(address, { ...listenerDefaults, ...options, admit }),
+    };
   } catch (error) {
     injector.destroy();
     throw error;

@@ -9,7 +9,7 @@ const retryDelayMs = 100;
  * How long to wait for a port that an outgoing connection occupies. The OS holds the port for a
  * minute after the connection closes (TIME_WAIT).
  */
-const outgoingMaxMs = 65_000;
+const outgoingPortWaitMs = 65_000;
 
 const ephemeralPortHint =
   'an outgoing connection on this machine is using the port; configure a port below 32768, ' +
@@ -39,25 +39,26 @@ export type ListenRetryOptions = {
 export async function listenWithRetry(
   endpoint: Endpoint,
   listen: () => Promise<NodeJS.ErrnoException | undefined>,
-  { retryMs, outgoingMs = outgoingMaxMs, waiting }: ListenRetryOptions,
+  { retryMs, outgoingMs = outgoingPortWaitMs, waiting }: ListenRetryOptions,
 ): Promise<void> {
   const address = toGrpcAddress(endpoint);
   const startedAt = performance.now();
-  let isReported = false;
+  let isWaitReported = false;
   for (;;) {
-    const problem = await listen();
-    if (problem === undefined) return;
-    const isInUse = problem.code === 'EADDRINUSE';
+    const listenError = await listen();
+    if (listenError === undefined) return;
+    const isInUse = listenError.code === 'EADDRINUSE';
     // A port that is in use but accepts no connections belongs to an outgoing connection.
-    const isOutgoing = isInUse && ['refused', 'unreachable'].includes(await probeTcp(endpoint));
-    const timeoutMs = isOutgoing ? outgoingMs : retryMs;
+    const isUsedByOutgoing =
+      isInUse && ['refused', 'unreachable'].includes(await probeTcp(endpoint));
+    const timeoutMs = isUsedByOutgoing ? outgoingMs : retryMs;
     if (!isInUse || performance.now() - startedAt >= timeoutMs) {
-      const reason = isOutgoing ? ephemeralPortHint : explainListenError(problem);
+      const reason = isUsedByOutgoing ? ephemeralPortHint : explainListenError(listenError);
       throw new StartupError(`cannot listen on ${address}: ${reason}`);
     }
-    if (isOutgoing && !isReported)
+    if (isUsedByOutgoing && !isWaitReported)
       waiting(`waiting for ${address}: an outgoing connection is using the port`);
-    isReported ||= isOutgoing;
+    isWaitReported ||= isUsedByOutgoing;
     await wait(retryDelayMs);
   }
 }

@@ -18,7 +18,7 @@ export type ListenerOptions = ListenRetryOptions & {
 };
 
 /** The HTTP/2 client connection preface (RFC 9113, 3.4). */
-const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
+const http2Preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
 /** The first byte of a TLS connection (RFC 8446, 5.1). */
 const handshakeRecordType = 0x16;
 
@@ -39,7 +39,7 @@ export class Listener {
     this.#acceptor =
       options.credentials &&
       new TlsAcceptor(options.credentials, {
-        admit: connection => this.#receive(connection),
+        admit: connection => this.#awaitPreface(connection),
         rejected: options.refused,
         alpn: ['h2'],
         requestsCertificate: true,
@@ -51,8 +51,8 @@ export class Listener {
     this.#server = createServer({ allowHalfOpen: true }, socket => this.#accept(socket));
     this.#server.maxConnections = options.connectionsMax;
     this.#server.on('drop', data => {
-      const limit = `the limit of ${options.connectionsMax} connections is reached`;
-      options.refused(data?.remoteAddress ?? 'unknown address', limit);
+      const limitMessage = `the limit of ${options.connectionsMax} connections is reached`;
+      options.refused(data?.remoteAddress ?? 'unknown address', limitMessage);
     });
   }
 
@@ -90,7 +90,13 @@ export class Listener {
       return;
     }
     const address = socket.remoteAddress ?? 'unknown address';
-    this.#receive({ socket, address, isTls: false, peer: undefined, certificateError: undefined });
+    this.#awaitPreface({
+      socket,
+      address,
+      isTls: false,
+      peer: undefined,
+      certificateError: undefined,
+    });
   }
 
   #admit(connection: Connection): void {
@@ -107,7 +113,7 @@ export class Listener {
     admit(connection);
   }
 
-  #receive(connection: Connection): void {
+  #awaitPreface(connection: Connection): void {
     const { prefaceTimeoutMs, refused } = this.#options;
     const { socket, address, isTls } = connection;
     const reject = (reason: string): void => {
@@ -123,10 +129,10 @@ export class Listener {
       cleanUp();
       socket.destroy();
     };
-    const read = (): void => {
-      const firstBytes: Buffer | null = socket.read(preface.length);
+    const readPreface = (): void => {
+      const firstBytes: Buffer | null = socket.read(http2Preface.length);
       if (firstBytes === null) return;
-      if (!firstBytes.equals(preface)) {
+      if (!firstBytes.equals(http2Preface)) {
         reject(
           !isTls && firstBytes[0] === handshakeRecordType
             ? 'the client uses TLS, but security is off on this server'
@@ -142,12 +148,16 @@ export class Listener {
       clearTimeout(timer);
       this.#pendingSockets.delete(socket);
       socket
-        .off('readable', read)
+        .off('readable', readPreface)
         .off('error', onClosed)
         .off('close', onClosed)
         .off('end', onClosed);
     };
     this.#pendingSockets.add(socket);
-    socket.on('readable', read).on('error', onClosed).on('close', onClosed).on('end', onClosed);
+    socket
+      .on('readable', readPreface)
+      .on('error', onClosed)
+      .on('close', onClosed)
+      .on('end', onClosed);
   }
 }

@@ -14,9 +14,9 @@ setLogVerbosity(logVerbosity.NONE);
  */
 const loaderOptions = { longs: Number, enums: String, defaults: true, oneofs: true };
 
-const definition = fromJSON(schema, loaderOptions);
+const packageDefinition = fromJSON(schema, loaderOptions);
 
-const { gossipraft, raft } = loadPackageDefinition(definition) as unknown as ServerPackage &
+const { gossipraft, raft } = loadPackageDefinition(packageDefinition) as unknown as ServerPackage &
   ClientPackage &
   ExercisePackage;
 export const { ServerToServer, ClientToServer } = gossipraft;
@@ -27,7 +27,7 @@ export const { Raft } = raft;
  * files, so passing only one avoids decoding them repeatedly at startup.
  */
 export const reflectionDefinition: PackageDefinition = Object.fromEntries(
-  Object.entries(definition)
+  Object.entries(packageDefinition)
     .filter(([, { fileDescriptorProtos }]) => fileDescriptorProtos !== undefined)
     .slice(0, 1),
 );

@@ -19,14 +19,14 @@ export function probeTcp(
 ): Promise<ProbeResult> {
   const socket = connect({ host: resolveLocalhost(host), port, timeout: timeoutMs });
   return new Promise(resolve => {
-    const end = (result: ProbeResult): void => {
+    const finishProbe = (result: ProbeResult): void => {
       socket.destroy();
       resolve(result);
     };
-    socket.once('connect', () => end('open'));
-    socket.once('timeout', () => end('silent'));
+    socket.once('connect', () => finishProbe('open'));
+    socket.once('timeout', () => finishProbe('silent'));
     socket.once('error', ({ code }: NodeJS.ErrnoException) =>
-      end(code === 'ECONNREFUSED' ? 'refused' : 'unreachable'),
+      finishProbe(code === 'ECONNREFUSED' ? 'refused' : 'unreachable'),
     );
   });
 }

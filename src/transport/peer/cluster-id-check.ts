@@ -20,7 +20,7 @@ export type AdmissionContext = {
 };
 
 /** The gRPC metadata key under which a server sends its cluster ID when it rejects a call. */
-export const clusterIdKey = 'cluster-id';
+export const clusterIdMetadataKey = 'cluster-id';
 
 /** Thrown for a message from another cluster. Only the sender's identity has been read. */
 export class ForeignClusterMessage extends MalformedMessage {
@@ -39,48 +39,48 @@ export class ForeignClusterMessage extends MalformedMessage {
  * for this server. Non-members are admitted, so that the consensus core can send them the
  * configuration.
  */
-export function admit(
+export function admitMessage(
   admission: AdmissionContext,
-  wire: WireEnvelope | null,
+  wireEnvelope: WireEnvelope | null,
   readBody: () => MessageBody,
 ): Message {
-  const envelope = admitEnvelope(admission, wire);
+  const envelope = admitEnvelope(admission, wireEnvelope);
   return { envelope: readEnvelope(envelope), body: readBody() };
 }
 
 /** Throws a MalformedMessage if the message header names another cluster or recipient. */
 export function admitEnvelope(
   { cluster, self }: AdmissionContext,
-  wire: WireEnvelope | null,
+  wireEnvelope: WireEnvelope | null,
 ): WireEnvelope {
-  const envelope = requirePresent(wire, 'envelope');
+  const envelope = requirePresent(wireEnvelope, 'envelope');
   assertSameCluster(cluster(), envelope);
   if (envelope.to !== self) {
-    const sender = quote(envelope.from);
+    const quotedSender = quoteUntrusted(envelope.from);
     throw new MalformedMessage(
-      `${sender} addressed its message to another server; check the configured ports`,
+      `${quotedSender} addressed its message to another server; check the configured ports`,
     );
   }
   return envelope;
 }
 
-function assertSameCluster(own: ClusterReference, envelope: WireEnvelope): void {
+function assertSameCluster(ownCluster: ClusterReference, envelope: WireEnvelope): void {
   const { clusterName, from } = envelope;
   const clusterId = (envelope.clusterId || undefined) as ClusterId | undefined;
-  if (isSameCluster(own, { clusterId, clusterName })) return;
-  const sender = quote(from);
-  if (own.clusterId === undefined || clusterId === undefined) {
+  if (isSameCluster(ownCluster, { clusterId, clusterName })) return;
+  const quotedSender = quoteUntrusted(from);
+  if (ownCluster.clusterId === undefined || clusterId === undefined) {
     throw new MalformedMessage(
-      `${sender} belongs to the cluster ${quote(clusterName)}, not to "${own.clusterName}"`,
+      `${quotedSender} belongs to the cluster ${quoteUntrusted(clusterName)}, not to "${ownCluster.clusterName}"`,
     );
   }
-  const senderClusterId = quote(clusterId).slice(1, -1) as ClusterId;
+  const senderClusterId = quoteUntrusted(clusterId).slice(1, -1) as ClusterId;
   throw new ForeignClusterMessage(
-    quote(from).slice(1, -1) as NodeId,
+    quoteUntrusted(from).slice(1, -1) as NodeId,
     senderClusterId,
-    `${sender} belongs to the cluster ${senderClusterId}, not to ${own.clusterId}`,
+    `${quotedSender} belongs to the cluster ${senderClusterId}, not to ${ownCluster.clusterId}`,
   );
 }
 
 /** Truncates, escapes and quotes untrusted text for a log line. */
-const quote = (text: string): string => JSON.stringify(text.slice(0, 64));
+const quoteUntrusted = (text: string): string => JSON.stringify(text.slice(0, 64));

@@ -14,7 +14,7 @@ export type InjectedFaultCounts = { dropped: number; delayed: number };
 
 const lossRate = 0.1;
 const delayRate = 0.1;
-const delayMs = 75;
+const injectedDelayMs = 75;
 /** How long a leader sends normally before it is silenced. */
 const healthyPeriodMs = 4000;
 const silentElectionTimeouts = 3;
@@ -26,22 +26,22 @@ export function withFaultInjection(
   leader: { readonly leads: () => boolean; readonly electionTimeoutMs: () => number },
 ): { readonly transport: Transport; readonly counts: InjectedFaultCounts } {
   const counts: InjectedFaultCounts = { dropped: 0, delayed: 0 };
-  let leadsSinceMs: number | undefined;
+  let leaderSinceMs: number | undefined;
   const isSilenced = (): boolean => {
     if (!hasMoreElections) return false;
     const nowMs = performance.now();
-    leadsSinceMs = leader.leads() ? (leadsSinceMs ?? nowMs) : undefined;
-    if (leadsSinceMs === undefined) return false;
-    const silentMs = silentElectionTimeouts * leader.electionTimeoutMs();
-    return (nowMs - leadsSinceMs) % (healthyPeriodMs + silentMs) > healthyPeriodMs;
+    leaderSinceMs = leader.leads() ? (leaderSinceMs ?? nowMs) : undefined;
+    if (leaderSinceMs === undefined) return false;
+    const silentPeriodMs = silentElectionTimeouts * leader.electionTimeoutMs();
+    return (nowMs - leaderSinceMs) % (healthyPeriodMs + silentPeriodMs) > healthyPeriodMs;
   };
   const send = (message: Message): void => {
-    const roll = hasBadLinks ? Math.random() : 1;
-    if (isSilenced() || roll < lossRate) {
+    const randomFraction = hasBadLinks ? Math.random() : 1;
+    if (isSilenced() || randomFraction < lossRate) {
       counts.dropped += 1;
-    } else if (roll < lossRate + delayRate) {
+    } else if (randomFraction < lossRate + delayRate) {
       counts.delayed += 1;
-      setTimeout(() => transport.send(message), delayMs).unref();
+      setTimeout(() => transport.send(message), injectedDelayMs).unref();
     } else transport.send(message);
   };
   return { transport: { ...transport, send }, counts };

@@ -24,13 +24,13 @@ export function createGrpcTransport(options: GrpcTransportOptions): {
 } {
   const { self, listener } = options;
   const admission: AdmissionContext = options;
-  const inbound = new InboundStreams(admission, listener, options.fetchSnapshot);
+  const inboundStreams = new InboundStreams(admission, listener, options.fetchSnapshot);
   const links = new Map<NodeId, PeerLink>();
   const transport: Transport = {
     send(message) {
       const { envelope, body } = message;
       if (isRequest(body)) links.get(envelope.to)?.send(envelope, body);
-      else inbound.reply(message);
+      else inboundStreams.reply(message);
     },
     setPeers(peers) {
       const peersById = new Map(peers.map(peer => [peer.id, peer]));
@@ -52,6 +52,6 @@ export function createGrpcTransport(options: GrpcTransportOptions): {
       return Promise.resolve();
     },
   };
-  const service = { definition: ServerToServer.service, implementation: inbound.handlers() };
+  const service = { definition: ServerToServer.service, implementation: inboundStreams.handlers() };
   return { transport, service };
 }

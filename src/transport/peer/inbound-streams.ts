@@ -12,9 +12,9 @@ import { readPullEntries, writeHeartbeatReply } from '../wire/messages.ts';
 import { getMalformedReason, requireDuration } from '../wire/validate.ts';
 import {
   type AdmissionContext,
-  admit,
   admitEnvelope,
-  clusterIdKey,
+  admitMessage,
+  clusterIdMetadataKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
 import {
@@ -31,7 +31,7 @@ import type { TransportListener } from './transport.ts';
  */
 const backlogMaxMessages = 64;
 /** The maximum unanswered RequestVote calls per candidate. */
-const waitingVotesMax = 16;
+const pendingVoteCallsMax = 16;
 
 /** Serves a snapshot to a caller whose envelope has been validated. */
 export type ServeSnapshot = (
@@ -76,14 +76,14 @@ export class InboundStreams {
   handlers(): ServerToServerHandlers {
     return {
       Heartbeat: call =>
-        this.#serve('heartbeat', call, ({ probeMs }) => ({
+        this.#serveStream('heartbeat', call, ({ probeMs }) => ({
           type: 'heartbeat',
           probeMs: requireDuration(probeMs, 'probeMs'),
         })),
-      PullEntries: call => this.#serve('pull', call, readPullEntries),
+      PullEntries: call => this.#serveStream('pull', call, readPullEntries),
       FetchSnapshot: call => this.#serveSnapshot(call),
       UpdatePosition: call =>
-        this.#serve('update', call, ({ oneWay }) => ({
+        this.#serveStream('update', call, ({ oneWay }) => ({
           type: 'updatePosition',
           isOneWay: oneWay,
         })),
@@ -93,17 +93,17 @@ export class InboundStreams {
           type: 'requestVote',
         }));
         if (typeof message === 'string') {
-          callback(this.#permissionDenied(message));
+          callback(this.#permissionDeniedError(message));
           return;
         }
-        const failure = this.#authenticate(call, message.envelope);
-        if (failure !== undefined) {
-          callback(unauthenticated(failure.message));
+        const authFailure = this.#authenticate(call, message.envelope);
+        if (authFailure !== undefined) {
+          callback(unauthenticatedError(authFailure.message));
           return;
         }
         // The core never replies to a non-member's vote request, so do not keep the call open.
         if (this.#isMember(message.envelope)) this.#queueVote(message.envelope, call, callback);
-        else callback(this.#permissionDenied(`${message.envelope.from} is not a member`));
+        else callback(this.#permissionDeniedError(`${message.envelope.from} is not a member`));
         this.#listener.received(message);
       },
     };
@@ -111,65 +111,65 @@ export class InboundStreams {
 
   /** Sends a reply on the stream of its request. Drops it if that stream has closed. */
   reply({ envelope, body }: Message): void {
-    const inbound = this.#peers.get(envelope.to);
-    if (inbound === undefined) return;
-    const wire = { envelope: writeEnvelope(envelope) };
+    const inboundPeer = this.#peers.get(envelope.to);
+    if (inboundPeer === undefined) return;
+    const wireReply = { envelope: writeEnvelope(envelope) };
     switch (body.type) {
       case 'heartbeatReply':
-        write(inbound.streams.get('heartbeat'), {
-          envelope: wire.envelope,
+        writeOrDrop(inboundPeer.streams.get('heartbeat'), {
+          envelope: wireReply.envelope,
           ...writeHeartbeatReply(body),
         });
         break;
       case 'pullBatch':
       case 'pullRefused':
-        inbound.pullReplies?.send(envelope, body);
+        inboundPeer.pullReplies?.send(envelope, body);
         break;
       case 'updatePositionReply':
-        write(inbound.streams.get('update'), wire);
+        writeOrDrop(inboundPeer.streams.get('update'), wireReply);
         break;
       case 'requestVoteReply':
-        inbound.votes.shift()?.(null, wire);
+        inboundPeer.votes.shift()?.(null, wireReply);
         break;
       default:
         break;
     }
   }
 
-  #serve<Request extends { envelope: WireEnvelope | null }>(
+  #serveStream<Request extends { envelope: WireEnvelope | null }>(
     kind: StreamKind,
     call: ServerDuplexStream<Request, object>,
     readBody: (request: Request) => Message['body'],
   ): void {
     if (!this.#checkConnection(call, error => call.emit('error', error))) return;
     call.sendMetadata(new Metadata());
-    let from: NodeId | undefined;
+    let senderId: NodeId | undefined;
     call.on('data', (request: Request) => {
       const message = this.#admit(call.getPeer(), request.envelope, () => readBody(request));
       if (typeof message === 'string') {
-        call.emit('error', this.#permissionDenied(message));
+        call.emit('error', this.#permissionDeniedError(message));
         return;
       }
       const sender = message.envelope;
-      const failure = this.#authenticate(call, sender);
-      if (failure !== undefined) {
+      const authFailure = this.#authenticate(call, sender);
+      if (authFailure !== undefined) {
         unregister();
-        this.#rejectMessage(call, message, failure);
+        this.#rejectMessage(call, message, authFailure);
         return;
       }
       // Allow one sender per stream. Closing it cleans up only that sender, so others would leak.
-      const hasSenderChanged = from !== undefined && from !== sender.from;
-      from ??= sender.from;
+      const hasSenderChanged = senderId !== undefined && senderId !== sender.from;
+      senderId ??= sender.from;
       const problem = hasSenderChanged
-        ? `this stream belongs to ${from}, not to ${sender.from}`
+        ? `this stream belongs to ${senderId}, not to ${sender.from}`
         : this.#registerStream(sender, kind, call);
       if (problem !== undefined) {
-        call.emit('error', this.#permissionDenied(problem));
+        call.emit('error', this.#permissionDeniedError(problem));
         return;
       }
       this.#listener.received(message);
     });
-    const unregister = (): void => this.#unregisterStream(from, kind, call);
+    const unregister = (): void => this.#unregisterStream(senderId, kind, call);
     call.on('end', () => {
       unregister();
       call.end();
@@ -183,7 +183,7 @@ export class InboundStreams {
     const reason = findConnectionError(this.#admission.security, getCallSecurity(call));
     if (reason === undefined) return true;
     this.#listener.refused(call.getPeer(), reason);
-    fail(unauthenticated(reason));
+    fail(unauthenticatedError(reason));
     return false;
   }
 
@@ -210,20 +210,20 @@ export class InboundStreams {
   #rejectMessage(
     call: ReplyStream,
     { envelope, body }: Message,
-    failure: UnauthenticatedPeer,
+    authFailure: UnauthenticatedPeer,
   ): void {
     const { security } = this.#admission;
-    if (failure instanceof RevokedPeer && security && !this.#isMember(envelope)) {
+    if (authFailure instanceof RevokedPeer && security && !this.#isMember(envelope)) {
       // Respond only on the heartbeat stream. Failing another stream would make the peer close its
       // link before the removal notice arrives.
       if (body.type !== 'heartbeat') return;
       const reply = { probeMs: body.probeMs, staleMs: undefined, upTo: noPosition };
-      write(call, {
+      writeOrDrop(call, {
         envelope: writeEnvelope(security.buildRemovalNotice(envelope.from)),
         ...writeHeartbeatReply({ type: 'heartbeatReply', ...reply }),
       });
     }
-    call.emit('error', unauthenticated(failure.message));
+    call.emit('error', unauthenticatedError(authFailure.message));
   }
 
   #admit(
@@ -231,7 +231,7 @@ export class InboundStreams {
     envelope: WireEnvelope | null,
     readBody: () => Message['body'],
   ): Message | string {
-    return this.#tryAdmit(address, () => admit(this.#admission, envelope, readBody));
+    return this.#tryAdmit(address, () => admitMessage(this.#admission, envelope, readBody));
   }
 
   /**
@@ -255,10 +255,10 @@ export class InboundStreams {
    * Builds a PERMISSION_DENIED error with our cluster ID, so that the caller can detect a wrong
    * address.
    */
-  #permissionDenied(details: string): { code: status; details: string; metadata: Metadata } {
+  #permissionDeniedError(details: string): { code: status; details: string; metadata: Metadata } {
     const metadata = new Metadata();
     const { clusterId } = this.#admission.cluster();
-    if (clusterId !== undefined) metadata.set(clusterIdKey, clusterId);
+    if (clusterId !== undefined) metadata.set(clusterIdMetadataKey, clusterId);
     return { code: status.PERMISSION_DENIED, details, metadata };
   }
 
@@ -269,11 +269,11 @@ export class InboundStreams {
       readEnvelope(admitEnvelope(this.#admission, call.request.envelope)),
     );
     if (typeof envelope === 'string') {
-      fail(this.#permissionDenied(envelope));
+      fail(this.#permissionDeniedError(envelope));
       return;
     }
-    const failure = this.#authenticate(call, envelope);
-    if (failure !== undefined) fail(unauthenticated(failure.message));
+    const authFailure = this.#authenticate(call, envelope);
+    if (authFailure !== undefined) fail(unauthenticatedError(authFailure.message));
     else this.#fetchSnapshot(call, envelope);
   }
 
@@ -284,9 +284,9 @@ export class InboundStreams {
     const knownPeer = this.#peers.get(from);
     if (knownPeer?.directoryId === directoryId) return knownPeer;
     for (const stream of knownPeer?.streams.values() ?? []) stream.end();
-    const inbound = { directoryId, streams: new Map(), pullReplies: undefined, votes: [] };
-    this.#peers.set(from, inbound);
-    return inbound;
+    const inboundPeer = { directoryId, streams: new Map(), pullReplies: undefined, votes: [] };
+    this.#peers.set(from, inboundPeer);
+    return inboundPeer;
   }
 
   /**
@@ -298,11 +298,11 @@ export class InboundStreams {
     if (this.#conflictsWithMember(sender)) {
       return `member ${sender.from} is already connected with another data directory`;
     }
-    const inbound = this.#getOrCreatePeer(sender);
-    const previousStream = inbound.streams.get(kind);
+    const inboundPeer = this.#getOrCreatePeer(sender);
+    const previousStream = inboundPeer.streams.get(kind);
     if (previousStream === call) return undefined;
-    inbound.streams.set(kind, call);
-    if (kind === 'pull') inbound.pullReplies = new PullReplyQueue(call);
+    inboundPeer.streams.set(kind, call);
+    if (kind === 'pull') inboundPeer.pullReplies = new PullReplyQueue(call);
     previousStream?.end();
     return undefined;
   }
@@ -312,28 +312,28 @@ export class InboundStreams {
     const knownPeer = this.#peers.get(from);
     if (knownPeer === undefined || knownPeer.directoryId === fromDirectoryId) return false;
     const { isMember } = this.#admission;
-    const isTaken = isMember({ id: from, directoryId: knownPeer.directoryId });
-    return isTaken && !isMember({ id: from, directoryId: fromDirectoryId });
+    const isIdTaken = isMember({ id: from, directoryId: knownPeer.directoryId });
+    return isIdTaken && !isMember({ id: from, directoryId: fromDirectoryId });
   }
 
   #unregisterStream(peer: NodeId | undefined, kind: StreamKind, call: ReplyStream): void {
     if (peer === undefined) return;
-    const inbound = this.#peers.get(peer);
-    if (inbound === undefined) return;
-    if (inbound.streams.get(kind) === call) {
-      inbound.streams.delete(kind);
-      if (kind === 'pull') inbound.pullReplies = undefined;
+    const inboundPeer = this.#peers.get(peer);
+    if (inboundPeer === undefined) return;
+    if (inboundPeer.streams.get(kind) === call) {
+      inboundPeer.streams.delete(kind);
+      if (kind === 'pull') inboundPeer.pullReplies = undefined;
     }
-    this.#dropIfUnused(peer, inbound);
+    this.#dropIfUnused(peer, inboundPeer);
   }
 
   /**
    * Deletes a sender's state once it has no open calls. Any client can connect, so it must not
    * accumulate.
    */
-  #dropIfUnused(peer: NodeId, inbound: InboundPeer): void {
-    const isUnused = inbound.streams.size === 0 && inbound.votes.length === 0;
-    if (isUnused && this.#peers.get(peer) === inbound) this.#peers.delete(peer);
+  #dropIfUnused(peer: NodeId, inboundPeer: InboundPeer): void {
+    const isUnused = inboundPeer.streams.size === 0 && inboundPeer.votes.length === 0;
+    if (isUnused && this.#peers.get(peer) === inboundPeer) this.#peers.delete(peer);
   }
 
   #isMember({ from, fromDirectoryId }: Envelope): boolean {
@@ -341,25 +341,25 @@ export class InboundStreams {
   }
 
   #queueVote(candidate: Envelope, call: VoteCall, callback: sendUnaryData<RequestVoteReply>): void {
-    const inbound = this.#getOrCreatePeer(candidate);
-    const { votes } = inbound;
+    const inboundPeer = this.#getOrCreatePeer(candidate);
+    const { votes } = inboundPeer;
     votes.push(callback);
     // A server that has not joined a cluster leaves vote requests unanswered. Remove cancelled
     // calls from the queue, or they would receive the replies meant for later calls.
     call.on('cancelled', () => {
       const index = votes.indexOf(callback);
       if (index >= 0) votes.splice(index, 1);
-      this.#dropIfUnused(candidate.from, inbound);
+      this.#dropIfUnused(candidate.from, inboundPeer);
     });
-    if (votes.length > waitingVotesMax) {
+    if (votes.length > pendingVoteCallsMax) {
       votes.shift()?.({ code: status.ABORTED, details: 'superseded by a newer vote request' });
     }
   }
 }
 
-const unauthenticated = (details: string) => ({ code: status.UNAUTHENTICATED, details });
+const unauthenticatedError = (details: string) => ({ code: status.UNAUTHENTICATED, details });
 
-function write(stream: ReplyStream | undefined, message: object): void {
+function writeOrDrop(stream: ReplyStream | undefined, message: object): void {
   if (stream === undefined || stream.cancelled || stream.writableEnded) return;
   if (stream.writableLength < backlogMaxMessages) stream.write(message);
 }

@@ -3,7 +3,7 @@ import type { Envelope } from '../../consensus/state/types.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
 import { findIdentityError } from '../../security/identity.ts';
 import type { CallSecurity } from '../grpc/call-security.ts';
-import type { Dial } from '../grpc/dialer.ts';
+import type { DialCredentials } from '../grpc/dialer.ts';
 import { tlsRequiredMessage } from '../grpc/tls-required.ts';
 import { MalformedMessage } from '../wire/validate.ts';
 
@@ -11,7 +11,7 @@ export type PeerSender = Pick<Envelope, 'from' | 'fromDirectoryId'>;
 
 /** The transport's access to credentials and to the replicated list of certificates. */
 export type PeerSecurity = {
-  readonly dial: Dial;
+  readonly dial: DialCredentials;
   /** Returns why the certificate is revoked, or may not be used by `sender`. */
   findRevocation(certificate: CertificateInfo, sender?: PeerSender): string | undefined;
   /** Called for each authenticated message. */
@@ -55,7 +55,7 @@ export function authenticateSender(
   if (Date.now() > certificate.expiresAtMs) {
     throw new UnauthenticatedPeer(`the certificate of ${sender.from} has expired`);
   }
-  const revocation = security?.findRevocation(certificate, sender);
-  if (revocation !== undefined) throw new RevokedPeer(revocation);
+  const revocationReason = security?.findRevocation(certificate, sender);
+  if (revocationReason !== undefined) throw new RevokedPeer(revocationReason);
   security?.recordUse(certificate, sender);
 }

@@ -21,8 +21,8 @@ import { readHeartbeatReply, readPullReply } from '../wire/messages.ts';
 import { getMalformedReason } from '../wire/validate.ts';
 import {
   type AdmissionContext,
-  admit,
-  clusterIdKey,
+  admitMessage,
+  clusterIdMetadataKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
 import { authenticateSender, UnauthenticatedPeer } from './peer-identity.ts';
@@ -33,23 +33,23 @@ import type { TransportListener } from './transport.ts';
 const backlogMaxMessages = 64;
 const retryDelayMs = 100;
 /** The reconnect delay after the peer rejected us, since a quick retry would fail too. */
-const refusedDelayMs = 5000;
+const rejectedRetryDelayMs = 5000;
 /** The reconnect delay after a TLS failure, which an operator can fix without a restart. */
 const tlsRetryDelayMs = 1000;
 /** An unchanged TLS failure is reported at most once per interval. */
 const tlsReportIntervalMs = 60_000;
-const voteDeadlineMs = 2000;
+const voteTimeoutMs = 2000;
 
 type Stream = Pick<ClientDuplexStream<object, object>, 'write' | 'writableLength' | 'cancel'>;
 type Streams = { heartbeat: Stream; pull: Stream; update: Stream };
 
 /** The message types sent on an outbound link. Replies return on the stream of their request. */
-type Outgoing = Extract<
+type PeerRequest = Extract<
   Message['body'],
   { type: 'heartbeat' | 'requestVote' | 'pullEntries' | 'updatePosition' }
 >;
 
-export const isRequest = (body: Message['body']): body is Outgoing =>
+export const isRequest = (body: Message['body']): body is PeerRequest =>
   body.type === 'heartbeat' ||
   body.type === 'requestVote' ||
   body.type === 'pullEntries' ||
@@ -63,17 +63,17 @@ export const isRequest = (body: Message['body']): body is Outgoing =>
 export class PeerLink {
   /** The peer's current address, then its previous one, in case it has not moved yet. */
   #addresses: readonly PeerAddress[];
-  #attempts = 0;
+  #failedAttempts = 0;
   readonly #admission: AdmissionContext;
   readonly #listener: TransportListener;
-  readonly #silenceMs: number;
+  readonly #silenceTimeoutMs: number;
   readonly #reconnectProbe: ReconnectProbe;
   #client: ServerToServerClient | undefined;
   #pullClient: ServerToServerClient | undefined;
   #streams: Streams | undefined;
   #isConnected = false;
   #isClosed = false;
-  #timer: NodeJS.Timeout | undefined;
+  #reconnectTimer: NodeJS.Timeout | undefined;
   #watchdog: NodeJS.Timeout | undefined;
   /** The certificates that the peer presented on the current connections, by serial number. */
   #certificates = new Map<string, CertificateInfo>();
@@ -89,7 +89,7 @@ export class PeerLink {
     this.#addresses = [peer];
     this.#admission = admission;
     this.#listener = listener;
-    this.#silenceMs = silenceMs;
+    this.#silenceTimeoutMs = silenceMs;
     this.#reconnectProbe = new ReconnectProbe({
       address: () => this.#address,
       silentAfterMs: silenceMs / 5,
@@ -108,46 +108,47 @@ export class PeerLink {
    * old one.
    */
   moveTo(peer: PeerAddress): void {
-    const [current] = this.#addresses;
-    if (current === undefined || toGrpcAddress(current) === toGrpcAddress(peer)) return;
-    this.#addresses = [peer, current];
-    this.#attempts = 0;
+    const [currentAddress] = this.#addresses;
+    if (currentAddress === undefined || toGrpcAddress(currentAddress) === toGrpcAddress(peer))
+      return;
+    this.#addresses = [peer, currentAddress];
+    this.#failedAttempts = 0;
   }
 
   get #address(): PeerAddress {
-    return this.#addresses[this.#attempts % this.#addresses.length] as PeerAddress;
+    return this.#addresses[this.#failedAttempts % this.#addresses.length] as PeerAddress;
   }
 
   get isConnected(): boolean {
     return this.#isConnected;
   }
 
-  send(envelope: Message['envelope'], body: Outgoing): void {
+  send(envelope: Message['envelope'], body: PeerRequest): void {
     const streams = this.#streams;
     if (streams === undefined || !this.#isConnected) return;
-    const wire = writeEnvelope(envelope);
-    if (body.type === 'requestVote') this.#requestVote({ envelope: wire });
+    const wireEnvelope = writeEnvelope(envelope);
+    if (body.type === 'requestVote') this.#requestVote({ envelope: wireEnvelope });
     else if (body.type === 'heartbeat') {
-      write(streams.heartbeat, { envelope: wire, probeMs: body.probeMs });
+      writeOrDrop(streams.heartbeat, { envelope: wireEnvelope, probeMs: body.probeMs });
     } else if (body.type === 'pullEntries') {
       const { type: _, ...fields } = body;
-      write(streams.pull, { envelope: wire, ...fields });
-    } else write(streams.update, { envelope: wire, oneWay: body.isOneWay });
+      writeOrDrop(streams.pull, { envelope: wireEnvelope, ...fields });
+    } else writeOrDrop(streams.update, { envelope: wireEnvelope, oneWay: body.isOneWay });
   }
 
   close(): void {
     this.#isClosed = true;
     this.#unsubscribe?.();
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    clearTimeout(this.#reconnectTimer);
+    this.#reconnectTimer = undefined;
     this.#reconnectProbe.stop();
     this.#tearDown();
   }
 
   /** Reconnects without delay, to use new credentials. */
   #reopen(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    clearTimeout(this.#reconnectTimer);
+    this.#reconnectTimer = undefined;
     this.#tearDown();
     this.#open();
   }
@@ -160,11 +161,11 @@ export class PeerLink {
       probeTls(client, failure => this.#client === client && this.#reportTlsFailure(failure));
     }
     const metadata = new Metadata({ waitForReady: true });
-    const heartbeat = client.heartbeat(metadata);
-    this.#readReplies(heartbeat, client, readHeartbeatReply);
+    const heartbeatStream = client.heartbeat(metadata);
+    this.#readReplies(heartbeatStream, client, readHeartbeatReply);
     // The peer sends its headers immediately, which confirms that the stream is open.
-    heartbeat.once('metadata', () => {
-      if (this.#client === client) this.#onConnected(client, heartbeat);
+    heartbeatStream.once('metadata', () => {
+      if (this.#client === client) this.#onConnected(client, heartbeatStream);
     });
     this.#resetWatchdog();
   }
@@ -173,29 +174,32 @@ export class PeerLink {
     const certificates = this.#certificates;
     const channel = prepareChannel(this.peer, this.#admission.security?.dial, certificate => {
       certificates.set(certificate.serial, certificate);
-      const revocation = this.#admission.security?.findRevocation(certificate);
-      if (revocation !== undefined) this.#reportTlsFailure(revocation);
-      return revocation;
+      const revocationReason = this.#admission.security?.findRevocation(certificate);
+      if (revocationReason !== undefined) this.#reportTlsFailure(revocationReason);
+      return revocationReason;
     });
     return new ServerToServer(toGrpcAddress(this.#address), ...channel);
   }
 
   #reportTlsFailure(reason: string): void {
-    const [last, atMs] = [this.#lastTlsReport, performance.now()];
-    if (this.#isClosed || (reason === last.reason && atMs - last.atMs < tlsReportIntervalMs))
+    const [lastReport, atMs] = [this.#lastTlsReport, performance.now()];
+    if (
+      this.#isClosed ||
+      (reason === lastReport.reason && atMs - lastReport.atMs < tlsReportIntervalMs)
+    )
       return;
     this.#lastTlsReport = { reason, atMs };
     this.#listener.tlsFailed?.(this.peer, reason);
   }
 
-  #onConnected(client: ServerToServerClient, heartbeat: Stream): void {
+  #onConnected(client: ServerToServerClient, heartbeatStream: Stream): void {
     this.#pullClient = this.#connect();
-    const pull = this.#pullClient.pullEntries(new Metadata({ waitForReady: true }));
+    const pullStream = this.#pullClient.pullEntries(new Metadata({ waitForReady: true }));
     const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
-    this.#readReplies(pull, client, reply => readPullReply(reply, assembler));
-    const update = client.updatePosition();
-    this.#readReplies(update, client, () => ({ type: 'updatePositionReply' }));
-    this.#streams = { heartbeat, pull, update };
+    this.#readReplies(pullStream, client, reply => readPullReply(reply, assembler));
+    const updateStream = client.updatePosition();
+    this.#readReplies(updateStream, client, () => ({ type: 'updatePositionReply' }));
+    this.#streams = { heartbeat: heartbeatStream, pull: pullStream, update: updateStream };
     this.#isConnected = true;
     this.#resetWatchdog();
     this.#listener.connected(this.peer);
@@ -232,14 +236,14 @@ export class PeerLink {
     this.#tearDown();
     if (this.#isClosed) return;
     // After a disconnect, try the newest address first. After a failed attempt, try the other one.
-    this.#attempts = wasConnected ? 0 : this.#attempts + 1;
-    this.#timer ??= setTimeout(
+    this.#failedAttempts = wasConnected ? 0 : this.#failedAttempts + 1;
+    this.#reconnectTimer ??= setTimeout(
       () => {
-        this.#timer = undefined;
+        this.#reconnectTimer = undefined;
         this.#open();
         if (wasConnected) this.#probePeer();
       },
-      isRefusal ? refusedDelayMs : delayMs,
+      isRefusal ? rejectedRetryDelayMs : delayMs,
     );
   }
 
@@ -260,7 +264,7 @@ export class PeerLink {
    * Reports that the peer rejected us, distinguishing a server of another cluster from one of ours.
    */
   #onRejected({ details, metadata }: ServiceError): void {
-    const [clusterId] = metadata.get(clusterIdKey);
+    const [clusterId] = metadata.get(clusterIdMetadataKey);
     const ownClusterId = this.#admission.cluster().clusterId;
     if (typeof clusterId !== 'string' || ownClusterId === undefined || clusterId === ownClusterId) {
       this.#listener.refused(`${this.peer} rejected the connection`, details);
@@ -289,14 +293,14 @@ export class PeerLink {
   /** Restarts the timer that reconnects a silent link. */
   #resetWatchdog(): void {
     clearTimeout(this.#watchdog);
-    this.#watchdog = setTimeout(() => this.#reconnect(undefined), this.#silenceMs);
+    this.#watchdog = setTimeout(() => this.#reconnect(undefined), this.#silenceTimeoutMs);
   }
 
   #receive(envelope: WireEnvelope | null, readBody: () => Message['body']): void {
     this.#watchdog?.refresh();
     this.#reconnectProbe.recordActivity();
     try {
-      const message = admit(this.#admission, envelope, readBody);
+      const message = admitMessage(this.#admission, envelope, readBody);
       for (const certificate of this.#certificates.values()) {
         authenticateSender(this.#admission.security, certificate, message.envelope);
       }
@@ -313,10 +317,10 @@ export class PeerLink {
     }
   }
 
-  #requestVote(wire: object): void {
-    const deadline = Date.now() + voteDeadlineMs;
+  #requestVote(wireRequest: object): void {
+    const deadline = Date.now() + voteTimeoutMs;
     const client = this.#client;
-    client?.requestVote(wire, { deadline }, (error, reply) => {
+    client?.requestVote(wireRequest, { deadline }, (error, reply) => {
       if (error !== null || reply === undefined || this.#client !== client) return;
       this.#receive(reply.envelope, () => ({ type: 'requestVoteReply' }));
     });
@@ -328,6 +332,6 @@ const findTlsFailure = (error: ServiceError): string | undefined =>
     ? `it rejected our certificate: ${error.details}`
     : describeTlsFailure(error);
 
-function write(stream: Stream, message: object): void {
+function writeOrDrop(stream: Stream, message: object): void {
   if (stream.writableLength < backlogMaxMessages) stream.write(message);
 }

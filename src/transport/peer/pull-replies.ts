@@ -30,7 +30,7 @@ export class PullReplyQueue {
   readonly #writer: CountedWriter<WireReply>;
   #pullId = 0;
   #queuedReplies: QueuedReply[] = [];
-  #waitingBytes = 0;
+  #queuedBytes = 0;
   /** The remaining chunks of the reply being sent. */
   #chunks: Iterator<WireReply> | undefined;
 
@@ -40,26 +40,26 @@ export class PullReplyQueue {
 
   send(envelope: Envelope, body: PullBatch | PullRefused): void {
     if (body.pullId !== this.#pullId) this.#reset(body.pullId);
-    const sizeBytes = sizeOf(body);
-    if (this.#waitingBytes + sizeBytes > backlogMaxBytes && this.#waitingBytes > 0) return;
+    const sizeBytes = replySizeBytes(body);
+    if (this.#queuedBytes + sizeBytes > backlogMaxBytes && this.#queuedBytes > 0) return;
     this.#queuedReplies.push({ envelope, body, sizeBytes });
-    this.#waitingBytes += sizeBytes;
-    this.#pump();
+    this.#queuedBytes += sizeBytes;
+    this.#flushQueue();
   }
 
   /** Discards the queued replies because the follower has opened a new stream. */
   #reset(pullId: number): void {
     this.#pullId = pullId;
     this.#queuedReplies = [];
-    this.#waitingBytes = 0;
+    this.#queuedBytes = 0;
     this.#chunks = undefined;
   }
 
-  #pump(): void {
+  #flushQueue(): void {
     while (this.#writer.isOpen && this.#writer.waitingBytes < inFlightMaxBytes) {
-      const next = this.#nextReply();
-      if (next === undefined) return;
-      this.#writer.write(next, sizeOfMessage(next), () => this.#pump());
+      const wireReply = this.#nextReply();
+      if (wireReply === undefined) return;
+      this.#writer.write(wireReply, sizeOfMessage(wireReply), () => this.#flushQueue());
     }
   }
 
@@ -69,18 +69,18 @@ export class PullReplyQueue {
       if (chunk?.done === false) return chunk.value;
       const reply = this.#queuedReplies.shift();
       if (reply === undefined) return undefined;
-      this.#waitingBytes -= reply.sizeBytes;
+      this.#queuedBytes -= reply.sizeBytes;
       this.#chunks = encodeReply(reply);
     }
   }
 }
 
 function* encodeReply({ envelope, body }: QueuedReply): Generator<WireReply> {
-  const wire = writeEnvelope(envelope);
-  for (const chunk of writePullReply(body)) yield { envelope: wire, ...chunk };
+  const wireEnvelope = writeEnvelope(envelope);
+  for (const chunk of writePullReply(body)) yield { envelope: wireEnvelope, ...chunk };
 }
 
-const sizeOf = (body: PullBatch | PullRefused): number =>
+const replySizeBytes = (body: PullBatch | PullRefused): number =>
   body.type === 'pullRefused' ? messageOverheadBytes : sizeOfPayloads(body.entries);
 
 const sizeOfMessage = ({ batch }: WireReply): number =>

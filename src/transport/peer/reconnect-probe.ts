@@ -17,7 +17,7 @@ type ReconnectProbeOptions = {
 export class ReconnectProbe {
   readonly #options: ReconnectProbeOptions;
   readonly #timer: NodeJS.Timeout;
-  #heardAtMs = performance.now();
+  #lastMessageAtMs = performance.now();
   #isProbing = false;
   #isPartitioned = false;
 
@@ -28,7 +28,7 @@ export class ReconnectProbe {
 
   /** Records that a message arrived on the link. */
   recordActivity(): void {
-    this.#heardAtMs = performance.now();
+    this.#lastMessageAtMs = performance.now();
     this.#isPartitioned = false;
   }
 
@@ -38,12 +38,12 @@ export class ReconnectProbe {
 
   async #probeIfSilent(): Promise<void> {
     const { silentAfterMs, address, probe = probeTcp, onHealed } = this.#options;
-    const heardAtMs = this.#heardAtMs;
-    if (this.#isProbing || performance.now() - heardAtMs < silentAfterMs) return;
+    const lastMessageAtMs = this.#lastMessageAtMs;
+    if (this.#isProbing || performance.now() - lastMessageAtMs < silentAfterMs) return;
     this.#isProbing = true;
     const result = await probe(address(), silentAfterMs);
     this.#isProbing = false;
-    if (heardAtMs !== this.#heardAtMs) return;
+    if (lastMessageAtMs !== this.#lastMessageAtMs) return;
     const isHealed = this.#isPartitioned && result === 'open';
     this.#isPartitioned = result === 'silent' || result === 'unreachable';
     if (isHealed) onHealed();

@@ -24,20 +24,20 @@ export const gatewayMetadataKey = 'gossip-raft-gateway';
 /** Trailer that distinguishes a refusal from a transport failure with the same status. */
 const refusalMetadataKey = 'gossip-raft-refusal';
 
-const statusCodes = new Map<Refused['reason'], status>([
+const statusByRefusal = new Map<Refused['reason'], status>([
   ['REFUSAL_UNAUTHENTICATED', status.UNAUTHENTICATED],
   ['REFUSAL_PERMISSION_DENIED', status.PERMISSION_DENIED],
 ]);
 
 /** Whether the refusal is a final decision about the caller's credentials or rights. */
-export const isDenial = (refused: Refused | null | undefined): boolean =>
-  statusCodes.has(refused?.reason);
+export const isDenial = (refusal: Refused | null | undefined): boolean =>
+  statusByRefusal.has(refusal?.reason);
 
 /** Converts an access refusal to the status that ends its call. */
 export function writeAccessStatus({ reason, detail = '' }: Refused): StatusObject {
   const metadata = new Metadata();
   metadata.set(refusalMetadataKey, String(reason));
-  return { code: statusCodes.get(reason) ?? status.UNAVAILABLE, details: detail, metadata };
+  return { code: statusByRefusal.get(reason) ?? status.UNAVAILABLE, details: detail, metadata };
 }
 
 /** Returns the access refusal that ended a call, or undefined for any other error. */
@@ -57,24 +57,30 @@ export function writeTokens(items: readonly { readonly token: ForwardedToken }[]
   const firstToken = items[0]?.token;
   if (items.every(({ token }) => token === firstToken))
     return firstToken === undefined ? {} : { tokens: [firstToken] };
-  const indexes = new Map<string, number>();
+  const indexByToken = new Map<string, number>();
   const tokenIndexes = items.map(({ token }) => {
     if (token === undefined) return 0;
-    const index = indexes.get(token) ?? indexes.size + 1;
-    indexes.set(token, index);
+    const index = indexByToken.get(token) ?? indexByToken.size + 1;
+    indexByToken.set(token, index);
     return index;
   });
-  return { tokens: [...indexes.keys()], tokenIndexes };
+  return { tokens: [...indexByToken.keys()], tokenIndexes };
 }
 
-/** Returns the token of each of `count` transactions. Throws a MalformedMessage. */
+/** Returns the token of each of `transactionCount` transactions. Throws a MalformedMessage. */
 export function readTokens(
   { tokens = [], tokenIndexes = [] }: TokenFields,
-  count: number,
+  transactionCount: number,
 ): ForwardedToken[] {
-  if (tokenIndexes.length === 0 && tokens.length <= 1) return new Array(count).fill(tokens[0]);
-  if (tokenIndexes.length !== count || tokenIndexes.some(index => index > tokens.length)) {
-    throw new MalformedMessage(`expected ${count} token indexes from 0 to ${tokens.length}`);
+  if (tokenIndexes.length === 0 && tokens.length <= 1)
+    return new Array(transactionCount).fill(tokens[0]);
+  if (
+    tokenIndexes.length !== transactionCount ||
+    tokenIndexes.some(index => index > tokens.length)
+  ) {
+    throw new MalformedMessage(
+      `expected ${transactionCount} token indexes from 0 to ${tokens.length}`,
+    );
   }
   return tokenIndexes.map(index => tokens[index - 1]);
 }

@@ -14,11 +14,11 @@ type BackupChunkFields = {
   readonly data: Uint8Array;
 };
 
-const kindNames = { record: 'BACKUP_KIND_RECORD', batch: 'BACKUP_KIND_BATCH' } as const;
+const wireKindNames = { record: 'BACKUP_KIND_RECORD', batch: 'BACKUP_KIND_BATCH' } as const;
 
 export const writeBackupChunk = ({ kind, data, ...location }: BackupChunkFields): WirePiece => ({
   ...location,
-  kind: kindNames[kind],
+  kind: wireKindNames[kind],
   data: Buffer.from(data),
 });
 
@@ -39,7 +39,7 @@ export function readBackupChunk({
 }
 
 function readKind(kind: WirePieceRead['kind']): BackupChunkFields['kind'] {
-  if (kind === kindNames.record) return 'record';
-  if (kind === kindNames.batch) return 'batch';
+  if (kind === wireKindNames.record) return 'record';
+  if (kind === wireKindNames.batch) return 'batch';
   throw new MalformedMessage(`unknown backup chunk kind ${kind}`);
 }

@@ -44,33 +44,37 @@ export class ReassemblyBudgetExceeded extends MalformedMessage {}
  */
 export class ChunkAssembler {
   readonly #budget: ReassemblyBudget;
-  #name = '';
+  #payloadId = '';
   #totalBytes = 0;
   #chunks: Uint8Array[] = [];
-  #bytes = 0;
+  #receivedBytes = 0;
 
   constructor(budget: ReassemblyBudget) {
     this.#budget = budget;
   }
 
   /**
-   * Adds a chunk of the payload `name`, and returns the payload once it is complete. Throws a
+   * Adds a chunk of the payload `payloadId`, and returns the payload once it is complete. Throws a
    * MalformedMessage for an invalid chunk.
    */
-  add(name: string, bytes: Uint8Array, wire: WirePiece): Uint8Array | undefined {
-    const offset = requireCount(wire.offset, 'piece.offset');
-    const totalBytes = requireCount(wire.totalBytes, 'piece.totalBytes');
+  add(payloadId: string, bytes: Uint8Array, chunkHeader: WirePiece): Uint8Array | undefined {
+    const offset = requireCount(chunkHeader.offset, 'piece.offset');
+    const totalBytes = requireCount(chunkHeader.totalBytes, 'piece.totalBytes');
     if (offset === 0) this.drop();
-    else if (name !== this.#name || totalBytes !== this.#totalBytes || offset !== this.#bytes) {
+    else if (
+      payloadId !== this.#payloadId ||
+      totalBytes !== this.#totalBytes ||
+      offset !== this.#receivedBytes
+    ) {
       throw new MalformedMessage(`the chunk at byte ${offset} does not follow the previous chunk`);
     }
-    this.#check(bytes, offset, totalBytes);
-    this.#name = name;
+    this.#validateChunk(bytes, offset, totalBytes);
+    this.#payloadId = payloadId;
     this.#totalBytes = totalBytes;
     this.#chunks.push(bytes);
-    this.#bytes += bytes.length;
+    this.#receivedBytes += bytes.length;
     this.#budget.usedBytes += bytes.length;
-    if (this.#bytes < totalBytes) return undefined;
+    if (this.#receivedBytes < totalBytes) return undefined;
     const payload = concatChunks(this.#chunks, totalBytes);
     this.drop();
     return payload;
@@ -78,18 +82,18 @@ export class ChunkAssembler {
 
   /** Whether an incomplete payload is waiting for more chunks. */
   get isWaiting(): boolean {
-    return this.#bytes > 0;
+    return this.#receivedBytes > 0;
   }
 
   /** Discards the incomplete payload and releases its memory. */
   drop(): void {
-    this.#budget.usedBytes -= this.#bytes;
+    this.#budget.usedBytes -= this.#receivedBytes;
     this.#chunks = [];
-    this.#bytes = 0;
+    this.#receivedBytes = 0;
     this.#totalBytes = 0;
   }
 
-  #check({ length }: Uint8Array, offset: number, totalBytes: number): void {
+  #validateChunk({ length }: Uint8Array, offset: number, totalBytes: number): void {
     if (totalBytes > reassembledMaxBytes) {
       throw new MalformedMessage(
         `a chunked payload of ${totalBytes} bytes exceeds the limit of ${reassembledMaxBytes}`,

@@ -10,11 +10,11 @@ const wireNames = {
 /** The consistency level of a read. */
 export type ConsistencyName = keyof typeof wireNames;
 
-const names = invertEnumNames(wireNames);
+const consistencyByWireName = invertEnumNames(wireNames);
 
 export const writeConsistency = (consistency: ConsistencyName): WireConsistency =>
   wireNames[consistency];
 
 /** Returns undefined for an unknown level, rather than falling back to a weaker one. */
 export const readConsistency = (wireName: string): ConsistencyName | undefined =>
-  names.get(wireName);
+  consistencyByWireName.get(wireName);

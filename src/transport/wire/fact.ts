@@ -17,19 +17,19 @@ import {
  */
 
 /** Roles indexed by their protobuf enum value; 0 is unspecified. */
-const roles: readonly (Role | undefined)[] = [
+const rolesByWireValue: readonly (Role | undefined)[] = [
   ...[undefined, 'fresh', 'follower', 'preCandidate', 'candidate', 'leader'],
 ] as const;
 const noteMaxBytes = 4096;
 const machinesMaxBytes = 16 * 1024;
-const namesMaxBytes = 1024;
+const nameMaxBytes = 1024;
 
 const encodedFacts = new WeakMap<Fact, Buffer>();
 const writer = new FieldWriter();
 
 export function writeFact(fact: Fact): Buffer {
-  const cached = encodedFacts.get(fact);
-  if (cached !== undefined) return cached;
+  const cachedBytes = encodedFacts.get(fact);
+  if (cachedBytes !== undefined) return cachedBytes;
   writeElectionFields(fact);
   writeLogFields(fact);
   const { timing } = fact;
@@ -51,7 +51,7 @@ function writeElectionFields(fact: Fact): void {
   writer.count(3, fact.incarnation);
   writer.count(4, fact.sequence);
   writer.count(5, fact.term);
-  writer.count(6, roles.indexOf(fact.role));
+  writer.count(6, rolesByWireValue.indexOf(fact.role));
   writer.text(7, fact.leader);
   writer.text(8, fact.vote);
   writer.text(9, fact.support);
@@ -86,7 +86,7 @@ const requiredFields = ['seen', 'durable', 'last', 'commit', 'configId', 'timing
 
 /** Decodes and validates a fact. Throws a MalformedMessage if it is invalid. */
 export function readFact(bytes: Uint8Array): Fact {
-  const fact = read(bytes);
+  const fact = decodeFactFields(bytes);
   requireName(fact.owner ?? '', 'fact.owner');
   requireName(fact.directoryId ?? '', 'fact.directoryId');
   if (fact.role === undefined) throw new MalformedMessage('fact.role is missing or unknown');
@@ -98,9 +98,9 @@ export function readFact(bytes: Uint8Array): Fact {
   return fact as Fact;
 }
 
-function read(bytes: Uint8Array): PartialFact {
+function decodeFactFields(bytes: Uint8Array): PartialFact {
   try {
-    return readFields(new ByteReader(bytes), bytes.length, readers, blankFact());
+    return readFields(new ByteReader(bytes), bytes.length, factReaders, createBlankFact());
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     throw new MalformedMessage(`fact: ${error.message}`);
@@ -108,7 +108,7 @@ function read(bytes: Uint8Array): PartialFact {
 }
 
 /** Initializes all fields in a fixed order, so that V8 gives every fact the same hidden class. */
-const blankFact = (): PartialFact => ({
+const createBlankFact = (): PartialFact => ({
   owner: undefined,
   directoryId: undefined,
   incarnation: 0,
@@ -147,38 +147,38 @@ const blankFact = (): PartialFact => ({
 });
 
 type IntegerPair = { first: number; second: number };
-const countReaders: FieldReaders<IntegerPair> = {
-  [makeTag(1, 'count')]: (value, counts) => {
-    counts.first = value.count();
+const integerPairReaders: FieldReaders<IntegerPair> = {
+  [makeTag(1, 'count')]: (reader, pair) => {
+    pair.first = reader.count();
   },
-  [makeTag(2, 'count')]: (value, counts) => {
-    counts.second = value.count();
+  [makeTag(2, 'count')]: (reader, pair) => {
+    pair.second = reader.count();
   },
 };
 
 /** Reads a nested message with two integer fields. */
-function readIntegerPair(value: ByteReader, field: string): IntegerPair {
-  const counts = readFields(value, value.count(), countReaders, { first: 0, second: 0 });
-  requireCount(counts.first, field);
-  requireCount(counts.second, field);
-  return counts;
+function readIntegerPair(reader: ByteReader, field: string): IntegerPair {
+  const pair = readFields(reader, reader.count(), integerPairReaders, { first: 0, second: 0 });
+  requireCount(pair.first, field);
+  requireCount(pair.second, field);
+  return pair;
 }
 
-function readPosition(value: ByteReader, field: string): Position {
-  const { first, second } = readIntegerPair(value, field);
+function readPosition(reader: ByteReader, field: string): Position {
+  const { first, second } = readIntegerPair(reader, field);
   return { term: first as Position['term'], index: second as Position['index'] };
 }
 
-type Times = { -readonly [Field in keyof Timing]: number };
-const timeReaders: FieldReaders<Times> = {
-  [makeTag(1, 'float')]: (value, times) => {
-    times.heartbeatIntervalMs = requireDuration(value.float(), 'fact.timing.heartbeatIntervalMs');
+type MutableTiming = { -readonly [Field in keyof Timing]: number };
+const timingReaders: FieldReaders<MutableTiming> = {
+  [makeTag(1, 'float')]: (reader, timing) => {
+    timing.heartbeatIntervalMs = requireDuration(reader.float(), 'fact.timing.heartbeatIntervalMs');
   },
-  [makeTag(2, 'float')]: (value, times) => {
-    times.electionTimeoutMs = requireDuration(value.float(), 'fact.timing.electionTimeoutMs');
+  [makeTag(2, 'float')]: (reader, timing) => {
+    timing.electionTimeoutMs = requireDuration(reader.float(), 'fact.timing.electionTimeoutMs');
   },
-  [makeTag(3, 'float')]: (value, times) => {
-    times.leaseMs = requireLease(value.float(), 'fact.timing.leaseMs');
+  [makeTag(3, 'float')]: (reader, timing) => {
+    timing.leaseMs = requireLease(reader.float(), 'fact.timing.leaseMs');
   },
 };
 
@@ -190,8 +190,8 @@ function requireLease(value: number, field: string): number {
   throw new MalformedMessage(`${field} is ${value}, more than an hour (the maximum lease)`);
 }
 
-const readName = <T extends string>(value: ByteReader, field: string): T | undefined =>
-  optionalName<T>(value.utf8(namesMaxBytes) as T, field);
+const readName = <T extends string>(reader: ByteReader, field: string): T | undefined =>
+  optionalName<T>(reader.utf8(nameMaxBytes) as T, field);
 
 function readOpaque(value: ByteReader, field: string, maxBytes: number): string {
   const sizeBytes = value.count();
@@ -200,120 +200,120 @@ function readOpaque(value: ByteReader, field: string, maxBytes: number): string 
 }
 
 const electionReaders: FieldReaders<PartialFact> = {
-  [makeTag(1, 'bytes')]: (value, fact) => {
-    fact.owner = readName(value, 'fact.owner');
+  [makeTag(1, 'bytes')]: (reader, fact) => {
+    fact.owner = readName(reader, 'fact.owner');
   },
-  [makeTag(2, 'bytes')]: (value, fact) => {
-    fact.directoryId = readName(value, 'fact.directoryId');
+  [makeTag(2, 'bytes')]: (reader, fact) => {
+    fact.directoryId = readName(reader, 'fact.directoryId');
   },
-  [makeTag(3, 'count')]: (value, fact) => {
-    fact.incarnation = requireCount(value.count(), 'fact.incarnation');
+  [makeTag(3, 'count')]: (reader, fact) => {
+    fact.incarnation = requireCount(reader.count(), 'fact.incarnation');
   },
-  [makeTag(4, 'count')]: (value, fact) => {
-    fact.sequence = requireCount(value.count(), 'fact.sequence');
+  [makeTag(4, 'count')]: (reader, fact) => {
+    fact.sequence = requireCount(reader.count(), 'fact.sequence');
   },
-  [makeTag(5, 'count')]: (value, fact) => {
-    fact.term = requireCount(value.count(), 'fact.term');
+  [makeTag(5, 'count')]: (reader, fact) => {
+    fact.term = requireCount(reader.count(), 'fact.term');
   },
-  [makeTag(6, 'count')]: (value, fact) => {
-    fact.role = roles[value.count()];
+  [makeTag(6, 'count')]: (reader, fact) => {
+    fact.role = rolesByWireValue[reader.count()];
   },
-  [makeTag(7, 'bytes')]: (value, fact) => {
-    fact.leader = readName(value, 'fact.leader');
+  [makeTag(7, 'bytes')]: (reader, fact) => {
+    fact.leader = readName(reader, 'fact.leader');
   },
-  [makeTag(8, 'bytes')]: (value, fact) => {
-    fact.vote = readName(value, 'fact.vote');
+  [makeTag(8, 'bytes')]: (reader, fact) => {
+    fact.vote = readName(reader, 'fact.vote');
   },
-  [makeTag(9, 'bytes')]: (value, fact) => {
-    fact.support = readName(value, 'fact.support');
+  [makeTag(9, 'bytes')]: (reader, fact) => {
+    fact.support = readName(reader, 'fact.support');
   },
-  [makeTag(10, 'bytes')]: (value, fact) => {
-    const { first, second } = readIntegerPair(value, 'fact.seen');
+  [makeTag(10, 'bytes')]: (reader, fact) => {
+    const { first, second } = readIntegerPair(reader, 'fact.seen');
     fact.seen = { term: first as Fact['term'], round: second };
   },
-  [makeTag(11, 'float')]: (value, fact) => {
-    fact.seenAgeMs = requireDuration(value.float(), 'fact.seenAgeMs');
+  [makeTag(11, 'float')]: (reader, fact) => {
+    fact.seenAgeMs = requireDuration(reader.float(), 'fact.seenAgeMs');
   },
 };
 
 const logReaders: FieldReaders<PartialFact> = {
-  [makeTag(12, 'bytes')]: (value, fact) => {
-    fact.durable = readPosition(value, 'fact.durable');
+  [makeTag(12, 'bytes')]: (reader, fact) => {
+    fact.durable = readPosition(reader, 'fact.durable');
   },
-  [makeTag(13, 'bytes')]: (value, fact) => {
-    fact.last = readPosition(value, 'fact.last');
+  [makeTag(13, 'bytes')]: (reader, fact) => {
+    fact.last = readPosition(reader, 'fact.last');
   },
-  [makeTag(14, 'bytes')]: (value, fact) => {
-    fact.commit = readPosition(value, 'fact.commit');
+  [makeTag(14, 'bytes')]: (reader, fact) => {
+    fact.commit = readPosition(reader, 'fact.commit');
   },
-  [makeTag(15, 'count')]: (value, fact) => {
-    fact.applied = requireCount(value.count(), 'fact.applied');
+  [makeTag(15, 'count')]: (reader, fact) => {
+    fact.applied = requireCount(reader.count(), 'fact.applied');
   },
-  [makeTag(16, 'count')]: (value, fact) => {
-    fact.firstIndex = requireCount(value.count(), 'fact.firstIndex');
+  [makeTag(16, 'count')]: (reader, fact) => {
+    fact.firstIndex = requireCount(reader.count(), 'fact.firstIndex');
   },
-  [makeTag(17, 'count')]: (value, fact) => {
-    fact.logGeneration = requireCount(value.count(), 'fact.logGeneration');
+  [makeTag(17, 'count')]: (reader, fact) => {
+    fact.logGeneration = requireCount(reader.count(), 'fact.logGeneration');
   },
-  [makeTag(18, 'bytes')]: (value, fact) => {
-    const { first, second } = readIntegerPair(value, 'fact.configId');
+  [makeTag(18, 'bytes')]: (reader, fact) => {
+    const { first, second } = readIntegerPair(reader, 'fact.configId');
     fact.configId = { term: first as Fact['term'], version: second };
   },
-  [makeTag(19, 'bytes')]: (value, fact) => {
-    fact.source = readName(value, 'fact.source');
+  [makeTag(19, 'bytes')]: (reader, fact) => {
+    fact.source = readName(reader, 'fact.source');
   },
-  [makeTag(20, 'count')]: (value, fact) => {
-    fact.depth = requireCount(value.count(), 'fact.depth');
+  [makeTag(20, 'count')]: (reader, fact) => {
+    fact.depth = requireCount(reader.count(), 'fact.depth');
   },
-  [makeTag(21, 'count')]: (value, fact) => {
-    fact.pullerCount = requireCount(value.count(), 'fact.pullerCount');
+  [makeTag(21, 'count')]: (reader, fact) => {
+    fact.pullerCount = requireCount(reader.count(), 'fact.pullerCount');
   },
-  [makeTag(22, 'count')]: (value, fact) => {
-    fact.isDiskStalled = value.count() !== 0;
+  [makeTag(22, 'count')]: (reader, fact) => {
+    fact.isDiskStalled = reader.count() !== 0;
   },
 };
 
-const readers: FieldReaders<PartialFact> = {
+const factReaders: FieldReaders<PartialFact> = {
   ...electionReaders,
   ...logReaders,
-  [makeTag(23, 'bytes')]: (value, fact) => {
-    fact.sponsor = readName(value, 'fact.sponsor');
+  [makeTag(23, 'bytes')]: (reader, fact) => {
+    fact.sponsor = readName(reader, 'fact.sponsor');
   },
-  [makeTag(24, 'bytes')]: (value, fact) => {
-    fact.membersHash = readName(value, 'fact.membersHash');
+  [makeTag(24, 'bytes')]: (reader, fact) => {
+    fact.membersHash = readName(reader, 'fact.membersHash');
   },
-  [makeTag(25, 'float')]: (value, fact) => {
-    fact.olderLeaseMs = requireDuration(value.float(), 'fact.olderLeaseMs');
+  [makeTag(25, 'float')]: (reader, fact) => {
+    fact.olderLeaseMs = requireDuration(reader.float(), 'fact.olderLeaseMs');
   },
-  [makeTag(26, 'bytes')]: (value, fact) => {
-    fact.transferee = readName(value, 'fact.transferee');
+  [makeTag(26, 'bytes')]: (reader, fact) => {
+    fact.transferee = readName(reader, 'fact.transferee');
   },
-  [makeTag(27, 'count')]: (value, fact) => {
-    fact.isTransferee = value.count() !== 0;
+  [makeTag(27, 'count')]: (reader, fact) => {
+    fact.isTransferee = reader.count() !== 0;
   },
-  [makeTag(28, 'float')]: (value, fact) => {
-    fact.seenLeaseMs = requireLease(value.float(), 'fact.seenLeaseMs');
+  [makeTag(28, 'float')]: (reader, fact) => {
+    fact.seenLeaseMs = requireLease(reader.float(), 'fact.seenLeaseMs');
   },
-  [makeTag(29, 'bytes')]: (value, fact) => {
-    const times = { heartbeatIntervalMs: 0, electionTimeoutMs: 0, leaseMs: 0 };
-    fact.timing = readFields(value, value.count(), timeReaders, times);
+  [makeTag(29, 'bytes')]: (reader, fact) => {
+    const timing = { heartbeatIntervalMs: 0, electionTimeoutMs: 0, leaseMs: 0 };
+    fact.timing = readFields(reader, reader.count(), timingReaders, timing);
   },
-  [makeTag(30, 'count')]: (value, fact) => {
-    fact.isRecovering = value.count() !== 0;
+  [makeTag(30, 'count')]: (reader, fact) => {
+    fact.isRecovering = reader.count() !== 0;
   },
-  [makeTag(31, 'count')]: (value, fact) => {
-    fact.commandLevel = requireCount(value.count(), 'fact.commandLevel');
+  [makeTag(31, 'count')]: (reader, fact) => {
+    fact.commandLevel = requireCount(reader.count(), 'fact.commandLevel');
   },
-  [makeTag(32, 'bytes')]: (value, fact) => {
-    fact.note = readOpaque(value, 'fact.note', noteMaxBytes);
+  [makeTag(32, 'bytes')]: (reader, fact) => {
+    fact.note = readOpaque(reader, 'fact.note', noteMaxBytes);
   },
-  [makeTag(33, 'count')]: (value, fact) => {
-    fact.memoryBudgetBytes = requireCount(value.count(), 'fact.memoryBudgetBytes');
+  [makeTag(33, 'count')]: (reader, fact) => {
+    fact.memoryBudgetBytes = requireCount(reader.count(), 'fact.memoryBudgetBytes');
   },
-  [makeTag(34, 'bytes')]: (value, fact) => {
-    fact.machines = readOpaque(value, 'fact.machines', machinesMaxBytes);
+  [makeTag(34, 'bytes')]: (reader, fact) => {
+    fact.machines = readOpaque(reader, 'fact.machines', machinesMaxBytes);
   },
-  [makeTag(35, 'bytes')]: (value, fact) => {
-    fact.machineNote = readOpaque(value, 'fact.machineNote', noteMaxBytes);
+  [makeTag(35, 'bytes')]: (reader, fact) => {
+    fact.machineNote = readOpaque(reader, 'fact.machineNote', noteMaxBytes);
   },
 };

@@ -1,5 +1,5 @@
 import { findAddressError, normalizeAddress } from '../../common/addresses.ts';
-import { serverName } from '../../common/server-name.ts';
+import { serverNamePattern } from '../../common/server-name.ts';
 import type { MemberChange } from '../../common/types.ts';
 import type {
   MemberChange as WireChange,
@@ -19,29 +19,29 @@ export function writeMemberChange(change: MemberChange): WireChange {
   }
 }
 
-export function readMemberChange(wire: WireChangeRead): MemberChange {
-  const id = parseServerName(wire.id);
-  if (wire.change === 'putAddress') {
-    const address = wire.putAddress ?? '';
+export function readMemberChange(wireChange: WireChangeRead): MemberChange {
+  const id = parseServerName(wireChange.id);
+  if (wireChange.change === 'putAddress') {
+    const address = wireChange.putAddress ?? '';
     const problem = findAddressError(address);
     if (problem !== undefined) throw new MalformedMessage(`${id}: ${problem}`);
     return { type: 'put', id, address: normalizeAddress(address) };
   }
-  if (wire.change === 'remove' && wire.remove === true) return { type: 'remove', id };
-  if (wire.change !== 'replaceDirectoryId') {
+  if (wireChange.change === 'remove' && wireChange.remove === true) return { type: 'remove', id };
+  if (wireChange.change !== 'replaceDirectoryId') {
     throw new MalformedMessage(`${id}: unknown type of membership change`);
   }
-  const directoryId = requireName<MemberDirectory>(
-    wire.replaceDirectoryId ?? '',
+  const directoryId = requireName<MemberDirectoryId>(
+    wireChange.replaceDirectoryId ?? '',
     'replaceDirectoryId',
   );
   return { type: 'replace', id, directoryId };
 }
 
-type MemberDirectory = Extract<MemberChange, { type: 'replace' }>['directoryId'];
+type MemberDirectoryId = Extract<MemberChange, { type: 'replace' }>['directoryId'];
 
 function parseServerName(text: string): MemberChange['id'] {
-  if (serverName.test(text)) return text as MemberChange['id'];
+  if (serverNamePattern.test(text)) return text as MemberChange['id'];
   throw new MalformedMessage(
     'expected a server name of letters, digits, ".", "_", "-", got ' +
       JSON.stringify(text.slice(0, 64)),

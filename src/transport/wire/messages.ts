@@ -36,13 +36,13 @@ import {
 
 /* Converts heartbeat and pull messages to and from their protobuf form. */
 
-const reasonNames = {
+const wireReasonNames = {
   diverged: 'PULL_REFUSED_REASON_DIVERGED',
   tooOld: 'PULL_REFUSED_REASON_TOO_OLD',
   notServing: 'PULL_REFUSED_REASON_NOT_SERVING',
   truncated: 'PULL_REFUSED_REASON_TRUNCATED',
 } as const satisfies Record<PullRefusedReason, WireReason>;
-const reasons = invertEnumNames(reasonNames);
+const reasonsByWireName = invertEnumNames(wireReasonNames);
 
 export const readHeartbeatReply = (wire: WireHeartbeatReply): HeartbeatReply => ({
   type: 'heartbeatReply',
@@ -91,24 +91,24 @@ function readEntry(wire: WireEntry): Entry {
   };
 }
 
-type WrittenReply = Omit<WireReplyWritten, 'envelope'>;
+type OutgoingPullReply = Omit<WireReplyWritten, 'envelope'>;
 
 /**
  * Splits a reply with log entries into messages of bounded size. Each message carries `prev`, the
  * position of the entry before its first one.
  */
-export function* writePullReply(body: PullBatch | PullRefused): Generator<WrittenReply> {
+export function* writePullReply(body: PullBatch | PullRefused): Generator<OutgoingPullReply> {
   if (body.type === 'pullRefused') {
     const { type: _, ...fields } = body;
-    yield { refused: { ...fields, reason: reasonNames[body.reason] } };
+    yield { refused: { ...fields, reason: wireReasonNames[body.reason] } };
     return;
   }
   let { prev } = body;
   for (const entries of groupEntries(body.entries)) {
-    const [first] = entries;
-    if (first !== undefined && first.payload.length > chunkMaxBytes) {
-      for (const { bytes, piece } of splitIntoChunks(first.payload)) {
-        yield writeBatch(body, prev, [{ ...first, payload: bytes }], piece);
+    const [firstEntry] = entries;
+    if (firstEntry !== undefined && firstEntry.payload.length > chunkMaxBytes) {
+      for (const { bytes, piece } of splitIntoChunks(firstEntry.payload)) {
+        yield writeBatch(body, prev, [{ ...firstEntry, payload: bytes }], piece);
       }
     } else yield writeBatch(body, prev, entries);
     prev = entries.at(-1) ?? prev;
@@ -119,12 +119,17 @@ export function* writePullReply(body: PullBatch | PullRefused): Generator<Writte
  * Groups entries so that each group fits into one message. An oversized entry gets its own group.
  */
 function* groupEntries(entries: readonly Entry[]): Generator<readonly Entry[]> {
-  let begin = 0;
+  let groupStart = 0;
   do {
-    const end = findBatchEnd(entries, begin, chunkMaxBytes, ({ payload }) => payload.length);
-    yield entries.slice(begin, end);
-    begin = end;
-  } while (begin < entries.length);
+    const groupEnd = findBatchEnd(
+      entries,
+      groupStart,
+      chunkMaxBytes,
+      ({ payload }) => payload.length,
+    );
+    yield entries.slice(groupStart, groupEnd);
+    groupStart = groupEnd;
+  } while (groupStart < entries.length);
 }
 
 const writeBatch = (
@@ -132,7 +137,7 @@ const writeBatch = (
   { term, index }: Position,
   entries: readonly Entry[],
   piece?: ChunkHeader,
-): WrittenReply => ({
+): OutgoingPullReply => ({
   batch: {
     pullId,
     prev: { term, index },
@@ -169,22 +174,22 @@ function readEntries(
   { pullId, entries, piece }: WirePullBatch,
   assembler: ChunkAssembler,
 ): Entry[] {
-  const decoded = entries.map(readEntry);
+  const decodedEntries = entries.map(readEntry);
   if (piece === null) {
     assembler.drop();
-    return decoded;
+    return decodedEntries;
   }
-  const [entry] = decoded;
-  if (entry === undefined || decoded.length > 1) {
-    throw new MalformedMessage(`a chunked batch must have one entry, got ${decoded.length}`);
+  const [entry] = decodedEntries;
+  if (entry === undefined || decodedEntries.length > 1) {
+    throw new MalformedMessage(`a chunked batch must have one entry, got ${decodedEntries.length}`);
   }
   const { payload, ...header } = entry;
-  const reassembled = assembler.add(`${pullId} ${JSON.stringify(header)}`, payload, piece);
-  return reassembled === undefined ? [] : [{ ...header, payload: reassembled }];
+  const reassembledPayload = assembler.add(`${pullId} ${JSON.stringify(header)}`, payload, piece);
+  return reassembledPayload === undefined ? [] : [{ ...header, payload: reassembledPayload }];
 }
 
 function readRefused(wire: WireRefused): PullRefused {
-  const reason = reasons.get(wire.reason);
+  const reason = reasonsByWireName.get(wire.reason);
   if (reason === undefined)
     throw new MalformedMessage(`unknown pull refusal reason ${wire.reason}`);
   return {

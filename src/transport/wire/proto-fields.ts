@@ -17,12 +17,12 @@ export const makeTag = (field: number, wireType: WireType): number =>
 
 /** Writes protobuf fields, omitting default values (0, false and undefined). */
 export class FieldWriter {
-  readonly #bytes = new ByteWriter();
+  readonly #byteWriter = new ByteWriter();
 
   count(field: number, value: number): void {
     if (value === 0) return;
-    this.#bytes.count(makeTag(field, 'count'));
-    this.#bytes.count(value);
+    this.#byteWriter.count(makeTag(field, 'count'));
+    this.#byteWriter.count(value);
   }
 
   flag(field: number, value: boolean): void {
@@ -31,50 +31,50 @@ export class FieldWriter {
 
   float(field: number, value: number): void {
     if (value === 0) return;
-    this.#bytes.count(makeTag(field, 'float'));
-    this.#bytes.float(value);
+    this.#byteWriter.count(makeTag(field, 'float'));
+    this.#byteWriter.float(value);
   }
 
   text(field: number, value: string | undefined): void {
     if (value === undefined) return;
-    this.#bytes.count(makeTag(field, 'bytes'));
-    this.#bytes.utf8(value);
+    this.#byteWriter.count(makeTag(field, 'bytes'));
+    this.#byteWriter.utf8(value);
   }
 
   /** Writes a `bytes` field from a Latin-1 string. */
   latin1(field: number, value: string | undefined): void {
     if (value === undefined) return;
-    this.#bytes.count(makeTag(field, 'bytes'));
-    this.#bytes.count(value.length);
-    this.#bytes.latin1(value);
+    this.#byteWriter.count(makeTag(field, 'bytes'));
+    this.#byteWriter.count(value.length);
+    this.#byteWriter.latin1(value);
   }
 
   /** Writes a nested message with two integer fields. */
   counts(field: number, first: number, second: number): void {
-    this.#bytes.count(makeTag(field, 'bytes'));
-    this.#bytes.count(sizeOfCount(first) + sizeOfCount(second));
+    this.#byteWriter.count(makeTag(field, 'bytes'));
+    this.#byteWriter.count(varintFieldBytes(first) + varintFieldBytes(second));
     this.count(1, first);
     this.count(2, second);
   }
 
   /** Writes a nested message with one double field per value. */
   floats(field: number, values: readonly number[]): void {
-    this.#bytes.count(makeTag(field, 'bytes'));
-    this.#bytes.count(9 * values.filter(value => value !== 0).length);
+    this.#byteWriter.count(makeTag(field, 'bytes'));
+    this.#byteWriter.count(9 * values.filter(value => value !== 0).length);
     for (const [index, value] of values.entries()) this.float(index + 1, value);
   }
 
   /** Returns the bytes written and resets the writer. */
   take(): Buffer {
-    return this.#bytes.take();
+    return this.#byteWriter.take();
   }
 }
 
 /** Returns the encoded size of a varint field, including its one-byte tag. */
-function sizeOfCount(value: number): number {
+function varintFieldBytes(value: number): number {
   if (value === 0) return 0;
   let sizeBytes = 2;
-  for (let rest = value; rest >= 0x80; rest /= 0x80) sizeBytes += 1;
+  for (let remainingValue = value; remainingValue >= 0x80; remainingValue /= 0x80) sizeBytes += 1;
   return sizeBytes;
 }
 
@@ -90,8 +90,8 @@ export function readFields<Message>(
   readers: FieldReaders<Message>,
   message: Message,
 ): Message {
-  const restBytes = reader.remainingBytes - sizeBytes;
-  while (reader.remainingBytes > restBytes) {
+  const bytesAfterMessage = reader.remainingBytes - sizeBytes;
+  while (reader.remainingBytes > bytesAfterMessage) {
     const tag = reader.count();
     const readField = readers[tag];
     if (readField === undefined) skipField(reader, tag);

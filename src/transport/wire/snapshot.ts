@@ -43,14 +43,14 @@ type TransferHeader = {
   readonly offset: number;
 };
 
-/** Validates a snapshot header. `knownBytes` is the resume offset that the receiver requested. */
-export function readTransferHeader(header: WireHeader, knownBytes: number): TransferHeader {
+/** Validates a snapshot header. `resumeOffset` is the resume offset that the receiver requested. */
+export function readTransferHeader(header: WireHeader, resumeOffset: number): TransferHeader {
   const position = readPosition(header.position, 'position');
   const sizeBytes = requireCount<number>(header.sizeBytes, 'size_bytes');
   const { offset } = header;
-  if ((offset !== 0 && offset !== knownBytes) || offset > sizeBytes) {
+  if ((offset !== 0 && offset !== resumeOffset) || offset > sizeBytes) {
     throw new MalformedMessage(
-      `offset is ${offset}, expected 0 or ${knownBytes} and at most ${sizeBytes}`,
+      `offset is ${offset}, expected 0 or ${resumeOffset} and at most ${sizeBytes}`,
     );
   }
   return { position, sizeBytes, offset };
@@ -84,10 +84,10 @@ type TransferredBatch = {
 
 /** Decodes a journal batch. Returns undefined while chunks are missing. */
 export function readTransferredBatch(
-  { batch: wire, piece }: Pick<WireReplyRead, 'batch' | 'piece'>,
+  { batch: wireBatch, piece }: Pick<WireReplyRead, 'batch' | 'piece'>,
   assembler: ChunkAssembler,
 ): TransferredBatch | undefined {
-  const batch = requirePresent(wire, 'batch');
+  const batch = requirePresent(wireBatch, 'batch');
   const firstSeq = requireCount<number>(batch.firstSeq, 'first_seq');
   const entryCount = requireCount<number>(batch.count, 'count');
   if (firstSeq === 0 || entryCount === 0)

@@ -1,4 +1,4 @@
-import { countMax } from '../../common/types.ts';
+import { counterMax } from '../../common/types.ts';
 
 /** Thrown for a message that fails validation. The entire message is dropped. */
 export class MalformedMessage extends Error {
@@ -13,23 +13,23 @@ export function getMalformedReason(error: unknown): string {
   throw error;
 }
 
-const namesMaxLength = 256;
+const nameMaxLength = 256;
 
 /** Validates a non-negative integer that is small enough to be incremented safely. */
 export function requireCount<T extends number>(value: number, field: string): T {
-  if (Number.isSafeInteger(value) && value >= 0 && value <= countMax) return value as T;
+  if (Number.isSafeInteger(value) && value >= 0 && value <= counterMax) return value as T;
   throw new MalformedMessage(`${field} is ${value}, expected an integer from 0 to 2^52`);
 }
 
 export function requireDuration(value: number, field: string): number {
-  if (Number.isFinite(value) && value >= 0 && value <= countMax) return value;
+  if (Number.isFinite(value) && value >= 0 && value <= counterMax) return value;
   throw new MalformedMessage(`${field} is ${value}, not a duration from 0 to 2^52 ms`);
 }
 
 export function requireName<T extends string>(value: string, field: string): T {
-  if (value.length > 0 && value.length <= namesMaxLength) return value as T;
+  if (value.length > 0 && value.length <= nameMaxLength) return value as T;
   throw new MalformedMessage(
-    `${field} is empty or too long: expected 1 to ${namesMaxLength} characters, got ${value.length}`,
+    `${field} is empty or too long: expected 1 to ${nameMaxLength} characters, got ${value.length}`,
   );
 }
 

@@ -5,7 +5,7 @@ import test from 'ava';
 import { restoreDirectory } from '../../../src/cli/backup/create-data-directory.ts';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import type { LogIndex, Term } from '../../../src/common/types.ts';
-import { countMax } from '../../../src/common/types.ts';
+import { counterMax } from '../../../src/common/types.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 
 test("restoreDirectory fails and creates no data directory when the backup's log index is too close to the maximum", async t => {
@@ -22,9 +22,9 @@ test("restoreDirectory fails and creates no data directory when the backup's log
         origin: 'origin',
       },
     );
-  await restore('often', countMax - 4e12);
+  await restore('often', counterMax - 4e12);
   t.true(existsSync(join(root, 'often')));
-  for (const index of [countMax - 2e12, countMax + 1e12]) {
+  for (const index of [counterMax - 2e12, counterMax + 1e12]) {
     const error = await t.throwsAsync(restore('too-often', index), { instanceOf: StartupError });
     t.regex(error?.message ?? '', /restored too many times/);
     t.false(existsSync(join(root, 'too-often')));

@@ -1,10 +1,10 @@
 import test from 'ava';
 import {
   assessRollout,
-  type LocalState,
+  type LocalSecurityState,
   type RolloutMember,
 } from '../../../src/cli/security/rollout.ts';
-import { authLevel } from '../../../src/machines/auth/state.ts';
+import { authFeatureLevel } from '../../../src/machines/auth/state.ts';
 
 const ca = (fingerprint: string, ...holders: string[]) => ({
   fingerprint,
@@ -13,7 +13,7 @@ const ca = (fingerprint: string, ...holders: string[]) => ({
   serial: '',
   expiresAtMs: 0,
 });
-const local: LocalState = {
+const local: LocalSecurityState = {
   mode: 'connect',
   hasToken: true,
   authorities: ['old'],
@@ -24,7 +24,7 @@ const member = (security: Partial<NonNullable<RolloutMember['security']>> = {}):
   id: 'n0',
   reachable: true,
   isFollowing: true,
-  commandLevel: authLevel,
+  commandLevel: authFeatureLevel,
   security: {
     mode: 'connect',
     certificate: null,
@@ -44,7 +44,7 @@ test('assessRollout blocks making TLS and tokens mandatory if that would lock ou
   const cases: [RolloutMember, RegExp][] = [
     [{ ...member(), reachable: false }, /cannot be reached/],
     [{ ...member(), security: undefined }, /upgrade/],
-    [{ ...member(), commandLevel: authLevel - 1 }, /feature level/],
+    [{ ...member(), commandLevel: authFeatureLevel - 1 }, /feature level/],
     [{ ...member(), isFollowing: false }, /not following/],
     [member({ mode: 'accept' }), /"accept"/],
     [member({ isRevoked: true }), /revoked/],

@@ -2,7 +2,7 @@ import { Metadata } from '@grpc/grpc-js';
 import test from 'ava';
 import { ServerConnection } from '../../../src/client/connection/server-connection.ts';
 import type { ClientToServerHandlers } from '../../../src/transport/generated/gossipraft/ClientToServer.ts';
-import { streamsMax } from '../../../src/transport/grpc/channel-options.ts';
+import { concurrentStreamsMax } from '../../../src/transport/grpc/channel-options.ts';
 import { startGrpcServer } from '../../../src/transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
@@ -25,10 +25,10 @@ test("a DescribeServer call still succeeds when the client's watches have reache
   const cluster = { clusterName: 'test', clusterId: '' };
   const connection = new ServerConnection({ id: 'n0', host, port }, () => cluster);
   t.teardown(() => connection.close());
-  for (let count = 0; count < streamsMax + 1; count += 1) {
+  for (let count = 0; count < concurrentStreamsMax + 1; count += 1) {
     connection.watch('keys', Buffer.alloc(0), 0).on('error', () => undefined);
   }
-  await until('the stream limit is reached', () => watches === streamsMax);
+  await until('the stream limit is reached', () => watches === concurrentStreamsMax);
   t.is((await connection.describe(10_000)).refused?.detail, 'it works');
 });
 
@@ -48,10 +48,10 @@ test('a client can open more Work and Backup RPC streams than one HTTP/2 connect
   const cluster = { clusterName: 'test', clusterId: '' };
   const connection = new ServerConnection({ id: 'n0', host, port }, () => cluster);
   t.teardown(() => connection.close());
-  for (let count = 0; count < streamsMax + 2; count += 2) {
+  for (let count = 0; count < concurrentStreamsMax + 2; count += 2) {
     connection.openWork().on('error', () => undefined);
     connection.backup().on('error', () => undefined);
   }
-  await until('all streams are open', () => streams === streamsMax + 2);
+  await until('all streams are open', () => streams === concurrentStreamsMax + 2);
   t.is((await connection.describe(10_000)).refused?.detail, 'it works');
 });

@@ -1,4 +1,4 @@
-import { countMax } from '../../../src/common/types.ts';
+import { counterMax } from '../../../src/common/types.ts';
 import { counterJumpMax } from '../../../src/consensus/gossip/bounds-check.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type {
@@ -229,9 +229,9 @@ const bounds: readonly Scenario[] = [
   {
     title: 'a term above 2^52 is rejected, so terms remain safe integers',
     holds: () => {
-      const server = replica({ term: countMax - 1 });
-      deliver(server, { term: (countMax + 1) as never }, fact('n1', { term: countMax + 1 }));
-      const isHeld = server.term === countMax - 1;
+      const server = replica({ term: counterMax - 1 });
+      deliver(server, { term: (counterMax + 1) as never }, fact('n1', { term: counterMax + 1 }));
+      const isHeld = server.term === counterMax - 1;
       makeLeader(server, 5000);
       return isHeld && Number.isSafeInteger(server.term + 1);
     },

@@ -1,9 +1,9 @@
 import test from 'ava';
 import { nextDeadline } from '../../../src/consensus/index.ts';
 import {
-  getHorizon,
+  getFreshnessBound,
   getStalenessMs,
-  learnHorizon,
+  updateFreshnessBound,
 } from '../../../src/consensus/reads/bounded-staleness.ts';
 import { leaseRemainingMs } from '../../../src/consensus/reads/leader-lease.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
@@ -87,27 +87,27 @@ test('a clock jump invalidates the leader lease until the next heartbeat round i
 test('replies to heartbeats sent before a clock jump are not used to bound read staleness', t => {
   const server = replica();
   const heartbeatReply = { type: 'heartbeatReply', staleMs: 5, upTo: at(0, 0) } as const;
-  learnHorizon(server, { ...heartbeatReply, probeMs: 1000 });
-  t.not(getHorizon(server), undefined);
+  updateFreshnessBound(server, { ...heartbeatReply, probeMs: 1000 });
+  t.not(getFreshnessBound(server), undefined);
   stepAt(server, 1020, { type: 'clockJumped' });
-  t.is(getHorizon(server), undefined);
-  learnHorizon(server, { ...heartbeatReply, probeMs: 1010 });
-  t.is(getHorizon(server), undefined);
-  learnHorizon(server, { ...heartbeatReply, probeMs: 1030 });
-  t.not(getHorizon(server), undefined);
+  t.is(getFreshnessBound(server), undefined);
+  updateFreshnessBound(server, { ...heartbeatReply, probeMs: 1010 });
+  t.is(getFreshnessBound(server), undefined);
+  updateFreshnessBound(server, { ...heartbeatReply, probeMs: 1030 });
+  t.not(getFreshnessBound(server), undefined);
 });
 
 test('after a clock jump, a leader cannot bound read staleness until a heartbeat round is confirmed', t => {
   const server = replica();
   makeLeader(server, 1000);
   acknowledge(server, 1010, 200);
-  t.not(getHorizon(server), undefined);
+  t.not(getFreshnessBound(server), undefined);
   stepAt(server, 1020, { type: 'clockJumped' });
-  t.is(getHorizon(server), undefined);
+  t.is(getFreshnessBound(server), undefined);
   server.heartbeatDeadline = monotonicMs(1030);
   stepAt(server, 1030, { type: 'tick' });
   acknowledge(server, 1040, 201);
-  t.is(getHorizon(server)?.asOf, monotonicMs(1030));
+  t.is(getFreshnessBound(server)?.asOf, monotonicMs(1030));
 });
 
 test('a new leader defers commits until a timer signals that the previous leader’s lease has expired', t => {
@@ -310,7 +310,7 @@ test('a follower computes read staleness as the time since it sent a heartbeat p
     { type: 'heartbeatReply', probeMs: 800, staleMs: 100, upTo: at(1, 1) },
     leader,
   );
-  const horizon = getHorizon(server);
+  const horizon = getFreshnessBound(server);
   if (horizon === undefined) return t.fail('expected a horizon');
   t.is(horizon.asOf, monotonicMs(800 - (100 * 1.01) / 0.99));
   t.is(getStalenessMs(server, horizon, monotonicMs(1000)), ((1000 - horizon.asOf) * 1.01) / 0.99);
@@ -320,5 +320,5 @@ test('a follower computes read staleness as the time since it sent a heartbeat p
     { type: 'heartbeatReply', probeMs: 700, staleMs: 500, upTo: at(1, 1) },
     { ...leader, sequence: 3 },
   );
-  t.is(getHorizon(server), horizon, 'an older horizon is ignored');
+  t.is(getFreshnessBound(server), horizon, 'an older horizon is ignored');
 });

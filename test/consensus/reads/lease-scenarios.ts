@@ -1,4 +1,4 @@
-import { getHorizon } from '../../../src/consensus/reads/bounded-staleness.ts';
+import { getFreshnessBound } from '../../../src/consensus/reads/bounded-staleness.ts';
 import { leaseRemainingMs } from '../../../src/consensus/reads/leader-lease.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type { Effect, Fact, Term } from '../../../src/consensus/state/types.ts';
@@ -112,7 +112,7 @@ export const leaseScenarios: readonly Scenario[] = [
       const server = leader();
       stepAt(server, 1020, { type: 'clockJumped' });
       const hasLease = leaseRemainingMs(server, monotonicMs(1020)) > 0;
-      const isFresh = getHorizon(server) !== undefined;
+      const isFresh = getFreshnessBound(server) !== undefined;
       server.heartbeatDeadline = monotonicMs(1030);
       stepAt(server, 1030, { type: 'tick' });
       acknowledge(server, 1040);

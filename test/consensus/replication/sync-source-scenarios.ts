@@ -1,7 +1,7 @@
 import {
-  expectEntries,
   getPullTimeoutMs,
   recordBatchLatency,
+  startLatencySample,
 } from '../../../src/consensus/replication/pull-timeout.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type { Effect, Fact, Term } from '../../../src/consensus/state/types.ts';
@@ -114,7 +114,7 @@ function pullTimeoutAfter(latencyMs: number, nowMs: number, isLinkUp = true): nu
   const peer = server.peers.get(nodeId('n2'));
   if (peer === undefined) throw new Error('expected n2 to be a peer');
   if (isLinkUp) peer.confirmedAt = monotonicMs(nowMs);
-  expectEntries(server, peer.id, monotonicMs(100));
+  startLatencySample(server, peer.id, monotonicMs(100));
   const batch = {
     type: 'pullBatch',
     pullId: 0,

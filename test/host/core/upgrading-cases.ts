@@ -3,7 +3,7 @@ import { checkAdmission } from '../../../src/host/core/admission.ts';
 import { hasLegacyData, indexLegacyJournal } from '../../../src/host/core/upgrading.ts';
 import { ExpiryTicker } from '../../../src/host/expiry.ts';
 import { QueryExecutor } from '../../../src/host/queries.ts';
-import { defaultBytesMax } from '../../../src/machines/jobs/state.ts';
+import { defaultJobsMaxBytes } from '../../../src/machines/jobs/state.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
 import { defaultHistoryLimits } from '../../../src/machines/kv/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
@@ -11,7 +11,7 @@ import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
-  upgrade,
+  upgradeIfLegacy,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../../fixtures/cases.ts';
@@ -123,7 +123,7 @@ export const upgradingCases: readonly Case[] = [
       const query = keyRange({ limit: 1 });
       const { answer } = await new QueryExecutor(context as never).run('keys.range', query, local);
       assert.equal(answer, undefined);
-      upgrade(state);
+      upgradeIfLegacy(state);
       assert.equal(checkAdmission(context, [command] as never), undefined);
       const resultAfterUpgrade = await new QueryExecutor(context as never).run(
         'keys.range',
@@ -141,12 +141,12 @@ export const upgradingCases: readonly Case[] = [
       const settings = {
         idempotencyMaxBytes: 1,
         history: defaultHistoryLimits,
-        jobsMaxBytes: defaultBytesMax,
+        jobsMaxBytes: defaultJobsMaxBytes,
       };
       new ExpiryTicker(context, settings).start();
       advance();
       assert.equal(proposedPayloads.length, 0);
-      upgrade(state);
+      upgradeIfLegacy(state);
       advance();
       assert.equal(proposedPayloads.length, 1);
     },

@@ -3,7 +3,7 @@ import { setImmediate as flushPromises } from 'node:timers/promises';
 import { LeaseManager } from '../../../src/host/leases/lease-manager.ts';
 import { QueryExecutor } from '../../../src/host/queries.ts';
 import {
-  checkpointLevel,
+  checkpointFeatureLevel,
   keepAliveMarginMs,
   type LeasesState,
 } from '../../../src/machines/leases/lease-table.ts';
@@ -36,7 +36,7 @@ export class FakeLeader {
   #term = 1;
   #onAdvance = (): void => undefined;
 
-  constructor(level = checkpointLevel) {
+  constructor(level = checkpointFeatureLevel) {
     const position = () => ({ term: this.#term });
     const view = () => ({
       role: 'leader',
@@ -240,7 +240,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     title:
       'lease deadlines are in neither the log nor snapshots until the feature level supports checkpoints',
     run: async () => {
-      const leader = withLease(8000, checkpointLevel - 1).wait(6000);
+      const leader = withLease(8000, checkpointFeatureLevel - 1).wait(6000);
       assert.equal(await (await leader.keepAlive())(), 'confirmed');
       assert.equal(leader.traffic.entries, 0);
       const snapshot = Buffer.concat([...captureState(leader.state)]).toString();

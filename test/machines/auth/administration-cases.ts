@@ -3,7 +3,7 @@ import { describeRevivedTokens } from '../../../src/cli/backup/restored-access.t
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { verifyToken } from '../../../src/machines/auth/caller.ts';
 import { parseGrant } from '../../../src/machines/auth/grant.ts';
-import { authLimits, authState, isSerialRevoked } from '../../../src/machines/auth/state.ts';
+import { authLimits, getAuthState, isSerialRevoked } from '../../../src/machines/auth/state.ts';
 import { decodeCommand } from '../../../src/machines/runtime/command.ts';
 import { formatCommand } from '../../../src/machines/runtime/command-text.ts';
 import { usedBytes } from '../../../src/machines/runtime/memory-usage.ts';
@@ -125,10 +125,10 @@ export const administrationCases: readonly Case[] = [
         remove: [],
       }));
       fill(authLimits.invitations, invite);
-      const { audit, revision } = authState(log.state.states);
+      const { audit, revision } = getAuthState(log.state.states);
       assert.equal(audit.size, authLimits.auditRecords);
       log.restart();
-      assert.equal(authState(log.state.states).revision, revision);
+      assert.equal(getAuthState(log.state.states).revision, revision);
     },
   },
   {
@@ -251,11 +251,11 @@ export const administrationCases: readonly Case[] = [
     run: () => {
       const log = new LogHarness();
       log.open();
-      const emptyAuthState = authState(log.state.states);
+      const emptyAuthState = getAuthState(log.state.states);
       const auditedOperation = { op: 'keys.compact', revision: 0 } as const;
       log.do(auditedOperation, { op: 'leases.grant', ttlMs: 1000 });
       log.tick([auditedOperation]);
-      assert.equal(authState(log.state.states), emptyAuthState);
+      assert.equal(getAuthState(log.state.states), emptyAuthState);
       assert.doesNotMatch(serializeState(log.state), /Owners/);
       assert.deepEqual(describeRevivedTokens(log.state.states, 'the backup'), []);
     },

@@ -11,8 +11,8 @@ import { authModel, readTokenGrants } from '../../../src/simulation/models/auth-
 import { toCanonicalJson } from '../../../src/simulation/models/canonical.ts';
 import type { ModelDraft } from '../../../src/simulation/models/model-draft.ts';
 import {
+  createEmptyStates,
   createModelDraft,
-  emptyStates,
   runModelOperation,
   runModelQuery,
   runModelTransaction,
@@ -52,7 +52,10 @@ function applyToBoth(log: SecuredLog, model: ModelDraft, id: string, operation: 
 function runSeed(seed: number, outcomes: Set<string | undefined>): void {
   const random = new Random(seed);
   const log = new SecuredLog();
-  let model = createModelDraft({ term: 1, index: 0, nowMs: 0, wallMs: log.wallMs }, emptyStates());
+  let model = createModelDraft(
+    { term: 1, index: 0, nowMs: 0, wallMs: log.wallMs },
+    createEmptyStates(),
+  );
   runModelOperation(model, { op: 'auth.bootstrap', id: 'admin', hash: '' });
   for (let step = 0; step < 120; step += 1) {
     log.wallMs += random.pick([0, 0, 500]);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { ownerOf } from '../../../src/machines/auth/caller.ts';
-import { authState } from '../../../src/machines/auth/state.ts';
+import { getOwnerId } from '../../../src/machines/auth/caller.ts';
+import { getAuthState } from '../../../src/machines/auth/state.ts';
 import { needsJobs } from '../../../src/machines/jobs/permissions.ts';
 import { attributeCommand } from '../../../src/machines/runtime/attribution.ts';
 import {
@@ -121,7 +121,7 @@ export const enforcementCases: readonly Case[] = [
       );
       log.expect('done', admin, createToken('second', 'ann'), revoke(other));
       log.expect('done', token('second'), revoke(lease));
-      assert.equal(authState(log.state.states).leaseOwners.size, 0);
+      assert.equal(getAuthState(log.state.states).leaseOwners.size, 0);
     },
   },
   {
@@ -162,7 +162,7 @@ export const enforcementCases: readonly Case[] = [
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann');
-      const owner = ownerOf(log.state.states, ann);
+      const owner = getOwnerId(log.state.states, ann);
       log.apply(log.encode([], owner));
       log.apply(
         attributeCommand(encodeCommand({ type: 'openSession', nonce: '' }), {
@@ -226,7 +226,7 @@ export const enforcementCases: readonly Case[] = [
         log.restart();
       }
       assert.equal(log.value('n'), '2');
-      const collidingKey = scopeIdempotency(key, ownerOf(log.state.states, ann));
+      const collidingKey = scopeIdempotency(key, getOwnerId(log.state.states, ann));
       assert.equal(outcome(log.send({ kind: 'anonymous' }, increment, collidingKey)), 'keyReused');
       log.expect('done', admin, { op: 'auth.putRole', name: 'ann', grants: [] });
       assert.equal(outcome(log.send(ann, increment, key)), 'permissionDenied');

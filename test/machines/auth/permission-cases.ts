@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { type ByteString, encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { builtInRoles, takesPrefix } from '../../../src/machines/auth/grant.ts';
+import { builtInRoles, supportsPrefix } from '../../../src/machines/auth/grant.ts';
 import type { Principal } from '../../../src/machines/auth/principal.ts';
 import { actionsByResource } from '../../../src/machines/contract/permission.ts';
 import { keyRange, revisionProbe } from '../../../src/machines/kv/key-range.ts';
@@ -76,7 +76,7 @@ function listWeakerGrants(grant: string): string[][] {
   const otherActions = isImplied
     ? []
     : actionsByResource[resource].filter(other => other !== action);
-  const narrower = takesPrefix(resource) ? [`${resource}:${action}:${prefix}z`] : [];
+  const narrower = supportsPrefix(resource) ? [`${resource}:${action}:${prefix}z`] : [];
   return [[], narrower, otherActions.map(other => `${resource}:${other}`)];
 }
 

@@ -12,7 +12,10 @@ import {
   UnreadableLine,
 } from '../../../src/machines/runtime/parse-command-text.ts';
 import { MissingMachineCode } from '../../../src/machines/runtime/replicated-state.ts';
-import { requiredLevel, singleOperation } from '../../../src/machines/runtime/transaction.ts';
+import {
+  requiredFeatureLevel,
+  singleOperation,
+} from '../../../src/machines/runtime/transaction.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { putKey } from '../../fixtures/commands.ts';
 import { grants } from '../auth/secured-log.ts';
@@ -258,7 +261,7 @@ export const customCases: readonly Case[] = [
     title: 'a role with a grant on machines needs their feature level',
     run: () => {
       const getLevel = (...granted: string[]): number =>
-        requiredLevel(
+        requiredFeatureLevel(
           singleOperation({ op: 'auth.putRole', name: 'r', grants: grants(...granted) }),
         );
       assert.equal(getLevel('keys:read', 'machines:read'), customLevel);

@@ -8,7 +8,10 @@ import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { changesAfter } from '../../../src/machines/runtime/query.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { requiredLevel, singleOperation } from '../../../src/machines/runtime/transaction.ts';
+import {
+  requiredFeatureLevel,
+  singleOperation,
+} from '../../../src/machines/runtime/transaction.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { addJob, claimJobs, newJob } from '../../fixtures/state-fillers.ts';
 import { DifferentialLog } from '../differential-log.ts';
@@ -51,7 +54,7 @@ export const extensionCases: readonly Case[] = [
       });
       assert.deepEqual(counts, [0, 1]);
       const operation = addOnce({ id: 'x', mode: 'unfinished', windowMs: 0 });
-      assert.equal(requiredLevel(singleOperation(operation)), jobExtensionsLevel);
+      assert.equal(requiredFeatureLevel(singleOperation(operation)), jobExtensionsLevel);
     },
   },
   {

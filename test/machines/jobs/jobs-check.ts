@@ -1,7 +1,10 @@
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { supportedLevel, type Transaction } from '../../../src/machines/runtime/transaction.ts';
+import {
+  supportedFeatureLevel,
+  type Transaction,
+} from '../../../src/machines/runtime/transaction.ts';
 import { findJobTableMismatch } from '../../../src/simulation/checkers/job-table-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { randomExtension } from '../../../src/simulation/models/jobs-extensions.ts';
@@ -50,7 +53,7 @@ function checkSeed(seed: number, hasExtensions: boolean): string | undefined {
   const random = new Random(seed);
   const differential = new DifferentialLog();
   differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedLevel }));
+  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedFeatureLevel }));
   for (let step = 1; step <= entriesMax; step += 1) {
     differential.log.wallMs += random.pick([0, 1, 10, ttlMs, 3 * ttlMs] as const);
     if (random.chance(0.05)) differential.log.term += 1;

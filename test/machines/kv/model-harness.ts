@@ -6,8 +6,8 @@ import {
 import { ModelAborted, type ModelDraft } from '../../../src/simulation/models/model-draft.ts';
 import {
   commitDraft,
+  createEmptyStates,
   createModelDraft,
-  emptyStates,
 } from '../../../src/simulation/models/model-transaction.ts';
 
 type KeyChange = {
@@ -22,7 +22,7 @@ type KeyChange = {
  * scans, and define the results that the real machines must return.
  */
 export class ModelHarness {
-  #states = emptyStates();
+  #states = createEmptyStates();
   #index = 0;
   /** The keys as they were at each revision. */
   readonly keysByRevision = new Map<number, ReadonlyMap<string, KeyData>>([[0, new Map()]]);

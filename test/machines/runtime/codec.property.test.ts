@@ -8,7 +8,7 @@ import {
   encodeCommand,
   encodeRequest,
   encodeTransact,
-  itemsMax,
+  transactionsPerEntryMax,
 } from '../../../src/machines/runtime/command.ts';
 import { decodeResult, encodeResult, resultCodec } from '../../../src/machines/runtime/result.ts';
 import { operationsMax } from '../../../src/machines/runtime/transaction.ts';
@@ -152,6 +152,6 @@ test('encodeCommand throws RangeError for too many operations in a transaction o
     });
   t.notThrows(() => decodeCommand(transact(operationsMax - 1)));
   t.throws(() => transact(operationsMax), { instanceOf: RangeError });
-  t.notThrows(() => decodeCommand(transact(1, itemsMax)));
-  t.throws(() => transact(1, itemsMax + 1), { instanceOf: RangeError });
+  t.notThrows(() => decodeCommand(transact(1, transactionsPerEntryMax)));
+  t.throws(() => transact(1, transactionsPerEntryMax + 1), { instanceOf: RangeError });
 });

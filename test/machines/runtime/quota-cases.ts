@@ -5,7 +5,7 @@ import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { memoryMetrics, usedBytes } from '../../../src/machines/runtime/memory-usage.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
-import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { models as allModels } from '../../../src/simulation/models/models.ts';
 import type { Case } from '../../fixtures/cases.ts';
@@ -84,7 +84,7 @@ function compareReplicas(seed: number): number {
   const logs = [source.log, steady, restarting];
   for (const log of [source, steady, restarting]) {
     log.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-    log.apply(encodeCommand({ type: 'raiseLevel', level: supportedLevel }));
+    log.apply(encodeCommand({ type: 'raiseLevel', level: supportedFeatureLevel }));
   }
   const favourite = random.below(models.length);
   let rejections = 0;

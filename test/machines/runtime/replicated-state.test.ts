@@ -9,7 +9,7 @@ import {
   stateLimits,
   UnreadableEntry,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import { acquire, append, LogHarness, serializeState } from './log-harness.ts';
 import { createLog, firstResult, hour, idempotencyKey, resultBytes } from './state-fixtures.ts';
@@ -164,7 +164,7 @@ test('applying a malformed or unsupported log entry throws UnreadableEntry and l
     'a command of an unknown kind': Buffer.of(9, 1),
     'an unsupported feature level': encodeCommand({
       type: 'raiseLevel',
-      level: supportedLevel + 1,
+      level: supportedFeatureLevel + 1,
     }),
     'one byte too many': Buffer.concat([
       encodeCommand({ type: 'openSession', nonce: 'x' }),
@@ -186,10 +186,10 @@ test("a raiseLevel command with a lower value does not lower the cluster's featu
     log.run({ type: 'raiseLevel', level });
     return log.state.level;
   };
-  t.is(levelAfter(supportedLevel), supportedLevel);
-  t.is(levelAfter(1), supportedLevel);
+  t.is(levelAfter(supportedFeatureLevel), supportedFeatureLevel);
+  t.is(levelAfter(1), supportedFeatureLevel);
   log.restart();
-  t.is(log.state.level, supportedLevel);
+  t.is(log.state.level, supportedFeatureLevel);
 });
 
 test("if one operation of a leader-generated tick command fails, none of the command's operations take effect", t => {

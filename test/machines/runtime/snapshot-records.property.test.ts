@@ -19,7 +19,7 @@ import {
   countKeysInRecord,
   StateBuilder,
 } from '../../../src/machines/runtime/snapshot-records.ts';
-import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import {
   acquire,
@@ -235,7 +235,7 @@ test("a snapshot has no records for state machines that the cluster's feature le
     new Set(captureRecords({ ...createReplicatedState(), level }).map(([code = 0]) => code));
   // Consider only machines that write records even when they are unused.
   const newerMachines = machines.filter(
-    ({ code, since }) => since > 1 && codesAt(supportedLevel).has(code),
+    ({ code, since }) => since > 1 && codesAt(supportedFeatureLevel).has(code),
   );
   t.true(newerMachines.length > 0);
   for (const { name, code, since } of newerMachines) t.false(codesAt(since - 1).has(code), name);

@@ -4,11 +4,11 @@ import {
   createReplicatedState,
   UnreadableEntry,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 
 const unreadablePayloads = [
   Buffer.from([255, 255, 255]),
-  encodeCommand({ type: 'raiseLevel', level: supportedLevel + 1 }),
+  encodeCommand({ type: 'raiseLevel', level: supportedFeatureLevel + 1 }),
 ];
 
 /** Checks that an entry from a newer version throws. Skipping it would make the replica diverge. */

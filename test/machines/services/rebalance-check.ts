@@ -1,7 +1,7 @@
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import { defaultPolicy, type ServicesState } from '../../../src/machines/services/state.ts';
 import { DifferentialLog } from '../differential-log.ts';
@@ -51,7 +51,7 @@ export const unevenLoads = [
 export function checkRebalancing({ services, moves, loads }: (typeof unevenLoads)[number]) {
   const differential = new DifferentialLog();
   differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedLevel }));
+  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedFeatureLevel }));
   let sequence = 0;
   let failure: string | undefined;
   const apply = (...success: Operation[]): void => {

@@ -1,6 +1,6 @@
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import { findPlacementViolation } from '../../../src/simulation/checkers/placement-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { servicesModel } from '../../../src/simulation/models/services-model.ts';
@@ -23,7 +23,7 @@ function checkSeed(seed: number): string | undefined {
   const random = new Random(seed);
   const differential = new DifferentialLog();
   differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedLevel }));
+  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedFeatureLevel }));
   for (let step = 1; step <= entriesMax; step += 1) {
     differential.log.wallMs += random.pick([0, 1, 100, ttlMs, 3 * ttlMs] as const);
     if (random.chance(0.05)) differential.log.term += 1;

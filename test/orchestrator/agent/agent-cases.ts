@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { setImmediate as turnOfTheOthers } from 'node:timers/promises';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import type { QueryResult } from '../../../src/machines/runtime/registry.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
@@ -97,7 +97,7 @@ class AgentHarness {
       const dueTimers = this.#timers.filter(({ atMs }) => atMs <= this.nowMs);
       this.#timers = this.#timers.filter(({ atMs }) => atMs > this.nowMs);
       for (const { run } of dueTimers) run();
-      await turnOfTheOthers();
+      await yieldToEventLoop();
     }
   }
 

@@ -1,5 +1,5 @@
 import type { z } from 'zod';
-import { documentKeys } from '../../../src/orchestrator/compose/document-keys.ts';
+import { composeDocumentSchema } from '../../../src/orchestrator/compose/document-keys.ts';
 import { getKeySupport, type KeySupport } from '../../../src/orchestrator/compose/keys.ts';
 
 /* Generates the key tables of docs/reference/compose.md from the schemas. */
@@ -59,6 +59,6 @@ const renderTable = (rows: readonly Row[]): string =>
     ...(['supported', 'ignored', 'refused'] as const).flatMap(status => renderRows(rows, status)),
   ].join('\n');
 
-const { services, ...others } = getKeys(documentKeys);
+const { services, ...others } = getKeys(composeDocumentSchema);
 export const topKeysTable = renderTable(collectRows(others));
 export const serviceKeysTable = renderTable(collectRows(getKeys(services)));

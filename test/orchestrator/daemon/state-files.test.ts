@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { takeOver } from '../../../src/orchestrator/daemon/state-files.ts';
-import { overwrite } from '../../../src/orchestrator/drivers/overwrite.ts';
+import { replacePreviousAgent } from '../../../src/orchestrator/daemon/state-files.ts';
+import { overwriteInPlace } from '../../../src/orchestrator/drivers/overwrite.ts';
 import { readStartTime } from '../../../src/orchestrator/drivers/process/process-record.ts';
 import { moduleUrl, runWithUlimit } from '../drivers/ulimit.ts';
 
@@ -18,17 +18,17 @@ function createTempDir(t: ExecutionContext): string {
 
 test('overwrite() pads shorter JSON content to the existing file size and grows the file for longer content', t => {
   const path = join(createTempDir(t), 'text');
-  overwrite(path, '{"lease":1}');
+  overwriteInPlace(path, '{"lease":1}');
   const { size } = statSync(path);
   for (const lease of [1e15, 2]) {
-    overwrite(path, JSON.stringify({ lease }));
+    overwriteInPlace(path, JSON.stringify({ lease }));
     t.deepEqual(JSON.parse(readFileSync(path, 'utf8')), { lease });
     t.is(statSync(path).size, size);
   }
   const longJson = JSON.stringify('ü'.repeat(size));
-  overwrite(path, longJson);
+  overwriteInPlace(path, longJson);
   t.is(readFileSync(path, 'utf8'), longJson);
-  overwrite(path, '3');
+  overwriteInPlace(path, '3');
   t.is(JSON.parse(readFileSync(path, 'utf8')), 3);
 });
 
@@ -43,7 +43,7 @@ test('takeOver() kills the previous agent process, but leaves it running if the 
     await takeOver('${folder}').catch(({ code }) => console.log(code));`;
   t.is(runWithUlimit('-f 0', script), 'EFBIG\n');
   t.not(readStartTime(pid), undefined);
-  await takeOver(folder);
+  await replacePreviousAgent(folder);
   t.is(readStartTime(pid), undefined);
   t.is(JSON.parse(readFileSync(path, 'utf8')).pid, process.pid);
 });

@@ -1,5 +1,8 @@
 import test from 'ava';
-import { isInitService, startOrder } from '../../../src/orchestrator/drivers/start-order.ts';
+import {
+  isInitService,
+  sortByDependencies,
+} from '../../../src/orchestrator/drivers/start-order.ts';
 
 const withDependencies = (name: string, ...others: readonly string[]) => ({
   name,
@@ -14,7 +17,10 @@ test('startOrder puts each service after its dependencies and otherwise keeps th
     withDependencies('api', 'store'),
     withDependencies('cache'),
   ];
-  t.is(joinNames(startOrder([...services, withDependencies('store')])), 'store api cache web');
+  t.is(
+    joinNames(sortByDependencies([...services, withDependencies('store')])),
+    'store api cache web',
+  );
   t.true(isInitService(services, 'api'));
   t.false(isInitService(services, 'web'));
 });
@@ -25,8 +31,10 @@ test('startOrder rejects a dependency cycle and an unknown dependency', t => {
     withDependencies('b', 'c'),
     withDependencies('c', 'b'),
   ];
-  t.throws(() => startOrder(cycle), {
+  t.throws(() => sortByDependencies(cycle), {
     message: 'the services a, b, c, b form a dependency cycle',
   });
-  t.throws(() => startOrder([withDependencies('a', 'b')]), { message: /unknown service b/ });
+  t.throws(() => sortByDependencies([withDependencies('a', 'b')]), {
+    message: /unknown service b/,
+  });
 });

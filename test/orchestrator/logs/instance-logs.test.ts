@@ -17,7 +17,7 @@ import { sweepLogs } from '../../../src/cli/run/agent.ts';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import { InstanceLogs } from '../../../src/orchestrator/logs/instance-logs.ts';
-import { rotate } from '../../../src/orchestrator/logs/log-files.ts';
+import { rotateLogIfFull } from '../../../src/orchestrator/logs/log-files.ts';
 import { LogReader } from '../../../src/orchestrator/logs/log-reader.ts';
 import type { Driver, RunningInstance } from '../../../src/orchestrator/spec/driver.ts';
 
@@ -64,7 +64,7 @@ test('the log reader neither skips nor repeats lines across a rotation', t => {
   appendFileSync(path, Buffer.concat([Buffer.from([second]), Buffer.from('\n')]));
   const filler = `${'x'.repeat(1023)}\n`.repeat(2048);
   appendFileSync(path, filler);
-  rotate(path);
+  rotateLogIfFull(path);
   appendFileSync(path, 'next\n');
   const lines = [...reader.readNew(), ...reader.readNew()];
   t.is(lines[0], 'half a ü');
@@ -81,18 +81,18 @@ test('log rotation keeps the tail of an oversized log, and keeps older files on 
     writeFileSync(path, `${'x'.repeat(mebibytes * mebibyte - 5)}last\n`);
   const fillDisk = (): void => symlinkSync('/dev/full', `${path}.new`);
   fill(20);
-  rotate(path);
+  rotateLogIfFull(path);
   t.deepEqual([getSize(path), getSize(`${path}.1`)], [0, 4 * mebibyte]);
   t.true(readFileSync(`${path}.1`, 'utf8').endsWith('xlast\n'));
   fillDisk();
   fill(3);
-  rotate(path);
+  rotateLogIfFull(path);
   t.deepEqual([getSize(path), getSize(`${path}.1`)], [3 * mebibyte, 4 * mebibyte]);
   t.is(getSize(`${path}.2`), undefined);
   // An oversized log is truncated even if it cannot be copied.
   fillDisk();
   fill(20);
-  rotate(path);
+  rotateLogIfFull(path);
   t.is(getSize(path), 0);
 });
 

@@ -8,7 +8,7 @@ import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import type { SecurityMode } from '../../../src/config/security-settings.ts';
 import { InstanceLogs } from '../../../src/orchestrator/logs/instance-logs.ts';
 import {
-  agentRequestOptions,
+  buildAgentRequestOptions,
   type RemoteAgent,
 } from '../../../src/orchestrator/proxy/agent-request.ts';
 import { AgentServer } from '../../../src/orchestrator/proxy/agent-server.ts';
@@ -101,7 +101,7 @@ async function startAgent(scope: TeardownScope, mode: SecurityMode, isUp: boolea
     userToken?: string,
     overrides?: Partial<RemoteAgent>,
   ) => {
-    const options = agentRequestOptions({ ...endpoint, ...overrides }, current, { userToken });
+    const options = buildAgentRequestOptions({ ...endpoint, ...overrides }, current, { userToken });
     const request = get({ ...options, path: '/outputs?deployment=shop&follow=1' });
     scope.teardown(() => request.destroy());
     const [response] = await once(

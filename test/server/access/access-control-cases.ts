@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { needs } from '../../../src/machines/contract/permission.ts';
-import { AccessControl, requires } from '../../../src/server/access/access-control.ts';
+import { AccessControl, toAccessRule } from '../../../src/server/access/access-control.ts';
 import { protectService } from '../../../src/server/rpc/protect-service.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { admin, createToken, SecuredLog, token } from '../../machines/auth/secured-log.ts';
 
-const status = requires(needs.authenticated());
+const status = toAccessRule(needs.authenticated());
 const data = { ...status, servesData: true };
 const caller = (id: string) => ({ principal: token(id), verify: () => undefined, address: '' });
 

@@ -11,9 +11,9 @@ import {
   type ReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { AckStream } from '../../../src/server/rpc/ack-stream.ts';
-import { queries } from '../../../src/server/rpc/queries.ts';
+import { createQueriesHandler } from '../../../src/server/rpc/queries.ts';
 import { watch } from '../../../src/server/rpc/watch.ts';
-import { write } from '../../../src/transport/grpc/backpressure.ts';
+import { writeWithBackpressure } from '../../../src/transport/grpc/backpressure.ts';
 import { PullReplyQueue } from '../../../src/transport/peer/pull-replies.ts';
 import { at, fact, makeEntries, makeMessage } from '../../consensus/fixtures.ts';
 import { putKey, transactCommand, txn } from '../../fixtures/commands.ts';
@@ -86,7 +86,7 @@ test('AckStream sends keep-alives only while a commit is pending', async t => {
 
 test("a stream write blocked by backpressure fails with the stream's error, not with a timeout", async t => {
   const call = Object.assign(new EventEmitter(), { cancelled: false, write: () => false });
-  const written = write(call as never, {});
+  const written = writeWithBackpressure(call as never, {});
   call.emit('error', new Error('the connection is gone'));
   await t.throwsAsync(written, { message: 'the connection is gone' });
 });
@@ -102,9 +102,11 @@ test('a stream write blocked by backpressure keeps waiting while the client read
     if (call.writableLength === 0) call.emit('drain');
   }, 20);
   t.teardown(() => clearInterval(reader));
-  await t.notThrowsAsync(write(call as never, {}, 100));
+  await t.notThrowsAsync(writeWithBackpressure(call as never, {}, 100));
   clearInterval(reader);
-  await t.throwsAsync(write(call as never, {}, 100), { message: /has read nothing for 0.1 s/ });
+  await t.throwsAsync(writeWithBackpressure(call as never, {}, 100), {
+    message: /has read nothing for 0.1 s/,
+  });
 });
 
 /** Sets the keys k1, k2, … with values of 1 MiB. */
@@ -202,7 +204,7 @@ test('the Queries RPC encodes large responses only as fast as the client reads, 
     ...{ id, query },
     leftMs: id === 19 ? 0 : 60_000,
   }));
-  queries(context as never)(call as never).handle({ queries: batch } as never);
+  createQueriesHandler(context as never)(call as never).handle({ queries: batch } as never);
   const flushEventLoop = async (): Promise<void> => {
     for (let round = 0; round < 50; round += 1) await new Promise(resolve => setImmediate(resolve));
   };

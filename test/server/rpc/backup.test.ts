@@ -5,7 +5,7 @@ import { ServerDirectory } from '../../../src/client/connection/server-directory
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import type { BackupItem } from '../../../src/formats/backup-items.ts';
 import type { ServerContext } from '../../../src/server/core/server-context.ts';
-import { backup } from '../../../src/server/rpc/backup.ts';
+import { createBackupHandler } from '../../../src/server/rpc/backup.ts';
 import type { BackupReply } from '../../../src/transport/generated/gossipraft/BackupReply.ts';
 import type { ClientToServerHandlers } from '../../../src/transport/generated/gossipraft/ClientToServer.ts';
 import { startGrpcServer } from '../../../src/transport/grpc/grpc-server.ts';
@@ -62,7 +62,7 @@ async function startCluster(
     const { id, host, port } = addresses[index] ?? { id: '', host: '', port: 0 };
     const Backup: ClientToServerHandlers['Backup'] = call => {
       before(id, call);
-      backup(createContext(id, server))(call);
+      createBackupHandler(createContext(id, server))(call);
     };
     const grpc = await startGrpcServer({ host, port }, [
       { definition: ClientToServer.service, implementation: { Backup } },
@@ -146,7 +146,7 @@ test('the Backup RPC rejects a journal range with invalid numbers or with a log 
       },
       end: () => undefined,
     };
-    if (server !== undefined) backup(createContext('n1', server))(call as never);
+    if (server !== undefined) createBackupHandler(createContext('n1', server))(call as never);
     return refused;
   };
   const validRange = { fromSeq: 1, throughSeq: 2, appliedIndex: 3 };

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
-import { clientService } from '../../../src/server/rpc/client-service.ts';
+import { createClientHandlers } from '../../../src/server/rpc/client-service.ts';
 import type { Refused } from '../../../src/transport/generated/gossipraft/Refused.ts';
 import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
 
@@ -18,7 +18,7 @@ type Replies = { readonly replies?: readonly { readonly reply: Reply }[] };
 
 /** Calls a unary or streaming handler with a foreign cluster ID and returns its first reply. */
 function invoke(name: string): Promise<Reply> {
-  const handlers: Readonly<Record<string, unknown>> = clientService(context as never);
+  const handlers: Readonly<Record<string, unknown>> = createClientHandlers(context as never);
   const handle = handlers[name] as (call: unknown, callback?: unknown) => void;
   return new Promise(resolve => {
     const call = Object.assign(new EventEmitter(), {
@@ -44,7 +44,7 @@ test('every client RPC rejects a request addressed to another cluster', async t 
 });
 
 test('the server ends a PutEntries, Queries or Work stream when the client half-closes it', async t => {
-  const handlers: Readonly<Record<string, unknown>> = clientService(context as never);
+  const handlers: Readonly<Record<string, unknown>> = createClientHandlers(context as never);
   for (const name of ['PutEntries', 'Queries', 'Work']) {
     const call = Object.assign(new EventEmitter(), { sendMetadata: () => undefined });
     const ended = new Promise<void>(resolve => Object.assign(call, { end: resolve }));

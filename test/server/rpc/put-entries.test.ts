@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
-import { clientService } from '../../../src/server/rpc/client-service.ts';
+import { createClientHandlers } from '../../../src/server/rpc/client-service.ts';
 import { putEntries } from '../../../src/server/rpc/put-entries.ts';
 import type { PutEntriesReply } from '../../../src/transport/generated/gossipraft/PutEntriesReply.ts';
 import { chunkMaxBytes, reassembledMaxBytes } from '../../../src/transport/wire/chunks.ts';
@@ -12,7 +12,7 @@ const chunksPerRequest = reassembledMaxBytes / chunkMaxBytes;
 function createStreamFactory() {
   const cluster = { clusterId: 'an-id', clusterName: 'test' };
   const context = { cluster: () => cluster, host: { view: () => ({ role: 'leader' }) } };
-  const handlers = clientService(context as never);
+  const handlers = createClientHandlers(context as never);
   return () => {
     const replies: PutEntriesReply[] = [];
     const call = Object.assign(new EventEmitter(), {

@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { DecisionFile, decisionPath } from '../../../src/server/services/decision-file.ts';
+import { DecisionFile, resolveDecisionPath } from '../../../src/server/services/decision-file.ts';
 import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 function createTempDirectory(t: ExecutionContext): string {
@@ -48,7 +48,7 @@ test('decisionPath returns DIRECTORY/SERVER.json for a directory and returns a f
   const file = join(directory, 'all.json');
   writeFileSync(file, '{}');
   t.true(existsSync(file));
-  t.is(decisionPath(directory, 'n1'), join(directory, 'n1.json'));
-  t.is(decisionPath(`${directory}/new/`, 'n1'), join(directory, 'new', 'n1.json'));
-  t.is(decisionPath(file, 'n1'), file);
+  t.is(resolveDecisionPath(directory, 'n1'), join(directory, 'n1.json'));
+  t.is(resolveDecisionPath(`${directory}/new/`, 'n1'), join(directory, 'new', 'n1.json'));
+  t.is(resolveDecisionPath(file, 'n1'), file);
 });

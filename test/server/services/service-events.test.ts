@@ -1,13 +1,13 @@
 import test from 'ava';
 import { toEventMessage } from '../../../src/common/events/messages.ts';
-import { serviceEvents } from '../../../src/server/services/service-events.ts';
+import { deriveServiceEvents } from '../../../src/server/services/service-events.ts';
 import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 /** Returns the log messages for the changes that `run` makes. */
 function captureMessages(log: ServicesHarness, run: () => void): readonly string[] {
   const stateBefore = log.services;
   run();
-  return serviceEvents(stateBefore, log.services).map(event => toEventMessage(event).text);
+  return deriveServiceEvents(stateBefore, log.services).map(event => toEventMessage(event).text);
 }
 
 test('serviceEvents emits one log message each time a service instance waits for a node, is placed, moves, exits or restarts', t => {

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { mix, Random } from '../../../src/simulation/core/random.ts';
+import { mixSeed, Random } from '../../../src/simulation/core/random.ts';
 import {
   type RegisterAction as Action,
   checkKeys,
@@ -73,7 +73,7 @@ function randomAction(random: Random, value: string): Action {
 test('the linearizability checker agrees with brute force on 20,000 small histories', t => {
   let violationCount = 0;
   for (let seed = 0; seed < 20_000; seed += 1) {
-    const random = new Random(mix(seed, 90));
+    const random = new Random(mixSeed(seed, 90));
     const count = 1 + random.below(6);
     const history = Array.from({ length: count }, () => {
       const calledAt = random.below(10);
@@ -95,7 +95,7 @@ test('the linearizability checker agrees with brute force on 20,000 small histor
  * Generates a linearizable history, in which each operation takes effect between call and return.
  */
 function generateHistory(seed: number, length: number): KeyOperation[] {
-  const random = new Random(mix(seed, 91));
+  const random = new Random(mixSeed(seed, 91));
   const states = new Map<string, KeyValue>();
   const history: KeyOperation[] = [];
   for (let index = 0; index < length; index += 1) {

@@ -1,4 +1,4 @@
-import { mix, Random } from '../../../src/simulation/core/random.ts';
+import { mixSeed, Random } from '../../../src/simulation/core/random.ts';
 import type { Timed } from '../../../src/simulation/linearizability/checker.ts';
 import type {
   StoreOperation,
@@ -84,7 +84,7 @@ export const allKeys: StoreRange = { start: 'a', end: 'z' };
  * Generates a linearizable history, in which each operation takes effect between call and return.
  */
 export function generateStoreHistory(seed: number, length: number): Timed<StoreOperation>[] {
-  const random = new Random(mix(seed, 92));
+  const random = new Random(mixSeed(seed, 92));
   const store = new SequentialStore();
   const history: Timed<StoreOperation>[] = [];
   const known: number[] = [];

@@ -5,7 +5,7 @@ import {
   createSegment,
   type Segment,
   writeDurably,
-  writeMark,
+  writeMarker,
 } from '../../../src/storage/log/segment.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
@@ -43,7 +43,7 @@ export const writeThroughCases: readonly Case[] = [
     title: 'an unsynced durability mark is persisted together with the log records that follow it',
     run: async () => {
       const { disk, segment } = await createFixture();
-      await writeMark(segment, 0);
+      await writeMarker(segment, 0);
       await writeDurably(segment, records);
       assertAllSurvives(disk, segment);
     },
@@ -55,7 +55,7 @@ export const writeThroughCases: readonly Case[] = [
       const { disk, segment } = await createFixture();
       const { endOffset } = segment;
       disk.errorAt = disk.operationCount + 1;
-      await writeMark(segment, 0);
+      await writeMarker(segment, 0);
       await writeDurably(segment, records);
       assert.equal(disk.content(segment.path).indexOf(records), endOffset);
       assertAllSurvives(disk, segment);

@@ -1,9 +1,9 @@
 import type { ClusterId, LogIndex, Term } from '../../../src/common/types.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import {
-  installFetched,
+  installFetchedSnapshot,
+  listSnapshotPaths,
   readSnapshot,
-  snapshotPaths,
   writeSnapshot,
 } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { PowerLoss, SimulatedDisk } from '../simulated-disk.ts';
@@ -20,7 +20,7 @@ export const sampleRecords = (index: number): Uint8Array[] =>
 
 /** Verifies the newest snapshot and returns its index, or 0 if there is none. */
 export async function verifyNewest(disk: SimulatedDisk): Promise<number> {
-  const [path] = snapshotPaths(disk, directory);
+  const [path] = listSnapshotPaths(disk, directory);
   if (path === undefined) return 0;
   const records: Uint8Array[] = [];
   const { position } = await readSnapshot(disk, path, record => records.push(record));
@@ -40,7 +40,7 @@ async function runWorkload(disk: SimulatedDisk, completedIndexes: number[]): Pro
   const part = `${directory}/snapshot.part`;
   const file = await disk.openLogFile(part);
   await file.write(peerDisk.content(peerSnapshot?.path ?? ''), 0);
-  await installFetched(disk, directory, part, header(30).position);
+  await installFetchedSnapshot(disk, directory, part, header(30).position);
   completedIndexes.push(30);
 }
 

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { CorruptFileError } from '../../../src/storage/fs/frames.ts';
-import { snapshotPaths, writeSnapshot } from '../../../src/storage/snapshot/snapshot-file.ts';
+import { listSnapshotPaths, writeSnapshot } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
 import {
   checkSnapshotCrashes,
@@ -14,7 +14,7 @@ test('a written snapshot reads back unchanged, and older snapshots are deleted',
   const disk = new SimulatedDisk();
   await writeSnapshot(disk, directory, header(7), sampleRecords(7));
   await writeSnapshot(disk, directory, header(20), sampleRecords(20));
-  t.deepEqual(snapshotPaths(disk, directory), ['/data/snapshot-0000000000000020.snap']);
+  t.deepEqual(listSnapshotPaths(disk, directory), ['/data/snapshot-0000000000000020.snap']);
   t.is(await verifyNewest(disk), 20);
 });
 

@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import type { Endpoint } from '../../../src/common/addresses.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import type { ServerToServerHandlers } from '../../../src/transport/generated/gossipraft/ServerToServer.ts';
-import { streamsMax } from '../../../src/transport/grpc/channel-options.ts';
+import { concurrentStreamsMax } from '../../../src/transport/grpc/channel-options.ts';
 import {
   type GrpcServerOptions,
   startGrpcServer,
@@ -126,14 +126,14 @@ test('gRPC streams above the per-connection limit wait until other streams end',
   const openStream = connectClient(t, port);
   openStream();
   await until('the limit is known', () => openCalls.size === 1);
-  const streams = Array.from({ length: streamsMax + 19 }, openStream);
-  await until('the stream limit is reached', () => openCalls.size === streamsMax);
+  const streams = Array.from({ length: concurrentStreamsMax + 19 }, openStream);
+  await until('the stream limit is reached', () => openCalls.size === concurrentStreamsMax);
   await sleep(200);
-  t.is(openCalls.size, streamsMax);
+  t.is(openCalls.size, concurrentStreamsMax);
   for (const stream of streams.slice(0, 20)) stream.cancel();
-  await until('the queued streams are open', () => openCalls.size === streamsMax);
+  await until('the queued streams are open', () => openCalls.size === concurrentStreamsMax);
   await sleep(200);
-  t.is(openCalls.size, streamsMax);
+  t.is(openCalls.size, concurrentStreamsMax);
 });
 
 test('stopListening closes one port’s connections and refuses new ones, while the gRPC server’s other port keeps its streams', async t => {

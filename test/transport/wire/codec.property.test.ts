@@ -1,7 +1,7 @@
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import test from 'ava';
 import fc from 'fast-check';
-import { countMax, leaseMaxMs } from '../../../src/common/types.ts';
+import { counterMax, leaseMaxMs } from '../../../src/common/types.ts';
 import type {
   Entry,
   Envelope,
@@ -68,7 +68,7 @@ const toLibraryFact = ({ role, note, machines, machineNote, ...fields }: Fact): 
   ...(machineNote === undefined ? {} : { machineNote: Buffer.from(machineNote, 'latin1') }),
 });
 
-const anyCount = fc.integer({ min: 0, max: countMax });
+const anyCount = fc.integer({ min: 0, max: counterMax });
 const name = fc.string({ minLength: 1, maxLength: 20 });
 const position = fc.record({ term: anyCount, index: anyCount });
 const roles: Role[] = ['fresh', 'follower', 'preCandidate', 'candidate', 'leader'];

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander';
 import { payloadMaxBytes } from '../../../machines/jobs/job.ts';
 import { integerParser } from '../../support/options.ts';
 import type { Trial } from './evaluate.ts';
-import type { Load } from './load.ts';
+import type { TrialLoad } from './load.ts';
 
 type CommonOptions = {
   readonly servers: number;
@@ -41,7 +41,7 @@ export function addEvaluateCommands(program: Command): void {
   const evaluate = program
     .command('evaluate')
     .description('benchmark temporary local clusters and check for lost or duplicated work');
-  const run = async (
+  const runEvaluation = async (
     title: string,
     options: CommonOptions,
     trials: readonly Trial[],
@@ -53,7 +53,7 @@ export function addEvaluateCommands(program: Command): void {
     { clients, workers, rate }: CommonOptions,
     messages: number,
     size: number,
-  ): Load => ({
+  ): TrialLoad => ({
     ...{ messages, payloadBytes: size, clients, workers, rate },
   });
 
@@ -66,7 +66,7 @@ export function addEvaluateCommands(program: Command): void {
     )
     .addOption(bytesOption('--payload', 'payload size in bytes', 256))
     .action(({ small, large, payload, ...options }) =>
-      run('Small and large message counts', options, [
+      runEvaluation('Small and large message counts', options, [
         { name: `${small} messages`, load: toLoad(options, small, payload) },
         { name: `${large} messages`, load: toLoad(options, large, payload) },
       ]),
@@ -77,7 +77,7 @@ export function addEvaluateCommands(program: Command): void {
     .addOption(bytesOption('--large', 'large payload size in bytes', 64 * 1024))
     .addOption(integerOption('--messages', 'number of jobs per trial', [1, 2000, 10_000_000]))
     .action(({ small, large, messages, ...options }) =>
-      run('Small and large payloads', options, [
+      runEvaluation('Small and large payloads', options, [
         { name: `${small} bytes`, load: toLoad(options, messages, small) },
         { name: `${large} bytes`, load: toLoad(options, messages, large) },
       ]),
@@ -90,14 +90,14 @@ export function addEvaluateCommands(program: Command): void {
     .addOption(bytesOption('--payload', 'payload size in bytes', 256))
     .action(({ messages, payload, ...options }) => {
       const load = toLoad(options, messages, payload);
-      return run('With and without injected faults', options, [
+      return runEvaluation('With and without injected faults', options, [
         { name: 'quiet', load },
         { name: 'lossy links', load, environment: { RAFT_UNRELIABLE_RPC: '1' } },
         { name: 'forced elections', load, environment: { RAFT_FORCE_MORE_REELECTION: '1' } },
         { name: 'leader killed every 5 s', load, killEveryMs: 5000 },
       ]);
     });
-  addOrchestration(evaluate);
+  addOrchestrationCommand(evaluate);
 }
 
 const integerListParser =
@@ -105,7 +105,7 @@ const integerListParser =
   (text: string): readonly number[] =>
     text.split(',').map(integerParser(min, max));
 
-function addOrchestration(evaluate: Command): void {
+function addOrchestrationCommand(evaluate: Command): void {
   evaluate
     .command('orchestration')
     .description('measure service deployments at several request rates and gateway counts')

@@ -2,7 +2,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { print } from '../../support/print.ts';
-import { type Load, listStoredJobs, measureGeneratorLimit, runLoad } from './load.ts';
+import { listStoredJobs, measureGeneratorLimit, runLoad, type TrialLoad } from './load.ts';
 import { drawPlots } from './plots.ts';
 import { toFileName, writeReport } from './report.ts';
 import { summarizeTrial, type TrialResult } from './trial-result.ts';
@@ -10,7 +10,7 @@ import { TrialServers } from './trial-servers.ts';
 
 export type Trial = {
   readonly name: string;
-  readonly load: Load;
+  readonly load: TrialLoad;
   /** Additional environment variables for the servers. */
   readonly environment?: NodeJS.ProcessEnv;
   /** Interval at which the leader is killed. By default it is never killed. */
@@ -76,15 +76,15 @@ async function runTrial(
   options: { readonly folder: string; readonly servers: number; readonly signal: AbortSignal },
 ): Promise<TrialResult> {
   const trialDirectory = join(options.folder, toFileName(name));
-  const ceiling = await measureGeneratorLimit(load);
+  const generatorMaxRate = await measureGeneratorLimit(load);
   const servers = await TrialServers.start({
     folder: trialDirectory,
     count: options.servers,
     environment,
   });
   const format = `${name} {bar} {value}/{total} done, {duration_formatted}`;
-  const bar = new SingleBar({ format }, Presets.shades_classic);
-  bar.start(load.messages, 0);
+  const progressBar = new SingleBar({ format }, Presets.shades_classic);
+  progressBar.start(load.messages, 0);
   const sampleTimer = setInterval(() => {
     servers.sampleCounters().catch(() => undefined);
   }, sampleIntervalMs);
@@ -92,27 +92,27 @@ async function runTrial(
     if (killEveryMs !== undefined) servers.killLeader().catch(() => undefined);
   }, killEveryMs ?? 1000);
   try {
-    const onProgress = (done: number): void => bar.update(done);
+    const onProgress = (done: number): void => progressBar.update(done);
     const records = await runLoad(servers.client, load, { signal: options.signal, onProgress });
     clearInterval(killTimer);
     await servers.leader();
     await servers.sampleCounters();
     const { sentByKind } = servers;
     return summarizeTrial(
-      { name, load, records, sentByKind, ceiling },
+      { name, load, records, sentByKind, ceiling: generatorMaxRate },
       await listStoredJobs(servers.client),
     );
   } finally {
     clearInterval(killTimer);
     clearInterval(sampleTimer);
-    bar.stop();
+    progressBar.stop();
     await servers.stop();
-    keepLogs(trialDirectory);
+    deleteDataExceptLogs(trialDirectory);
   }
 }
 
 /** Deletes a trial's data but keeps its server logs. */
-function keepLogs(folder: string): void {
+function deleteDataExceptLogs(folder: string): void {
   const logs = join(folder, 'data', 'logs');
   if (existsSync(logs)) cpSync(logs, join(folder, 'logs'), { recursive: true });
   rmSync(join(folder, 'data'), { recursive: true, force: true });

@@ -6,7 +6,7 @@ import type { connect } from '../../../sdk/client.ts';
 import { Queue } from '../../../sdk/jobs/queue.ts';
 import { Worker } from '../../../sdk/jobs/worker.ts';
 
-export type Load = {
+export type TrialLoad = {
   readonly messages: number;
   readonly payloadBytes: number;
   /** Number of concurrent submissions. Ignored if `rate` is set. */
@@ -32,15 +32,15 @@ export type MessageRecord = {
 
 type Client = ReturnType<typeof connect>;
 const queueName = 'evaluation';
-const slotsPerWorker = 10;
+const workerConcurrency = 10;
 /** The trial ends after this long without progress. */
 const stallTimeoutMs = 20_000;
-const pollMs = 100;
+const pollIntervalMs = 100;
 
 /** Submits and processes jobs. Resolves when all acknowledged jobs are done or progress stalls. */
 export async function runLoad(
   client: Client,
-  load: Load,
+  load: TrialLoad,
   options: { readonly signal: AbortSignal; readonly onProgress: (completedCount: number) => void },
 ): Promise<readonly MessageRecord[]> {
   const startedAt = performance.now();
@@ -54,10 +54,13 @@ export async function runLoad(
   const getRecord = (id: string): MessageRecord => records.get(id) as MessageRecord;
   const workers = Array.from({ length: load.workers }, (_, index) => {
     const name = `worker-${index}`;
-    const handle = ({ id }: { readonly id: string }): void => {
+    const countExecution = ({ id }: { readonly id: string }): void => {
       getRecord(id).executions += 1;
     };
-    const worker = new Worker(client, queueName, handle, { concurrency: slotsPerWorker, name });
+    const worker = new Worker(client, queueName, countExecution, {
+      concurrency: workerConcurrency,
+      name,
+    });
     worker.on('error', () => undefined);
     worker.on('completed', ({ id }) => {
       const record = getRecord(id);
@@ -91,7 +94,7 @@ export async function runLoad(
       ({ outcome, accepted }) => outcome !== 'acknowledged' || accepted > 0,
     );
   while (!options.signal.aborted && !isFinished() && nowMs() - lastProgressMs < stallTimeoutMs)
-    await wait(pollMs);
+    await wait(pollIntervalMs);
   await Promise.all(workers.map(worker => worker.close({ graceMs: 1000 })));
   queue.close();
   return [...records.values()];
@@ -106,12 +109,12 @@ const createRecord = (id: string, plannedMs: number): MessageRecord => ({
 const createPayload = (number: number, bytes: number): string =>
   String(number).padEnd(Math.max(0, bytes - 2), 'x');
 
-type Submit = (number: number, plannedMs: number) => Promise<void>;
+type SubmitJob = (number: number, plannedMs: number) => Promise<void>;
 
 /** Closed loop: each client sends its next message after the previous response. */
 async function sendClosedLoop(
-  { clients, messages }: Load,
-  submit: Submit,
+  { clients, messages }: TrialLoad,
+  submit: SubmitJob,
   nowMs: () => number,
   signal: AbortSignal,
 ): Promise<void> {
@@ -129,22 +132,22 @@ async function sendClosedLoop(
 export async function sendAtRate(
   messages: number,
   rate: number,
-  submit: Submit,
+  submit: SubmitJob,
   nowMs: () => number,
   signal: AbortSignal,
 ): Promise<void> {
   const startedMs = nowMs();
-  const inFlight: Promise<void>[] = [];
+  const pendingSubmissions: Promise<void>[] = [];
   for (let number = 1; number <= messages && !signal.aborted; number += 1) {
     const plannedMs = startedMs + (1000 * (number - 1)) / rate;
     if (plannedMs > nowMs()) await wait(plannedMs - nowMs());
-    inFlight.push(submit(number, plannedMs));
+    pendingSubmissions.push(submit(number, plannedMs));
   }
-  await Promise.all(inFlight);
+  await Promise.all(pendingSubmissions);
 }
 
 /** Measures the load generator's own limit in messages per second, without a cluster. */
-export async function measureGeneratorLimit(load: Load): Promise<number> {
+export async function measureGeneratorLimit(load: TrialLoad): Promise<number> {
   const startedAt = performance.now();
   let sentCount = 0;
   const submit = async (number: number): Promise<void> => {
@@ -157,15 +160,15 @@ export async function measureGeneratorLimit(load: Load): Promise<number> {
 
 /** Maps the ID of each job in the evaluation queue to whether the job is done. */
 export async function listStoredJobs(client: Client): Promise<ReadonlyMap<string, boolean>> {
-  const stored = new Map<string, boolean>();
+  const isDoneByJobId = new Map<string, boolean>();
   const filter = { queue: queueName, state: undefined, type: undefined, worker: undefined };
-  const quorumRead = { consistency: 'quorum' } as const;
+  const quorumReadOptions = { consistency: 'quorum' } as const;
   for (let from: JobCursor | undefined = { line: 0, place: 0 }; from !== undefined; ) {
     const page: QueryResult<'jobs.list'> = (
-      await client.query('jobs.list', { ...filter, limit: 1000, from }, quorumRead, 10_000)
+      await client.query('jobs.list', { ...filter, limit: 1000, from }, quorumReadOptions, 10_000)
     ).answer;
-    for (const { name, state } of page.jobs) stored.set(name ?? '', state === 'done');
+    for (const { name, state } of page.jobs) isDoneByJobId.set(name ?? '', state === 'done');
     from = page.next;
   }
-  return stored;
+  return isDoneByJobId;
 }

@@ -6,17 +6,22 @@ import { isGroupAlive, readRecords } from '../../../orchestrator/drivers/process
 import { print } from '../../support/print.ts';
 import { createReportDirectory } from './evaluate.ts';
 import { sendAtRate } from './load.ts';
-import { type PhaseRow, type ResourceRow, type Rollout, writeRollouts } from './rollout-report.ts';
+import {
+  type DeploymentTrial,
+  type PhaseRow,
+  type ResourceRow,
+  writeRollouts,
+} from './rollout-report.ts';
 import { TrialServers } from './trial-servers.ts';
 
 const serverCount = 3;
 const timeoutMs = 60_000;
-const pollMs = 200;
+const pollIntervalMs = 200;
 /**
  * Time to wait for the servers to flush their measurements to disk, which they do twice a second.
  */
 const flushWaitMs = 1500;
-const leaseRead = { consistency: 'lease' } as const;
+const leaseReadOptions = { consistency: 'lease' } as const;
 
 export type OrchestrationOptions = {
   /** Rates to test, in requests per second. */
@@ -36,7 +41,7 @@ export async function evaluateOrchestration(options: OrchestrationOptions): Prom
   process.once('SIGINT', interrupt);
   process.once('SIGTERM', interrupt);
   const { signal } = controller;
-  const rollouts: Rollout[] = [];
+  const rollouts: DeploymentTrial[] = [];
   try {
     for (const gatewayCount of gateways) {
       for (const rate of rates) {
@@ -58,52 +63,56 @@ export async function evaluateOrchestration(options: OrchestrationOptions): Prom
   process.off('SIGTERM', interrupt);
 }
 
-type RolloutOptions = Pick<Rollout, 'rate' | 'gatewayCount' | 'requests'>;
+type RolloutOptions = Pick<DeploymentTrial, 'rate' | 'gatewayCount' | 'requests'>;
 
 async function runRollout(
   options: RolloutOptions,
   folder: string,
   signal: AbortSignal,
-): Promise<Rollout> {
+): Promise<DeploymentTrial> {
   const trialDirectory = join(folder, `servers-${options.gatewayCount}-${options.rate}`);
-  const data = join(trialDirectory, 'data');
+  const dataDirectory = join(trialDirectory, 'data');
   const servers = await TrialServers.start({
     folder: trialDirectory,
     count: serverCount,
-    environment: { TIME: '1', LOG_PATH: `${data}/decisions/` },
+    environment: { TIME: '1', LOG_PATH: `${dataDirectory}/decisions/` },
     settings: { workloads: { allow: { commands: ['sleep'] } } },
     hasHttp: true,
   });
   try {
     await waitForAgents(servers);
-    const accepted: string[] = [];
+    const acceptedNames: string[] = [];
     const latenciesMs: number[] = [];
     const startedAt = performance.now();
     const nowMs = (): number => performance.now() - startedAt;
     const gateways = servers.httpPorts.slice(0, options.gatewayCount);
     const submit = async (number: number, plannedMs: number): Promise<void> => {
       const name = `service-${number}`;
-      const isAccepted = await deployAt(gateways[number % gateways.length] ?? 0, name);
-      if (isAccepted) accepted.push(name);
+      const isAccepted = await deployViaGateway(gateways[number % gateways.length] ?? 0, name);
+      if (isAccepted) acceptedNames.push(name);
       latenciesMs.push(nowMs() - plannedMs);
     };
     await sendAtRate(options.requests, options.rate, submit, nowMs, signal);
-    const instances = await waitForHealthy(servers, accepted, signal);
+    const instances = await waitForHealthy(servers, acceptedNames, signal);
     await wait(flushWaitMs);
     return {
-      ...{ ...options, latenciesMs: latenciesMs.sort((a, b) => a - b), accepted: accepted.length },
-      ...countOutcomes(accepted, instances, listRunningInstances(data)),
-      phases: readRows(data, 'times').map(toPhaseRow),
-      resources: readRows(data, 'resources').map(toResourceRow),
+      ...{
+        ...options,
+        latenciesMs: latenciesMs.sort((a, b) => a - b),
+        accepted: acceptedNames.length,
+      },
+      ...countOutcomes(acceptedNames, instances, listRunningInstances(dataDirectory)),
+      phases: readRows(dataDirectory, 'times').map(toPhaseRow),
+      resources: readRows(dataDirectory, 'resources').map(toResourceRow),
     };
   } finally {
     await servers.stop();
-    rmSync(data, { recursive: true, force: true });
+    rmSync(dataDirectory, { recursive: true, force: true });
   }
 }
 
 /** Deploys one service through the gateway on `port`. Returns whether it was accepted. */
-async function deployAt(port: number, name: string): Promise<boolean> {
+async function deployViaGateway(port: number, name: string): Promise<boolean> {
   const services = { [name]: { command: ['sleep', '3600'], stop_grace_period: '1s' } };
   const response = await fetch(`http://127.0.0.1:${port}/v1/deployments`, {
     method: 'POST',
@@ -115,75 +124,75 @@ async function deployAt(port: number, name: string): Promise<boolean> {
   return response?.ok === true;
 }
 
-async function until(isDone: () => Promise<boolean>, signal?: AbortSignal): Promise<void> {
-  const endsAt = performance.now() + timeoutMs;
-  while (performance.now() < endsAt && signal?.aborted !== true) {
+async function pollUntil(isDone: () => Promise<boolean>, signal?: AbortSignal): Promise<void> {
+  const endsAtMs = performance.now() + timeoutMs;
+  while (performance.now() < endsAtMs && signal?.aborted !== true) {
     if (await isDone().catch(() => false)) return;
-    await wait(pollMs);
+    await wait(pollIntervalMs);
   }
 }
 
 const waitForAgents = ({ client }: TrialServers): Promise<void> =>
-  until(async () => {
-    const { answer } = await client.query('services.nodes', {}, leaseRead, 5000);
+  pollUntil(async () => {
+    const { answer } = await client.query('services.nodes', {}, leaseReadOptions, 5000);
     return answer.nodes.filter(({ standing }) => standing !== undefined).length === serverCount;
   });
 
 /** Returns the instances once all accepted services are healthy, or after the timeout. */
 async function waitForHealthy(
   { client }: TrialServers,
-  accepted: readonly string[],
+  acceptedNames: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly Instance[]> {
   let instances: readonly Instance[] = [];
-  await until(async () => {
+  await pollUntil(async () => {
     const allNodesQuery = { node: undefined };
-    instances = (await client.query('services.instances', allNodesQuery, leaseRead, 5000)).answer
-      .instances;
-    return instances.filter(({ state }) => state === 'healthy').length >= accepted.length;
+    instances = (await client.query('services.instances', allNodesQuery, leaseReadOptions, 5000))
+      .answer.instances;
+    return instances.filter(({ state }) => state === 'healthy').length >= acceptedNames.length;
   }, signal);
   return instances;
 }
 
 /** Lists the instances that have a live process, independently of the replicated state. */
-const listRunningInstances = (data: string): readonly string[] =>
-  readdirSync(join(data, 'services')).flatMap(server =>
-    readRecords(join(data, 'services', server))
+const listRunningInstances = (dataDirectory: string): readonly string[] =>
+  readdirSync(join(dataDirectory, 'services')).flatMap(server =>
+    readRecords(join(dataDirectory, 'services', server))
       .filter(isGroupAlive)
       .map(({ instance }) => instance),
   );
 
 function countOutcomes(
-  accepted: readonly string[],
+  acceptedNames: readonly string[],
   instances: readonly Instance[],
-  running: readonly string[],
-): Pick<Rollout, 'placed' | 'lost' | 'doubled'> {
+  runningInstanceIds: readonly string[],
+): Pick<DeploymentTrial, 'placed' | 'lost' | 'doubled'> {
   const deploymentById = new Map(instances.map(({ id, deployment }) => [id, deployment]));
-  const runningDeployments = running.map(id => deploymentById.get(id) ?? id);
-  const servedNames = new Set(runningDeployments);
+  const runningDeployments = runningInstanceIds.map(id => deploymentById.get(id) ?? id);
+  const runningNames = new Set(runningDeployments);
   return {
-    placed: accepted.filter(name => servedNames.has(name)).length,
-    lost: accepted.filter(name => !servedNames.has(name)).length,
-    doubled: runningDeployments.length - servedNames.size,
+    placed: acceptedNames.filter(name => runningNames.has(name)).length,
+    lost: acceptedNames.filter(name => !runningNames.has(name)).length,
+    doubled: runningDeployments.length - runningNames.size,
   };
 }
 
-type Row = readonly string[];
+type CsvRow = readonly string[];
 
 /** Reads the CSV rows of all servers and prefixes each row with the server name. */
-const readRows = (data: string, folder: string): readonly Row[] =>
-  readdirSync(join(data, folder)).flatMap(file =>
-    readFileSync(join(data, folder, file), 'utf8')
+const readRows = (dataDirectory: string, folder: string): readonly CsvRow[] =>
+  readdirSync(join(dataDirectory, folder)).flatMap(file =>
+    readFileSync(join(dataDirectory, folder, file), 'utf8')
       .trimEnd()
       .split('\n')
       .slice(1)
       .map(line => [file.replace('.csv', ''), ...line.split(',')]),
   );
 
-const toPhaseRow = ([server = '', request = '', , phase = '', time]: Row): PhaseRow => ({
+const toPhaseRow = ([server = '', request = '', , phase = '', time]: CsvRow): PhaseRow => ({
   ...{ server, request, phase, microseconds: Number(time) },
 });
 
-const toResourceRow = ([server = '', at = '', cpu, memory]: Row): ResourceRow => ({
+const toResourceRow = ([server = '', at = '', cpu, memory]: CsvRow): ResourceRow => ({
   ...{ server, at, cpu: Number(cpu), memory: Number(memory) },
 });

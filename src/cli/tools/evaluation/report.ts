@@ -2,43 +2,48 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { percentile, type TrialResult } from './trial-result.ts';
 
-const round = (value: number, digits = 0): string =>
+const formatNumber = (value: number, digits = 0): string =>
   value.toLocaleString('en', { maximumFractionDigits: digits });
 
-const formatLatencies = (sorted: readonly number[]): string =>
-  [50, 95, 99, 100].map(percent => round(percentile(sorted, percent), 1)).join(' / ');
+const formatLatencies = (sortedLatencies: readonly number[]): string =>
+  [50, 95, 99, 100]
+    .map(percent => formatNumber(percentile(sortedLatencies, percent), 1))
+    .join(' / ');
 
-type Row = readonly [label: string, format: (result: TrialResult) => string];
-const rows: readonly Row[] = [
-  ['messages', ({ load }) => `${round(load.messages)} of ${round(load.payloadBytes)} B`],
+type ReportRow = readonly [label: string, format: (result: TrialResult) => string];
+const reportRows: readonly ReportRow[] = [
+  [
+    'messages',
+    ({ load }) => `${formatNumber(load.messages)} of ${formatNumber(load.payloadBytes)} B`,
+  ],
   [
     'sent',
     ({ load }) =>
       load.rate === undefined
         ? `by ${load.clients} closed-loop clients`
-        : `${round(load.rate)} per second`,
+        : `${formatNumber(load.rate)} per second`,
   ],
-  ['workers', ({ load }) => round(load.workers)],
-  ['acknowledged', ({ acknowledged }) => round(acknowledged)],
-  ['refused', ({ refused }) => round(refused)],
-  ['outcome unknown', ({ open }) => round(open)],
-  ['**lost** (acknowledged but not stored)', ({ lost }) => `**${round(lost)}**`],
-  ['acknowledged but unfinished', ({ waiting }) => round(waiting)],
-  ['**phantoms** (refused but stored)', ({ phantoms }) => `**${round(phantoms)}**`],
-  ['**results accepted twice**', ({ doubled }) => `**${round(doubled)}**`],
-  ['repeated executions', ({ repeated }) => round(repeated)],
+  ['workers', ({ load }) => formatNumber(load.workers)],
+  ['acknowledged', ({ acknowledged }) => formatNumber(acknowledged)],
+  ['refused', ({ refused }) => formatNumber(refused)],
+  ['outcome unknown', ({ open }) => formatNumber(open)],
+  ['**lost** (acknowledged but not stored)', ({ lost }) => `**${formatNumber(lost)}**`],
+  ['acknowledged but unfinished', ({ waiting }) => formatNumber(waiting)],
+  ['**phantoms** (refused but stored)', ({ phantoms }) => `**${formatNumber(phantoms)}**`],
+  ['**results accepted twice**', ({ doubled }) => `**${formatNumber(doubled)}**`],
+  ['repeated executions', ({ repeated }) => formatNumber(repeated)],
   ['submit to commit, ms: median / p95 / p99 / max', ({ toCommit }) => formatLatencies(toCommit)],
   ['submit to done, ms: median / p95 / p99 / max', ({ toDone }) => formatLatencies(toDone)],
   [
     'messages completed per second',
-    ({ toDone, tookMs }) => round((1000 * toDone.length) / Math.max(1, tookMs)),
+    ({ toDone, tookMs }) => formatNumber((1000 * toDone.length) / Math.max(1, tookMs)),
   ],
   [
     'payload per second',
     ({ load, toDone, tookMs }) =>
-      `${round((1000 * load.payloadBytes * toDone.length) / Math.max(1, tookMs) / 1024, 1)} KiB`,
+      `${formatNumber((1000 * load.payloadBytes * toDone.length) / Math.max(1, tookMs) / 1024, 1)} KiB`,
   ],
-  ['load generator limit, messages per second', ({ ceiling }) => round(ceiling)],
+  ['load generator limit, messages per second', ({ ceiling }) => formatNumber(ceiling)],
 ];
 
 /**
@@ -47,15 +52,17 @@ const rows: readonly Row[] = [
  */
 const faultCounters: ReadonlySet<string> = new Set(['dropped', 'delayed']);
 
-function sentRows(results: readonly TrialResult[]): readonly Row[] {
-  const kinds = new Set(results.flatMap(({ sentByKind }) => [...sentByKind.keys()]));
-  return [...kinds].map(kind => [
+function buildMessageRows(results: readonly TrialResult[]): readonly ReportRow[] {
+  const messageKinds = new Set(results.flatMap(({ sentByKind }) => [...sentByKind.keys()]));
+  return [...messageKinds].map(kind => [
     faultCounters.has(kind)
       ? `${kind} by fault injection`
       : `\`${kind}\` messages between servers, per acknowledged job`,
     ({ sentByKind, acknowledged }) => {
       const count = sentByKind.get(kind) ?? 0;
-      return faultCounters.has(kind) ? round(count) : round(count / Math.max(1, acknowledged), 2);
+      return faultCounters.has(kind)
+        ? formatNumber(count)
+        : formatNumber(count / Math.max(1, acknowledged), 2);
     },
   ]);
 }
@@ -73,7 +80,7 @@ export function writeReport(
     '',
     `| | ${results.map(({ name }) => name).join(' | ')} |`,
     `|---|${results.map(() => '---|').join('')}`,
-    ...[...rows, ...sentRows(results)].map(
+    ...[...reportRows, ...buildMessageRows(results)].map(
       ([label, format]) => `| ${label} | ${results.map(format).join(' | ')} |`,
     ),
     '',

@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { drawCharts, layout } from './plots.ts';
+import { chartLayout, drawCharts } from './plots.ts';
 import { percentile } from './trial-result.ts';
 
 export type PhaseRow = {
@@ -18,7 +18,7 @@ export type ResourceRow = {
 };
 
 /** Results of one deployment trial at a given request rate and gateway count. */
-export type Rollout = {
+export type DeploymentTrial = {
   readonly rate: number;
   readonly gatewayCount: number;
   readonly requests: number;
@@ -50,7 +50,7 @@ const formatNumber = (value: number): string =>
   value.toLocaleString('en', { maximumFractionDigits: 1 });
 const sortAscending = (values: readonly number[]): number[] => values.toSorted((a, b) => a - b);
 
-const medianDuration = ({ phases }: Rollout, name: string): number =>
+const medianDuration = ({ phases }: DeploymentTrial, name: string): number =>
   percentile(
     sortAscending(
       phases.filter(({ phase }) => phase === name).map(({ microseconds }) => microseconds),
@@ -61,8 +61,8 @@ const medianDuration = ({ phases }: Rollout, name: string): number =>
 const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
 
-type Column = readonly [label: string, format: (rollout: Rollout) => string];
-const columns: readonly Column[] = [
+type ReportColumn = readonly [label: string, format: (rollout: DeploymentTrial) => string];
+const summaryColumns: readonly ReportColumn[] = [
   ['gateways', ({ gatewayCount }) => formatNumber(gatewayCount)],
   ['requests per second', ({ rate }) => formatNumber(rate)],
   [
@@ -80,28 +80,34 @@ const columns: readonly Column[] = [
   ['CPU, %', ({ resources }) => formatNumber(mean(resources.map(({ cpu }) => cpu)))],
   ['memory, %', ({ resources }) => formatNumber(mean(resources.map(({ memory }) => memory)))],
 ];
-const phaseColumns: readonly Column[] = [
-  ...columns.slice(0, 2),
+const phaseColumns: readonly ReportColumn[] = [
+  ...summaryColumns.slice(0, 2),
   ...phaseNames.map(
-    (name): Column => [name, rollout => formatNumber(medianDuration(rollout, name))],
+    (name): ReportColumn => [name, rollout => formatNumber(medianDuration(rollout, name))],
   ),
 ];
 
-const formatTable = (table: readonly Column[], rollouts: readonly Rollout[]): readonly string[] => [
+const formatTable = (
+  table: readonly ReportColumn[],
+  rollouts: readonly DeploymentTrial[],
+): readonly string[] => [
   `| ${table.map(([label]) => label).join(' | ')} |`,
   `|${'---|'.repeat(table.length)}`,
   ...rollouts.map(rollout => `| ${table.map(([, format]) => format(rollout)).join(' | ')} |`),
 ];
 
 /** Writes `summary.md`, the raw measurements as CSV, and the plots. */
-export async function writeRollouts(folder: string, rollouts: readonly Rollout[]): Promise<void> {
+export async function writeRollouts(
+  folder: string,
+  rollouts: readonly DeploymentTrial[],
+): Promise<void> {
   const command = `gossip-raft ${process.argv.slice(2).join(' ')}`;
   const lines = [
     '# Service deployments by request rate and gateway count',
     '',
     `\`${command}\`, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}`,
     '',
-    ...formatTable(columns, rollouts),
+    ...formatTable(summaryColumns, rollouts),
     '',
     'Median duration of each phase in microseconds, over all requests and servers:',
     '',
@@ -120,16 +126,16 @@ export async function writeRollouts(folder: string, rollouts: readonly Rollout[]
     rollout.resources.map(row => [row.server, row.at, row.cpu, row.memory]),
   );
   await drawCharts(folder, {
-    'phases.svg': phaseChart(rollouts),
-    'resources.svg': resourceChart(rollouts),
+    'phases.svg': buildPhaseChart(rollouts),
+    'resources.svg': buildResourceChart(rollouts),
   });
 }
 
 function writeRows(
   path: string,
   header: string,
-  rollouts: readonly Rollout[],
-  getRows: (rollout: Rollout) => readonly (readonly (string | number)[])[],
+  rollouts: readonly DeploymentTrial[],
+  getRows: (rollout: DeploymentTrial) => readonly (readonly (string | number)[])[],
 ): void {
   const rows = rollouts.flatMap(rollout =>
     getRows(rollout).map(row => [rollout.gatewayCount, rollout.rate, ...row].join()),
@@ -137,11 +143,11 @@ function writeRows(
   writeFileSync(path, `${[`gateways,rate,${header}`, ...rows].join('\n')}\n`);
 }
 
-const formatLabel = ({ rate, gatewayCount }: Rollout): string =>
+const formatLabel = ({ rate, gatewayCount }: DeploymentTrial): string =>
   `${rate}/s\n${gatewayCount} gateway${gatewayCount === 1 ? '' : 's'}`;
 
-const phaseChart = (rollouts: readonly Rollout[]): object => ({
-  ...layout,
+const buildPhaseChart = (rollouts: readonly DeploymentTrial[]): object => ({
+  ...chartLayout,
   title: { text: 'Median phase duration in microseconds', left: 'center' },
   xAxis: { type: 'category', data: rollouts.map(formatLabel) },
   yAxis: { type: 'log', min: 1 },
@@ -151,8 +157,8 @@ const phaseChart = (rollouts: readonly Rollout[]): object => ({
   })),
 });
 
-const resourceChart = (rollouts: readonly Rollout[]): object => ({
-  ...layout,
+const buildResourceChart = (rollouts: readonly DeploymentTrial[]): object => ({
+  ...chartLayout,
   title: { text: 'CPU and memory of the machine', left: 'center' },
   xAxis: { type: 'category', data: rollouts.map(formatLabel) },
   yAxis: { type: 'value', name: '%', max: 100 },

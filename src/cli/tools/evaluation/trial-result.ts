@@ -1,9 +1,9 @@
-import type { Load, MessageRecord } from './load.ts';
+import type { MessageRecord, TrialLoad } from './load.ts';
 
 /** Results of one trial. Latencies are in milliseconds. */
 export type TrialResult = {
   readonly name: string;
-  readonly load: Load;
+  readonly load: TrialLoad;
   readonly records: readonly MessageRecord[];
   readonly sentByKind: ReadonlyMap<string, number>;
   /** The load generator's own limit, in messages per second. */
@@ -28,30 +28,32 @@ export type TrialResult = {
 
 export function summarizeTrial(
   trial: Pick<TrialResult, 'name' | 'load' | 'records' | 'sentByKind' | 'ceiling'>,
-  stored: ReadonlyMap<string, boolean>,
+  isDoneByJobId: ReadonlyMap<string, boolean>,
 ): TrialResult {
   const { records } = trial;
-  const count = (predicate: (record: MessageRecord) => boolean): number =>
+  const countRecords = (predicate: (record: MessageRecord) => boolean): number =>
     records.filter(predicate).length;
-  const acknowledged = ({ outcome }: MessageRecord): boolean => outcome === 'acknowledged';
-  const refused = ({ outcome }: MessageRecord): boolean => outcome === 'refused';
+  const isAcknowledged = ({ outcome }: MessageRecord): boolean => outcome === 'acknowledged';
+  const isRejected = ({ outcome }: MessageRecord): boolean => outcome === 'refused';
   return {
     ...trial,
-    acknowledged: count(acknowledged),
-    refused: count(refused),
-    open: count(({ outcome }) => outcome === 'open'),
-    lost: count(record => acknowledged(record) && !stored.has(record.id)),
-    waiting: count(record => acknowledged(record) && stored.get(record.id) === false),
-    phantoms: count(record => refused(record) && stored.has(record.id)),
-    doubled: count(({ accepted }) => accepted > 1),
+    acknowledged: countRecords(isAcknowledged),
+    refused: countRecords(isRejected),
+    open: countRecords(({ outcome }) => outcome === 'open'),
+    lost: countRecords(record => isAcknowledged(record) && !isDoneByJobId.has(record.id)),
+    waiting: countRecords(
+      record => isAcknowledged(record) && isDoneByJobId.get(record.id) === false,
+    ),
+    phantoms: countRecords(record => isRejected(record) && isDoneByJobId.has(record.id)),
+    doubled: countRecords(({ accepted }) => accepted > 1),
     repeated: records.reduce((sum, { executions }) => sum + Math.max(0, executions - 1), 0),
     tookMs: Math.max(0, ...records.map(({ doneMs, committedMs }) => doneMs ?? committedMs ?? 0)),
-    toCommit: latencies(records, ({ committedMs }) => committedMs),
-    toDone: latencies(records, ({ doneMs }) => doneMs),
+    toCommit: computeLatencies(records, ({ committedMs }) => committedMs),
+    toDone: computeLatencies(records, ({ doneMs }) => doneMs),
   };
 }
 
-const latencies = (
+const computeLatencies = (
   records: readonly MessageRecord[],
   getEndMs: (record: MessageRecord) => number | undefined,
 ): readonly number[] =>

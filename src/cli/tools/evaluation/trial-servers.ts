@@ -9,7 +9,7 @@ import { mainPath, nodeFlags } from '../../node-command.ts';
 import { PortReservations } from '../../support/port-reservations.ts';
 
 const leaderTimeoutMs = 30_000;
-const pollMs = 50;
+const pollIntervalMs = 50;
 
 type Client = ReturnType<typeof connect>;
 type MessageCounters = { startedAtMs: number; readonly byKind: Map<string, number> };
@@ -30,7 +30,7 @@ export class TrialServers {
    * The pending kill and restart of the leader. Callers share it, because concurrent kills would
    * restart the same server twice.
    */
-  #killing: Promise<void> | undefined;
+  #pendingKill: Promise<void> | undefined;
   #isStopping = false;
 
   static async start(options: {
@@ -84,37 +84,37 @@ export class TrialServers {
 
   /** Waits for a leader and returns its name. */
   async leader(): Promise<string> {
-    const endsAt = Date.now() + leaderTimeoutMs;
-    while (Date.now() < endsAt) {
-      for (const { facts, server } of await this.#describeAll()) {
+    const endsAtMs = Date.now() + leaderTimeoutMs;
+    while (Date.now() < endsAtMs) {
+      for (const { facts, server } of await this.#describeServers()) {
         if (facts[0]?.fact.role === 'leader') return server;
       }
-      await wait(pollMs);
+      await wait(pollIntervalMs);
     }
     throw new StartupError(`no leader was elected; see the logs in ${this.#folder}`);
   }
 
   /** Kills the leader with SIGKILL and restarts it immediately. */
   killLeader(): Promise<void> {
-    this.#killing ??= this.#killAndRestart().finally(() => {
-      this.#killing = undefined;
+    this.#pendingKill ??= this.#killAndRestart().finally(() => {
+      this.#pendingKill = undefined;
     });
-    return this.#killing;
+    return this.#pendingKill;
   }
 
   async #killAndRestart(): Promise<void> {
     const id = await this.leader();
     const child = this.#children.get(id);
     if (child === undefined || this.#isStopping) return;
-    const exited = once(child, 'exit');
+    const exitPromise = once(child, 'exit');
     child.kill('SIGKILL');
-    await exited;
+    await exitPromise;
     if (!this.#isStopping) this.#startServer(id);
   }
 
   /** Samples the message counters. Call it often, because a killed server loses its counters. */
   async sampleCounters(): Promise<void> {
-    for (const { server, startedAtWallMs, counters } of await this.#describeAll()) {
+    for (const { server, startedAtWallMs, counters } of await this.#describeServers()) {
       const byKind = new Map(Object.entries(counters?.messagesByKind ?? {}));
       byKind.set('dropped', counters?.messagesDropped ?? 0);
       byKind.set('delayed', counters?.messagesDelayed ?? 0);
@@ -127,46 +127,47 @@ export class TrialServers {
 
   /** Total peer messages by kind, as of the last sample. */
   get sentByKind(): ReadonlyMap<string, number> {
-    const sums = new Map<string, number>();
+    const totalsByKind = new Map<string, number>();
     for (const { byKind } of this.#messageCounters.values()) {
-      for (const [kind, count] of byKind) sums.set(kind, (sums.get(kind) ?? 0) + count);
+      for (const [kind, count] of byKind)
+        totalsByKind.set(kind, (totalsByKind.get(kind) ?? 0) + count);
     }
-    return sums;
+    return totalsByKind;
   }
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    await this.#killing?.catch(() => undefined);
+    await this.#pendingKill?.catch(() => undefined);
     this.client.close();
     await Promise.all(
       [...this.#children.values()].map(async child => {
         if (child.exitCode !== null || child.signalCode !== null) return;
-        const exited = once(child, 'exit');
+        const exitPromise = once(child, 'exit');
         child.kill('SIGTERM');
-        await exited;
+        await exitPromise;
       }),
     );
     this.#ports.close();
   }
 
-  async #describeAll() {
+  async #describeServers() {
     const requests = this.client.servers.map(({ id }) => this.client.describe(id, 1000));
     const results = await Promise.allSettled(requests);
     return results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   }
 
   #startServer(id: string): void {
-    const output = openSync(join(this.#folder, `${id}.out`), 'a');
+    const outputFd = openSync(join(this.#folder, `${id}.out`), 'a');
     const httpPort = this.#httpPorts.get(id);
-    const http = httpPort === undefined ? [] : ['--http', String(httpPort)];
-    const flags = ['server', id, '--config', this.configuration, ...http];
+    const httpFlags = httpPort === undefined ? [] : ['--http', String(httpPort)];
+    const flags = ['server', id, '--config', this.configuration, ...httpFlags];
     const child = spawn(process.execPath, [...nodeFlags, mainPath, ...flags], {
       // The IPC channel stops the server if this process dies. `detached` shields it from Ctrl-C.
-      stdio: ['ignore', output, output, 'ipc'],
+      stdio: ['ignore', outputFd, outputFd, 'ipc'],
       env: { ...process.env, ...this.#environment },
       detached: true,
     });
-    closeSync(output);
+    closeSync(outputFd);
     this.#children.set(id, child);
   }
 }

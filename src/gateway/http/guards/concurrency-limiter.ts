@@ -8,7 +8,7 @@ const targetLatencyMs = 2000;
 /** The limit can grow while latency is below this value. */
 const lowLatencyMs = 500;
 /** The minimum and the initial concurrency limit. */
-const [writesMin, initialLimit] = [16, 1024];
+const [concurrencyLimitMin, initialLimit] = [16, 1024];
 /** Matches the Retry-After header of a rejection. */
 const retryAfterMs = 1000;
 /** The longest delay imposed on a client that keeps retrying too early. */
@@ -37,19 +37,22 @@ type AdmittedWrite = {
  * with `overloaded` (HTTP 429).
  */
 export class ConcurrencyLimiter {
-  readonly #writesMax: number;
-  readonly #bytesMax: number;
+  readonly #concurrencyLimitMax: number;
+  readonly #inFlightBytesMax: number;
   readonly #hasLeader: () => boolean;
   readonly #nowMs: () => number;
   #limit: number;
   #writesInFlight = 0;
-  #refusedCount = 0;
+  #rejectedCount = 0;
   /** Every write has missed the latency target since this time. */
-  #lateSinceMs: number | undefined;
+  #slowSinceMs: number | undefined;
   /** Body bytes received so far, summed over all writes in flight. */
   #bytesInFlight = 0;
   /** The end time and duration of the backoff for each socket that had a write rejected. */
-  readonly #backoffs = new WeakMap<object, { readonly untilMs: number; readonly ms: number }>();
+  readonly #backoffBySocket = new WeakMap<
+    object,
+    { readonly untilMs: number; readonly ms: number }
+  >();
 
   constructor(options: {
     readonly writesMax: number;
@@ -58,8 +61,8 @@ export class ConcurrencyLimiter {
     readonly hasLeader: () => boolean;
     readonly nowMs?: () => number;
   }) {
-    this.#writesMax = options.writesMax;
-    this.#bytesMax = options.bytesMax;
+    this.#concurrencyLimitMax = options.writesMax;
+    this.#inFlightBytesMax = options.bytesMax;
     this.#hasLeader = options.hasLeader;
     this.#nowMs = options.nowMs ?? (() => performance.now());
     this.#limit = Math.min(initialLimit, options.writesMax);
@@ -71,7 +74,7 @@ export class ConcurrencyLimiter {
   }
 
   get refusedCount(): number {
-    return this.#refusedCount;
+    return this.#rejectedCount;
   }
 
   /** Runs a write, or rejects with `overloaded` if the count or byte limit is reached. */
@@ -79,11 +82,15 @@ export class ConcurrencyLimiter {
     const { req, state } = ctx;
     const backoffMs = await this.#delayEarlyRetry(ctx);
     const contentLength = Number(req.headers['content-length'] ?? 0);
-    const isFull = this.#bytesInFlight > 0 && this.#bytesInFlight + contentLength > this.#bytesMax;
-    if (isFull || this.#writesInFlight >= this.#limit) {
-      const ms = Math.min(Math.max(retryAfterMs, 2 * backoffMs), backoffMaxMs);
-      this.#backoffs.set(req.socket, { untilMs: this.#nowMs() + ms, ms });
-      this.#refusedCount += 1;
+    const exceedsByteLimit =
+      this.#bytesInFlight > 0 && this.#bytesInFlight + contentLength > this.#inFlightBytesMax;
+    if (exceedsByteLimit || this.#writesInFlight >= this.#limit) {
+      const nextBackoffMs = Math.min(Math.max(retryAfterMs, 2 * backoffMs), backoffMaxMs);
+      this.#backoffBySocket.set(req.socket, {
+        untilMs: this.#nowMs() + nextBackoffMs,
+        ms: nextBackoffMs,
+      });
+      this.#rejectedCount += 1;
       throw overloadedError;
     }
     const write = this.#admit();
@@ -91,15 +98,15 @@ export class ConcurrencyLimiter {
       addBytes: bytes => this.#addBytes(write, bytes),
       release: () => this.#release(write),
     };
-    let succeeded = false;
+    let hasSucceeded = false;
     try {
       await run();
-      succeeded = true;
+      hasSucceeded = true;
     } finally {
       const latencyMs = this.#nowMs() - write.receivedAtMs;
       // Incomplete uploads, long polls and fast failures do not reflect the cluster's latency.
       const isValidSample =
-        req.complete && !write.isReleased && (succeeded || latencyMs > targetLatencyMs);
+        req.complete && !write.isReleased && (hasSucceeded || latencyMs > targetLatencyMs);
       if (isValidSample)
         this.#adjustLimit(Math.max(write.concurrency, this.#writesInFlight), latencyMs);
       this.#release(write);
@@ -113,9 +120,9 @@ export class ConcurrencyLimiter {
    */
   async #delayEarlyRetry(ctx: Exchange): Promise<number> {
     const { socket } = ctx.req;
-    const backoff = this.#backoffs.get(socket);
+    const backoff = this.#backoffBySocket.get(socket);
     if (backoff === undefined) return 0;
-    this.#backoffs.delete(socket);
+    this.#backoffBySocket.delete(socket);
     const delayMs = Math.min(backoff.untilMs - this.#nowMs(), requireTimeLeftMs(ctx) / 2);
     if (delayMs <= 0) return 0;
     await wait(delayMs);
@@ -136,7 +143,7 @@ export class ConcurrencyLimiter {
     write.receivedAtMs = this.#nowMs();
     write.bytes += bytes;
     this.#bytesInFlight += bytes;
-    return this.#bytesInFlight > this.#bytesMax && this.#bytesInFlight > write.bytes
+    return this.#bytesInFlight > this.#inFlightBytesMax && this.#bytesInFlight > write.bytes
       ? overloadedError
       : undefined;
   }
@@ -151,16 +158,16 @@ export class ConcurrencyLimiter {
   #adjustLimit(concurrency: number, latencyMs: number): void {
     const nowMs = this.#nowMs();
     if (latencyMs > targetLatencyMs) {
-      this.#lateSinceMs ??= nowMs;
+      this.#slowSinceMs ??= nowMs;
       // A leader change delays all writes once, so only sustained latency reduces the limit.
-      if (nowMs - this.#lateSinceMs < targetLatencyMs || !this.#hasLeader()) return;
+      if (nowMs - this.#slowSinceMs < targetLatencyMs || !this.#hasLeader()) return;
       const sustainableLimit = Math.floor((concurrency * targetLatencyMs) / latencyMs);
-      this.#limit = Math.max(writesMin, Math.min(this.#limit, sustainableLimit));
+      this.#limit = Math.max(concurrencyLimitMin, Math.min(this.#limit, sustainableLimit));
       return;
     }
-    this.#lateSinceMs = undefined;
+    this.#slowSinceMs = undefined;
     const isBusy = 2 * concurrency > this.#limit;
     if (isBusy && latencyMs < lowLatencyMs)
-      this.#limit = Math.min(this.#writesMax, this.#limit + 1);
+      this.#limit = Math.min(this.#concurrencyLimitMax, this.#limit + 1);
   }
 }

@@ -1,20 +1,20 @@
 import { isIP, isIPv4, isIPv6 } from 'node:net';
 import { isLoopback, isWildcard, parseGatewayUrl, parseHost } from '../../../common/addresses.ts';
 
-const hostHeader = /^(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:@/\\?#\s]+))(?::\d{1,5})?$/;
+const hostHeaderPattern = /^(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:@/\\?#\s]+))(?::\d{1,5})?$/;
 
 /**
  * Checks the Host header to prevent DNS rebinding, in which a web page points its own domain at
  * 127.0.0.1 to gain same-origin access. IP addresses, localhost and the allowed names are safe
  * because an attacker cannot rebind them.
  */
-export function isAllowedHost(header: string, allowed: readonly string[]): boolean {
-  const [, bracketed, plain] = hostHeader.exec(header) ?? [];
-  if (bracketed !== undefined) return isIPv6(bracketed);
-  if (plain === undefined) return false;
-  const name = normalizeHost(plain);
+export function isAllowedHost(header: string, allowedHosts: readonly string[]): boolean {
+  const [, ipv6Host, plainHost] = hostHeaderPattern.exec(header) ?? [];
+  if (ipv6Host !== undefined) return isIPv6(ipv6Host);
+  if (plainHost === undefined) return false;
+  const name = normalizeHost(plainHost);
   if (isIPv4(name) || name === 'localhost') return true;
-  return allowed.some(other => normalizeHost(other) === name);
+  return allowedHosts.some(allowedHost => normalizeHost(allowedHost) === name);
 }
 
 const normalizeHost = (name: string): string => name.toLowerCase().replace(/\.$/, '');
@@ -22,9 +22,9 @@ const normalizeHost = (name: string): string => name.toLowerCase().replace(/\.$/
 /** Returns a security warning if `host` is not a loopback address. */
 export function getExposureWarning(host: string): string | undefined {
   if (isLoopback(host)) return undefined;
-  const where = isWildcard(host) ? 'all addresses of this machine' : host;
+  const listenTarget = isWildcard(host) ? 'all addresses of this machine' : host;
   return (
-    `listens on ${where} without authentication: anyone who can reach the port can read ` +
+    `listens on ${listenTarget} without authentication: anyone who can reach the port can read ` +
     'and change all data and the membership; use a trusted network or 127.0.0.1, or ' +
     'security mode "require" (see "gossip-raft security init")'
   );

@@ -17,7 +17,7 @@ const publicPaths: ReadonlySet<string> = new Set(['/livez', '/readyz', '/metrics
 /** Sec-Fetch-Site values of requests that are same-origin or not initiated by a page. */
 const trustedFetchSites: ReadonlySet<string> = new Set(['', 'same-origin', 'none']);
 const csrfHeader = 'X-Gossip-Raft';
-export const jsonType = /^application\/(json|[\w.+-]+\+json)$/;
+export const jsonTypePattern = /^application\/(json|[\w.+-]+\+json)$/;
 
 /** Sent with every response to disable MIME sniffing and cross-origin embedding. */
 export const securityHeaders: Readonly<Record<string, string>> = {
@@ -55,24 +55,24 @@ function requireAllowedHost(ctx: Exchange, allowedHosts: readonly string[]): voi
   const { host } = ctx.req.headers;
   // HTTP/1.0 clients may omit Host. That is safe because browsers always send it.
   if (host === undefined || isAllowedHost(host, allowedHosts)) return;
-  const name = JSON.stringify(host.slice(0, 100));
+  const quotedHost = JSON.stringify(host.slice(0, 100));
   const hint =
     'Use an IP address or localhost, or add the name to --allowed-hosts or to ' +
     '"allowedHosts" in the configuration.';
-  const detail = `the Host header is ${name}, which is not listed in the allowedHosts setting`;
+  const detail = `the Host header is ${quotedHost}, which is not listed in the allowedHosts setting`;
   throw new RequestProblem('foreignHost', detail, hint);
 }
 
 function requireSameOrigin(ctx: Exchange): void {
   const origin = ctx.get('Origin');
-  const site = ctx.get('Sec-Fetch-Site');
-  if ((origin === '' || isSameOrigin(origin, ctx)) && trustedFetchSites.has(site)) return;
-  const source = origin === '' ? 'another site' : `${origin.slice(0, 100)}`;
+  const fetchSite = ctx.get('Sec-Fetch-Site');
+  if ((origin === '' || isSameOrigin(origin, ctx)) && trustedFetchSites.has(fetchSite)) return;
+  const requestOrigin = origin === '' ? 'another site' : `${origin.slice(0, 100)}`;
   const exemptPaths = [...publicPaths].join(', ');
   const hint = `Use a non-browser client or open the URL directly. Exempt paths: ${exemptPaths}.`;
   throw new RequestProblem(
     'foreignOrigin',
-    `cross-origin request from ${source} is not allowed`,
+    `cross-origin request from ${requestOrigin} is not allowed`,
     hint,
   );
 }
@@ -88,7 +88,7 @@ function isSameOrigin(origin: string, ctx: Exchange): boolean {
 /** Rejects a browser POST that an HTML form could have sent. */
 export function checkCsrf(ctx: Exchange): void {
   if (ctx.method !== 'POST' || !isFromBrowser(ctx) || ctx.get(csrfHeader) !== '') return;
-  if (jsonType.test(getMediaType(ctx))) return;
+  if (jsonTypePattern.test(getMediaType(ctx))) return;
   const detail = `the header ${csrfHeader} is missing: browsers must send it to prevent CSRF`;
   const hint = `Add the header: ${formatCurl(ctx, `-H '${csrfHeader}: 1'`)}`;
   throw new RequestProblem('missingHeader', detail, hint);
@@ -96,10 +96,10 @@ export function checkCsrf(ctx: Exchange): void {
 
 /** Requires a browser to declare a JSON content type, which an HTML form cannot do. */
 export const requireJson = (ctx: Exchange, curlFlags: string): void =>
-  requireType(ctx, [jsonType], 'JSON', curlFlags);
+  requireContentType(ctx, [jsonTypePattern], 'JSON', curlFlags);
 
 /** Requires a browser to declare one of `types`, which must not include any form content type. */
-export function requireType(
+export function requireContentType(
   ctx: Exchange,
   types: readonly RegExp[],
   name: string,

@@ -8,15 +8,15 @@ export type LastResponses = WeakMap<Duplex, ServerResponse>;
  * Runs pipelined requests (RFC 9112 §9.3.2) one at a time, in order. Otherwise a DELETE could
  * overtake the PUT before it and leave the key in place.
  */
-export function orderPipelined(
+export function orderPipelinedRequests(
   lastResponses: LastResponses,
   handle: RequestListener,
 ): RequestListener {
   return (request, response) => {
     const { socket } = request;
-    const previous = lastResponses.get(socket);
+    const previousResponse = lastResponses.get(socket);
     lastResponses.set(socket, response);
-    if (previous === undefined || previous.writableEnded) handle(request, response);
-    else previous.once('close', () => socket.destroyed || handle(request, response));
+    if (previousResponse === undefined || previousResponse.writableEnded) handle(request, response);
+    else previousResponse.once('close', () => socket.destroyed || handle(request, response));
   };
 }

@@ -7,7 +7,7 @@ const arrivalTimeKey = Symbol('request arrival time');
 type TimedRequest = IncomingMessage & { [arrivalTimeKey]?: number };
 
 /** Returns the `performance.now()` time at which the headers arrived, before any queueing. */
-export const arrivedAtMs = (request: TimedRequest): number =>
+export const getArrivalTimeMs = (request: TimedRequest): number =>
   request[arrivalTimeKey] ?? performance.now();
 
 /**
@@ -25,11 +25,11 @@ export function scheduleRequests(server: Server, handle: RequestListener): Reque
   const queuedRequests: (readonly [IncomingMessage, ServerResponse])[] = [];
   let isScheduled = false;
   let hasNewConnection = false;
-  const scheduleSlice = (): void => {
-    if (!isScheduled) setImmediate(runSlice);
+  const scheduleTimeSlice = (): void => {
+    if (!isScheduled) setImmediate(runTimeSlice);
     isScheduled = true;
   };
-  const runSlice = (): void => {
+  const runTimeSlice = (): void => {
     const endsAtMs = hasNewConnection ? 0 : performance.now() + timeSliceMs;
     [isScheduled, hasNewConnection] = [false, false];
     do {
@@ -37,15 +37,15 @@ export function scheduleRequests(server: Server, handle: RequestListener): Reque
       if (next === undefined) return;
       handle(...next);
     } while (performance.now() < endsAtMs);
-    scheduleSlice();
+    scheduleTimeSlice();
   };
   server.on('connection', () => {
     hasNewConnection = true;
-    scheduleSlice();
+    scheduleTimeSlice();
   });
   return (request: TimedRequest, response) => {
     request[arrivalTimeKey] = performance.now();
     queuedRequests.push([request, response]);
-    scheduleSlice();
+    scheduleTimeSlice();
   };
 }

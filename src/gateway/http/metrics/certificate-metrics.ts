@@ -3,10 +3,10 @@ import type { MemberView } from '../../../client/cluster/member-view.ts';
 
 /** Prometheus metrics for certificate expiry, by server. */
 export class CertificateMetrics {
-  readonly #validity: Gauge;
+  readonly #validityGauge: Gauge;
 
   constructor(registry: Registry) {
-    this.#validity = new Gauge({
+    this.#validityGauge = new Gauge({
       name: 'gossip_raft_server_certificate_validity_seconds',
       help: 'Time until the certificate (kind server) or the first trusted CA (kind ca) expires',
       labelNames: ['server', 'kind'],
@@ -15,11 +15,11 @@ export class CertificateMetrics {
   }
 
   observe(members: readonly MemberView[]): void {
-    this.#validity.reset();
+    this.#validityGauge.reset();
     for (const { id: server, security } of members) {
       if (!security?.certificate) continue;
       const setValidityGauge = (kind: string, atMs: number): void =>
-        this.#validity.set({ server, kind }, Math.floor((atMs - Date.now()) / 1000));
+        this.#validityGauge.set({ server, kind }, Math.floor((atMs - Date.now()) / 1000));
       setValidityGauge('server', security.certificate.expiresAtMs);
       setValidityGauge(
         'ca',

@@ -4,19 +4,19 @@ import { jobDurationBoundsMs } from '../../../common/types.ts';
 import { RemoteHistogram } from './metric-types.ts';
 
 /** The histogram's bucket bounds, converted to seconds as Prometheus expects. */
-const boundsSeconds = jobDurationBoundsMs.map(ms => ms / 1000);
+const bucketBoundsSeconds = jobDurationBoundsMs.map(ms => ms / 1000);
 
-type Activity = ClusterView['queues'][number];
+type QueueActivity = ClusterView['queues'][number];
 
 /** Queue gauges from the replicated state, and job counters since the reporting server started. */
 export class JobMetrics {
   readonly #queueDepth: Gauge;
   readonly #oldestReadyAge: Gauge;
-  readonly #events: Counter;
-  readonly #waitingGauge: Gauge;
-  readonly #staleTokens: Counter;
-  readonly #omittedQueues: Gauge;
-  readonly #durations: Readonly<Record<'toStart' | 'toDone', RemoteHistogram>>;
+  readonly #eventCounter: Counter;
+  readonly #waitingWorkersGauge: Gauge;
+  readonly #staleTokenCounter: Counter;
+  readonly #omittedQueuesGauge: Gauge;
+  readonly #durationHistograms: Readonly<Record<'toStart' | 'toDone', RemoteHistogram>>;
 
   constructor(registry: Registry) {
     const gauge = (name: string, help: string, labelNames: string[] = []): Gauge =>
@@ -24,8 +24,8 @@ export class JobMetrics {
     const counter = (name: string, help: string, labelNames: string[] = []): Counter =>
       new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers: [registry] });
     const histogram = (name: string, help: string): RemoteHistogram =>
-      new RemoteHistogram(registry, `gossip_raft_${name}`, help, boundsSeconds);
-    this.#omittedQueues = gauge(
+      new RemoteHistogram(registry, `gossip_raft_${name}`, help, bucketBoundsSeconds);
+    this.#omittedQueuesGauge = gauge(
       'queues_omitted',
       'Queues missing from the per-queue metrics because there are too many',
     );
@@ -35,35 +35,35 @@ export class JobMetrics {
       'Time the oldest ready job has been waiting to be claimed',
       ['queue'],
     );
-    this.#events = counter(
+    this.#eventCounter = counter(
       'queue_events_total',
       "Jobs added and job state transitions since the leader's process started",
       ['queue', 'event'],
     );
-    this.#waitingGauge = gauge('queue_waiting_workers', 'Claim requests waiting for jobs', [
+    this.#waitingWorkersGauge = gauge('queue_waiting_workers', 'Claim requests waiting for jobs', [
       'queue',
     ]);
-    this.#staleTokens = counter(
+    this.#staleTokenCounter = counter(
       'job_stale_tokens_total',
       'Worker requests rejected for a stale token',
     );
-    this.#durations = {
+    this.#durationHistograms = {
       toStart: histogram('job_start_seconds', 'Time from adding a job to its first claim'),
       toDone: histogram('job_done_seconds', 'Time from claiming a job to its completion'),
     };
   }
 
   observe({ queues, staleJobTokens, omittedQueues = 0 }: ClusterView): void {
-    this.#omittedQueues.set(omittedQueues);
-    this.#staleTokens.reset();
-    this.#staleTokens.inc(staleJobTokens);
+    this.#omittedQueuesGauge.set(omittedQueues);
+    this.#staleTokenCounter.reset();
+    this.#staleTokenCounter.inc(staleJobTokens);
     // Reset to drop the series of removed queues and the values from a previous leader.
-    const durations = Object.values(this.#durations);
+    const durations = Object.values(this.#durationHistograms);
     for (const gauge of [
       this.#queueDepth,
       this.#oldestReadyAge,
-      this.#events,
-      this.#waitingGauge,
+      this.#eventCounter,
+      this.#waitingWorkersGauge,
       ...durations,
     ]) {
       gauge.reset();
@@ -71,16 +71,17 @@ export class JobMetrics {
     for (const activity of queues) this.#observeQueue(activity);
   }
 
-  #observeQueue({ queue, depths, marks, waitingWorkers, ...activity }: Activity): void {
+  #observeQueue({ queue, depths, marks, waitingWorkers, ...activity }: QueueActivity): void {
     for (const [state, count] of Object.entries(depths))
       this.#queueDepth.set({ queue, state }, count);
-    for (const [event, count] of Object.entries(marks)) this.#events.inc({ queue, event }, count);
-    this.#waitingGauge.set({ queue }, waitingWorkers);
+    for (const [event, count] of Object.entries(marks))
+      this.#eventCounter.inc({ queue, event }, count);
+    this.#waitingWorkersGauge.set({ queue }, waitingWorkers);
     this.#oldestReadyAge.set({ queue }, activity.oldestReadyAgeMs / 1000);
     for (const kind of ['toStart', 'toDone'] as const) {
       const durations = activity[kind];
       if (durations === null) continue;
-      this.#durations[kind].add({ queue }, durations.counts, durations.sumMs / 1000);
+      this.#durationHistograms[kind].add({ queue }, durations.counts, durations.sumMs / 1000);
     }
   }
 }

@@ -9,14 +9,19 @@ type Sample = { readonly metricName: string; readonly labels: Labels; readonly v
  */
 export class RemoteHistogram {
   readonly #name: string;
-  readonly #bounds: readonly number[];
+  readonly #bucketBounds: readonly number[];
   #samples: Sample[] = [];
 
   constructor(registry: Registry, name: string, help: string, bounds: readonly number[]) {
     this.#name = name;
-    this.#bounds = bounds;
-    const get = () => ({ name, help, type: 'histogram', values: this.#samples });
-    registry.registerMetric({ name, help, type: 'histogram', get } as unknown as Metric);
+    this.#bucketBounds = bounds;
+    const collectSamples = () => ({ name, help, type: 'histogram', values: this.#samples });
+    registry.registerMetric({
+      name,
+      help,
+      type: 'histogram',
+      get: collectSamples,
+    } as unknown as Metric);
   }
 
   reset(): void {
@@ -25,13 +30,17 @@ export class RemoteHistogram {
 
   /** Adds a series. `counts` is not cumulative: one element per bound, then one for the rest. */
   add(labels: Labels, counts: readonly number[], sum: number): void {
-    let total = 0;
+    let cumulativeCount = 0;
     for (const [index, count] of counts.entries()) {
-      total += count;
-      this.#addSample('bucket', { ...labels, le: String(this.#bounds[index] ?? '+Inf') }, total);
+      cumulativeCount += count;
+      this.#addSample(
+        'bucket',
+        { ...labels, le: String(this.#bucketBounds[index] ?? '+Inf') },
+        cumulativeCount,
+      );
     }
     this.#addSample('sum', labels, sum);
-    this.#addSample('count', labels, total);
+    this.#addSample('count', labels, cumulativeCount);
   }
 
   #addSample(suffix: string, labels: Labels, value: number): void {

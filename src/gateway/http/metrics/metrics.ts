@@ -26,31 +26,31 @@ type MetricSources = {
 /** Prometheus metrics for the gateway and for its view of the cluster. */
 export class GatewayMetrics {
   readonly #registry = new Registry();
-  readonly #durations: Histogram;
-  readonly #health: Gauge;
+  readonly #requestDurations: Histogram;
+  readonly #healthGauge: Gauge;
   readonly #faultTolerance: Gauge;
-  readonly #term: Gauge;
+  readonly #termGauge: Gauge;
   readonly #serverUp: Gauge;
-  readonly #isLeader: Gauge;
+  readonly #isLeaderGauge: Gauge;
   readonly #indexGauge: Gauge;
   readonly #leaseGauge: Gauge;
-  readonly #reads: Counter;
-  readonly #readRounds: Counter;
-  readonly #messages: Counter;
-  readonly #syncs: Counter;
+  readonly #readCounter: Counter;
+  readonly #readIndexRoundCounter: Counter;
+  readonly #peerMessageCounter: Counter;
+  readonly #logSyncCounter: Counter;
   readonly #injectedFaults: Readonly<Record<'each' | 'all', Counter>>;
   readonly #machineStats: Gauge;
   /** The metrics that have a `server` label. */
-  readonly #perServer: (Gauge | Counter)[] = [];
-  readonly #jobs: JobMetrics;
-  readonly #certificates = new CertificateMetrics(this.#registry);
-  readonly #memory = new MemoryMetrics(this.#registry);
-  readonly #idempotency: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
+  readonly #perServerMetrics: (Gauge | Counter)[] = [];
+  readonly #jobMetrics: JobMetrics;
+  readonly #certificateMetrics = new CertificateMetrics(this.#registry);
+  readonly #memoryMetrics = new MemoryMetrics(this.#registry);
+  readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
 
   constructor(sources: MetricSources) {
     const registers = [this.#registry];
     registerProcessMetrics(this.#registry);
-    this.#durations = new Histogram({
+    this.#requestDurations = new Histogram({
       name: 'gossip_raft_http_request_seconds',
       help: 'HTTP request duration in seconds',
       labelNames: ['method', 'route', 'status'],
@@ -59,44 +59,49 @@ export class GatewayMetrics {
     });
     const gauge = (name: string, help: string, labelNames: string[] = []): Gauge => {
       const metric = new Gauge({ name: `gossip_raft_${name}`, help, labelNames, registers });
-      if (labelNames.includes('server')) this.#perServer.push(metric);
+      if (labelNames.includes('server')) this.#perServerMetrics.push(metric);
       return metric;
     };
-    this.#health = gauge('health', 'Cluster health: 2 green, 1 yellow, 0 red');
+    this.#healthGauge = gauge('health', 'Cluster health: 2 green, 1 yellow, 0 red');
     this.#faultTolerance = gauge(
       'survives',
       'Number of additional voter failures the cluster tolerates',
     );
-    this.#term = gauge('term', 'Highest term reported by any server');
+    this.#termGauge = gauge('term', 'Highest term reported by any server');
     this.#serverUp = gauge('server_up', '1 if the server is reachable', ['server']);
-    this.#isLeader = gauge('server_leads', '1 if the server is the leader', ['server']);
+    this.#isLeaderGauge = gauge('server_leads', '1 if the server is the leader', ['server']);
     this.#indexGauge = gauge('server_index', 'Log indexes of the server', ['server', 'kind']);
     this.#leaseGauge = gauge('server_lease_remaining_seconds', 'Time left on the leader lease', [
       'server',
     ]);
-    this.#reads = this.#counter(
+    this.#readCounter = this.#createCounter(
       'server_reads_total',
       'Reads since the server started, by consistency level',
       ['server', 'kind'],
     );
-    this.#readRounds = this.#counter(
+    this.#readIndexRoundCounter = this.#createCounter(
       'server_read_rounds_total',
       'Heartbeat rounds sent only to confirm reads (ReadIndex); lease reads need none',
       ['server'],
     );
-    this.#messages = this.#counter('server_messages_total', 'Messages sent to peers', [
-      'server',
-      'kind',
-    ]);
-    this.#syncs = this.#counter('server_log_syncs_total', 'Log batches synced to disk', ['server']);
+    this.#peerMessageCounter = this.#createCounter(
+      'server_messages_total',
+      'Messages sent to peers',
+      ['server', 'kind'],
+    );
+    this.#logSyncCounter = this.#createCounter(
+      'server_log_syncs_total',
+      'Log batches synced to disk',
+      ['server'],
+    );
     this.#injectedFaults = this.#createFaultCounters();
     this.#machineStats = gauge(
       'server_machine',
       "State machine statistics at the server's applied index",
       ['server', 'machine', 'figure'],
     );
-    this.#jobs = new JobMetrics(this.#registry);
-    this.#idempotency = {
+    this.#jobMetrics = new JobMetrics(this.#registry);
+    this.#idempotencyGauges = {
       keys: gauge('server_idempotency_keys', 'Idempotency keys retained', ['server']),
       bytes: gauge('server_idempotency_bytes', 'Size of the idempotency records', ['server']),
       window: gauge(
@@ -105,17 +110,17 @@ export class GatewayMetrics {
         ['server'],
       ),
     };
-    this.#registerLocal(sources);
+    this.#registerGatewayMetrics(sources);
   }
 
   #createFaultCounters(): Record<'each' | 'all', Counter> {
     return {
-      each: this.#counter(
+      each: this.#createCounter(
         'server_troubled_messages_total',
         'Messages dropped or delayed by fault injection',
         ['server', 'how'],
       ),
-      all: this.#counter(
+      all: this.#createCounter(
         'troubled_messages_total',
         'Messages dropped or delayed by fault injection on all servers',
         ['how'],
@@ -124,15 +129,15 @@ export class GatewayMetrics {
   }
 
   /** Creates a counter that mirrors a server's count: each scrape resets and increments it. */
-  #counter(name: string, help: string, labelNames: string[]): Counter {
+  #createCounter(name: string, help: string, labelNames: string[]): Counter {
     const registers = [this.#registry];
     const counter = new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers });
-    if (labelNames.includes('server')) this.#perServer.push(counter);
+    if (labelNames.includes('server')) this.#perServerMetrics.push(counter);
     return counter;
   }
 
   /** Registers the gateway's own metrics, which are read at each scrape. */
-  #registerLocal({ client, watches, lockWaiters, claims, limiter }: MetricSources): void {
+  #registerGatewayMetrics({ client, watches, lockWaiters, claims, limiter }: MetricSources): void {
     const register = (name: string, help: string, read: () => number): void => {
       this.#registry.registerMetric(createScrapedMetric(`gossip_raft_${name}`, help, read));
     };
@@ -170,33 +175,33 @@ export class GatewayMetrics {
   ): (response: Pick<Exchange, 'method' | 'status'>, route: string) => void {
     return ({ method, status }, route) => {
       const labels = { method, route, status: `${Math.floor(status / 100)}xx` };
-      this.#durations.observe(labels, (performance.now() - startedAtMs) / 1000);
+      this.#requestDurations.observe(labels, (performance.now() - startedAtMs) / 1000);
     };
   }
 
   observeCluster(view: ClusterView): void {
     const { health, survives, term, leader, members } = view;
-    this.#jobs.observe(view);
-    this.#certificates.observe(members);
-    this.#memory.observe(members);
+    this.#jobMetrics.observe(view);
+    this.#certificateMetrics.observe(members);
+    this.#memoryMetrics.observe(members);
     this.#faultTolerance.set(survives);
-    this.#health.set(healthValues[health]);
-    this.#term.set(term);
+    this.#healthGauge.set(healthValues[health]);
+    this.#termGauge.set(term);
     const sumFaults = (count: 'messagesDropped' | 'messagesDelayed'): number =>
       members.reduce((sum, { counters }) => sum + (counters?.[count] ?? 0), 0);
     this.#injectedFaults.all.reset();
     this.#injectedFaults.all.inc({ how: 'dropped' }, sumFaults('messagesDropped'));
     this.#injectedFaults.all.inc({ how: 'delayed' }, sumFaults('messagesDelayed'));
     // Reset to drop the series of removed members.
-    for (const gauge of this.#perServer) gauge.reset();
+    for (const gauge of this.#perServerMetrics) gauge.reset();
     for (const { id: server, reachable, fact, counters, figures, ...member } of members) {
       this.#serverUp.set({ server }, reachable ? 1 : 0);
-      this.#isLeader.set({ server }, server === leader ? 1 : 0);
+      this.#isLeaderGauge.set({ server }, server === leader ? 1 : 0);
       this.#leaseGauge.set({ server }, member.leaseRemainingMs / 1000);
       for (const { machine, name, value } of figures) {
         this.#machineStats.set({ server, machine, figure: toSnakeCase(name) }, value);
       }
-      if (counters !== undefined) this.#observeReads(server, counters);
+      if (counters !== undefined) this.#observeServerCounters(server, counters);
       if (fact === undefined) continue;
       this.#indexGauge.set({ server, kind: 'last' }, fact.last.index);
       this.#indexGauge.set({ server, kind: 'durable' }, fact.durable.index);
@@ -205,20 +210,20 @@ export class GatewayMetrics {
     }
   }
 
-  #observeReads(server: string, counters: NonNullable<MemberView['counters']>): void {
-    this.#reads.inc({ server, kind: 'lease' }, counters.leaseReads);
-    this.#reads.inc({ server, kind: 'quorum' }, counters.quorumReads);
-    this.#reads.inc({ server, kind: 'bounded' }, counters.boundedReads);
-    this.#reads.inc({ server, kind: 'local' }, counters.localReads);
-    this.#reads.inc({ server, kind: 'refused' }, counters.refusedReads);
-    this.#readRounds.inc({ server }, counters.readRounds);
-    this.#syncs.inc({ server }, counters.logSyncs);
+  #observeServerCounters(server: string, counters: NonNullable<MemberView['counters']>): void {
+    this.#readCounter.inc({ server, kind: 'lease' }, counters.leaseReads);
+    this.#readCounter.inc({ server, kind: 'quorum' }, counters.quorumReads);
+    this.#readCounter.inc({ server, kind: 'bounded' }, counters.boundedReads);
+    this.#readCounter.inc({ server, kind: 'local' }, counters.localReads);
+    this.#readCounter.inc({ server, kind: 'refused' }, counters.refusedReads);
+    this.#readIndexRoundCounter.inc({ server }, counters.readRounds);
+    this.#logSyncCounter.inc({ server }, counters.logSyncs);
     for (const [kind, count] of Object.entries(counters.messagesByKind)) {
-      this.#messages.inc({ server, kind }, count);
+      this.#peerMessageCounter.inc({ server, kind }, count);
     }
     this.#injectedFaults.each.inc({ server, how: 'dropped' }, counters.messagesDropped);
     this.#injectedFaults.each.inc({ server, how: 'delayed' }, counters.messagesDelayed);
-    const { keys, bytes, window } = this.#idempotency;
+    const { keys, bytes, window } = this.#idempotencyGauges;
     keys.set({ server }, counters.idempotencyKeys);
     bytes.set({ server }, counters.idempotencyBytes);
     window.set({ server }, counters.idempotencyWindowMs / 1000);

@@ -21,7 +21,7 @@ export type BodyReader<Body> = {
   read(ctx: Exchange, bodyMaxBytes: number): Promise<ReceivedBody<Body>>;
 };
 
-const noBytes = Buffer.alloc(0);
+const emptyBuffer = Buffer.alloc(0);
 
 /** The fixed limit for bodies with only a few fields, independent of `bodyMaxBytes`. */
 const smallBodyLimit: BodyLimit = {
@@ -37,12 +37,12 @@ export const formatCurlFlags = (example: string): string =>
   `-H 'content-type: application/json' -d '${example}'`;
 
 /** Rejects any non-empty body, because the client would assume that it had an effect. */
-export const noBody: BodyReader<undefined> = {
+export const noBodyReader: BodyReader<undefined> = {
   schema: undefined,
   async read(ctx) {
     checkCsrf(ctx);
     const hasBody = Number(ctx.get('Content-Length')) > 0 || ctx.get('Transfer-Encoding') !== '';
-    if (!hasBody || (await isEmptyBody(ctx))) return { value: undefined, bytes: noBytes };
+    if (!hasBody || (await isEmptyBody(ctx))) return { value: undefined, bytes: emptyBuffer };
     const detail = `${ctx.method} ${ctx.path} does not accept a body`;
     throw new RequestProblem('badBody', detail, 'Omit the body and use query parameters.');
   },
@@ -98,21 +98,21 @@ export const optionalJsonBody = <Schema extends z.ZodType>(
   },
 });
 
-export type Batch = {
+export type EntryBatch = {
   readonly count: number;
   /** A JSON array with the entries exactly as the client sent them. */
   readonly data: Uint8Array;
   readonly wasRepaired: boolean;
 };
 
-const anyObject = z.looseObject({});
+const anyObjectSchema = z.looseObject({});
 
 /** Reads journal entries. Skips zod because batches can be large and only the bytes are stored. */
 const batchBody = (
   schema: z.ZodType,
   example: string,
-  toBatch: (body: ParsedBody) => Batch,
-): BodyReader<Batch> => ({
+  toBatch: (body: ParsedBody) => EntryBatch,
+): BodyReader<EntryBatch> => ({
   schema,
   async read(ctx, bodyMaxBytes) {
     requireJson(ctx, formatCurlFlags(example));
@@ -122,13 +122,13 @@ const batchBody = (
 });
 
 export const objectArrayBody = batchBody(
-  z.array(anyObject).min(1),
+  z.array(anyObjectSchema).min(1),
   '[{"hello":"world"}]',
   ({ bytes, value, wasRepaired }) => ({ count: countObjects(value), data: bytes, wasRepaired }),
 );
 
 export const singleObjectBody = batchBody(
-  anyObject,
+  anyObjectSchema,
   '{"hello":"world"}',
   ({ bytes, value, wasRepaired }) => {
     requireObject(value);

@@ -17,7 +17,7 @@ export function readIdempotency(
   if (key === undefined) return undefined;
   // Content-Type affects the write because it is stored with the value.
   const headers = [...headerNames, 'Content-Type'].map(name => ctx.get(name));
-  const head = JSON.stringify([ctx.method, ctx.path, ctx.querystring, ...headers]);
-  const fingerprint = createHash('sha256').update(head).update(body).digest('base64url');
+  const requestSummary = JSON.stringify([ctx.method, ctx.path, ctx.querystring, ...headers]);
+  const fingerprint = createHash('sha256').update(requestSummary).update(body).digest('base64url');
   return { key, fingerprint };
 }

@@ -11,7 +11,7 @@ const deadlineMaxMs = 60_000;
 const deadlineHeader = 'X-Deadline-Ms';
 
 /** Reads one part of a request and validates it against a schema. */
-type Reader<Schema extends z.ZodObject> = (ctx: Exchange) => z.output<Schema>;
+type RequestReader<Schema extends z.ZodObject> = (ctx: Exchange) => z.output<Schema>;
 
 /** Maximum length of a query string or header value whose parse result is cached. */
 const cacheKeyMaxLength = 200;
@@ -28,8 +28,8 @@ function memoize<Value>(
   const cache = new Map<string, Value>();
   return ctx => {
     const text = getKey(ctx);
-    const cached = cache.get(text);
-    if (cached !== undefined) return cached;
+    const cachedValue = cache.get(text);
+    if (cachedValue !== undefined) return cachedValue;
     const value = read(ctx);
     if (text.length > cacheKeyMaxLength) return value;
     if (cache.size >= cacheEntriesMax) cache.clear();
@@ -41,7 +41,9 @@ function memoize<Value>(
 const listFields = (schema: z.ZodObject): string[] => Object.keys(schema.shape);
 
 /** Creates a query string parser that rejects unknown and repeated parameters. */
-export function queryReader<Schema extends z.ZodObject>(schema: Schema): Reader<Schema> {
+export function createQueryReader<Schema extends z.ZodObject>(
+  schema: Schema,
+): RequestReader<Schema> {
   const knownNames = listFields(schema);
   return memoize(
     ctx => ctx.querystring,
@@ -54,7 +56,7 @@ function readQuery<Schema extends z.ZodObject>(
   schema: Schema,
   knownNames: readonly string[],
 ): z.output<Schema> {
-  const accepted =
+  const acceptedParamsHint =
     knownNames.length === 0
       ? `${ctx.path} accepts no parameters`
       : `${ctx.path} accepts ${knownNames.join(', ')}`;
@@ -65,7 +67,7 @@ function readQuery<Schema extends z.ZodObject>(
       throw new RequestProblem(
         'badParameter',
         detail + didYouMean(name, knownNames),
-        `${accepted}.`,
+        `${acceptedParamsHint}.`,
       );
     }
     if (Object.hasOwn(values, name)) {
@@ -78,7 +80,7 @@ function readQuery<Schema extends z.ZodObject>(
     code: 'badParameter',
     describePath: name => `the parameter "${name}"`,
     noun: 'parameter',
-    hint: `Correct or omit the parameter; ${accepted}.`,
+    hint: `Correct or omit the parameter; ${acceptedParamsHint}.`,
   });
 }
 
@@ -106,7 +108,9 @@ function percentDecode(text: string, describe: () => string): string {
 }
 
 /** Creates a parser for the path parameters that the router captured. */
-export function paramsReader<Schema extends z.ZodObject>(schema: Schema): Reader<Schema> {
+export function createParamsReader<Schema extends z.ZodObject>(
+  schema: Schema,
+): RequestReader<Schema> {
   const names = listFields(schema);
   if (names.length === 0) {
     const defaultValues = schema.parse({});
@@ -148,25 +152,25 @@ const guaranteeHeaders = [
  * Creates a header parser. On writes, it rejects headers such as If-Match if the route does not
  * support them.
  */
-export function headersReader<Schema extends z.ZodObject>(
+export function createHeadersReader<Schema extends z.ZodObject>(
   schema: Schema,
   { takesIdempotencyKey }: { readonly takesIdempotencyKey: boolean },
-): Reader<Schema> {
+): RequestReader<Schema> {
   const names = [...listFields(schema), ...(takesIdempotencyKey ? [idempotencyHeader] : [])];
   const unsupportedHeaders = guaranteeHeaders.filter(({ name }) => !names.includes(name));
-  const pickHeaders = headerPicker(schema);
+  const parseHeaders = createHeaderParser(schema);
   return ctx => {
     if (ctx.method !== 'GET' && ctx.method !== 'HEAD') {
       rejectHeaders(ctx, unsupportedHeaders);
       rejectEmptyHeaders(ctx);
     }
-    return pickHeaders(ctx);
+    return parseHeaders(ctx);
   };
 }
 
-function headerPicker<Schema extends z.ZodObject>(schema: Schema): Reader<Schema> {
+function createHeaderParser<Schema extends z.ZodObject>(schema: Schema): RequestReader<Schema> {
   const headers = listFields(schema).map(toHeader);
-  const read = (ctx: Exchange): z.output<Schema> => {
+  const validateHeaders = (ctx: Exchange): z.output<Schema> => {
     const presentHeaders = headers.filter(header => hasHeader(ctx, header));
     return validateInput(
       schema,
@@ -182,8 +186,8 @@ function headerPicker<Schema extends z.ZodObject>(schema: Schema): Reader<Schema
   /** The cached result for the common case that none of the headers is present. */
   let defaults: z.output<Schema> | undefined;
   return ctx => {
-    if (headers.some(header => hasHeader(ctx, header))) return read(ctx);
-    defaults ??= read(ctx);
+    if (headers.some(header => hasHeader(ctx, header))) return validateHeaders(ctx);
+    defaults ??= validateHeaders(ctx);
     return defaults;
   };
 }
@@ -216,7 +220,7 @@ function rejectHeaders(ctx: Exchange, headers: readonly Header[]): void {
   );
 }
 
-const pickIdempotencyKey = headerPicker(
+const parseIdempotencyHeader = createHeaderParser(
   z.object({
     [idempotencyHeader]: z
       .string()
@@ -229,9 +233,9 @@ const pickIdempotencyKey = headerPicker(
 
 /** Returns the Idempotency-Key header, which deduplicates retries of a write. */
 export const readIdempotencyKey = (ctx: Exchange): string | undefined =>
-  pickIdempotencyKey(ctx)[idempotencyHeader];
+  parseIdempotencyHeader(ctx)[idempotencyHeader];
 
-const pickDeadline = headerPicker(
+const parseDeadlineHeader = createHeaderParser(
   z.object({
     [deadlineHeader]: integerParam({ min: 1, max: deadlineMaxMs }).default(defaultDeadlineMs),
   }),
@@ -240,5 +244,5 @@ const pickDeadline = headerPicker(
 /** Returns the request timeout from X-Deadline-Ms, or the default. */
 export const readDeadlineMs = memoize(
   ctx => ctx.get(deadlineHeader),
-  ctx => pickDeadline(ctx)[deadlineHeader],
+  ctx => parseDeadlineHeader(ctx)[deadlineHeader],
 );

@@ -8,7 +8,7 @@ import type { Exchange } from '../exchange.ts';
 import { type GatewayState, requireTimeLeftMs } from '../request-state.ts';
 
 /** After an error, at most this multiple of the body limit is read and discarded. */
-const discardFactor = 8;
+const discardLimitFactor = 8;
 
 export type BodyLimit = {
   readonly maxBytes: number;
@@ -39,7 +39,7 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
     const bytes = readBuffered(request, state, maxBytes);
     return bytes ?? (await readToEnd(request, state, { limit: maxBytes, length }));
   } catch (error) {
-    discardRest(request, discardFactor * maxBytes);
+    discardRest(request, discardLimitFactor * maxBytes);
     throw toBodyError(error, limit);
   }
 }
@@ -76,19 +76,19 @@ async function readToEnd(
   options: { readonly limit: number; readonly length?: string | null },
 ): Promise<Buffer> {
   // An error event aborts raw-body. The no-op listener covers errors after raw-body has detached.
-  const stop = (error: Error): unknown => stream.emit('error', error);
-  const ignore = (): void => undefined;
+  const abortRead = (error: Error): unknown => stream.emit('error', error);
+  const ignoreError = (): void => undefined;
   const countBytes = ({ length }: Buffer): void => {
     const problem = state.permit?.addBytes(length);
-    if (problem !== undefined) stop(problem);
+    if (problem !== undefined) abortRead(problem);
   };
-  const timer = setTimeout(() => stop(bodyTimeoutError), requireTimeLeftMs({ state }));
-  stream.on('error', ignore).on('data', countBytes);
+  const timer = setTimeout(() => abortRead(bodyTimeoutError), requireTimeLeftMs({ state }));
+  stream.on('error', ignoreError).on('data', countBytes);
   try {
     return await rawBody(stream, options);
   } finally {
     clearTimeout(timer);
-    stream.off('error', ignore).off('data', countBytes);
+    stream.off('error', ignoreError).off('data', countBytes);
   }
 }
 

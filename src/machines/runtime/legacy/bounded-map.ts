@@ -4,9 +4,9 @@
  */
 export class BoundedMap<Value extends object> {
   readonly #values = new Map<string, Value>();
-  /** Entries in insertion order, starting at `#head`. Replaced entries are skipped. */
-  #order: { readonly key: string; readonly value: Value }[] = [];
-  #head = 0;
+  /** Entries in insertion order, starting at `#oldestIndex`. Replaced entries are skipped. */
+  #insertionOrder: { readonly key: string; readonly value: Value }[] = [];
+  #oldestIndex = 0;
 
   get size(): number {
     return this.#values.size;
@@ -18,32 +18,36 @@ export class BoundedMap<Value extends object> {
 
   set(key: string, value: Value): void {
     this.#values.set(key, value);
-    this.#order.push({ key, value });
+    this.#insertionOrder.push({ key, value });
   }
 
   /** Returns the entries, oldest first. */
   entries(): (readonly [string, Value])[] {
-    return this.#order
-      .slice(this.#head)
+    return this.#insertionOrder
+      .slice(this.#oldestIndex)
       .filter(({ key, value }) => this.#values.get(key) === value)
       .map(({ key, value }) => [key, value] as const);
   }
 
   oldest(): Value | undefined {
-    for (let next = this.#order[this.#head]; next !== undefined; next = this.#order[this.#head]) {
-      if (this.#values.get(next.key) === next.value) return next.value;
-      this.#head += 1;
+    for (
+      let entry = this.#insertionOrder[this.#oldestIndex];
+      entry !== undefined;
+      entry = this.#insertionOrder[this.#oldestIndex]
+    ) {
+      if (this.#values.get(entry.key) === entry.value) return entry.value;
+      this.#oldestIndex += 1;
     }
     return undefined;
   }
 
   deleteOldest(): void {
     if (this.oldest() === undefined) return;
-    const { key } = this.#order[this.#head] ?? { key: '' };
+    const { key } = this.#insertionOrder[this.#oldestIndex] ?? { key: '' };
     this.#values.delete(key);
-    this.#head += 1;
-    if (this.#head < this.#order.length / 2) return;
-    this.#order = this.#order.slice(this.#head);
-    this.#head = 0;
+    this.#oldestIndex += 1;
+    if (this.#oldestIndex < this.#insertionOrder.length / 2) return;
+    this.#insertionOrder = this.#insertionOrder.slice(this.#oldestIndex);
+    this.#oldestIndex = 0;
   }
 }

@@ -6,12 +6,12 @@ import type { LegacyCheckpoint, LegacyJournal } from './old-journal.ts';
 /** Returns the journal entries that a legacy log entry appended, as a JSON array, if any. */
 export function decodeLegacyAppend(
   payload: Uint8Array,
-  isOfFailure: boolean,
+  isFailureBranch: boolean,
 ): { readonly count: number; readonly data: Uint8Array } | undefined {
   const command = decodeLegacyCommand(payload);
   if (command?.kind === 'put') return { count: command.count, data: command.data };
   if (command?.kind !== 'transact') return undefined;
-  const append = (isOfFailure ? command.failure : command.success).find(
+  const append = (isFailureBranch ? command.failure : command.success).find(
     ({ op }) => op === 'append',
   );
   if (append?.op !== 'append') return undefined;
@@ -30,37 +30,45 @@ export type UnarchivedRange = {
  */
 export class LegacyPositionScanner {
   readonly #journal: LegacyJournal;
-  readonly #withoutEffect: ReadonlySet<number>;
-  readonly #failureTaken: ReadonlySet<number>;
+  readonly #noEffectIndexes: ReadonlySet<number>;
+  readonly #failureBranchIndexes: ReadonlySet<number>;
   readonly #checkpoints: ReadonlyMap<number, LegacyCheckpoint>;
   readonly #recoveredPositions = new PositionTable();
-  #next: number;
+  #nextSeq: number;
   /** The log index at which to start scanning. Undefined if no scan is needed. */
   readonly fromIndex: number | undefined;
 
   constructor(journal: LegacyJournal, { archive, firstIndex }: UnarchivedRange) {
     const { checkpoints, withoutEffect, failureTaken } = journal.counting;
     this.#journal = journal;
-    this.#withoutEffect = new Set(withoutEffect);
-    this.#failureTaken = new Set(failureTaken);
+    this.#noEffectIndexes = new Set(withoutEffect);
+    this.#failureBranchIndexes = new Set(failureTaken);
     this.#checkpoints = new Map(checkpoints.map(checkpoint => [checkpoint.index, checkpoint]));
-    const end = { first: archive.lastSeq + 1, index: archive.throughIndex + 1 };
-    const start = [...checkpoints.filter(({ index }) => index > archive.throughIndex), end]
+    const archiveEnd = { first: archive.lastSeq + 1, index: archive.throughIndex + 1 };
+    const scanStart = [
+      ...checkpoints.filter(({ index }) => index > archive.throughIndex),
+      archiveEnd,
+    ]
       .filter(({ index }) => index >= firstIndex)
       .sort((a, b) => a.index - b.index)[0];
-    this.#next = start?.first ?? 0;
+    this.#nextSeq = scanStart?.first ?? 0;
     const isArchived = archive.lastSeq >= journal.lastSeq;
-    this.fromIndex = start === undefined || isArchived ? undefined : start.index;
+    this.fromIndex = scanStart === undefined || isArchived ? undefined : scanStart.index;
   }
 
   add({ index, kind, payload }: { index: number; kind: string; payload: Uint8Array }): void {
-    this.#next = this.#checkpoints.get(index)?.first ?? this.#next;
-    if (kind !== 'command' || this.#withoutEffect.has(index)) return;
-    const isOfFailure = this.#failureTaken.has(index);
-    const append = decodeLegacyAppend(payload, isOfFailure);
+    this.#nextSeq = this.#checkpoints.get(index)?.first ?? this.#nextSeq;
+    if (kind !== 'command' || this.#noEffectIndexes.has(index)) return;
+    const isFailureBranch = this.#failureBranchIndexes.has(index);
+    const append = decodeLegacyAppend(payload, isFailureBranch);
     if (append === undefined) return;
-    this.#recoveredPositions.add({ first: this.#next, index, item: 0, isOfFailure });
-    this.#next += append.count;
+    this.#recoveredPositions.add({
+      first: this.#nextSeq,
+      index,
+      item: 0,
+      isOfFailure: isFailureBranch,
+    });
+    this.#nextSeq += append.count;
   }
 
   /** Prepends the recovered positions to those recorded after the snapshot. */

@@ -1,11 +1,11 @@
 import type { ByteString } from '../../../common/codec/byte-string.ts';
 import { appendToLegacyJournal, type LegacyJournal } from './old-journal.ts';
 import {
-  keyAt,
+  findUnexpiredKey,
+  findUnexpiredLock,
   type LegacyContents,
   type LegacyLock,
   type LegacyRecord,
-  lockAt,
   withLock,
   withRecord,
 } from './old-key-values.ts';
@@ -21,7 +21,7 @@ import type {
 const resultMaxBytes = 64 * 1024;
 const integerMax = 2n ** 63n - 1n;
 const integerMin = -(2n ** 63n);
-const integer = /^-?\d{1,19}$/;
+const integerPattern = /^-?\d{1,19}$/;
 
 export type TransactionEntry = {
   readonly term: number;
@@ -71,35 +71,37 @@ export function applyTransaction(
     append: undefined,
   };
   const succeeded = compare.every(comparison => evaluateComparison(draft, comparison));
-  const answers: LegacyOperationResult[] = [];
+  const results: LegacyOperationResult[] = [];
   for (const operation of succeeded ? success : failure) {
     try {
-      answers.push(applyOperation(draft, operation));
+      results.push(applyOperation(draft, operation));
     } catch (error) {
       if (!(error instanceof Abort)) throw error;
-      return { type: 'aborted', place: answers.length, reason: error.reason };
+      return { type: 'aborted', place: results.length, reason: error.reason };
     }
   }
   // The journal is mutable, so append only once the transaction can no longer abort.
-  const placement =
+  const batchLocation =
     draft.append === undefined
       ? undefined
       : appendToLegacyJournal(journal, draft.append, entry, !succeeded);
-  const done = answers.map(answer =>
-    answer.op === 'appended' && placement !== undefined ? { ...answer, placement } : answer,
+  const finalResults = results.map(result =>
+    result.op === 'appended' && batchLocation !== undefined
+      ? { ...result, placement: batchLocation }
+      : result,
   );
   return {
     type: 'done',
     succeeded,
-    answers: done,
+    answers: finalResults,
     contents: draft.contents,
   };
 }
 
 const findKey = ({ contents, entry }: LegacyDraft, key: ByteString): LegacyRecord | undefined =>
-  keyAt(contents, key, entry.nowMs);
+  findUnexpiredKey(contents, key, entry.nowMs);
 const findLock = ({ contents, entry }: LegacyDraft, name: string): LegacyLock | undefined =>
-  lockAt(contents, name, entry.nowMs);
+  findUnexpiredLock(contents, name, entry.nowMs);
 
 function evaluateComparison(draft: LegacyDraft, comparison: LegacyComparison): boolean {
   if (comparison.what === 'token') {
@@ -113,31 +115,35 @@ function evaluateComparison(draft: LegacyDraft, comparison: LegacyComparison): b
   return compareValues(record?.[comparison.what] ?? 0, comparison.is, comparison.number);
 }
 
-function compareValues<T extends string | number>(left: T, is: LegacyRelation, right: T): boolean {
-  if (is === '=') return left === right;
-  if (is === '!=') return left !== right;
-  return is === '<' ? left < right : left > right;
+function compareValues<T extends string | number>(
+  left: T,
+  relation: LegacyRelation,
+  right: T,
+): boolean {
+  if (relation === '=') return left === right;
+  if (relation === '!=') return left !== right;
+  return relation === '<' ? left < right : left > right;
 }
 
 function applyOperation(draft: LegacyDraft, operation: LegacyOperation): LegacyOperationResult {
   switch (operation.op) {
     case 'set': {
       const { key, value, type, ttlMs } = operation;
-      return { op: 'set', record: toView(write(draft, key, { value, type, ttlMs })) };
+      return { op: 'set', record: toRecordView(writeKey(draft, key, { value, type, ttlMs })) };
     }
     case 'delete': {
       const existed = findKey(draft, operation.key) !== undefined;
-      if (existed) change(draft, operation.key, undefined);
+      if (existed) setRecord(draft, operation.key, undefined);
       return { op: 'deleted', existed };
     }
     case 'get':
-      return get(draft, operation.key);
+      return readKey(draft, operation.key);
     case 'look': {
       const record = findKey(draft, operation.key);
-      return { op: 'looked', record: record === undefined ? undefined : toView(record) };
+      return { op: 'looked', record: record === undefined ? undefined : toRecordView(record) };
     }
     case 'add':
-      return add(draft, operation.key, operation.by);
+      return incrementKey(draft, operation.key, operation.by);
     case 'append':
       draft.append = operation;
       return { op: 'appended', placement: undefined };
@@ -177,7 +183,7 @@ function applyLockOperation(
   return { op: 'locked', token: heldLock.token, ttlMs: operation.ttlMs };
 }
 
-function write(
+function writeKey(
   draft: LegacyDraft,
   key: ByteString,
   { value, type, ttlMs }: { value: ByteString; type: string; ttlMs: number | undefined },
@@ -192,37 +198,37 @@ function write(
     modRevision: index,
     expiresAtMs: ttlMs === undefined ? undefined : draft.entry.nowMs + ttlMs,
   };
-  change(draft, key, record);
+  setRecord(draft, key, record);
   return record;
 }
 
-function change(draft: LegacyDraft, key: ByteString, record: LegacyRecord | undefined): void {
+function setRecord(draft: LegacyDraft, key: ByteString, record: LegacyRecord | undefined): void {
   draft.contents = withRecord(draft.contents, key, record);
 }
 
-function get(draft: LegacyDraft, key: ByteString): LegacyOperationResult {
+function readKey(draft: LegacyDraft, key: ByteString): LegacyOperationResult {
   const record = findKey(draft, key);
   if (record === undefined) return { op: 'got', record: undefined, value: undefined };
   draft.resultBytes += record.value.length;
   if (draft.resultBytes > resultMaxBytes) throw new Abort('answerTooLarge');
-  return { op: 'got', record: toView(record), value: record.value };
+  return { op: 'got', record: toRecordView(record), value: record.value };
 }
 
 /** Increments a key and preserves its expiry time. */
-function add(draft: LegacyDraft, key: ByteString, by: number): LegacyOperationResult {
+function incrementKey(draft: LegacyDraft, key: ByteString, delta: number): LegacyOperationResult {
   const previousRecord = findKey(draft, key);
   const text = previousRecord?.value ?? '0';
-  if (!integer.test(text)) throw new Abort('notANumber');
-  const sum = BigInt(text) + BigInt(by);
+  if (!integerPattern.test(text)) throw new Abort('notANumber');
+  const sum = BigInt(text) + BigInt(delta);
   if (sum > integerMax || sum < integerMin) throw new Abort('outOfRange');
   const value = String(sum) as ByteString;
   const expiresAtMs = previousRecord?.expiresAtMs;
   const ttlMs = expiresAtMs === undefined ? undefined : expiresAtMs - draft.entry.nowMs;
-  const record = write(draft, key, { value, type: previousRecord?.type ?? 'text/plain', ttlMs });
-  return { op: 'added', record: toView(record), value };
+  const record = writeKey(draft, key, { value, type: previousRecord?.type ?? 'text/plain', ttlMs });
+  return { op: 'added', record: toRecordView(record), value };
 }
 
-const toView = ({ value, ...record }: LegacyRecord): RecordView => ({
+const toRecordView = ({ value, ...record }: LegacyRecord): RecordView => ({
   ...record,
   bytes: value.length,
 });

@@ -58,10 +58,10 @@ const textMaxLength = 256;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
 /** The binary field of each comparison or operation. The header stores only its length. */
-const bytesFields = { value: 'value', set: 'value', append: 'data' } as const;
-type LegacyPart = Readonly<Record<string, unknown>>;
-const getBinaryField = (part: LegacyPart): 'value' | 'data' | undefined =>
-  bytesFields[String(part['what'] ?? part['op']) as keyof typeof bytesFields];
+const binaryFieldNames = { value: 'value', set: 'value', append: 'data' } as const;
+type LegacyClause = Readonly<Record<string, unknown>>;
+const getBinaryField = (clause: LegacyClause): 'value' | 'data' | undefined =>
+  binaryFieldNames[String(clause['what'] ?? clause['op']) as keyof typeof binaryFieldNames];
 
 /**
  * Decodes a legacy command, or returns undefined if it is malformed. Committed entries cannot be
@@ -112,8 +112,8 @@ function parseTick({ idempotencyMaxBytes }: Header): Tick {
 }
 
 function parseSessionFields({ session, sequence, ackedBelow }: Header): SessionFields | undefined {
-  const areCounts = isCount(session) && isCount(sequence) && isCount(ackedBelow);
-  return areCounts ? { session, sequence, ackedBelow } : undefined;
+  const areValidCounts = isCount(session) && isCount(sequence) && isCount(ackedBelow);
+  return areValidCounts ? { session, sequence, ackedBelow } : undefined;
 }
 
 function parsePut(header: Header, data: Uint8Array): LegacyPut | undefined {
@@ -130,18 +130,18 @@ function parseTransact(header: Header, data: Uint8Array): LegacyTransact | undef
   const { compare, success, failure } = header;
   const areLists = Array.isArray(compare) && Array.isArray(success) && Array.isArray(failure);
   if (sessionFields === undefined || !areLists) return undefined;
-  const reader = new BytesReader(data);
-  const parts = {
-    compare: compare.map(part => reader.fill(part)),
-    success: success.map(part => reader.fill(part)),
-    failure: failure.map(part => reader.fill(part)),
+  const reader = new BinaryFieldReader(data);
+  const clauses = {
+    compare: compare.map(clause => reader.fill(clause)),
+    success: success.map(clause => reader.fill(clause)),
+    failure: failure.map(clause => reader.fill(clause)),
   };
-  if (!reader.isAtEnd || !isTransaction(parts)) return undefined;
-  return { kind: 'transact', ...sessionFields, ...(parts as unknown as LegacyTransaction) };
+  if (!reader.isAtEnd || !isTransaction(clauses)) return undefined;
+  return { kind: 'transact', ...sessionFields, ...(clauses as unknown as LegacyTransaction) };
 }
 
 /** Replaces the lengths in a header's binary fields with the data that follows the header. */
-class BytesReader {
+class BinaryFieldReader {
   readonly #data: Uint8Array;
   #offset = 0;
 
@@ -153,9 +153,9 @@ class BytesReader {
     return this.#offset === this.#data.length;
   }
 
-  fill(part: unknown): LegacyPart | undefined {
-    if (typeof part !== 'object' || part === null) return undefined;
-    const fields = part as LegacyPart;
+  fill(clause: unknown): LegacyClause | undefined {
+    if (typeof clause !== 'object' || clause === null) return undefined;
+    const fields = clause as LegacyClause;
     const field = getBinaryField(fields);
     return field === undefined ? fields : { ...fields, [field]: this.#take(fields[field]) };
   }

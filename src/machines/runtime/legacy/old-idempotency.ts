@@ -51,8 +51,9 @@ export function isDuplicateOrFull(
   key: string,
   nowMs: number,
 ): boolean {
-  const existing = table.byHash.get(murmur3(key).join());
-  if (existing !== undefined && nowMs - existing.atMs < table.limits.lifetimeMs) return true;
+  const existingRecord = table.byHash.get(murmur3(key).join());
+  if (existingRecord !== undefined && nowMs - existingRecord.atMs < table.limits.lifetimeMs)
+    return true;
   evictRecords(table, nowMs);
   return isFull(table, nowMs);
 }
@@ -98,32 +99,39 @@ export type LegacyIdempotencyPage = {
  * Record layout in 32-bit words: key hash (4), request hash (2), batch ID (4), then the first
  * sequence number, count, log index and time.
  */
-const layout = { key: 0, batch: 6, first: 10, count: 11, index: 12, at: 13, size: 14 };
+const recordLayout = { key: 0, batch: 6, first: 10, count: 11, index: 12, at: 13, size: 14 };
 
 export function addPage(table: LegacyIdempotencyTable, page: LegacyIdempotencyPage): void {
   const bytes = new Uint8Array(Buffer.from(page.records, 'base64'));
   const records = new Uint32Array(bytes.buffer);
-  const names = new Map(page.names);
+  const batchIdsByOffset = new Map(page.names);
   for (let offset = page.from; offset < page.count; offset += 1) {
-    const word = (at: number): number => records[offset * layout.size + at] ?? 0;
-    const first = page.first + word(layout.first);
+    const readWord = (wordIndex: number): number =>
+      records[offset * recordLayout.size + wordIndex] ?? 0;
+    const firstSeq = page.first + readWord(recordLayout.first);
     addLegacyRecord(table, {
-      hash: [word(layout.key), word(layout.key + 1), word(layout.key + 2), word(layout.key + 3)],
+      hash: [
+        readWord(recordLayout.key),
+        readWord(recordLayout.key + 1),
+        readWord(recordLayout.key + 2),
+        readWord(recordLayout.key + 3),
+      ],
       placement: {
         batchId:
-          names.get(offset) ?? formatUuid([0, 1, 2, 3].map(part => word(layout.batch + part))),
-        first,
-        last: first + word(layout.count) - 1,
+          batchIdsByOffset.get(offset) ??
+          formatUuid([0, 1, 2, 3].map(part => readWord(recordLayout.batch + part))),
+        first: firstSeq,
+        last: firstSeq + readWord(recordLayout.count) - 1,
         term: page.term,
-        index: page.index + word(layout.index),
+        index: page.index + readWord(recordLayout.index),
       },
-      atMs: page.atMs + word(layout.at),
+      atMs: page.atMs + readWord(recordLayout.at),
     });
   }
 }
 
 function formatUuid(parts: readonly number[]): string {
   const digits = parts.map(word => word.toString(16).padStart(8, '0')).join('');
-  const ends = [8, 12, 16, 20, 32];
-  return ends.map((end, part) => digits.slice(ends[part - 1] ?? 0, end)).join('-');
+  const groupEnds = [8, 12, 16, 20, 32];
+  return groupEnds.map((end, part) => digits.slice(groupEnds[part - 1] ?? 0, end)).join('-');
 }

@@ -31,8 +31,8 @@ export type LegacyJournal = {
   readonly counting: LegacyScanHints;
 };
 
-export const createLegacyJournal = (rememberedMax: number): LegacyJournal => ({
-  rememberedMax,
+export const createLegacyJournal = (indexedBatchesMax: number): LegacyJournal => ({
+  rememberedMax: indexedBatchesMax,
   lastSeq: 0,
   places: new PositionTable(),
   byBatchId: new BoundedMap(),
@@ -43,15 +43,15 @@ export function appendToLegacyJournal(
   journal: LegacyJournal,
   batch: { readonly batchId: string; readonly count: number },
   entry: { readonly term: number; readonly index: number },
-  isOfFailure: boolean,
+  isFailureBranch: boolean,
 ): LegacyBatchLocation {
-  const first = journal.lastSeq + 1;
-  const last = journal.lastSeq + batch.count;
+  const firstSeq = journal.lastSeq + 1;
+  const lastSeq = journal.lastSeq + batch.count;
   const { term, index } = entry;
-  const placement = { batchId: batch.batchId, first, last, term, index };
-  journal.places.add({ first, index, item: 0, isOfFailure });
-  journal.lastSeq = last;
-  journal.byBatchId.set(batch.batchId, placement);
+  const batchLocation = { batchId: batch.batchId, first: firstSeq, last: lastSeq, term, index };
+  journal.places.add({ first: firstSeq, index, item: 0, isOfFailure: isFailureBranch });
+  journal.lastSeq = lastSeq;
+  journal.byBatchId.set(batch.batchId, batchLocation);
   if (journal.byBatchId.size > journal.rememberedMax) journal.byBatchId.deleteOldest();
-  return placement;
+  return batchLocation;
 }

@@ -57,7 +57,7 @@ export function restoreContents(
 const deadlineKey = (atMs: number, kind: 'key' | 'lock', name: string): string =>
   `${Math.ceil(atMs).toString(16).padStart(14, '0')}${kind}${name}`;
 
-const deadlineMs = (key: string): number => Number.parseInt(key.slice(0, 14), 16);
+const parseDeadlineMs = (key: string): number => Number.parseInt(key.slice(0, 14), 16);
 
 /** Returns the contents with the key set to `record`, or deleted if that is undefined. */
 export function withRecord(
@@ -65,10 +65,10 @@ export function withRecord(
   key: ByteString,
   record: LegacyRecord | undefined,
 ): LegacyContents {
-  const before = contents.keys.get(key);
+  const previousRecord = contents.keys.get(key);
   let { deadlines } = contents;
-  if (before?.expiresAtMs !== undefined) {
-    deadlines = deadlines.without(deadlineKey(before.expiresAtMs, 'key', key));
+  if (previousRecord?.expiresAtMs !== undefined) {
+    deadlines = deadlines.without(deadlineKey(previousRecord.expiresAtMs, 'key', key));
   }
   if (record?.expiresAtMs !== undefined) {
     deadlines = deadlines.with(deadlineKey(record.expiresAtMs, 'key', key), { key });
@@ -82,10 +82,10 @@ export function withLock(
   name: string,
   lock: LegacyLock | undefined,
 ): LegacyContents {
-  const before = contents.locks.get(name);
+  const previousLock = contents.locks.get(name);
   let { deadlines } = contents;
-  if (before !== undefined) {
-    deadlines = deadlines.without(deadlineKey(before.expiresAtMs, 'lock', name));
+  if (previousLock !== undefined) {
+    deadlines = deadlines.without(deadlineKey(previousLock.expiresAtMs, 'lock', name));
   }
   if (lock !== undefined) {
     deadlines = deadlines.with(deadlineKey(lock.expiresAtMs, 'lock', name), { lock: name });
@@ -95,23 +95,23 @@ export function withLock(
 }
 
 /** Returns the key or lock, or undefined if it has expired but has not been removed yet. */
-const ifAlive = <T extends { readonly expiresAtMs: number | undefined }>(
+const ifUnexpired = <T extends { readonly expiresAtMs: number | undefined }>(
   item: T | undefined,
   nowMs: number,
 ): T | undefined =>
   item?.expiresAtMs === undefined || item.expiresAtMs > nowMs ? item : undefined;
 
-export const keyAt = (
+export const findUnexpiredKey = (
   contents: LegacyContents,
   key: string,
   nowMs: number,
-): LegacyRecord | undefined => ifAlive(contents.keys.get(key), nowMs);
+): LegacyRecord | undefined => ifUnexpired(contents.keys.get(key), nowMs);
 
-export const lockAt = (
+export const findUnexpiredLock = (
   contents: LegacyContents,
   name: string,
   nowMs: number,
-): LegacyLock | undefined => ifAlive(contents.locks.get(name), nowMs);
+): LegacyLock | undefined => ifUnexpired(contents.locks.get(name), nowMs);
 
 const sortNames = (names: readonly string[]): string[] =>
   names.toSorted((a, b) => (a < b ? -1 : 1));
@@ -122,18 +122,18 @@ export function removeExpired(
   nowMs: number,
   limit: number,
 ): LegacyContents {
-  const expiredNames: string[] = [];
+  const expiredDeadlineKeys: string[] = [];
   const keys: ByteString[] = [];
   const locks: string[] = [];
-  for (const [dueAt, deadline] of contents.deadlines.entries()) {
-    if (deadlineMs(dueAt) > nowMs || expiredNames.length >= limit) break;
-    expiredNames.push(dueAt);
+  for (const [indexKey, deadline] of contents.deadlines.entries()) {
+    if (parseDeadlineMs(indexKey) > nowMs || expiredDeadlineKeys.length >= limit) break;
+    expiredDeadlineKeys.push(indexKey);
     if ('key' in deadline) keys.push(deadline.key);
     else locks.push(deadline.lock);
   }
   return {
     keys: contents.keys.withoutAll(sortNames(keys)),
     locks: contents.locks.withoutAll(sortNames(locks)),
-    deadlines: contents.deadlines.withoutAll(expiredNames),
+    deadlines: contents.deadlines.withoutAll(expiredDeadlineKeys),
   };
 }

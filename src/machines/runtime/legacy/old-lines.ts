@@ -9,9 +9,9 @@ import {
 } from './old-transaction.ts';
 
 /** Converts the body of a version 0.1 `TXN` line of logs.txt to a current transaction. */
-export function convertLegacyTransaction(parts: LegacyTransaction): Transaction | undefined {
-  if (!isTransaction(parts)) return undefined;
-  const { compare, success, failure } = parts;
+export function convertLegacyTransaction(transaction: LegacyTransaction): Transaction | undefined {
+  if (!isTransaction(transaction)) return undefined;
+  const { compare, success, failure } = transaction;
   return {
     compare: compare.map(toCondition),
     success: success.map(toOperation),
@@ -23,8 +23,8 @@ function toCondition(comparison: LegacyComparison): Condition {
   if (comparison.what === 'token') {
     return { on: 'keys.token', lock: comparison.lock, token: comparison.token };
   }
-  const { key, is } = comparison;
-  const range = { start: key, end: endOfKey(key), is };
+  const { key, is: relation } = comparison;
+  const range = { start: key, end: endOfKey(key), is: relation };
   if (comparison.what === 'value') return { on: 'keys.value', ...range, value: comparison.value };
   return { on: `keys.${comparison.what}`, ...range, number: comparison.number };
 }

@@ -12,11 +12,11 @@ import { createLegacyState, type LegacyLimits, type LegacyState } from './old-st
 
 /* Reads the state records of snapshot format 1 and of backup formats up to 2. */
 
-const jsonMark = '{'.charCodeAt(0);
+const openBraceByte = '{'.charCodeAt(0);
 const keysRecordPrefix = Buffer.from('{"t":"keys"');
 
 /** A legacy record is JSON. A current record starts with a machine code, which is never `{`. */
-export const isLegacyRecord = (record: Uint8Array): boolean => record[0] === jsonMark;
+export const isLegacyRecord = (record: Uint8Array): boolean => record[0] === openBraceByte;
 
 /**
  * Counts the keys in a record. Checks the type prefix first, to avoid parsing other large records.
@@ -46,7 +46,7 @@ type KeyRow = readonly [
 type TimestampedRecord = { readonly placement: LegacyBatchLocation; readonly wallMs: number };
 
 /** The first record of a legacy snapshot. */
-export type LegacyHead = {
+export type LegacyStateHeader = {
   readonly t: 'head';
   readonly appliedIndex: number;
   readonly clock: LogClock;
@@ -56,7 +56,7 @@ export type LegacyHead = {
 };
 
 type LegacyStateRecord =
-  | LegacyHead
+  | LegacyStateHeader
   | { readonly t: 'session'; readonly id: number; readonly floor: number }
   | { readonly t: 'answers'; readonly items: readonly (readonly [number, LegacyResult])[] }
   | { readonly t: 'uses'; readonly items: readonly (readonly [string, TimestampedRecord])[] }
@@ -85,7 +85,7 @@ export class LegacyStateBuilder {
   readonly #locks: (readonly [string, LegacyLock])[] = [];
   #session: LegacySession | undefined;
   #appliedIndex = 0;
-  #lastUseMs = Number.NEGATIVE_INFINITY;
+  #lastRecordAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(limits?: LegacyLimits) {
     this.#state = createLegacyState(limits);
@@ -93,19 +93,19 @@ export class LegacyStateBuilder {
 
   /** Adds the next record. Throws `MalformedBytes` if it is invalid. */
   add(record: Uint8Array): void {
-    let parsed: LegacyStateRecord;
+    let parsedRecord: LegacyStateRecord;
     try {
-      parsed = JSON.parse(decodeUtf8Bytes(record)) as LegacyStateRecord;
+      parsedRecord = JSON.parse(decodeUtf8Bytes(record)) as LegacyStateRecord;
     } catch {
       throw new MalformedBytes('a legacy snapshot record is not valid JSON');
     }
-    this.#add(parsed);
+    this.#add(parsedRecord);
   }
 
   #add(record: LegacyStateRecord): void {
     switch (record.t) {
       case 'head':
-        this.#readHead(record);
+        this.#readHeader(record);
         break;
       case 'session':
         this.#session = { answers: new Map(), floor: record.floor, valueBytes: 0 };
@@ -126,26 +126,26 @@ export class LegacyStateBuilder {
       case 'version':
         break;
       default:
-        this.#addToLists(record);
+        this.#addListRecord(record);
     }
   }
 
-  #addToLists(
+  #addListRecord(
     record: Exclude<
       LegacyStateRecord,
       { t: 'head' | 'session' | 'answers' | 'keys' | 'locks' | 'version' }
     >,
   ): void {
-    const { uses, journal } = this.#state;
+    const { uses: idempotencyTable, journal } = this.#state;
     switch (record.t) {
       case 'uses':
         for (const [key, entry] of record.items) this.#addIdempotencyRecord(key, entry);
         break;
       case 'idempotency':
-        addPage(uses, record);
+        addPage(idempotencyTable, record);
         break;
       case 'batches':
-        for (const [id, placement] of record.items) journal.byBatchId.set(id, placement);
+        for (const [id, batchLocation] of record.items) journal.byBatchId.set(id, batchLocation);
         break;
       case 'checkpoints':
         for (const checkpoint of record.items) journal.counting.checkpoints.push(checkpoint);
@@ -159,14 +159,21 @@ export class LegacyStateBuilder {
     }
   }
 
-  #addIdempotencyRecord(key: string, { placement, wallMs }: TimestampedRecord): void {
-    const { uses, clock } = this.#state;
+  #addIdempotencyRecord(
+    key: string,
+    { placement: batchLocation, wallMs }: TimestampedRecord,
+  ): void {
+    const { uses: idempotencyTable, clock } = this.#state;
     const atMs = clock.nowMs - Math.max(0, clock.wallMs - wallMs);
-    this.#lastUseMs = Math.max(this.#lastUseMs, atMs);
-    addLegacyRecord(uses, { hash: murmur3(key), placement, atMs: this.#lastUseMs });
+    this.#lastRecordAtMs = Math.max(this.#lastRecordAtMs, atMs);
+    addLegacyRecord(idempotencyTable, {
+      hash: murmur3(key),
+      placement: batchLocation,
+      atMs: this.#lastRecordAtMs,
+    });
   }
 
-  #readHead({ appliedIndex, clock, lastSeq, idempotency }: LegacyHead): void {
+  #readHeader({ appliedIndex, clock, lastSeq, idempotency }: LegacyStateHeader): void {
     this.#appliedIndex = appliedIndex;
     this.#state.clock = clock;
     this.#state.journal.lastSeq = lastSeq;

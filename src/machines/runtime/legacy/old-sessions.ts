@@ -37,10 +37,10 @@ export const createSessions = (limits: LegacySessionLimits): LegacySessions => (
 export function openSession(sessions: LegacySessions, id: number): void {
   sessions.byId.set(id, { answers: new Map(), floor: 0, valueBytes: 0 });
   if (sessions.byId.size <= sessions.limits.sessionsMax) return;
-  const [oldest] = sessions.byId;
-  if (oldest === undefined) return;
-  sessions.byId.delete(oldest[0]);
-  sessions.valueBytes -= oldest[1].valueBytes;
+  const [oldestEntry] = sessions.byId;
+  if (oldestEntry === undefined) return;
+  sessions.byId.delete(oldestEntry[0]);
+  sessions.valueBytes -= oldestEntry[1].valueBytes;
 }
 
 /** Returns the cached result or `sessionExpired`, or undefined if the command is new. */

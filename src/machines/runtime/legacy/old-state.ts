@@ -110,48 +110,52 @@ export function applyLegacyEntry(
   if (findCachedResult(state.sessions, session, sequence) !== undefined) {
     return { session, sequence, hadEffect: false };
   }
-  const result = applyOnce(state, entry, command);
+  const result = applyNewCommand(state, entry, command);
   cacheResult(state.sessions, session, command, result);
   return { session, sequence, hadEffect: !noEffectKinds.has(result.kind) };
 }
 
 const noEffectKinds: ReadonlySet<LegacyResult['kind']> = new Set(['aborted', 'idempotencyFull']);
 
-const applyOnce = (
+const applyNewCommand = (
   state: LegacyState,
   entry: LegacyEntry,
   command: LegacySessionCommand,
 ): LegacyResult =>
-  command.kind === 'put' ? put(state, entry, command) : transact(state, entry, command);
+  command.kind === 'put' ? applyPut(state, entry, command) : applyTransact(state, entry, command);
 
-function transact(
+function applyTransact(
   state: LegacyState,
   { term, index }: LegacyEntry,
   command: LegacyTransact,
 ): LegacyResult {
   const { contents, journal, clock } = state;
-  const at = { term, index, nowMs: clock.nowMs };
-  const outcome = applyTransaction(contents, journal, command, at);
+  const transactionEntry = { term, index, nowMs: clock.nowMs };
+  const outcome = applyTransaction(contents, journal, command, transactionEntry);
   if (outcome.type === 'aborted') {
-    const { place, reason } = outcome;
-    return { kind: 'aborted', revision: index, place, reason };
+    const { place: operationIndex, reason } = outcome;
+    return { kind: 'aborted', revision: index, place: operationIndex, reason };
   }
   state.contents = outcome.contents;
-  const { succeeded, answers } = outcome;
-  return { kind: 'transacted', revision: index, succeeded, answers };
+  const { succeeded, answers: results } = outcome;
+  return { kind: 'transacted', revision: index, succeeded, answers: results };
 }
 
 /**
  * Appends a batch to the journal. A duplicate idempotency key is also reported as
  * `idempotencyFull`, which is harmless because no client sees the result.
  */
-function put(state: LegacyState, entry: LegacyEntry, command: LegacyPut): LegacyResult {
-  const { uses, clock, journal } = state;
+function applyPut(state: LegacyState, entry: LegacyEntry, command: LegacyPut): LegacyResult {
+  const { uses: idempotencyTable, clock, journal } = state;
   const { idempotencyKey: key } = command;
-  if (key !== undefined && isDuplicateOrFull(uses, key, clock.nowMs))
+  if (key !== undefined && isDuplicateOrFull(idempotencyTable, key, clock.nowMs))
     return { kind: 'idempotencyFull' };
-  const placement = appendToLegacyJournal(journal, command, entry, false);
+  const batchLocation = appendToLegacyJournal(journal, command, entry, false);
   if (key !== undefined)
-    addLegacyRecord(uses, { hash: murmur3(key), placement, atMs: clock.nowMs });
-  return { kind: 'appended', placement, isReplay: false };
+    addLegacyRecord(idempotencyTable, {
+      hash: murmur3(key),
+      placement: batchLocation,
+      atMs: clock.nowMs,
+    });
+  return { kind: 'appended', placement: batchLocation, isReplay: false };
 }

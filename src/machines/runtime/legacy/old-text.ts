@@ -28,10 +28,10 @@ export function formatLegacyCommand(payload: Uint8Array): string {
 function formatTransaction(command: LegacyTransact): string {
   const { compare, success, failure } = command;
   const [operation] = success;
-  const isPlain = compare.length === 0 && success.length === 1 && operation !== undefined;
-  if (isPlain) return formatOperation(operation);
-  const parts = JSON.stringify({ compare, success, failure });
-  return `TXN ${quoteToken(parts)}`;
+  const isSingleOperation = compare.length === 0 && success.length === 1 && operation !== undefined;
+  if (isSingleOperation) return formatOperation(operation);
+  const transactionJson = JSON.stringify({ compare, success, failure });
+  return `TXN ${quoteToken(transactionJson)}`;
 }
 
 /** Formats an operation, using the interactive prompt's syntax where one exists. */

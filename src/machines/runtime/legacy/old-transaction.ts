@@ -105,8 +105,8 @@ const isRelation = (value: unknown): boolean => ['=', '!=', '<', '>'].includes(S
 function isComparison(value: unknown): value is LegacyComparison {
   const fields = (value ?? {}) as Fields;
   const check = comparisonChecks[String(fields['what']) as LegacyComparison['what']];
-  const isRelated = fields['what'] === 'token' || isRelation(fields['is']);
-  return check !== undefined && isRelated && check(fields);
+  const hasValidRelation = fields['what'] === 'token' || isRelation(fields['is']);
+  return check !== undefined && hasValidRelation && check(fields);
 }
 
 function isOperation(value: unknown): value is LegacyOperation {
@@ -115,7 +115,7 @@ function isOperation(value: unknown): value is LegacyOperation {
   return check?.(fields) === true;
 }
 
-const hasOneAppend = (operations: readonly LegacyOperation[]): boolean =>
+const hasAtMostOneAppend = (operations: readonly LegacyOperation[]): boolean =>
   operations.filter(({ op }) => op === 'append').length <= 1;
 
 /** Whether the parts form a valid legacy transaction. */
@@ -127,5 +127,5 @@ export function isTransaction(parts: {
   const { compare, success, failure } = parts;
   if (compare.length + success.length + failure.length > operationsMax) return false;
   if (!compare.every(isComparison) || !success.every(isOperation)) return false;
-  return failure.every(isOperation) && hasOneAppend(success) && hasOneAppend(failure);
+  return failure.every(isOperation) && hasAtMostOneAppend(success) && hasAtMostOneAppend(failure);
 }

@@ -8,7 +8,7 @@ import { internContentType } from '../../kv/item.ts';
 import { buildLeaseIndex } from '../../kv/lease-index.ts';
 import { sumKeyBytes } from '../../kv/memory.ts';
 import type { KeyRecord } from '../../kv/record.ts';
-import { isReserved, lockKey } from '../../kv/reserved.ts';
+import { isReservedKey, lockKey } from '../../kv/reserved.ts';
 import { emptyHistory } from '../../kv/snapshot.ts';
 import { compareKeys, keysSlot } from '../../kv/state.ts';
 import { type Lease, leaseKey, leasesSlot, ttlMaxMs } from '../../leases/lease-table.ts';
@@ -39,18 +39,26 @@ export type UpgradedState = {
  * Legacy tokens and revisions are log indexes, so new ones continue above `index`. Sessions are
  * dropped, and their clients see an unknown outcome for requests in flight.
  */
-export function upgradeLegacyState(old: LegacyState, index: number): UpgradedState {
+export function upgradeLegacyState(legacyState: LegacyState, index: number): UpgradedState {
   // The current format stores times as integer milliseconds.
-  const clock = { ...old.clock, nowMs: Math.floor(old.clock.nowMs) };
-  const { keys, granted, token } = withLeases(migrateKeys(old.contents, clock.nowMs), index);
-  const { lastSeq, places } = old.journal;
+  const clock = { ...legacyState.clock, nowMs: Math.floor(legacyState.clock.nowMs) };
+  const {
+    keys,
+    granted: liveLeases,
+    token,
+  } = attachPrivateLeases(migrateKeys(legacyState.contents, clock.nowMs), index);
+  const { lastSeq, places: journalPositions } = legacyState.journal;
   const history = emptyHistory({ oldest: index, place: 1 });
-  const { maxBytes, forgottenAtMs } = old.uses;
+  const { maxBytes, forgottenAtMs } = legacyState.uses;
   return {
     clock,
     token,
     states: {
-      [journalSlot.name]: { lastSeq, places, byBatchId: migrateBatches(old) },
+      [journalSlot.name]: {
+        lastSeq,
+        places: journalPositions,
+        byBatchId: migrateBatches(legacyState),
+      },
       [keysSlot.name]: {
         ...keysSlot.create(),
         keys,
@@ -58,18 +66,18 @@ export function upgradeLegacyState(old: LegacyState, index: number): UpgradedSta
         attached: buildLeaseIndex(keys),
         liveBytes: sumKeyBytes(keys.entries()),
       },
-      [leasesSlot.name]: { ...leasesSlot.create(), granted },
+      [leasesSlot.name]: { ...leasesSlot.create(), granted: liveLeases },
     },
     idempotency: {
       maxBytes,
       forgottenAtMs: forgottenAtMs === undefined ? undefined : Math.floor(forgottenAtMs),
-      uses: migrateIdempotency(old.uses),
+      uses: migrateIdempotency(legacyState.uses),
     },
   };
 }
 
 /** A migrated key has no earlier versions. */
-const link = { place: 0, jump: 0, depth: 0 };
+const emptyVersionLink = { place: 0, jump: 0, depth: 0 };
 
 type MigratedKey = {
   readonly key: ByteString;
@@ -89,7 +97,7 @@ function migrateKeys({ keys, locks }: LegacyContents, nowMs: number): readonly M
     if (ttlMs === 0) continue;
     const record = {
       ...{ value, type: internContentType(type), version, createRevision, modRevision },
-      ...{ lease: 0, token: 0, ...link },
+      ...{ lease: 0, token: 0, ...emptyVersionLink },
     };
     items.push({ key: toUserKey(key as ByteString, keys), record, ttlMs });
   }
@@ -98,7 +106,7 @@ function migrateKeys({ keys, locks }: LegacyContents, nowMs: number): readonly M
     if (ttlMs === 0) continue;
     const record = {
       ...{ value: encodeUtf8(holder), type: 'text/plain', version: 1 },
-      ...{ createRevision: token, modRevision: token, lease: 0, token, ...link },
+      ...{ createRevision: token, modRevision: token, lease: 0, token, ...emptyVersionLink },
     };
     items.push({ key: lockKey(name), record, ttlMs });
   }
@@ -110,14 +118,14 @@ const remainingTtlMs = (expiresAtMs: number, nowMs: number): number =>
 
 /** Moves a key out of the reserved range (byte 0) by prepending byte 1 until the key is unused. */
 function toUserKey(key: ByteString, keys: LegacyContents['keys']): ByteString {
-  let candidate = key;
-  while (isReserved(candidate) || (candidate !== key && keys.has(candidate)))
-    candidate = `\u0001${candidate}` as ByteString;
-  return candidate;
+  let candidateKey = key;
+  while (isReservedKey(candidateKey) || (candidateKey !== key && keys.has(candidateKey)))
+    candidateKey = `\u0001${candidateKey}` as ByteString;
+  return candidateKey;
 }
 
 /** Gives each expiring key or lock a private lease with its remaining TTL. */
-function withLeases(
+function attachPrivateLeases(
   items: readonly MigratedKey[],
   index: number,
 ): {
@@ -125,17 +133,17 @@ function withLeases(
   readonly granted: PersistentMap<Lease>;
   readonly token: number;
 } {
-  const granted: (readonly [string, Lease])[] = [];
+  const liveLeases: (readonly [string, Lease])[] = [];
   let token = index;
   const entries = items.map(({ key, record, ttlMs }): readonly [string, KeyRecord] => {
     if (ttlMs === undefined) return [key, record];
     token += 1;
-    granted.push([leaseKey(token), { ttlMs, isPrivate: true, renewals: 0 }]);
+    liveLeases.push([leaseKey(token), { ttlMs, isPrivate: true, renewals: 0 }]);
     return [key, { ...record, lease: token }];
   });
   return {
     keys: PersistentMap.fromSorted(entries),
-    granted: PersistentMap.fromSorted(granted),
+    granted: PersistentMap.fromSorted(liveLeases),
     token,
   };
 }
@@ -155,18 +163,25 @@ const isValidBatchId = (batchId: string): boolean =>
  * ones. Any request that reuses a migrated key therefore counts as a duplicate.
  */
 function migrateIdempotency({ byHash }: LegacyIdempotencyTable): IdempotencyTable {
-  const uses = new IdempotencyTable();
-  for (const [, { hash, placement, atMs }] of byHash.entries()) {
-    const { first, last, term, index } = placement;
-    const batchId = isValidBatchId(placement.batchId) ? placement.batchId : `entry-${index}`;
-    const answer = encode(transactionResultCodec, {
+  const idempotencyTable = new IdempotencyTable();
+  for (const [, { hash, placement: batchLocation, atMs }] of byHash.entries()) {
+    const { first, last, term, index } = batchLocation;
+    const batchId = isValidBatchId(batchLocation.batchId)
+      ? batchLocation.batchId
+      : `entry-${index}`;
+    const encodedResult = encode(transactionResultCodec, {
       type: 'done',
       succeeded: true,
       answers: [{ op: 'journal.append', batchId, first, last }],
     });
-    uses.addHashed(hash, wildcardFingerprint, { term, index, atMs: Math.floor(atMs), answer });
+    idempotencyTable.addHashed(hash, wildcardFingerprint, {
+      term,
+      index,
+      atMs: Math.floor(atMs),
+      answer: encodedResult,
+    });
   }
-  return uses;
+  return idempotencyTable;
 }
 
 const wildcardFingerprint = [0, 0] as const;

@@ -6,7 +6,7 @@ const pollIntervalMs = 2000;
 /** The result of polling an instance: how it exited, or its current health. */
 export type PollResult = { readonly end: ExitResult } | { readonly problem: string | undefined };
 
-export type Commands = {
+export type InstanceCommands = {
   readonly poll: () => Promise<PollResult>;
   readonly stop: () => Promise<unknown>;
   readonly kill: () => Promise<unknown>;
@@ -22,14 +22,14 @@ export class CliInstance implements RunId, RunningInstance {
   readonly epoch: number;
   readonly addresses: RunningInstance['addresses'];
   readonly ended: Promise<ExitResult>;
-  readonly #commands: Commands;
-  #problem: string | undefined;
+  readonly #commands: InstanceCommands;
+  #healthProblem: string | undefined;
   #hasExited = false;
 
   constructor(
     { instance, epoch }: RunId,
     addresses: RunningInstance['addresses'],
-    commands: Commands,
+    commands: InstanceCommands,
   ) {
     this.instance = instance;
     this.epoch = epoch;
@@ -39,7 +39,7 @@ export class CliInstance implements RunId, RunningInstance {
   }
 
   async check(): Promise<string | undefined> {
-    return this.#problem;
+    return this.#healthProblem;
   }
 
   stop(): void {
@@ -66,7 +66,7 @@ export class CliInstance implements RunId, RunningInstance {
         await this.#commands.remove().catch(() => undefined);
         return result.end;
       }
-      if (result !== undefined) this.#problem = result.problem;
+      if (result !== undefined) this.#healthProblem = result.problem;
       await wait(pollIntervalMs);
     }
   }

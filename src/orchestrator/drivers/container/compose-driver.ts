@@ -9,14 +9,14 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { instanceLogPath, lastLines, rotate } from '../../logs/log-files.ts';
+import { instanceLogPath, readLastLines, rotateLogIfFull } from '../../logs/log-files.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { serviceSpecSchema, unitSpecSchema } from '../../spec/unit-spec.ts';
-import { isInitService, startOrder } from '../start-order.ts';
+import { isInitService, sortByDependencies } from '../start-order.ts';
 import { connectionHoldMs, probeTcp } from '../tcp-check.ts';
 import { CliInstance, type PollResult } from './cli-instance.ts';
-import { composeFile, readProjectMetadata } from './compose-file.ts';
-import { deploymentLabels, resourceName } from './container-labels.ts';
+import { buildComposeFile, readProjectMetadata } from './compose-file.ts';
+import { buildDeploymentLabels, buildResourceName } from './container-labels.ts';
 import { buildCheckedRequest } from './container-start.ts';
 import { describeUnexpectedExit } from './container-unit.ts';
 import type { ContainerOptions } from './engine-driver.ts';
@@ -33,20 +33,20 @@ const projectSchema = z.object({
 });
 type Project = z.output<typeof projectSchema> & { readonly path: string };
 
-const stateSchema = z.object({
+const containerStateSchema = z.object({
   Service: z.string(),
   State: z.string(),
   Health: z.string().default(''),
   ExitCode: z.number().default(0),
 });
 
-type ContainerState = z.output<typeof stateSchema>;
+type ContainerState = z.output<typeof containerStateSchema>;
 
-const filePattern = /\.compose\.json$/;
+const composeFilePattern = /\.compose\.json$/;
 /** The timeout is long because `docker compose up` waits for all service dependencies. */
-const startMaxMs = 60 * 60 * 1000;
-const retryMs = 2000;
-const toolName = 'docker';
+const composeTimeoutMs = 60 * 60 * 1000;
+const retryDelayMs = 2000;
+const dockerCommand = 'docker';
 const logTailLines = 1000;
 const exitedStates: readonly string[] = ['exited', 'dead', 'removing'];
 
@@ -60,9 +60,9 @@ export class ComposeDriver implements Driver {
 
   async checkAvailability(): Promise<string | undefined> {
     try {
-      await runCommand([toolName, 'compose', 'version']);
+      await runCommand([dockerCommand, 'compose', 'version']);
       // The CLI may be installed but unable to reach an engine.
-      await runCommand([toolName, 'version']);
+      await runCommand([dockerCommand, 'version']);
       return undefined;
     } catch (error) {
       return (error as Error).message;
@@ -70,29 +70,29 @@ export class ComposeDriver implements Driver {
   }
 
   async version(): Promise<string> {
-    return (await runCommand([toolName, 'compose', 'version'])).trim();
+    return (await runCommand([dockerCommand, 'compose', 'version'])).trim();
   }
 
   async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
     const adoptedInstances = await Promise.all(
-      this.#projects().map(project => this.#adopt(project)),
+      this.#listProjects().map(project => this.#adopt(project)),
     );
     return adoptedInstances.flat();
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
-    const project = this.#write(spec);
+    const project = this.#writeComposeFile(spec);
     try {
-      const options = { timeoutMs: startMaxMs, signal };
-      await compose(project, ['up', '--detach'], options);
+      const options = { timeoutMs: composeTimeoutMs, signal };
+      await runCompose(project, ['up', '--detach'], options);
       return await this.#monitor(project);
     } catch (error) {
-      await retryForever(() => remove(project), retryMs);
+      await retryForever(() => removeProject(project), retryDelayMs);
       throw error;
     }
   }
 
-  #write(spec: InstanceSpec): Project {
+  #writeComposeFile(spec: InstanceSpec): Project {
     const { home: owner, allow } = this.#options;
     const unit = unitSpecSchema.parse(JSON.parse(spec.content));
     const resources = new UnitResources(owner, spec, unit);
@@ -103,32 +103,32 @@ export class ComposeDriver implements Driver {
       room: resources,
       serviceCount: unit.services.length,
     };
-    const services = startOrder(unit.services).map(service => ({
+    const services = sortByDependencies(unit.services).map(service => ({
       service,
       request: buildCheckedRequest(service, context, { isPodman: false }),
       networks: resources.getNetworks(service),
     }));
     const { instance, epoch } = spec;
-    const project = resourceName(owner, instance, epoch)
+    const project = buildResourceName(owner, instance, epoch)
       .toLowerCase()
       .replaceAll(/[^a-z0-9]/g, '-');
     const metadata = { instance, epoch, project, services: unit.services };
     const path = join(owner.folder, `${project}.compose.json`);
     const { networks, volumes } = resources;
-    const labels = deploymentLabels(owner, spec.deployment);
+    const labels = buildDeploymentLabels(owner, spec.deployment);
     const { pull } = allow;
     // The file may contain secrets in environment variables, so only its owner may read it.
-    const text = composeFile({ services, networks, volumes, labels, pull, metadata });
+    const text = buildComposeFile({ services, networks, volumes, labels, pull, metadata });
     // Write and rename, so a crash cannot leave a partial file.
     writeFileSync(`${path}.new`, text, { mode: 0o600 });
     renameSync(`${path}.new`, path);
     return { ...metadata, path };
   }
 
-  #projects(): readonly Project[] {
+  #listProjects(): readonly Project[] {
     const { folder } = this.#options.home;
     return readdirSync(folder)
-      .filter(name => filePattern.test(name))
+      .filter(name => composeFilePattern.test(name))
       .map(name => {
         const path = join(folder, name);
         return { ...projectSchema.parse(readProjectMetadata(readFileSync(path, 'utf8'))), path };
@@ -140,7 +140,7 @@ export class ComposeDriver implements Driver {
     const states = await listStates(project);
     const startedCount = states.filter(({ State }) => State !== 'created').length;
     if (startedCount === project.services.length) return [await this.#monitor(project)];
-    await remove(project);
+    await removeProject(project);
     return [];
   }
 
@@ -148,32 +148,32 @@ export class ComposeDriver implements Driver {
     const logFile = instanceLogPath(this.#options.home.folder, project.instance);
     const addresses = await resolveAddresses(project);
     return new CliInstance(project, addresses, {
-      poll: () => poll(project, addresses, logFile),
-      stop: () => compose(project, ['stop'], { timeoutMs: startMaxMs }),
-      kill: () => compose(project, ['kill']),
-      remove: () => remove(project),
+      poll: () => pollProject(project, addresses, logFile),
+      stop: () => runCompose(project, ['stop'], { timeoutMs: composeTimeoutMs }),
+      kill: () => runCompose(project, ['kill']),
+      remove: () => removeProject(project),
     });
   }
 }
 
-const compose = (
+const runCompose = (
   { project, path }: Project,
   command: readonly string[],
   options?: CommandOptions,
 ): Promise<string> =>
-  runCommand([toolName, 'compose', '-p', project, '-f', path, ...command], options);
+  runCommand([dockerCommand, 'compose', '-p', project, '-f', path, ...command], options);
 
 /** Removes the project but keeps its volumes. */
-async function remove(project: Project): Promise<void> {
-  await compose(project, ['down', '--timeout', '0']);
+async function removeProject(project: Project): Promise<void> {
+  await runCompose(project, ['down', '--timeout', '0']);
   rmSync(project.path, { force: true });
 }
 
 /** Lists container states. Depending on its version, Compose prints a JSON array or JSON lines. */
 async function listStates(project: Project): Promise<readonly ContainerState[]> {
-  const text = (await compose(project, ['ps', '--all', '--format', 'json'])).trim();
-  const list = text.startsWith('[') ? text : `[${text.split('\n').join()}]`;
-  return z.array(stateSchema).parse(JSON.parse(list));
+  const text = (await runCompose(project, ['ps', '--all', '--format', 'json'])).trim();
+  const jsonArray = text.startsWith('[') ? text : `[${text.split('\n').join()}]`;
+  return z.array(containerStateSchema).parse(JSON.parse(jsonArray));
 }
 
 async function resolveAddresses(project: Project): Promise<RunningInstance['addresses']> {
@@ -182,13 +182,13 @@ async function resolveAddresses(project: Project): Promise<RunningInstance['addr
   );
   return Promise.all(
     servicePorts.map(async ({ service, port }) => {
-      const address = (await compose(project, ['port', service, String(port)])).trim();
+      const address = (await runCompose(project, ['port', service, String(port)])).trim();
       return { service, port, address };
     }),
   );
 }
 
-async function poll(
+async function pollProject(
   project: Project,
   addresses: RunningInstance['addresses'],
   logFile: string,
@@ -205,22 +205,23 @@ async function poll(
   );
   if (exitedStatus === undefined) return { problem: await checkHealth(states, addresses) };
   // The services of an instance run together, so stop the others when one exits.
-  if (states.some(({ State }) => !exitedStates.includes(State))) await compose(project, ['stop']);
+  if (states.some(({ State }) => !exitedStates.includes(State)))
+    await runCompose(project, ['stop']);
   mkdirSync(dirname(logFile), { recursive: true, mode: 0o700 });
-  const logs = await compose(project, ['logs', '--no-color', '--tail', String(logTailLines)]);
+  const logs = await runCompose(project, ['logs', '--no-color', '--tail', String(logTailLines)]);
   appendFileSync(logFile, logs, { mode: 0o600 });
   const { service, state } = exitedStatus;
-  const message = `${service.name}: ${describeUnexpectedExit(service, state?.ExitCode)}\n${lastLines(logFile)}`;
-  rotate(logFile);
+  const message = `${service.name}: ${describeUnexpectedExit(service, state?.ExitCode)}\n${readLastLines(logFile)}`;
+  rotateLogIfFull(logFile);
   return { end: { isSuccess: state?.ExitCode === 0, message: message.trimEnd() } };
 }
 
 async function checkHealth(
   states: readonly ContainerState[],
-  [first]: RunningInstance['addresses'],
+  [firstAddress]: RunningInstance['addresses'],
 ): Promise<string | undefined> {
   const unhealthy = states.find(({ Health }) => Health === 'unhealthy');
   if (unhealthy !== undefined) return `${unhealthy.Service}: health check failed`;
   if (states.some(({ Health }) => Health === 'starting')) return undefined;
-  return first === undefined ? '' : probeTcp(first.address, connectionHoldMs);
+  return firstAddress === undefined ? '' : probeTcp(firstAddress.address, connectionHoldMs);
 }

@@ -3,14 +3,14 @@ import type { ServiceSpec } from '../../spec/unit-spec.ts';
 
 /* Translates Docker API container requests into a compose file. */
 
-const conditions = {
+const composeConditions = {
   started: 'service_started',
   healthy: 'service_healthy',
   completed: 'service_completed_successfully',
 } as const;
 const nanosecondsPerSecond = 1e9;
 
-export type ComposeParts = {
+export type ComposeFileInput = {
   readonly services: readonly {
     readonly service: ServiceSpec;
     readonly request: ContainerCreateOptions;
@@ -24,23 +24,23 @@ export type ComposeParts = {
   readonly metadata: object;
 };
 
-export function composeFile({ services, metadata, ...parts }: ComposeParts): string {
+export function buildComposeFile({ services, metadata, ...parts }: ComposeFileInput): string {
   const { networks, volumes, labels, pull } = parts;
-  const define = (names: readonly string[]): object =>
+  const toDefinitions = (names: readonly string[]): object =>
     Object.fromEntries(names.map(name => [name, { name, labels }]));
   const file = {
     services: Object.fromEntries(
-      services.map(({ service, request, networks: attached }) => [
+      services.map(({ service, request, networks: attachedNetworks }) => [
         service.name,
         {
           ...toComposeService(service, request),
           ...toPullPolicy(pull),
-          ...toNetworks(service, attached),
+          ...toNetworks(service, attachedNetworks),
         },
       ]),
     ),
-    networks: define(networks),
-    volumes: define(volumes),
+    networks: toDefinitions(networks),
+    volumes: toDefinitions(volumes),
   };
   // Escape dollar signs, or Compose would substitute variables from its own environment.
   const escapedJson = JSON.stringify(file, (_, value) =>
@@ -51,7 +51,7 @@ export function composeFile({ services, metadata, ...parts }: ComposeParts): str
   return JSON.stringify({ ...JSON.parse(escapedJson), 'x-gossip-raft': encodedMetadata });
 }
 
-/** Extracts the metadata that `composeFile` embedded. */
+/** Extracts the metadata that `buildComposeFile` embedded. */
 export const readProjectMetadata = (text: string): unknown =>
   JSON.parse(Buffer.from(JSON.parse(text)['x-gossip-raft'], 'base64').toString());
 
@@ -80,7 +80,10 @@ function toComposeService(
     stop_grace_period: `${stopGraceMs}ms`,
     restart: 'no',
     depends_on: Object.fromEntries(
-      after.map(({ service, is }) => [service, { condition: conditions[is] }]),
+      after.map(({ service, is: condition }) => [
+        service,
+        { condition: composeConditions[condition] },
+      ]),
     ),
     healthcheck: health && {
       test: ['CMD', ...health.command],

@@ -16,7 +16,7 @@ export type ContainerEngine = {
 };
 
 /** Returns the socket paths to try. DOCKER_HOST, if set, replaces the defaults. */
-export function engineSockets(environment: NodeJS.ProcessEnv): readonly string[] {
+export function listEngineSockets(environment: NodeJS.ProcessEnv): readonly string[] {
   const { DOCKER_HOST: dockerHost = '', XDG_RUNTIME_DIR: runtimeDir } = environment;
   // Only Unix sockets are supported: a remote engine's ports and paths are on another machine.
   if (dockerHost !== '')
@@ -26,9 +26,9 @@ export function engineSockets(environment: NodeJS.ProcessEnv): readonly string[]
 }
 
 /** Returns every path where an engine might listen, including those not in use. */
-export const allSockets = (environment: NodeJS.ProcessEnv): readonly string[] => [
-  ...engineSockets(environment),
-  ...engineSockets({ ...environment, DOCKER_HOST: '' }),
+export const listAllEngineSockets = (environment: NodeJS.ProcessEnv): readonly string[] => [
+  ...listEngineSockets(environment),
+  ...listEngineSockets({ ...environment, DOCKER_HOST: '' }),
 ];
 
 /** Returns the first engine that responds. */
@@ -36,9 +36,9 @@ export async function findEngine(sockets: readonly string[]): Promise<ContainerE
   const existingSockets = sockets.filter(path => existsSync(path));
   if (existingSockets.length === 0) return undefined;
   // Load dockerode lazily: it pulls in 25 packages that most servers never need.
-  const { default: Api } = await import('dockerode');
+  const { default: DockerClient } = await import('dockerode');
   for (const socketPath of existingSockets) {
-    const api = new Api({ socketPath, timeout: idleTimeoutMs });
+    const api = new DockerClient({ socketPath, timeout: idleTimeoutMs });
     try {
       const { Components = [], Version } = await api.version();
       const isPodman = Components.some(({ Name }) => Name.startsWith('Podman'));
@@ -53,12 +53,12 @@ export async function findEngine(sockets: readonly string[]): Promise<ContainerE
 
 const getStatusCode = (error: unknown): number | undefined =>
   (error as { statusCode?: number }).statusCode;
-export const isMissing = (error: unknown): boolean => getStatusCode(error) === 404;
+export const isNotFoundError = (error: unknown): boolean => getStatusCode(error) === 404;
 /** Returns true if the engine responded with an error. Otherwise the outcome is unknown. */
 export const isErrorResponse = (error: unknown): boolean => getStatusCode(error) !== undefined;
 
 /** Returns the engine's own error message, without dockerode's prefix. */
-export const engineMessage = (error: unknown): string => {
+export const getEngineMessage = (error: unknown): string => {
   const { json, message } = error as Error & { json?: { message?: string } };
   return json?.message ?? message;
 };

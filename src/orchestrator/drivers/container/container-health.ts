@@ -4,9 +4,9 @@ import type { Container } from 'dockerode';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import type { ContainerEngine } from './container-engine.ts';
 
-type Health = NonNullable<ServiceSpec['health']>;
+type HealthCheckSpec = NonNullable<ServiceSpec['health']>;
 
-const failure = 'health check failed';
+const failureMessage = 'health check failed';
 
 /**
  * Creates a probe that runs the health check command in the container. Only one check runs at a
@@ -15,7 +15,7 @@ const failure = 'health check failed';
 export function createCommandProbe(
   engine: ContainerEngine,
   container: Container,
-  { command, timeoutMs }: Health,
+  { command, timeoutMs }: HealthCheckSpec,
 ): () => Promise<string | undefined> {
   const probe = engine.isPodman
     ? () => runPodmanCheck(engine, container)
@@ -37,7 +37,7 @@ async function execCheck(container: Container, command: readonly string[]): Prom
   const exec = await container.exec(options);
   await text(await exec.start({}));
   const { ExitCode } = await exec.inspect();
-  return ExitCode === 0 ? '' : failure;
+  return ExitCode === 0 ? '' : failureMessage;
 }
 
 /** Uses Podman's health check endpoint, since an exec leaves a process behind for five minutes. */
@@ -47,7 +47,7 @@ function runPodmanCheck({ api }: ContainerEngine, { id }: Container): Promise<st
   return new Promise((resolve, reject) => {
     api.modem.dial(request, (error, response) => {
       const { Status } = (response ?? {}) as { readonly Status?: string };
-      if (error === null) resolve(Status === 'healthy' ? '' : failure);
+      if (error === null) resolve(Status === 'healthy' ? '' : failureMessage);
       else reject(error);
     });
   });

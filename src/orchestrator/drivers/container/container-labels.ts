@@ -18,40 +18,40 @@ export type ResourceOwner = {
 
 export type Labels = Readonly<Record<string, string>>;
 
-const prefix = 'gossip-raft.';
-const name = (label: string): string => `${prefix}${label}`;
+const labelPrefix = 'gossip-raft.';
+const prefixLabel = (label: string): string => `${labelPrefix}${label}`;
 
-export const ownerLabels = ({ cluster, node, folder }: ResourceOwner): Labels => ({
-  [name('cluster')]: cluster,
-  [name('node')]: node,
-  [name('folder')]: folder,
+export const buildOwnerLabels = ({ cluster, node, folder }: ResourceOwner): Labels => ({
+  [prefixLabel('cluster')]: cluster,
+  [prefixLabel('node')]: node,
+  [prefixLabel('folder')]: folder,
 });
 
-export const deploymentLabels = (owner: ResourceOwner, deployment: string): Labels => ({
-  ...ownerLabels(owner),
-  [name('deployment')]: deployment,
+export const buildDeploymentLabels = (owner: ResourceOwner, deployment: string): Labels => ({
+  ...buildOwnerLabels(owner),
+  [prefixLabel('deployment')]: deployment,
 });
 
 /** Returns the labels that uniquely identify one run of an instance. */
-export const runLabels = (owner: ResourceOwner, { instance, epoch }: RunId): Labels => ({
-  ...ownerLabels(owner),
-  [name('instance')]: instance,
-  [name('epoch')]: String(epoch),
+export const buildRunLabels = (owner: ResourceOwner, { instance, epoch }: RunId): Labels => ({
+  ...buildOwnerLabels(owner),
+  [prefixLabel('instance')]: instance,
+  [prefixLabel('epoch')]: String(epoch),
 });
 
-export const instanceLabels = (owner: ResourceOwner, spec: InstanceSpec): Labels => ({
-  ...runLabels(owner, spec),
-  ...deploymentLabels(owner, spec.deployment),
-  [name('unit')]: spec.unit,
+export const buildInstanceLabels = (owner: ResourceOwner, spec: InstanceSpec): Labels => ({
+  ...buildRunLabels(owner, spec),
+  ...buildDeploymentLabels(owner, spec.deployment),
+  [prefixLabel('unit')]: spec.unit,
 });
 
 /**
  * Returns labels that store the service's specification, so that a restarted agent can take over
  * the container. Fields that may hold secrets are left out.
  */
-export const serviceLabels = (service: ServiceSpec, serviceCount: number): Labels => ({
-  [name('service')]: JSON.stringify({ ...service, environment: {}, files: [], labels: {} }),
-  [name('serviceCount')]: String(serviceCount),
+export const buildServiceLabels = (service: ServiceSpec, serviceCount: number): Labels => ({
+  [prefixLabel('service')]: JSON.stringify({ ...service, environment: {}, files: [], labels: {} }),
+  [prefixLabel('serviceCount')]: String(serviceCount),
 });
 
 /** Builds an engine list filter that matches resources with all of these labels. */
@@ -69,10 +69,12 @@ export type ParsedLabels = RunId & { readonly service: ServiceSpec; readonly ser
 
 /** Parses a container's `gossip-raft.` labels. Returns undefined if they are malformed. */
 export function readLabels(labels: Labels): ParsedLabels | undefined {
-  const ownLabels = Object.entries(labels).filter(([label]) => label.startsWith(prefix));
+  const ownLabels = Object.entries(labels).filter(([label]) => label.startsWith(labelPrefix));
   try {
     return labelsSchema.parse(
-      Object.fromEntries(ownLabels.map(([label, value]) => [label.slice(prefix.length), value])),
+      Object.fromEntries(
+        ownLabels.map(([label, value]) => [label.slice(labelPrefix.length), value]),
+      ),
     );
   } catch {
     return undefined;
@@ -81,13 +83,16 @@ export function readLabels(labels: Labels): ParsedLabels | undefined {
 
 /** Returns a key shared by all resources of one run of an instance. */
 export const getRunKey = (labels: Labels): string =>
-  `${labels[name('instance')]} ${labels[name('epoch')]}`;
+  `${labels[prefixLabel('instance')]} ${labels[prefixLabel('epoch')]}`;
 
 export const getDeploymentLabel = (labels: Labels): string | undefined =>
-  labels[name('deployment')];
+  labels[prefixLabel('deployment')];
 
 /** Builds a readable resource name, with a hash suffix that avoids clashes between servers. */
-export function resourceName(owner: ResourceOwner, ...parts: readonly (string | number)[]): string {
+export function buildResourceName(
+  owner: ResourceOwner,
+  ...parts: readonly (string | number)[]
+): string {
   const hash = createHash('sha256').update(JSON.stringify(owner)).digest('hex').slice(0, 8);
   return [...parts, hash].join('.');
 }

@@ -4,13 +4,13 @@ import type { ServiceSpec } from '../../spec/unit-spec.ts';
 
 /* Builds the Docker API request for a least-privilege container. */
 
-const processesMax = 512;
+const containerPidsMax = 512;
 /** Converts milliseconds to nanoseconds, and also milli-CPUs to nano-CPUs. */
 const nanosecondsPerMs = 1e6;
 const tmpfsOptions = 'rw,nosuid,nodev,size=64m';
 /** The agent copies the container's logs, so the engine's own copy is kept small. */
-const logs = { Type: 'json-file', Config: { 'max-size': '2m', 'max-file': '2' } };
-const host = '127.0.0.1';
+const logConfig = { Type: 'json-file', Config: { 'max-size': '2m', 'max-file': '2' } };
+const loopbackHost = '127.0.0.1';
 
 export type ContainerContext = {
   readonly name: string;
@@ -25,7 +25,7 @@ export type ContainerContext = {
   readonly hasHealthCommand: boolean;
 };
 
-export function containerRequest(
+export function buildContainerRequest(
   service: ServiceSpec,
   {
     name,
@@ -47,7 +47,7 @@ export function containerRequest(
     ports,
     health,
   } = service;
-  const [network] = networks;
+  const [firstNetwork] = networks;
   return {
     name,
     Image: image,
@@ -62,10 +62,10 @@ export function containerRequest(
     ExposedPorts: Object.fromEntries(ports.map(port => [`${port}/tcp`, {}])),
     HostConfig: {
       ...toLimits(service),
-      ...(network === undefined ? {} : { NetworkMode: network }),
+      ...(firstNetwork === undefined ? {} : { NetworkMode: firstNetwork }),
       // Let the engine pick a free host port. A fixed port could take traffic from another process.
       PortBindings: Object.fromEntries(
-        ports.map(port => [`${port}/tcp`, [{ HostIp: host, HostPort: '' }]]),
+        ports.map(port => [`${port}/tcp`, [{ HostIp: loopbackHost, HostPort: '' }]]),
       ),
       Mounts: [
         ...service.mounts.map(mount => toMount(mount, resolveMount(mount))),
@@ -74,11 +74,11 @@ export function containerRequest(
         })),
       ],
       Tmpfs: Object.fromEntries(service.memoryFolders.map(path => [path, tmpfsOptions])),
-      LogConfig: logs,
+      LogConfig: logConfig,
     },
-    ...(network === undefined
+    ...(firstNetwork === undefined
       ? {}
-      : { NetworkingConfig: { EndpointsConfig: { [network]: { Aliases: [service.name] } } } }),
+      : { NetworkingConfig: { EndpointsConfig: { [firstNetwork]: { Aliases: [service.name] } } } }),
   };
 }
 
@@ -88,7 +88,7 @@ const toLimits = ({ memoryMib, cpuMille, isReadOnly, hasInit }: ServiceSpec) => 
   SecurityOpt: ['no-new-privileges'],
   // With all capabilities dropped, the service needs this to bind port 80 in its own namespace.
   Sysctls: { 'net.ipv4.ip_unprivileged_port_start': '0' },
-  PidsLimit: processesMax,
+  PidsLimit: containerPidsMax,
   // Allow no swap, which would only delay the out-of-memory kill.
   ...(memoryMib === 0 ? {} : { Memory: memoryMib * mebibyte, MemorySwap: memoryMib * mebibyte }),
   ...(cpuMille === 0 ? {} : { NanoCpus: cpuMille * nanosecondsPerMs }),

@@ -3,14 +3,14 @@ import { isImageAllowed, resolveAllowedPath } from '../../spec/allow-list.ts';
 import type { InstanceSpec } from '../../spec/driver.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { buildServiceEnvironment } from '../service-environment.ts';
-import { allSockets, type ContainerEngine, isMissing } from './container-engine.ts';
+import { type ContainerEngine, isNotFoundError, listAllEngineSockets } from './container-engine.ts';
 import {
-  instanceLabels,
+  buildInstanceLabels,
+  buildResourceName,
+  buildServiceLabels,
   type ResourceOwner,
-  resourceName,
-  serviceLabels,
 } from './container-labels.ts';
-import { containerRequest } from './container-request.ts';
+import { buildContainerRequest } from './container-request.ts';
 import type { UnitResources } from './unit-resources.ts';
 
 /** The images and host paths that containers may use. */
@@ -44,7 +44,7 @@ export async function startContainer(
 ): Promise<Container> {
   const { engine, room: resources, isUnwanted: signal } = context;
   const networks = resources.getNetworks(service);
-  const container = await create(buildCheckedRequest(service, context, engine), context);
+  const container = await createOrPull(buildCheckedRequest(service, context, engine), context);
   for (const network of networks.slice(1)) {
     const EndpointConfig = { Aliases: [service.name] };
     await engine.api.getNetwork(network).connect({ Container: container.id, EndpointConfig });
@@ -65,11 +65,15 @@ export function buildCheckedRequest(
   if (image === undefined) throw new Error('a container needs an image');
   if (!isImageAllowed(image, allow.images))
     throw new Error(`the image ${image} is not allowed on this server`);
-  const sockets = [...allSockets(process.env), ...(socketPath === undefined ? [] : [socketPath])];
-  const resolvePath = (path: string): string => resolveAllowedPath(path, allow.mounts, sockets);
-  return containerRequest(service, {
-    name: resourceName(owner, spec.instance, spec.epoch, service.name),
-    labels: { ...instanceLabels(owner, spec), ...serviceLabels(service, serviceCount) },
+  const engineSocketPaths = [
+    ...listAllEngineSockets(process.env),
+    ...(socketPath === undefined ? [] : [socketPath]),
+  ];
+  const resolvePath = (path: string): string =>
+    resolveAllowedPath(path, allow.mounts, engineSocketPaths);
+  return buildContainerRequest(service, {
+    name: buildResourceName(owner, spec.instance, spec.epoch, service.name),
+    labels: { ...buildInstanceLabels(owner, spec), ...buildServiceLabels(service, serviceCount) },
     environment: buildServiceEnvironment(spec, service, { node, ports }),
     networks: resources.getNetworks(service),
     resolveMount: ({ kind, source }) =>
@@ -79,14 +83,14 @@ export function buildCheckedRequest(
   });
 }
 
-async function create(
+async function createOrPull(
   request: ContainerCreateOptions,
   { engine: { api }, allow, isUnwanted: signal }: ContainerStartContext,
 ): Promise<Container> {
   try {
     return await api.createContainer(request);
   } catch (error) {
-    if (!isMissing(error)) throw error;
+    if (!isNotFoundError(error)) throw error;
   }
   const { Image: image = '' } = request;
   if (!allow.pull) {

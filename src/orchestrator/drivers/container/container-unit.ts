@@ -1,14 +1,14 @@
 import { constants } from 'node:os';
 import { setTimeout as wait } from 'node:timers/promises';
-import { lastLines } from '../../logs/log-files.ts';
+import { readLastLines } from '../../logs/log-files.ts';
 import type { ExitResult, RunId, RunningInstance } from '../../spec/driver.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { isInitService } from '../start-order.ts';
 import type { ServiceContainer } from './service-container.ts';
 
-const pollMs = 100;
-const removalMaxMs = 10_000;
-const signalBase = 128;
+const dependencyPollMs = 100;
+const removalTimeoutMs = 10_000;
+const signalExitCodeBase = 128;
 
 /** The containers of one instance, in start order. When one exits, the others are stopped. */
 export class ContainerUnit implements RunId, RunningInstance {
@@ -64,20 +64,20 @@ export class ContainerUnit implements RunId, RunningInstance {
   }
 
   async #waitForExit(remove: () => Promise<unknown>): Promise<ExitResult> {
-    const first = await Promise.race(
+    const firstExit = await Promise.race(
       this.#mainContainers.map(async ({ service, ended }) => ({ service, code: await ended })),
     );
     // The services of an instance run together, so stop the others when one exits.
     if (!this.#isStopping) await this.#stopAll();
     await Promise.all(this.#mainContainers.map(({ ended }) => ended));
     const reason = this.#isStopping
-      ? describeExit(first.code)
-      : describeUnexpectedExit(first.service, first.code);
-    const prefix = this.#mainContainers.length > 1 ? `${first.service.name}: ` : '';
-    const message = `${prefix}${reason}\n${lastLines(this.#logFile)}`.trimEnd();
+      ? describeExit(firstExit.code)
+      : describeUnexpectedExit(firstExit.service, firstExit.code);
+    const prefix = this.#mainContainers.length > 1 ? `${firstExit.service.name}: ` : '';
+    const message = `${prefix}${reason}\n${readLastLines(this.#logFile)}`.trimEnd();
     // All containers have exited, so an unresponsive engine must not delay the exit report.
-    await Promise.race([remove(), wait(removalMaxMs, undefined, { ref: false })]);
-    return { isSuccess: first.code === 0, message };
+    await Promise.race([remove(), wait(removalTimeoutMs, undefined, { ref: false })]);
+    return { isSuccess: firstExit.code === 0, message };
   }
 }
 
@@ -87,29 +87,29 @@ export const describeUnexpectedExit = (
   code: number | undefined,
 ): string =>
   // Engines do not report out-of-memory kills reliably, so infer them from SIGKILL.
-  code === signalBase + constants.signals.SIGKILL && memoryMib > 0
+  code === signalExitCodeBase + constants.signals.SIGKILL && memoryMib > 0
     ? `${describeExit(code)}, most likely over its memory limit of ${memoryMib} MiB`
     : describeExit(code);
 
 function describeExit(code: number | undefined): string {
   if (code === undefined) return 'the container was removed externally';
   const signal = Object.entries(constants.signals).find(
-    ([, number]) => number === code - signalBase,
+    ([, number]) => number === code - signalExitCodeBase,
   );
   return signal === undefined ? `exit code ${code}` : `exit code ${code}, killed by ${signal[0]}`;
 }
 
 /** Waits for a service's dependencies. Rejects if one exits without meeting its condition. */
 export async function waitForDependencies(
-  { after }: ServiceSpec,
-  started: readonly ServiceContainer[],
+  { after: dependencies }: ServiceSpec,
+  startedContainers: readonly ServiceContainer[],
   signal: AbortSignal,
 ): Promise<void> {
-  for (const { service: name, is: condition } of after) {
-    const dependency = started.find(({ service }) => service.name === name);
+  for (const { service: name, is: condition } of dependencies) {
+    const dependency = startedContainers.find(({ service }) => service.name === name);
     while (dependency !== undefined && !(await meetsCondition(dependency, condition))) {
       signal.throwIfAborted();
-      await wait(pollMs);
+      await wait(dependencyPollMs);
     }
   }
   signal.throwIfAborted();

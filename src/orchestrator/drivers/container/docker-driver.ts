@@ -1,9 +1,9 @@
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
-import { overwrite } from '../overwrite.ts';
+import { overwriteInPlace } from '../overwrite.ts';
 import { ComposeDriver } from './compose-driver.ts';
-import { engineSockets, findEngine } from './container-engine.ts';
+import { findEngine, listEngineSockets } from './container-engine.ts';
 import { type ContainerOptions, EngineDriver } from './engine-driver.ts';
 
 type Backend = { readonly name: string; readonly driver: Driver };
@@ -17,7 +17,7 @@ const composeBackendName = 'docker compose';
 export class DockerDriver implements Driver {
   readonly #options: ContainerOptions;
   #backend: Backend | undefined;
-  #hasStarted = false;
+  #hasStartedInstance = false;
 
   constructor(options: ContainerOptions) {
     this.#options = options;
@@ -40,20 +40,20 @@ export class DockerDriver implements Driver {
    * since it may still be running containers.
    */
   async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
-    if (!existsSync(this.#markerPath)) return [];
+    if (!existsSync(this.#backendMarkerPath)) return [];
     const backend = await this.#findBackend();
     if (typeof backend === 'string') throw new Error(backend);
     const adoptedInstances = await backend.driver.listRunning();
-    if (adoptedInstances.length === 0 && !this.#hasStarted)
-      rmSync(this.#markerPath, { force: true });
+    if (adoptedInstances.length === 0 && !this.#hasStartedInstance)
+      rmSync(this.#backendMarkerPath, { force: true });
     return adoptedInstances;
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
     const backend = this.#backend ?? (await this.#findBackend());
     if (typeof backend === 'string') throw new Error(backend);
-    this.#hasStarted = true;
-    overwrite(this.#markerPath, backend.name);
+    this.#hasStartedInstance = true;
+    overwriteInPlace(this.#backendMarkerPath, backend.name);
     return backend.driver.start(spec, signal);
   }
 
@@ -63,13 +63,14 @@ export class DockerDriver implements Driver {
    */
   async #findBackend(): Promise<Backend | string> {
     const recordedBackend = this.#recordedBackend;
-    const sockets = recordedBackend === undefined ? engineSockets(process.env) : [recordedBackend];
+    const sockets =
+      recordedBackend === undefined ? listEngineSockets(process.env) : [recordedBackend];
     const engine = await findEngine(sockets);
     if (engine !== undefined)
       return this.#useBackend(engine.socketPath, () => new EngineDriver(engine, this.#options));
     const message = `no container engine responds at ${sockets.join(', ') || 'DOCKER_HOST'}`;
     if (recordedBackend !== undefined && recordedBackend !== composeBackendName) {
-      return `${message}, which may still run services; start it, or remove ${this.#markerPath}`;
+      return `${message}, which may still run services; start it, or remove ${this.#backendMarkerPath}`;
     }
     const driver = new ComposeDriver(this.#options);
     const problem = await driver.checkAvailability();
@@ -78,12 +79,12 @@ export class DockerDriver implements Driver {
       : `${message}; ${problem}`;
   }
 
-  #useBackend(name: string, open: () => Driver): Backend {
-    if (this.#backend?.name !== name) this.#backend = { name, driver: open() };
+  #useBackend(name: string, createDriver: () => Driver): Backend {
+    if (this.#backend?.name !== name) this.#backend = { name, driver: createDriver() };
     return this.#backend;
   }
 
-  get #markerPath(): string {
+  get #backendMarkerPath(): string {
     return join(this.#options.home.folder, 'containers');
   }
 
@@ -93,7 +94,7 @@ export class DockerDriver implements Driver {
    */
   get #recordedBackend(): string | undefined {
     try {
-      return readFileSync(this.#markerPath, 'utf8').trim() || undefined;
+      return readFileSync(this.#backendMarkerPath, 'utf8').trim() || undefined;
     } catch {
       return undefined;
     }

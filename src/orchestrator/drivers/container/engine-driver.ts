@@ -1,16 +1,16 @@
 import type { Container, ContainerInfo } from 'dockerode';
-import { instanceLogPath, lastLines, lastWrittenAtMs } from '../../logs/log-files.ts';
+import { getLastWriteMs, instanceLogPath, readLastLines } from '../../logs/log-files.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { type ServiceSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
-import { startOrder } from '../start-order.ts';
+import { sortByDependencies } from '../start-order.ts';
 import { removeAll, removeNetworks, removeVolumes } from './cleanup.ts';
-import { type ContainerEngine, engineMessage } from './container-engine.ts';
+import { type ContainerEngine, getEngineMessage } from './container-engine.ts';
 import {
+  buildOwnerLabels,
+  buildRunLabels,
   getRunKey,
-  ownerLabels,
   type ResourceOwner,
   readLabels,
-  runLabels,
   toLabelFilter,
 } from './container-labels.ts';
 import { buildCheckedRequest, type ContainerAllowList, startContainer } from './container-start.ts';
@@ -61,15 +61,17 @@ export class EngineDriver implements Driver {
   }
 
   async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
-    const labels = ownerLabels(this.#options.home);
+    const labels = buildOwnerLabels(this.#options.home);
     const { api } = this.#engine;
-    const runs = new Map<string, ContainerInfo[]>();
+    const containersByRun = new Map<string, ContainerInfo[]>();
     for (const info of await api.listContainers({ all: true, ...toLabelFilter(labels) })) {
       const key = getRunKey(info.Labels);
-      runs.set(key, [...(runs.get(key) ?? []), info]);
+      containersByRun.set(key, [...(containersByRun.get(key) ?? []), info]);
     }
-    const adoptedUnits = await Promise.all([...runs.values()].map(infos => this.#adopt(infos)));
-    await removeNetworks(this.#engine, labels, run => runs.has(run));
+    const adoptedUnits = await Promise.all(
+      [...containersByRun.values()].map(containerInfos => this.#adopt(containerInfos)),
+    );
+    await removeNetworks(this.#engine, labels, run => containersByRun.has(run));
     this.#removeVolumes();
     return adoptedUnits.flat();
   }
@@ -78,7 +80,7 @@ export class EngineDriver implements Driver {
     const { home: owner, allow } = this.#options;
     const engine = this.#engine;
     const unit = unitSpecSchema.parse(JSON.parse(spec.content));
-    const order = startOrder(unit.services);
+    const orderedServices = sortByDependencies(unit.services);
     const resources = new UnitResources(owner, spec, unit);
     const context = {
       engine,
@@ -86,64 +88,73 @@ export class EngineDriver implements Driver {
       allow,
       work: spec,
       room: resources,
-      serviceCount: order.length,
+      serviceCount: orderedServices.length,
       isUnwanted: signal,
     };
     // Check every service against the allow list before creating anything.
-    for (const service of order) buildCheckedRequest(service, context, engine);
+    for (const service of orderedServices) buildCheckedRequest(service, context, engine);
     const startedContainers: ServiceContainer[] = [];
     try {
       await resources.prepare(engine);
-      for (const service of order) {
+      for (const service of orderedServices) {
         await waitForDependencies(service, startedContainers, signal);
         const container = await startContainer(service, context);
-        const monitored = { service, container, serviceCount: order.length, copiedUntilMs: 0 };
-        startedContainers.push(await this.#monitor(spec, monitored));
+        const monitoredService = {
+          service,
+          container,
+          serviceCount: orderedServices.length,
+          copiedUntilMs: 0,
+        };
+        startedContainers.push(await this.#monitor(spec, monitoredService));
       }
       return this.#createUnit(spec, startedContainers);
     } catch (error) {
-      await removeAll(engine, runLabels(owner, spec));
+      await removeAll(engine, buildRunLabels(owner, spec));
       const logTail =
         startedContainers.length === 0
           ? ''
-          : lastLines(instanceLogPath(owner.folder, spec.instance));
-      throw new Error(`${engineMessage(error)}\n${logTail}`.trimEnd());
+          : readLastLines(instanceLogPath(owner.folder, spec.instance));
+      throw new Error(`${getEngineMessage(error)}\n${logTail}`.trimEnd());
     }
   }
 
   /** Takes over a previous agent's containers, or removes them if only some were started. */
-  async #adopt(infos: readonly ContainerInfo[]): Promise<readonly ContainerUnit[]> {
+  async #adopt(containerInfos: readonly ContainerInfo[]): Promise<readonly ContainerUnit[]> {
     const { api } = this.#engine;
-    const labelledContainers = infos.flatMap(({ Id, Labels, State }) => {
+    const labelledContainers = containerInfos.flatMap(({ Id, Labels, State }) => {
       const labels = State === 'created' ? undefined : readLabels(Labels);
       return labels === undefined ? [] : [{ ...labels, container: api.getContainer(Id) }];
     });
-    const [first] = labelledContainers;
-    if (first === undefined || labelledContainers.length < first.serviceCount) {
-      await Promise.all(infos.map(({ Id }) => api.getContainer(Id).remove({ force: true })));
+    const [firstContainer] = labelledContainers;
+    if (firstContainer === undefined || labelledContainers.length < firstContainer.serviceCount) {
+      await Promise.all(
+        containerInfos.map(({ Id }) => api.getContainer(Id).remove({ force: true })),
+      );
       return [];
     }
-    const { instance, epoch } = first;
-    const order = startOrder(labelledContainers.map(({ service }) => service));
-    const copiedUntilMs = lastWrittenAtMs(instanceLogPath(this.#options.home.folder, instance));
+    const { instance, epoch } = firstContainer;
+    const orderedServices = sortByDependencies(labelledContainers.map(({ service }) => service));
+    const copiedUntilMs = getLastWriteMs(instanceLogPath(this.#options.home.folder, instance));
     const containers = await Promise.all(
-      labelledContainers.map(entry => this.#monitor(first, { ...entry, copiedUntilMs })),
+      labelledContainers.map(entry => this.#monitor(firstContainer, { ...entry, copiedUntilMs })),
     );
-    containers.sort((a, b) => order.indexOf(a.service) - order.indexOf(b.service));
+    containers.sort(
+      (a, b) => orderedServices.indexOf(a.service) - orderedServices.indexOf(b.service),
+    );
     return [this.#createUnit({ instance, epoch }, containers)];
   }
 
   #monitor(
     { instance }: RunId,
-    { serviceCount, ...monitored }: MonitoredService,
+    { serviceCount, ...monitoredService }: MonitoredService,
   ): Promise<ServiceContainer> {
     const logFile = instanceLogPath(this.#options.home.folder, instance);
-    const isAlone = serviceCount === 1;
+    const isOnlyService = serviceCount === 1;
     return ServiceContainer.follow({
-      ...monitored,
+      ...monitoredService,
       engine: this.#engine,
       output: logFile,
-      isAlone,
+      isAlone: isOnlyService,
     });
   }
 
@@ -151,7 +162,7 @@ export class EngineDriver implements Driver {
     const { home: owner } = this.#options;
     const logFile = instanceLogPath(owner.folder, run.instance);
     return new ContainerUnit(run, containers, logFile, async () => {
-      await removeAll(this.#engine, runLabels(owner, run));
+      await removeAll(this.#engine, buildRunLabels(owner, run));
       setTimeout(() => this.#removeVolumes(), volumeCleanupDelayMs).unref();
     });
   }
@@ -159,6 +170,6 @@ export class EngineDriver implements Driver {
   #removeVolumes(): void {
     const { home: owner, hasDeployment } = this.#options;
     // If the engine or the cluster is unavailable, the next periodic cleanup tries again.
-    removeVolumes(this.#engine, ownerLabels(owner), hasDeployment).catch(() => undefined);
+    removeVolumes(this.#engine, buildOwnerLabels(owner), hasDeployment).catch(() => undefined);
   }
 }

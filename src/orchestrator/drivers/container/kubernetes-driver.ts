@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { formatAddress } from '../../../common/addresses.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { CliInstance, type PollResult } from './cli-instance.ts';
-import { resourceName } from './container-labels.ts';
+import { buildResourceName } from './container-labels.ts';
 import {
   buildManifest,
   labelPrefix,
@@ -12,8 +12,8 @@ import {
 import { retryForever } from './retry.ts';
 import { runCommand } from './run-command.ts';
 
-const retryMs = 2000;
-const readyMaxMs = 60 * 60 * 1000;
+const retryDelayMs = 2000;
+const readyTimeoutMs = 60 * 60 * 1000;
 
 const deploymentSchema = z.object({
   metadata: z.object({ name: z.string(), labels: z.record(z.string(), z.string()) }),
@@ -52,7 +52,7 @@ export class KubernetesDriver implements Driver {
     if (this.#options.images.length === 0)
       return 'no image is allowed: workloads.allow.images is empty';
     try {
-      await this.#deployments();
+      await this.#listDeployments();
       return undefined;
     } catch (error) {
       return (error as Error).message;
@@ -60,12 +60,12 @@ export class KubernetesDriver implements Driver {
   }
 
   async version(): Promise<string> {
-    const [client = ''] = (await kubectl(['version', '--client'])).split('\n');
-    return client;
+    const [clientVersion = ''] = (await kubectl(['version', '--client'])).split('\n');
+    return clientVersion;
   }
 
   async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
-    return Promise.all((await this.#deployments()).map(monitor));
+    return Promise.all((await this.#listDeployments()).map(monitorDeployment));
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
@@ -84,65 +84,65 @@ export class KubernetesDriver implements Driver {
       await kubectl(['apply', '--filename', '-'], { input: JSON.stringify(manifest) });
       const args = [
         '--for=condition=Available',
-        `--timeout=${readyMaxMs / millisecondsPerSecond}s`,
+        `--timeout=${readyTimeoutMs / millisecondsPerSecond}s`,
       ];
-      const options = { timeoutMs: readyMaxMs, signal };
+      const options = { timeoutMs: readyTimeoutMs, signal };
       await kubectl(['wait', ...args, `deployment/${name}`], options);
-      return await monitor(deploymentSchema.parse(manifest));
+      return await monitorDeployment(deploymentSchema.parse(manifest));
     } catch (error) {
-      await retryForever(() => remove(name), retryMs);
+      await retryForever(() => deleteDeployment(name), retryDelayMs);
       throw error;
     }
   }
 
-  async #deployments(): Promise<readonly KubernetesDeployment[]> {
-    const selector = `${labelPrefix}home=${resourceName(this.#options.home)}`;
+  async #listDeployments(): Promise<readonly KubernetesDeployment[]> {
+    const selector = `${labelPrefix}home=${buildResourceName(this.#options.home)}`;
     const text = await kubectl(['get', 'deployments', '--selector', selector, '--output', 'json']);
     return listSchema(deploymentSchema).parse(JSON.parse(text)).items;
   }
 }
 
 const deleteFlags = ['--ignore-not-found', '--cascade=foreground', '--wait'];
-const remove = (name: string): Promise<string> =>
+const deleteDeployment = (name: string): Promise<string> =>
   kubectl(['delete', 'deployment', name, ...deleteFlags]);
 
 /** Builds a selector for every run of the same instance, whichever node started it. */
 function instanceSelector({ metadata }: ReturnType<typeof buildManifest>): string {
   const labels: Readonly<Record<string, string>> = metadata.labels;
-  const sharedLabels = ['cluster', 'instance'].map(label => `${labelPrefix}${label}`);
-  return sharedLabels.map(label => `${label}=${labels[label]}`).join();
+  const selectorLabels = ['cluster', 'instance'].map(label => `${labelPrefix}${label}`);
+  return selectorLabels.map(label => `${label}=${labels[label]}`).join();
 }
 
-async function monitor({ metadata, spec }: KubernetesDeployment): Promise<CliInstance> {
+async function monitorDeployment({ metadata, spec }: KubernetesDeployment): Promise<CliInstance> {
   const { name, labels } = metadata;
   const run = {
     instance: labels[`${labelPrefix}instance`] ?? '',
     epoch: Number(labels[`${labelPrefix}epoch`]),
   };
-  const [host] = await listPodIps(run);
+  const [podIp] = await listPodIps(run);
   const addresses = spec.template.spec.containers.flatMap(({ name: service, ports }) =>
     ports.map(({ containerPort: port }) => ({
       service,
       port,
-      address: formatAddress({ host: String(host), port }),
+      address: formatAddress({ host: String(podIp), port }),
     })),
   );
-  const hasMoved = async (): Promise<boolean> => {
-    const hosts = addresses.length === 0 ? [] : await listPodIps(run);
-    return hosts.length > 0 && !hosts.includes(host);
+  const hasPodIpChanged = async (): Promise<boolean> => {
+    const podIps = addresses.length === 0 ? [] : await listPodIps(run);
+    return podIps.length > 0 && !podIps.includes(podIp);
   };
-  const end = () => remove(name);
+  const deleteOwnDeployment = () => deleteDeployment(name);
   return new CliInstance(run, addresses, {
     poll: async () => {
-      if (!(await hasMoved())) return poll(name);
+      if (!(await hasPodIpChanged())) return pollDeployment(name);
       // End the instance when its pod is replaced. The cluster records an instance's address only
       // at startup, so the new pod would be unreachable.
-      await end();
+      await deleteOwnDeployment();
       return { end: { isSuccess: false, message: 'Kubernetes has replaced its pod' } };
     },
-    stop: end,
-    kill: end,
-    remove: end,
+    stop: deleteOwnDeployment,
+    kill: deleteOwnDeployment,
+    remove: deleteOwnDeployment,
   });
 }
 
@@ -157,7 +157,7 @@ async function listPodIps({ instance, epoch }: RunId): Promise<readonly (string 
     .items.map(({ status }) => status.podIP);
 }
 
-async function poll(name: string): Promise<PollResult> {
+async function pollDeployment(name: string): Promise<PollResult> {
   const args = ['deployment', name, '--ignore-not-found', '--output', 'json'];
   const text = (await kubectl(['get', ...args])).trim();
   if (text === '')

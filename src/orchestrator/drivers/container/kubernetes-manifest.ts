@@ -2,14 +2,14 @@ import { isImageAllowed } from '../../spec/allow-list.ts';
 import type { InstanceSpec } from '../../spec/driver.ts';
 import { type ServiceSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
 import { buildServiceEnvironment } from '../service-environment.ts';
-import { type ResourceOwner, resourceName } from './container-labels.ts';
+import { buildResourceName, type ResourceOwner } from './container-labels.ts';
 
 export type ManifestOptions = { readonly home: ResourceOwner; readonly images: readonly string[] };
 
 export const labelPrefix = 'gossip-raft/';
 /** The pod's in-memory volume. Each tmpfs mount is a separate subdirectory of it. */
-const memoryVolume = 'memory';
-const memoryVolumeSize = '64Mi';
+const tmpfsVolumeName = 'memory';
+const tmpfsVolumeSize = '64Mi';
 export const millisecondsPerSecond = 1000;
 /** Kubernetes takes durations in whole seconds, with a minimum of 1. */
 const toSeconds = (ms: number): number => Math.max(1, Math.ceil(ms / millisecondsPerSecond));
@@ -17,20 +17,20 @@ const toSeconds = (ms: number): number => Math.max(1, Math.ceil(ms / millisecond
 /** Builds the Deployment manifest for an instance, with least-privilege containers. */
 export function buildManifest(spec: InstanceSpec, { home: owner, images }: ManifestOptions) {
   const { services } = unitSpecSchema.parse(JSON.parse(spec.content));
-  const name = resourceName(owner, spec.instance, spec.epoch)
+  const name = buildResourceName(owner, spec.instance, spec.epoch)
     .toLowerCase()
     .replaceAll(/[^a-z0-9]/g, '-');
   const { cluster, node } = owner;
   const labels = {
     // Hash the cluster name, which may not be a valid label value.
-    [`${labelPrefix}cluster`]: resourceName({ cluster, node: '', folder: '' }),
-    [`${labelPrefix}home`]: resourceName(owner),
+    [`${labelPrefix}cluster`]: buildResourceName({ cluster, node: '', folder: '' }),
+    [`${labelPrefix}home`]: buildResourceName(owner),
     [`${labelPrefix}instance`]: spec.instance,
     [`${labelPrefix}epoch`]: String(spec.epoch),
   };
-  const details = { cluster, node, deployment: spec.deployment, unit: spec.unit };
+  const annotationValues = { cluster, node, deployment: spec.deployment, unit: spec.unit };
   const annotations = Object.fromEntries(
-    Object.entries(details).map(([key, value]) => [`${labelPrefix}${key}`, value]),
+    Object.entries(annotationValues).map(([key, value]) => [`${labelPrefix}${key}`, value]),
   );
   return {
     ...{ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name, labels, annotations } },
@@ -44,7 +44,12 @@ export function buildManifest(spec: InstanceSpec, { home: owner, images }: Manif
             ...services.map(({ stopGraceMs }) => toSeconds(stopGraceMs)),
           ),
           volumes: services.some(({ memoryFolders }) => memoryFolders.length > 0)
-            ? [{ name: memoryVolume, emptyDir: { medium: 'Memory', sizeLimit: memoryVolumeSize } }]
+            ? [
+                {
+                  name: tmpfsVolumeName,
+                  emptyDir: { medium: 'Memory', sizeLimit: tmpfsVolumeSize },
+                },
+              ]
             : [],
           containers: services.map(service => toContainer(spec, service, { node, images })),
         },
@@ -58,10 +63,19 @@ function toContainer(
   service: ServiceSpec,
   { node, images }: { readonly node: string; readonly images: readonly string[] },
 ): object {
-  const { name, image = '', entrypoint, command, ports, mounts, files, after } = service;
+  const {
+    name,
+    image = '',
+    entrypoint,
+    command,
+    ports,
+    mounts,
+    files,
+    after: dependencies,
+  } = service;
   if (!isImageAllowed(image, images))
     throw new Error(`the image ${image} is not allowed on this server`);
-  if (mounts.length + files.length + after.length > 0) {
+  if (mounts.length + files.length + dependencies.length > 0) {
     throw new Error(
       `${name}: the Kubernetes driver does not support volumes, secrets, configs or depends_on`,
     );
@@ -83,7 +97,7 @@ function toContainer(
     ),
     ports: ports.map(containerPort => ({ containerPort })),
     volumeMounts: memoryFolders.map((mountPath, index) => ({
-      ...{ name: memoryVolume, mountPath, subPath: `${name}-${index}` },
+      ...{ name: tmpfsVolumeName, mountPath, subPath: `${name}-${index}` },
     })),
     ...toReadinessProbe(service),
     securityContext: {

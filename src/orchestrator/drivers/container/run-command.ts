@@ -2,8 +2,8 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { mebibyte } from '../../../common/types.ts';
 
-const execute = promisify(execFile);
-const commandMaxMs = 60_000;
+const execFileAsync = promisify(execFile);
+const defaultTimeoutMs = 60_000;
 const outputMaxBytes = 16 * mebibyte;
 
 export type CommandOptions = {
@@ -15,10 +15,10 @@ export type CommandOptions = {
 /** Runs a program without a shell and returns its stdout. On failure, rejects with its stderr. */
 export async function runCommand(
   [program = '', ...args]: readonly string[],
-  { input = '', timeoutMs = commandMaxMs, signal }: CommandOptions = {},
+  { input = '', timeoutMs = defaultTimeoutMs, signal }: CommandOptions = {},
 ): Promise<string> {
   const options = { timeout: timeoutMs, maxBuffer: outputMaxBytes, ...(signal && { signal }) };
-  const execution = execute(program, args, options);
+  const execution = execFileAsync(program, args, options);
   // Ignore EPIPE: the program may exit without reading its input.
   execution.child.stdin?.on('error', () => undefined).end(input);
   try {

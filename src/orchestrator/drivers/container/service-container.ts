@@ -4,16 +4,16 @@ import { finished, Writable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Container, ContainerInspectInfo } from 'dockerode';
-import { rotate } from '../../logs/log-files.ts';
+import { rotateLogIfFull } from '../../logs/log-files.ts';
 import type { RunningInstance } from '../../spec/driver.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { createDefaultHealth, ServiceHealth } from '../service-health.ts';
 import { connectionHoldMs } from '../tcp-check.ts';
-import { type ContainerEngine, isErrorResponse, isMissing } from './container-engine.ts';
+import { type ContainerEngine, isErrorResponse, isNotFoundError } from './container-engine.ts';
 import { createCommandProbe } from './container-health.ts';
 
 const millisecondsPerSecond = 1000;
-const retryMs = 250;
+const retryDelayMs = 250;
 const exitedStates: readonly string[] = ['stopped', 'exited', 'dead', 'removing'];
 const streamFinished = promisify(finished);
 
@@ -40,12 +40,12 @@ export class ServiceContainer {
   readonly #container: Container;
   readonly #health: ServiceHealth;
   readonly #options: MonitorOptions;
-  #copiedUntilMs: number;
+  #logsCopiedUntilMs: number;
   #exit: { readonly code: number | undefined } | undefined;
 
   private constructor(options: MonitorOptions, info: ContainerInspectInfo) {
     this.#options = options;
-    this.#copiedUntilMs = options.copiedUntilMs;
+    this.#logsCopiedUntilMs = options.copiedUntilMs;
     this.#container = options.container;
     this.service = options.service;
     this.addresses = resolveAddresses(options.service, info);
@@ -70,7 +70,7 @@ export class ServiceContainer {
     const { stopSignal, stopGraceMs } = this.service;
     const graceEndsAtMs = performance.now() + stopGraceMs;
     const remainingMs = (): number => Math.max(0, graceEndsAtMs - performance.now());
-    while (remainingMs() > 0 && !(await this.#trySignal(stopSignal))) await wait(retryMs);
+    while (remainingMs() > 0 && !(await this.#trySignal(stopSignal))) await wait(retryDelayMs);
     await Promise.race([this.ended, wait(remainingMs(), undefined, { ref: false })]);
     await this.kill();
   }
@@ -81,7 +81,7 @@ export class ServiceContainer {
   async kill(): Promise<void> {
     while (this.#exit === undefined) {
       await this.#trySignal('SIGKILL');
-      await Promise.race([this.ended, wait(retryMs)]);
+      await Promise.race([this.ended, wait(retryDelayMs)]);
     }
   }
 
@@ -105,50 +105,50 @@ export class ServiceContainer {
   async #waitForExit(): Promise<number | undefined> {
     for (;;) {
       await this.#copyOutput().catch(() => undefined);
-      const state = await this.#state();
+      const state = await this.#inspectState();
       if (state === undefined || exitedStates.includes(state.Status)) {
         this.#exit = { code: state?.ExitCode };
         return state?.ExitCode;
       }
-      await wait(retryMs);
+      await wait(retryDelayMs);
     }
   }
 
-  async #state(): Promise<ContainerInspectInfo['State'] | undefined> {
+  async #inspectState(): Promise<ContainerInspectInfo['State'] | undefined> {
     for (;;) {
       try {
         return (await this.#container.inspect()).State;
       } catch (error) {
-        if (isMissing(error)) return undefined;
-        await wait(retryMs);
+        if (isNotFoundError(error)) return undefined;
+        await wait(retryDelayMs);
       }
     }
   }
 
   async #copyOutput(): Promise<void> {
-    const { output, isAlone, service } = this.#options;
-    const since = this.#copiedUntilMs / millisecondsPerSecond;
-    const options = { follow: true, stdout: true, stderr: true, since } as const;
-    mkdirSync(dirname(output), { recursive: true, mode: 0o700 });
+    const { output: logFile, isAlone, service } = this.#options;
+    const sinceSeconds = this.#logsCopiedUntilMs / millisecondsPerSecond;
+    const options = { follow: true, stdout: true, stderr: true, since: sinceSeconds } as const;
+    mkdirSync(dirname(logFile), { recursive: true, mode: 0o700 });
     const stream = await this.#container.logs(options);
-    const copy = new Writable({
+    const logWriter = new Writable({
       writev: (lines, done) => {
-        const name = isAlone ? '' : `${service.name} | `;
-        const text = lines.map(({ chunk }) => `${name}${chunk}`).join('');
+        const linePrefix = isAlone ? '' : `${service.name} | `;
+        const text = lines.map(({ chunk }) => `${linePrefix}${chunk}`).join('');
         try {
-          appendFileSync(output, text, { mode: 0o600 });
-          this.#copiedUntilMs = Date.now();
+          appendFileSync(logFile, text, { mode: 0o600 });
+          this.#logsCopiedUntilMs = Date.now();
         } catch {
           // Drop the output if the disk is full. Other services depend on the agent staying up.
         }
-        rotate(output);
+        rotateLogIfFull(logFile);
         done();
       },
     });
     // Batch lines that arrive together into one write, because some services log heavily.
-    stream.on('data', () => copy.cork());
-    this.#container.modem.demuxStream(stream, copy, copy);
-    stream.on('data', () => copy.uncork());
+    stream.on('data', () => logWriter.cork());
+    this.#container.modem.demuxStream(stream, logWriter, logWriter);
+    stream.on('data', () => logWriter.uncork());
     await streamFinished(stream);
   }
 

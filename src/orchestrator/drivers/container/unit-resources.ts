@@ -2,13 +2,13 @@ import type { InstanceSpec } from '../../spec/driver.ts';
 import type { ServiceSpec, UnitSpec } from '../../spec/unit-spec.ts';
 import type { ContainerEngine } from './container-engine.ts';
 import {
-  deploymentLabels,
-  instanceLabels,
+  buildDeploymentLabels,
+  buildInstanceLabels,
+  buildResourceName,
   type ResourceOwner,
-  resourceName,
 } from './container-labels.ts';
 
-const defaultNetwork = 'default';
+const defaultNetworkName = 'default';
 
 /** The networks and volumes used by one run of an instance. */
 export class UnitResources {
@@ -25,10 +25,10 @@ export class UnitResources {
   async prepare({ api }: ContainerEngine): Promise<void> {
     const { deployment } = this.#spec;
     for (const Name of this.networks) {
-      await api.createNetwork({ Name, Labels: instanceLabels(this.#owner, this.#spec) });
+      await api.createNetwork({ Name, Labels: buildInstanceLabels(this.#owner, this.#spec) });
     }
     for (const Name of this.volumes) {
-      const Labels = deploymentLabels(this.#owner, deployment);
+      const Labels = buildDeploymentLabels(this.#owner, deployment);
       await api.createVolume({ Name, Labels });
     }
   }
@@ -48,8 +48,8 @@ export class UnitResources {
   getNetworks({ networks }: ServiceSpec): readonly string[] {
     if (this.#unit.services.length === 1) return [];
     const { instance, epoch } = this.#spec;
-    const names = networks.length === 0 ? [defaultNetwork] : networks;
-    return names.map(network => resourceName(this.#owner, instance, epoch, network));
+    const names = networks.length === 0 ? [defaultNetworkName] : networks;
+    return names.map(network => buildResourceName(this.#owner, instance, epoch, network));
   }
 
   /**
@@ -60,6 +60,6 @@ export class UnitResources {
     if (!this.#unit.volumes.includes(volume))
       throw new Error(`the volume ${volume} is not declared in the instance specification`);
     const { deployment, replica } = this.#spec;
-    return resourceName(this.#owner, deployment, volume, ...(replica === 0 ? [] : [replica]));
+    return buildResourceName(this.#owner, deployment, volume, ...(replica === 0 ? [] : [replica]));
   }
 }

@@ -4,16 +4,16 @@ import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync } fro
 import { release, type } from 'node:os';
 import { delimiter, join, relative } from 'node:path';
 import { parseAddress } from '../../../common/addresses.ts';
-import { discard } from '../../logs/discard.ts';
+import { discardPath } from '../../logs/discard.ts';
 import { instanceLogPath } from '../../logs/log-files.ts';
 import { matchesCommand } from '../../spec/allow-list.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { type ServiceSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
 import { buildServiceEnvironment } from '../service-environment.ts';
-import { isInitService, startOrder } from '../start-order.ts';
+import { isInitService, sortByDependencies } from '../start-order.ts';
 import {
   findStrayPids,
-  homePath,
+  getHomePath,
   isGroupAlive,
   type ProcessRecord,
   readRecords,
@@ -21,10 +21,10 @@ import {
   removeRecord,
   writeRecord,
 } from './process-record.ts';
-import { bootId, sendSignal } from './process-table.ts';
+import { readBootId, sendSignal } from './process-table.ts';
 import { ProcessUnit } from './process-unit.ts';
-import { host, ServicePorts } from './service-ports.ts';
-import { type Exit, ServiceProcess } from './service-process.ts';
+import { loopbackHost, ServicePorts } from './service-ports.ts';
+import { type ExitStatus, ServiceProcess } from './service-process.ts';
 
 export type ProcessDriverOptions = {
   /** The parent of the per-instance directories. */
@@ -59,15 +59,15 @@ export class ProcessDriver implements Driver {
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     // A service's child processes may outlive it, so check for those too.
     const records = readRecords(folder);
-    const running = records.filter(
+    const liveRecords = records.filter(
       entry => isGroupAlive(entry) || findStrayPids(entry, folder).length > 0,
     );
     // Remove the records of exited services, because their PIDs will be reused.
-    for (const record of records) if (!running.includes(record)) removeRecord(folder, record);
-    const instances = new Set(running.map(({ instance }) => instance));
-    return Array.from(instances, entry => {
-      const instanceRecords = running.filter(({ instance }) => instance === entry);
-      const unit = adopt(instanceRecords, folder);
+    for (const record of records) if (!liveRecords.includes(record)) removeRecord(folder, record);
+    const instanceIds = new Set(liveRecords.map(({ instance }) => instance));
+    return Array.from(instanceIds, entry => {
+      const instanceRecords = liveRecords.filter(({ instance }) => instance === entry);
+      const unit = adoptProcesses(instanceRecords, folder);
       this.#ports.holdUntil(unit.addresses.map(getPort), unit.ended);
       return unit;
     });
@@ -76,17 +76,24 @@ export class ProcessDriver implements Driver {
   async start(spec: InstanceSpec): Promise<RunningInstance> {
     const { services } = unitSpecSchema.parse(JSON.parse(spec.content));
     const { folder } = this.#options;
-    const order = startOrder(services.map(service => this.#resolveCommands(service)));
-    const home = homePath(folder, spec.instance);
+    const orderedServices = sortByDependencies(
+      services.map(service => this.#resolveCommands(service)),
+    );
+    const homeDir = getHomePath(folder, spec.instance);
     // Each run starts with an empty home directory.
-    if (existsSync(home)) discard(home, folder);
-    mkdirSync(home, { recursive: true, mode: 0o700 });
+    if (existsSync(homeDir)) discardPath(homeDir, folder);
+    mkdirSync(homeDir, { recursive: true, mode: 0o700 });
     const addresses = await this.#assignAddresses(services);
     const mainServices = services.flatMap(({ name }) =>
       isInitService(services, name) ? [] : name,
     );
-    const unitPromise = this.#startUnit(order, { spec, home, addresses, lasting: mainServices });
-    const ended = unitPromise.then(running => running.ended);
+    const unitPromise = this.#startUnit(orderedServices, {
+      spec,
+      home: homeDir,
+      addresses,
+      lasting: mainServices,
+    });
+    const ended = unitPromise.then(processUnit => processUnit.ended);
     this.#ports.holdUntil([...addresses.values()].flat().map(getPort), ended);
     return unitPromise;
   }
@@ -99,7 +106,7 @@ export class ProcessDriver implements Driver {
     const freePorts = await this.#ports.reserve(servicePorts.length);
     const addresses = servicePorts.map((entry, index) => ({
       ...entry,
-      address: `${host}:${freePorts[index]}`,
+      address: `${loopbackHost}:${freePorts[index]}`,
     }));
     return new Map(
       services.map(({ name }) => [name, addresses.filter(({ service }) => service === name)]),
@@ -107,22 +114,22 @@ export class ProcessDriver implements Driver {
   }
 
   async #startUnit(
-    [first, ...others]: readonly ServiceSpec[],
+    [firstService, ...otherServices]: readonly ServiceSpec[],
     unit: PlannedUnit,
   ): Promise<ProcessUnit> {
-    if (first === undefined)
+    if (firstService === undefined)
       throw new Error('the instance specification lists no services; expected at least one');
     const { spec, addresses, lasting: mainServices } = unit;
     const start = (service: ServiceSpec) => this.#startService(service, unit);
-    const process = await start(first);
-    const running = new ProcessUnit(spec, {
+    const process = await start(firstService);
+    const processUnit = new ProcessUnit(spec, {
       addresses: [...addresses.values()].flat(),
       mainServices,
       output: instanceLogPath(this.#options.folder, spec.instance),
     });
-    running.add(process);
-    running.startRest(others, start);
-    return running;
+    processUnit.add(process);
+    processUnit.startRest(otherServices, start);
+    return processUnit;
   }
 
   /** Returns the service with its programs resolved to paths. Throws if one is not allowed. */
@@ -157,7 +164,7 @@ export class ProcessDriver implements Driver {
     const [program = '', ...args] = service.command;
     const cwd = createWorkingDir(unit.home, service.workingFolder);
     const environment = this.#buildEnvironment(service, unit);
-    const output = openSync(instanceLogPath(folder, instance), 'a', 0o600);
+    const logFd = openSync(instanceLogPath(folder, instance), 'a', 0o600);
     let child: ChildProcess | undefined;
     try {
       // Write the record before spawning. If the agent dies before it records the PID, the next
@@ -166,30 +173,30 @@ export class ProcessDriver implements Driver {
       child = spawn(program, args, {
         ...{ cwd, detached: true, env: environment },
         // Use a file rather than a pipe, because the service may outlive the agent.
-        stdio: ['ignore', output, output],
+        stdio: ['ignore', logFd, logFd],
       });
       const spawnFailure = once(child, 'error').then(([error]) => Promise.reject(error));
-      const exited = once(child, 'exit') as Promise<Exit>;
+      const exitPromise = once(child, 'exit') as Promise<ExitStatus>;
       spawnFailure.catch(() => undefined);
-      exited.catch(() => undefined);
+      exitPromise.catch(() => undefined);
       const record = toRecord(service, unit, { environment, pid: child.pid ?? 0 });
       if (child.pid !== undefined) writeRecord(folder, record);
       await Promise.race([once(child, 'spawn'), spawnFailure]);
       child.unref();
-      return new ServiceProcess(record, folder, exited);
+      return new ServiceProcess(record, folder, exitPromise);
     } catch (error) {
       // Kill the process: without a record, no later agent could find and stop it.
       if (child?.pid !== undefined) sendSignal(-child.pid, 'SIGKILL');
       removeRecord(folder, { instance, service: service.name });
       throw error;
     } finally {
-      closeSync(output);
+      closeSync(logFd);
     }
   }
 
   #buildEnvironment(
     service: ServiceSpec,
-    { spec, home, addresses }: PlannedUnit,
+    { spec, home: homeDir, addresses }: PlannedUnit,
   ): NodeJS.ProcessEnv {
     const ports = (addresses.get(service.name) ?? []).map(getPort);
     return {
@@ -198,7 +205,7 @@ export class ProcessDriver implements Driver {
       ...toAddressVariables(addresses),
       ...buildServiceEnvironment(spec, service, { node: this.#options.node, ports }),
       PATH: process.env['PATH'],
-      HOME: home,
+      HOME: homeDir,
     };
   }
 }
@@ -219,28 +226,28 @@ const toAddressVariables = (
   addresses: PlannedUnit['addresses'],
 ): Readonly<Record<string, string>> =>
   Object.fromEntries(
-    [...addresses].flatMap(([name, [first]]) =>
-      first === undefined
+    [...addresses].flatMap(([name, [firstAddress]]) =>
+      firstAddress === undefined
         ? []
-        : [[`ADDRESS_${name.toUpperCase().replaceAll(/\W/g, '_')}`, first.address]],
+        : [[`ADDRESS_${name.toUpperCase().replaceAll(/\W/g, '_')}`, firstAddress.address]],
     ),
   );
 
 /** Creates the working directory, which must be inside the instance's home directory. */
-function createWorkingDir(home: string, workingDir = '.'): string {
-  const folder = join(home, workingDir);
-  if (relative(home, folder).startsWith('..'))
+function createWorkingDir(homeDir: string, workingDir = '.'): string {
+  const folder = join(homeDir, workingDir);
+  if (relative(homeDir, folder).startsWith('..'))
     throw new Error(`the working directory ${workingDir} is outside the instance's directory`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   return folder;
 }
 
 /** Takes over the processes of an instance that a previous agent started and recorded on disk. */
-function adopt(records: readonly ProcessRecord[], folder: string): ProcessUnit {
+function adoptProcesses(records: readonly ProcessRecord[], folder: string): ProcessUnit {
   const [{ instance = '', epoch = 0, lasting: mainServices = [] } = {}] = records;
   const addresses = records.flatMap(record => record.addresses);
-  const output = instanceLogPath(folder, instance);
-  const unit = new ProcessUnit({ instance, epoch }, { addresses, mainServices, output });
+  const logFile = instanceLogPath(folder, instance);
+  const unit = new ProcessUnit({ instance, epoch }, { addresses, mainServices, output: logFile });
   for (const record of records) unit.add(new ServiceProcess(record, folder));
   // A partial start cannot be resumed, because the records describe only started services.
   if (!unit.isFullyStarted) unit.kill();
@@ -273,7 +280,7 @@ const toRecord = (
     lasting: mainServices,
     pid,
     startedAt: readStartTime(pid) ?? '',
-    boot: bootId(),
+    boot: readBootId(),
   },
   ...{ stopGraceMs, stopSignal, memoryMib, health, environment },
   addresses: [...(addresses.get(service) ?? [])],

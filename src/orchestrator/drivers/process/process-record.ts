@@ -3,18 +3,18 @@ import { join } from 'node:path';
 import { z } from 'zod';
 import { serviceSpecSchema } from '../../spec/unit-spec.ts';
 import {
-  allPids,
-  bootId,
   hasLiveProcess,
   isZombie,
+  listPids,
+  parseStatFields,
+  readBootId,
   sendSignal,
-  statFields,
   tryReadText,
 } from './process-table.ts';
 
 /* On-disk records of service processes, which let a restarted agent adopt them. */
 
-const recordSchema = z.object({
+const processRecordSchema = z.object({
   instance: z.string(),
   epoch: z.number().int(),
   service: z.string(),
@@ -39,35 +39,35 @@ const recordSchema = z.object({
   environment: z.record(z.string(), z.string().optional()).optional(),
   addresses: z.array(z.object({ service: z.string(), port: z.number(), address: z.string() })),
 });
-export type ProcessRecord = z.output<typeof recordSchema>;
-type Owner = Pick<ProcessRecord, 'instance' | 'service'>;
+export type ProcessRecord = z.output<typeof processRecordSchema>;
+type RecordKey = Pick<ProcessRecord, 'instance' | 'service'>;
 
-const recordPattern = /\.process\.json$/;
+const recordFilePattern = /\.process\.json$/;
 /** Returns the service's home directory. The agent keeps its own files outside it. */
-export const homePath = (folder: string, instance: string): string =>
+export const getHomePath = (folder: string, instance: string): string =>
   join(folder, instance, 'home');
 
-const recordPath = (folder: string, { instance, service }: Owner): string =>
+const getRecordPath = (folder: string, { instance, service }: RecordKey): string =>
   join(folder, `${instance}.${encodeURIComponent(service)}.process.json`);
 
 /** Replaces the record atomically, since the agent may be killed at any time. */
 export function writeRecord(folder: string, record: ProcessRecord): void {
-  const path = recordPath(folder, record);
+  const path = getRecordPath(folder, record);
   writeFileSync(`${path}.new`, JSON.stringify(record), { mode: 0o600 });
   renameSync(`${path}.new`, path);
 }
 
-export const removeRecord = (folder: string, owner: Owner): void =>
-  rmSync(recordPath(folder, owner), { force: true });
+export const removeRecord = (folder: string, recordKey: RecordKey): void =>
+  rmSync(getRecordPath(folder, recordKey), { force: true });
 
 /** Reads all valid records. Invalid ones identify no process and are skipped. */
 export function readRecords(folder: string): readonly ProcessRecord[] {
   if (!existsSync(folder)) return [];
-  const names = readdirSync(folder).filter(name => recordPattern.test(name));
+  const names = readdirSync(folder).filter(name => recordFilePattern.test(name));
   return names.flatMap(name => {
     const text = tryReadText(join(folder, name));
     try {
-      return text === undefined ? [] : [recordSchema.parse(JSON.parse(text))];
+      return text === undefined ? [] : [processRecordSchema.parse(JSON.parse(text))];
     } catch {
       return [];
     }
@@ -79,7 +79,7 @@ export function readRecords(folder: string): readonly ProcessRecord[] {
  * cannot be read, as do `isAlive`, `isGroupAlive`, `findStrayPids` and `signalGroup`.
  */
 export function readStartTime(pid: number): string | undefined {
-  const fields = statFields(tryReadText(`/proc/${pid}/stat`) ?? '');
+  const fields = parseStatFields(tryReadText(`/proc/${pid}/stat`) ?? '');
   return isZombie(fields[0]) ? undefined : fields[19];
 }
 
@@ -91,11 +91,11 @@ export function isGroupAlive({ pid, startedAt, boot }: ProcessRecord): boolean {
   // Signalling PID 0 would hit the agent's own process group.
   if (pid === 0) return false;
   // After a reboot, the same ID belongs to an unrelated group.
-  if (boot !== undefined && boot !== bootId()) return false;
-  const start = readStartTime(pid);
+  if (boot !== undefined && boot !== readBootId()) return false;
+  const currentStartTime = readStartTime(pid);
   // The PID has been reused, which can only happen once the original group is empty.
-  if (start !== undefined && start !== startedAt) return false;
-  return start !== undefined || hasLiveProcess(pid);
+  if (currentStartTime !== undefined && currentStartTime !== startedAt) return false;
+  return currentStartTime !== undefined || hasLiveProcess(pid);
 }
 
 /**
@@ -107,19 +107,22 @@ export function findStrayPids(
   folder: string,
 ): number[] {
   // Older releases used the instance directory itself as HOME, so match that path too.
-  const homes = [homePath(folder, instance), join(folder, instance)].map(home => `HOME=${home}`);
-  const markers = [`SERVICE_EPOCH=${epoch}`, `SERVICE_NAME=${service}`];
-  return allPids().filter(pid => {
+  const homeVariables = [getHomePath(folder, instance), join(folder, instance)].map(
+    home => `HOME=${home}`,
+  );
+  const markerVariables = [`SERVICE_EPOCH=${epoch}`, `SERVICE_NAME=${service}`];
+  return listPids().filter(pid => {
     const variables = new Set(tryReadText(`/proc/${pid}/environ`)?.split('\0'));
     return (
-      markers.every(marker => variables.has(marker)) && homes.some(home => variables.has(home))
+      markerVariables.every(marker => variables.has(marker)) &&
+      homeVariables.some(home => variables.has(home))
     );
   });
 }
 
 /** Signals the process group. Returns false if it no longer exists. */
 export function signalGroup(record: ProcessRecord, signal: NodeJS.Signals): boolean {
-  const exists = isGroupAlive(record);
-  if (exists) sendSignal(-record.pid, signal);
-  return exists;
+  const groupExists = isGroupAlive(record);
+  if (groupExists) sendSignal(-record.pid, signal);
+  return groupExists;
 }

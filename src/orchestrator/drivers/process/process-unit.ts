@@ -1,10 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { lastLines, rotate } from '../../logs/log-files.ts';
+import { readLastLines, rotateLogIfFull } from '../../logs/log-files.ts';
 import type { ExitResult, RunId, RunningInstance } from '../../spec/driver.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import type { ServiceProcess } from './service-process.ts';
 
-const pollMs = 100;
+const dependencyPollMs = 100;
 const rotateIntervalMs = 250;
 type StartService = (service: ServiceSpec) => Promise<ServiceProcess>;
 
@@ -17,7 +17,7 @@ export class ProcessUnit implements RunId, RunningInstance {
   readonly #mainServices: readonly string[];
   readonly #logFile: string;
   readonly #processes: ServiceProcess[] = [];
-  #starting: Promise<void> = Promise.resolve();
+  #startupPromise: Promise<void> = Promise.resolve();
   #isStopping = false;
   #resolveExit: (end: ExitResult) => void = () => undefined;
 
@@ -46,25 +46,25 @@ export class ProcessUnit implements RunId, RunningInstance {
     this.#processes.push(process);
     const { service } = process.record;
     process.ended
-      .then(end => {
+      .then(exitResult => {
         // A one-off init service is expected to exit successfully, so keep the instance running.
-        if (end.isSuccess && !this.#mainServices.includes(service)) return;
-        const name = this.#mainServices.length > 1 ? `${service}: ` : '';
-        this.#resolveExit({ ...end, message: `${name}${end.message}` });
+        if (exitResult.isSuccess && !this.#mainServices.includes(service)) return;
+        const messagePrefix = this.#mainServices.length > 1 ? `${service}: ` : '';
+        this.#resolveExit({ ...exitResult, message: `${messagePrefix}${exitResult.message}` });
       })
       .catch((error: Error) => this.fail(error.message));
   }
 
   /** Starts the remaining services, each once its dependencies are ready. */
   startRest(services: readonly ServiceSpec[], start: StartService): void {
-    this.#starting = this.#startEach(services, start).catch((error: Error) =>
+    this.#startupPromise = this.#startEach(services, start).catch((error: Error) =>
       this.fail(error.message),
     );
   }
 
   async #startEach(services: readonly ServiceSpec[], start: StartService): Promise<void> {
     for (const service of services) {
-      while (!(await this.#isReadyFor(service))) await wait(pollMs);
+      while (!(await this.#areDependenciesReady(service))) await wait(dependencyPollMs);
       if (this.#isStopping) return;
       const process = await start(service);
       this.add(process);
@@ -78,19 +78,19 @@ export class ProcessUnit implements RunId, RunningInstance {
   }
 
   stop(): void {
-    this.#end(process => process.stop());
+    this.#endProcesses(process => process.stop());
   }
 
   kill(): void {
-    this.#end(process => process.kill());
+    this.#endProcesses(process => process.kill());
   }
 
-  #end(end: (process: ServiceProcess) => void): void {
+  #endProcesses(endProcess: (process: ServiceProcess) => void): void {
     this.#isStopping = true;
     // Services that never started will not report an exit, so end the instance explicitly.
     if (!this.isFullyStarted)
       this.fail('the instance was stopped before all its services had started');
-    for (const process of this.#processes) end(process);
+    for (const process of this.#processes) endProcess(process);
   }
 
   async check(): Promise<string | undefined> {
@@ -101,8 +101,9 @@ export class ProcessUnit implements RunId, RunningInstance {
     const results = await Promise.all(mainProcesses.map(child => child.check()));
     const failedIndex = results.findIndex(result => result !== undefined && result !== '');
     if (failedIndex < 0) return results.includes(undefined) ? undefined : '';
-    const name = mainProcesses.length > 1 ? `${mainProcesses[failedIndex]?.record.service}: ` : '';
-    return `${name}${results[failedIndex]}`;
+    const messagePrefix =
+      mainProcesses.length > 1 ? `${mainProcesses[failedIndex]?.record.service}: ` : '';
+    return `${messagePrefix}${results[failedIndex]}`;
   }
 
   /** True once every long-running service has been started. */
@@ -111,28 +112,30 @@ export class ProcessUnit implements RunId, RunningInstance {
     return this.#mainServices.every(service => startedServices.has(service));
   }
 
-  async #isReadyFor({ after }: ServiceSpec): Promise<boolean> {
+  async #areDependenciesReady({ after: dependencies }: ServiceSpec): Promise<boolean> {
     if (this.#isStopping) return true;
-    for (const { service, is: condition } of after) {
+    for (const { service, is: condition } of dependencies) {
       const dependency = this.#processes.find(({ record }) => record.service === service);
       if (dependency === undefined) return false;
       if (condition === 'healthy' && (await dependency.check()) !== '') return false;
       // If the dependency fails, the whole instance is stopped, so this wait cannot hang.
-      const end = condition === 'completed' && (await Promise.race([dependency.ended, wait(0)]));
-      if (end === undefined || (end !== false && !end.isSuccess)) return false;
+      const dependencyExit =
+        condition === 'completed' && (await Promise.race([dependency.ended, wait(0)]));
+      if (dependencyExit === undefined || (dependencyExit !== false && !dependencyExit.isSuccess))
+        return false;
     }
     return true;
   }
 
   async #waitForExit(firstExit: Promise<ExitResult>): Promise<ExitResult> {
-    const rotateTimer = setInterval(() => rotate(this.#logFile), rotateIntervalMs);
+    const rotateTimer = setInterval(() => rotateLogIfFull(this.#logFile), rotateIntervalMs);
     const { isSuccess, message } = await firstExit;
     // The services of an instance run together, so stop the others when one exits.
     if (!this.#isStopping) for (const process of this.#processes) process.stop();
     this.#isStopping = true;
-    await this.#starting;
+    await this.#startupPromise;
     await Promise.all(this.#processes.map(({ ended }) => ended));
     clearInterval(rotateTimer);
-    return { isSuccess, message: `${message}\n${lastLines(this.#logFile)}`.trimEnd() };
+    return { isSuccess, message: `${message}\n${readLastLines(this.#logFile)}`.trimEnd() };
   }
 }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-export const host = '127.0.0.1';
+export const loopbackHost = '127.0.0.1';
 
 /**
  * Reserves ports for this agent's services. The OS may hand out a port again until something
@@ -11,7 +11,7 @@ export class ServicePorts {
   readonly #reservedPorts = new Set<number>();
   readonly #pickPort: () => Promise<number>;
 
-  constructor(pickPort: () => Promise<number> = freePort) {
+  constructor(pickPort: () => Promise<number> = findFreePort) {
     this.#pickPort = pickPort;
   }
 
@@ -19,9 +19,9 @@ export class ServicePorts {
   async reserve(count: number): Promise<readonly number[]> {
     for (;;) {
       const ports = await Promise.all(Array.from({ length: count }, () => this.#pickPort()));
-      const isNew =
+      const areAllUnreserved =
         new Set([...this.#reservedPorts, ...ports]).size === this.#reservedPorts.size + count;
-      if (!isNew) continue;
+      if (!areAllUnreserved) continue;
       for (const port of ports) this.#reservedPorts.add(port);
       return ports;
     }
@@ -38,13 +38,13 @@ export class ServicePorts {
 }
 
 /** Asks the OS for an unused port. */
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, host);
+async function findFreePort(): Promise<number> {
+  const server = createServer().listen(0, loopbackHost);
   await once(server, 'listening');
   const address = server.address();
   server.close();
   await once(server, 'close');
   if (address === null || typeof address === 'string')
-    throw new Error(`the operating system assigned no TCP port on ${host}`);
+    throw new Error(`the operating system assigned no TCP port on ${loopbackHost}`);
   return address.port;
 }

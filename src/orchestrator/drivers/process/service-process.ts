@@ -13,13 +13,13 @@ import {
 import { sendSignal } from './process-table.ts';
 import { runInGroup } from './run-in-group.ts';
 
-export type Exit = [code: number | null, signal: NodeJS.Signals | null];
+export type ExitStatus = [code: number | null, signal: NodeJS.Signals | null];
 
-const pollMs = 100;
+const pollIntervalMs = 100;
 /**
  * Fraction of time spent measuring memory, which is slow for processes with large shared buffers.
  */
-const measureDutyCycle = 0.1;
+const memoryCheckDutyCycle = 0.1;
 const now = (): number => performance.now();
 
 /** Monitors the process of one service, whether spawned by this agent or adopted. */
@@ -32,15 +32,15 @@ export class ServiceProcess {
   /** The exit message, if the process was killed for exceeding its memory limit. */
   #killReason: string | undefined;
 
-  /** `exited` is absent for an adopted process, whose exit status cannot be known. */
-  constructor(record: ProcessRecord, folder: string, exited?: Promise<Exit>) {
+  /** `exitPromise` is absent for an adopted process, whose exit status cannot be known. */
+  constructor(record: ProcessRecord, folder: string, exitPromise?: Promise<ExitStatus>) {
     this.record = record;
     const { health, addresses } = record;
     this.#health =
       health === undefined
         ? createDefaultHealth(addresses[0]?.address, 0, now)
-        : new ServiceHealth(health, () => runCheck(record), now);
-    this.ended = this.#waitForExit(folder, exited);
+        : new ServiceHealth(health, () => runHealthCheck(record), now);
+    this.ended = this.#waitForExit(folder, exitPromise);
     this.#watchMemory().catch(() => undefined);
   }
 
@@ -59,7 +59,7 @@ export class ServiceProcess {
       signalGroup(this.record, signal);
     } catch {
       // /proc is unreadable, so PID reuse cannot be ruled out. Retry later.
-      setTimeout(() => this.#signal(signal), pollMs).unref();
+      setTimeout(() => this.#signal(signal), pollIntervalMs).unref();
     }
   }
 
@@ -68,24 +68,27 @@ export class ServiceProcess {
     return this.#health.check();
   }
 
-  async #waitForExit(folder: string, exited: Promise<Exit> | undefined): Promise<ExitResult> {
+  async #waitForExit(
+    folder: string,
+    exitPromise: Promise<ExitStatus> | undefined,
+  ): Promise<ExitResult> {
     // An adopted process emits no exit event, so poll for its exit.
-    if (exited === undefined) await waitWhile(() => isAlive(this.record));
-    const [code, signal] = (await exited) ?? [null, null];
+    if (exitPromise === undefined) await waitWhile(() => isAlive(this.record));
+    const [code, signal] = (await exitPromise) ?? [null, null];
     this.#hasExited = true;
     // Report the exit, which allows a replacement to start, only after all descendants are gone.
     await waitWhile(() => signalGroup(this.record, 'SIGKILL'));
-    await waitWhile(() => this.#killStrays(folder));
+    await waitWhile(() => this.#killStrayProcesses(folder));
     removeRecord(folder, this.record);
     const outcome = signal === null ? `exit code ${code ?? 'unknown'}` : `killed by ${signal}`;
     return { isSuccess: code === 0, message: this.#killReason ?? outcome };
   }
 
   /** Kills descendants that left the process group. Returns true if there were any. */
-  #killStrays(folder: string): boolean {
-    const strays = findStrayPids(this.record, folder);
-    for (const pid of strays) sendSignal(pid, 'SIGKILL');
-    return strays.length > 0;
+  #killStrayProcesses(folder: string): boolean {
+    const strayPids = findStrayPids(this.record, folder);
+    for (const pid of strayPids) sendSignal(pid, 'SIGKILL');
+    return strayPids.length > 0;
   }
 
   /** Kills the process group if it exceeds its memory limit. */
@@ -99,25 +102,25 @@ export class ServiceProcess {
         this.kill();
         return;
       }
-      await wait(Math.max(pollMs, (now() - startedAtMs) / measureDutyCycle));
+      await wait(Math.max(pollIntervalMs, (now() - startedAtMs) / memoryCheckDutyCycle));
     }
   }
 }
 
 /** Polls until the condition is false. Keeps polling if the check throws, for example on EMFILE. */
 async function waitWhile(condition: () => boolean): Promise<void> {
-  const mayHold = (): boolean => {
+  const isTrueOrThrows = (): boolean => {
     try {
       return condition();
     } catch {
       return true;
     }
   };
-  while (mayHold()) await wait(pollMs);
+  while (isTrueOrThrows()) await wait(pollIntervalMs);
 }
 
 /** Runs the health check with the service's environment and working directory. */
-async function runCheck({ pid, health, environment }: ProcessRecord): Promise<string> {
+async function runHealthCheck({ pid, health, environment }: ProcessRecord): Promise<string> {
   const { command = [], timeoutMs = 0 } = health ?? {};
   const env = environment ?? readEnvironment(pid);
   const options = { cwd: `/proc/${pid}/cwd`, env, timeoutMs };

@@ -10,13 +10,13 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { engineSockets } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
+import { listEngineSockets } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
 import {
+  buildRunLabels,
+  buildServiceLabels,
   readLabels,
-  runLabels,
-  serviceLabels,
 } from '../../../../src/orchestrator/drivers/container/container-labels.ts';
-import { containerRequest } from '../../../../src/orchestrator/drivers/container/container-request.ts';
+import { buildContainerRequest } from '../../../../src/orchestrator/drivers/container/container-request.ts';
 import { describeUnexpectedExit } from '../../../../src/orchestrator/drivers/container/container-unit.ts';
 import { buildManifest } from '../../../../src/orchestrator/drivers/container/kubernetes-manifest.ts';
 import { ServiceHealth } from '../../../../src/orchestrator/drivers/service-health.ts';
@@ -39,9 +39,9 @@ const owner = { cluster: 'test', node: 'n0', folder: '/data/services/n0' };
 const run = { instance: 'one', epoch: 7 };
 
 test('containerRequest builds Docker create options that set CPU and memory limits and drop all capabilities', t => {
-  const request = containerRequest(service, {
+  const request = buildContainerRequest(service, {
     ...{ name: 'one.7.web', environment: { KEY: 'secret' }, networks: ['inner'] },
-    labels: { ...runLabels(owner, run), ...serviceLabels(service, 1) },
+    labels: { ...buildRunLabels(owner, run), ...buildServiceLabels(service, 1) },
     ...{
       resolveMount: ({ source }) => `shop.${source}`,
       resolvePath: path => path,
@@ -139,9 +139,9 @@ test('only allow-listed host paths can be mounted, not their subdirectories', t 
 });
 
 test('engineSockets returns only the Unix socket in DOCKER_HOST, none for a TCP host, and the default sockets if it is unset', t => {
-  t.deepEqual(engineSockets({ DOCKER_HOST: 'unix:///run/one.sock' }), ['/run/one.sock']);
-  t.deepEqual(engineSockets({ DOCKER_HOST: 'tcp://elsewhere:2375' }), []);
-  t.is(engineSockets({})[0], '/var/run/docker.sock');
+  t.deepEqual(listEngineSockets({ DOCKER_HOST: 'unix:///run/one.sock' }), ['/run/one.sock']);
+  t.deepEqual(listEngineSockets({ DOCKER_HOST: 'tcp://elsewhere:2375' }), []);
+  t.is(listEngineSockets({})[0], '/var/run/docker.sock');
 });
 
 test("a container's exit message reports the exit code, the signal and whether an out-of-memory kill is likely", t => {

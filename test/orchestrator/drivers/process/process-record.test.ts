@@ -8,7 +8,10 @@ import {
   type ProcessRecord,
   readStartTime,
 } from '../../../../src/orchestrator/drivers/process/process-record.ts';
-import { bootId, sendSignal } from '../../../../src/orchestrator/drivers/process/process-table.ts';
+import {
+  readBootId,
+  sendSignal,
+} from '../../../../src/orchestrator/drivers/process/process-table.ts';
 import { until } from '../../../fixtures/until.ts';
 import { moduleUrl, runWithUlimit } from '../ulimit.ts';
 
@@ -31,7 +34,7 @@ const createRecord = (fields: Partial<ProcessRecord>): ProcessRecord => ({
 test('isGroupAlive returns false for a PID recorded before a reboot, even if a live process group now has that PID', async t => {
   const pid = run(t, 'sleep 60 & exec true');
   await until('the group leader has exited', () => readStartTime(pid) === undefined);
-  t.true(isGroupAlive(createRecord({ pid, boot: bootId() })));
+  t.true(isGroupAlive(createRecord({ pid, boot: readBootId() })));
   t.true(isGroupAlive(createRecord({ pid })), 'older records have no boot ID');
   t.false(isGroupAlive(createRecord({ pid, boot: 'yesterday' })));
 });
