@@ -182,7 +182,7 @@ class CorruptionRun {
     await this.#cluster.stopServer(victim);
     if (expected === 'heals')
       throw new Error(`the server should have repaired itself, but refused to run: ${message}`);
-    const isActionable = !message.includes('\n') && /put|replace|choose|replaced/.test(message);
+    const isActionable = !message.includes('\n') && /restore|replace|choose/.test(message);
     if (!isActionable) throw new Error(`the error message does not say what to do: ${message}`);
     await until(
       'the other servers to serve reads',
