@@ -45,7 +45,7 @@ test('every command that calls a cluster accepts --token-file and --ca', t => {
   check(createProgram(), '');
 });
 
-test('readAccess accepts a token file with CRLF, blank lines, a byte order mark or UTF-16 encoding', t => {
+test('readAccessOptions accepts a token file with CRLF, blank lines, a byte order mark or UTF-16 encoding', t => {
   const tokenWithBom = `\ufeff${token}\r\n`;
   const utf16 = () => Buffer.from(tokenWithBom, 'utf16le');
   for (const content of [token, `\n ${token} \n\n`, tokenWithBom, utf16(), utf16().swap16()]) {
@@ -53,7 +53,7 @@ test('readAccess accepts a token file with CRLF, blank lines, a byte order mark 
   }
 });
 
-test('readAccess rejects an invalid token or CA file with an error that names the file but does not reveal its content', t => {
+test('readAccessOptions rejects an invalid token or CA file with an error that names the file but does not reveal its content', t => {
   for (const content of ['', token.slice(0, -1), `${token}\n${token}`, `Bearer ${token}`]) {
     const file = save(content);
     for (const options of [{ tokenFile: file }, { ca: file }]) {

@@ -72,12 +72,12 @@ test('a key increment that timed out with 504 is applied only once when the clie
   t.is(retryResponse.headers.get('idempotent-replayed'), 'true');
 });
 
-/** A read that uses POST because its input is too long for a URL. */
-const readOnlyPostPath = '/v1/jobs/held';
+/** Reads that use POST because their input can be too long for a URL. */
+const readOnlyPostPaths = ['/v1/jobs/held', '/v1/machines/:machine/queries/:query'];
 
 test('every write route, and no read route, defines a retryHint message for clients that cannot tell whether their write committed', t => {
   for (const { method, path, retryHint } of routes) {
-    const isRead = method === 'get' || path === readOnlyPostPath;
+    const isRead = method === 'get' || readOnlyPostPaths.includes(path);
     t.is(retryHint !== undefined, !isRead, `${method} ${path}`);
   }
 });

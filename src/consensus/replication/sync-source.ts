@@ -110,7 +110,7 @@ function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs): Source
   return isLinkUp(replica, leader, now) ? 'closer' : 'leaderUnreachable';
 }
 
-/** Closes the pull stream. `findSource` picks another source in the same step. */
+/** Closes the pull stream. `ensureSyncSource` picks another source in the same step. */
 export function dropSource(replica: Replica, step: StepContext, reason: SourceReason): void {
   const pullStream = replica.pulling.stream;
   if (pullStream === undefined) return;

@@ -52,8 +52,8 @@ export const unattributedHooks: AccessHooks = {
 export const leaderHooks: OperationHooks = {
   before: () => undefined,
   after: (draft, operation) => {
-    // Audit only auth operations. Others can also run before the cluster reaches `authLevel`, when
-    // the auth state must stay empty.
+    // Audit only auth operations. Others can also run before the cluster reaches
+    // `authFeatureLevel`, when the auth state must stay empty.
     if (!isAuthOperation(operation) || !isAudited(operation)) return;
     appendAuditRecord(draft, 'leader', formatOperation(operation));
   },

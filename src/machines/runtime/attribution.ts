@@ -6,7 +6,7 @@ import { ownerCodec } from '../auth/state.ts';
 /** The identities that the leader verified for a client's command. */
 export type Attribution = {
   /**
-   * The owner ID (see `ownerOf`) of the client that sent the command; undefined if the client is
+   * The owner ID (see `getOwnerId`) of the client that sent the command; undefined if the client is
    * anonymous.
    */
   readonly owner: string | undefined;

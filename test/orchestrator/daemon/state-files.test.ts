@@ -16,7 +16,7 @@ function createTempDir(t: ExecutionContext): string {
   return folder;
 }
 
-test('overwrite() pads shorter JSON content to the existing file size and grows the file for longer content', t => {
+test('overwriteInPlace() pads shorter JSON content to the existing file size and grows the file for longer content', t => {
   const path = join(createTempDir(t), 'text');
   overwriteInPlace(path, '{"lease":1}');
   const { size } = statSync(path);
@@ -32,15 +32,15 @@ test('overwrite() pads shorter JSON content to the existing file size and grows 
   t.is(JSON.parse(readFileSync(path, 'utf8')), 3);
 });
 
-test('takeOver() kills the previous agent process, but leaves it running if the PID file agent.json cannot be written', async t => {
+test('replacePreviousAgent() kills the previous agent process, but leaves it running if the PID file agent.json cannot be written', async t => {
   const folder = createTempDir(t);
   const path = join(folder, 'agent.json');
   const previousAgent = spawn('sleep', ['60']);
   t.teardown(() => previousAgent.kill());
   const { pid = 0 } = previousAgent;
   writeFileSync(path, JSON.stringify({ pid, startedAt: readStartTime(pid) }));
-  const script = `import { takeOver } from '${moduleUrl('orchestrator/daemon/state-files')}';
-    await takeOver('${folder}').catch(({ code }) => console.log(code));`;
+  const script = `import { replacePreviousAgent } from '${moduleUrl('orchestrator/daemon/state-files')}';
+    await replacePreviousAgent('${folder}').catch(({ code }) => console.log(code));`;
   t.is(runWithUlimit('-f 0', script), 'EFBIG\n');
   t.not(readStartTime(pid), undefined);
   await replacePreviousAgent(folder);

@@ -11,7 +11,7 @@ const withDependencies = (name: string, ...others: readonly string[]) => ({
 const joinNames = (services: readonly { readonly name: string }[]): string =>
   services.map(({ name }) => name).join(' ');
 
-test('startOrder puts each service after its dependencies and otherwise keeps the declared order', t => {
+test('sortByDependencies puts each service after its dependencies and otherwise keeps the declared order', t => {
   const services = [
     withDependencies('web', 'api', 'cache'),
     withDependencies('api', 'store'),
@@ -25,7 +25,7 @@ test('startOrder puts each service after its dependencies and otherwise keeps th
   t.false(isInitService(services, 'web'));
 });
 
-test('startOrder rejects a dependency cycle and an unknown dependency', t => {
+test('sortByDependencies rejects a dependency cycle and an unknown dependency', t => {
   const cycle = [
     withDependencies('a', 'b'),
     withDependencies('b', 'c'),

@@ -43,7 +43,7 @@ test('the JSON file that records on which node each service instance was placed 
   t.deepEqual(readdirSync(join(path, '..')), ['decisions.json'], 'no temporary file remains');
 });
 
-test('decisionPath returns DIRECTORY/SERVER.json for a directory and returns a file path unchanged', t => {
+test('resolveDecisionPath returns DIRECTORY/SERVER.json for a directory and returns a file path unchanged', t => {
   const directory = createTempDirectory(t);
   const file = join(directory, 'all.json');
   writeFileSync(file, '{}');

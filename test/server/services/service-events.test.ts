@@ -10,7 +10,7 @@ function captureMessages(log: ServicesHarness, run: () => void): readonly string
   return deriveServiceEvents(stateBefore, log.services).map(event => toEventMessage(event).text);
 }
 
-test('serviceEvents emits one log message each time a service instance waits for a node, is placed, moves, exits or restarts', t => {
+test('deriveServiceEvents emits one log message each time a service instance waits for a node, is placed, moves, exits or restarts', t => {
   const log = new ServicesHarness();
   t.deepEqual(
     captureMessages(log, () => log.deploy()),
@@ -56,7 +56,7 @@ test('serviceEvents emits one log message each time a service instance waits for
   );
 });
 
-test("serviceEvents logs the end of a removed service's instances only once their node reports that they have stopped", t => {
+test("deriveServiceEvents logs the end of a removed service's instances only once their node reports that they have stopped", t => {
   const log = new ServicesHarness();
   log.renewNodes(['n0']);
   log.deploy(2);

@@ -10,7 +10,7 @@ import { missingNamespaces, testUnless } from '../../fixtures/prerequisites.ts';
 const unshareCommand = ['unshare', '--pid', '--net', '--kill-child', '--mount-proc'];
 const lockers = {
   server: ['../../../src/storage/fs/directory-lock.js', 'lockDirectory'],
-  agent: ['../../../src/orchestrator/daemon/state-files.js', 'takeOver'],
+  agent: ['../../../src/orchestrator/daemon/state-files.js', 'replacePreviousAgent'],
 } as const;
 
 function createDirectory(t: ExecutionContext): string {

@@ -38,7 +38,7 @@ const service = serviceSpecSchema.parse({
 const owner = { cluster: 'test', node: 'n0', folder: '/data/services/n0' };
 const run = { instance: 'one', epoch: 7 };
 
-test('containerRequest builds Docker create options that set CPU and memory limits and drop all capabilities', t => {
+test('buildContainerRequest builds Docker create options that set CPU and memory limits and drop all capabilities', t => {
   const request = buildContainerRequest(service, {
     ...{ name: 'one.7.web', environment: { KEY: 'secret' }, networks: ['inner'] },
     labels: { ...buildRunLabels(owner, run), ...buildServiceLabels(service, 1) },
@@ -138,7 +138,7 @@ test('only allow-listed host paths can be mounted, not their subdirectories', t 
   t.throws(() => resolve('current'), { message: /which services may change$/ });
 });
 
-test('engineSockets returns only the Unix socket in DOCKER_HOST, none for a TCP host, and the default sockets if it is unset', t => {
+test('engineSocketPaths returns only the Unix socket in DOCKER_HOST, none for a TCP host, and the default sockets if it is unset', t => {
   t.deepEqual(listEngineSockets({ DOCKER_HOST: 'unix:///run/one.sock' }), ['/run/one.sock']);
   t.deepEqual(listEngineSockets({ DOCKER_HOST: 'tcp://elsewhere:2375' }), []);
   t.is(listEngineSockets({})[0], '/var/run/docker.sock');
