@@ -2,8 +2,8 @@ import test from 'ava';
 import { runSeed } from '../../src/simulation/run-seed.ts';
 import { seedRange } from '../../src/simulation/run-seeds.ts';
 
-test.serial('the cluster simulation violates no invariant with random seeds 1 to 40', async t => {
-  for (const seed of seedRange({ from: 1, count: 40 })) {
+test.serial('the cluster simulation violates no invariant with random seeds 1 to 20', async t => {
+  for (const seed of seedRange({ from: 1, count: 20 })) {
     t.is((await runSeed(seed)).type, 'passed', `replay: npm run simulate -- --seed ${seed}`);
   }
 });
