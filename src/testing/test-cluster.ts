@@ -112,7 +112,7 @@ class ProcessCluster implements TestCluster {
   }
 
   async kill(server: string): Promise<void> {
-    await this.#find('kill', server).kill();
+    await this.#requireServer('kill', server).kill();
   }
 
   async killLeader(): Promise<string> {
@@ -122,13 +122,13 @@ class ProcessCluster implements TestCluster {
   }
 
   async restart(server: string): Promise<void> {
-    await this.#find('restart', server).kill();
+    await this.#requireServer('restart', server).kill();
     // Look the server up again, because the cluster may have been stopped meanwhile.
-    await this.#find('restart', server).start();
+    await this.#requireServer('restart', server).start();
   }
 
   logs(server: string): string {
-    return this.#find('logs', server).readLog();
+    return this.#requireServer('logs', server).readLog();
   }
 
   stop(): Promise<void> {
@@ -142,7 +142,7 @@ class ProcessCluster implements TestCluster {
     this.#ports.close();
   }
 
-  #find(method: string, name: string): ServerProcess {
+  #requireServer(method: string, name: string): ServerProcess {
     this.#assertOpen();
     const server = this.#processes.find(({ id }) => id === name);
     if (server !== undefined) return server;

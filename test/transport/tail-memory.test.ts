@@ -65,7 +65,7 @@ test('client commands received over gRPC and cached in the leader’s log retain
   t.true(retainedBytes(server) <= 1.25 * server.log.tailBytes);
 });
 
-test('entries replicated over gRPC and cached in a follower’s log retain at most 25% more memory than their counted size', async t => {
+test('a follower’s cache of entries received over gRPC retains at most 25% more memory than log.tailBytes reports', async t => {
   const server = replica({ term: 1 });
   const PullEntries: ServerToServerHandlers['PullEntries'] = call => {
     for (let index = 1; index <= messageCount; index += 1) {

@@ -143,8 +143,8 @@ export class WatchGroup {
     const { catchUpsMax, catchUpStallMs } = this.#limits;
     const error = new ClusterError(
       'overloaded',
-      `${catchUpsMax} other watches have been replaying history for ${catchUpStallMs} ms; ` +
-        'open this watch again later',
+      `cannot replay history for this watch: ${catchUpsMax} other watches have been replaying ` +
+        `history for ${catchUpStallMs} ms; open this watch again later`,
     );
     for (const subscriber of [...this.#catchUpQueue]) this.#endWatch(subscriber, error);
   }

@@ -106,8 +106,8 @@ export class ReadBarrier {
       horizon === undefined ? Number.POSITIVE_INFINITY : host.view().staleMs(horizon, host.now());
     const reject = (): void => {
       const ageDescription =
-        horizon === undefined ? 'of unknown age' : `${Math.ceil(getAgeMs())} ms old`;
-      const detail = `the local data may be ${ageDescription}; the staleness limit is ${maxStalenessMs} ms`;
+        horizon === undefined ? 'is of unknown age' : `may be ${Math.ceil(getAgeMs())} ms old`;
+      const detail = `the local data ${ageDescription}; the staleness limit is ${maxStalenessMs} ms`;
       this.#reject({ reason: 'tooStale', detail }, reply);
     };
     const remainingMs = maxStalenessMs - getAgeMs();

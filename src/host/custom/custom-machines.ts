@@ -59,7 +59,10 @@ export class CustomMachineManager {
   #versions: CustomState['versions'];
   /** The latest rollout of each machine that is not `done`, and when it was first seen. */
   #rollouts = new Map<string, Rollout & { readonly sinceMs: number }>();
-  /** The machines that were called since their last checkpoint, even if only peers succeeded. */
+  /**
+   * The machines that were sent a command since their last checkpoint. They need another even if
+   * the command failed here, because it may have succeeded on a diverged peer.
+   */
   readonly #called = new Set<string>();
   readonly #checkpointedAtMs = new Map<string, number>();
   #published = '';

@@ -5,8 +5,8 @@ import { encodeNodeStatus } from './node-status.ts';
 
 const sampleIntervalMs = 100;
 /**
- * Number of gossip sequence samples to keep, which covers one minute. A gossip update older than
- * that cannot extend the node's lease.
+ * Minimum number of (gossip sequence number, time) samples to keep: one minute's worth. They date
+ * this server's gossip updates. An update older than all samples cannot extend the node's lease.
  */
 const samplesMax = 600;
 /** An agent that has not reported for this long is considered down. */

@@ -179,7 +179,10 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
   }
 }
 
-/** Parses a put with its TYPE and TTL options. The TTL restarts; a put with a lease is skipped. */
+/**
+ * Parses a put with its TYPE and TTL options. On replay, the full TTL starts again. Returns
+ * undefined for a put with a lease, which is not replayed.
+ */
 function parsePut(
   key: ByteString,
   value: ByteString,

@@ -4,7 +4,7 @@ import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime
 import { onAbort } from './signals.ts';
 import type { Batch, Batches } from './transport.ts';
 
-/** The watch pauses while this many messages are unread. A message has about 1 to 4 MiB at most. */
+/** The watch pauses while this many messages, each up to a few MiB, are unread. */
 const bufferMaxMessages = 4;
 
 /** Turns a watch into batches that are read on demand. The watch itself handles failover. */

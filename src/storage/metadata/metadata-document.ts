@@ -23,7 +23,7 @@ const logWatermarkSchema = z.object({
   firstIndex: counterSchema,
   /** First index of the newest segment. If that segment is missing, data has been lost. */
   newestFirstIndex: counterSchema,
-  /** All entries up to this index were durable. */
+  /** The highest index known to be durable when this watermark was saved. */
   durableIndex: counterSchema,
 });
 export type LogWatermark = z.infer<typeof logWatermarkSchema>;

@@ -127,7 +127,7 @@ test('GET /v1/locks/:name/watch sends the current state of the lock, then an eve
   );
 });
 
-test('a journal tail starts at "from" or after Last-Event-ID, and keeps large numbers exact', async t => {
+test('GET /v1/entries/tail starts at "from" or after Last-Event-ID, and preserves integers above 2^53', async t => {
   const url = `${getCluster().url}/v1/entries/tail`;
   await getCluster().put('[{"n":1},{"n":2},{"n":12345678901234567890}]');
   const readers = [

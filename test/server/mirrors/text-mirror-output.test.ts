@@ -27,7 +27,7 @@ const batchedCommand: Command = {
   })),
 };
 
-test('the text log (logs.txt) prefixes duplicate requests with REPEATED, aborted ones with REFUSED, and further requests of an entry with &', t => {
+test('the text log (logs.txt) prefixes duplicate requests with REPEATED, aborted ones with REFUSED, and each request after the first in a log entry with "&"', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(root, { recursive: true }));
   const mirror = new TextMirror({

@@ -18,7 +18,7 @@ const integerOption = (
   [min, defaultValue, max]: readonly number[],
 ): Option =>
   new Option(`${flag} <count>`, text).argParser(integerParser(min ?? 0, max)).default(defaultValue);
-const bytesOption = (flag: string, text: string, defaultValue: number): Option =>
+const payloadSizeOption = (flag: string, text: string, defaultValue: number): Option =>
   integerOption(flag, text, [3, defaultValue, payloadMaxBytes]);
 
 const addCommonOptions = (command: Command): Command =>
@@ -64,7 +64,7 @@ export function addEvaluateCommands(program: Command): void {
     .addOption(
       integerOption('--large', 'number of jobs in the large trial', [1, 20_000, 10_000_000]),
     )
-    .addOption(bytesOption('--payload', 'payload size in bytes', 256))
+    .addOption(payloadSizeOption('--payload', 'payload size in bytes', 256))
     .action(({ small, large, payload, ...options }) =>
       runEvaluation('Small and large message counts', options, [
         { name: `${small} messages`, load: toLoad(options, small, payload) },
@@ -73,8 +73,8 @@ export function addEvaluateCommands(program: Command): void {
     );
 
   addCommonOptions(evaluate.command('payload').description('compare small and large payloads'))
-    .addOption(bytesOption('--small', 'small payload size in bytes', 16))
-    .addOption(bytesOption('--large', 'large payload size in bytes', 64 * 1024))
+    .addOption(payloadSizeOption('--small', 'small payload size in bytes', 16))
+    .addOption(payloadSizeOption('--large', 'large payload size in bytes', 64 * 1024))
     .addOption(integerOption('--messages', 'number of jobs per trial', [1, 2000, 10_000_000]))
     .action(({ small, large, messages, ...options }) =>
       runEvaluation('Small and large payloads', options, [
@@ -87,7 +87,7 @@ export function addEvaluateCommands(program: Command): void {
     evaluate.command('faults').description('compare runs with and without injected faults'),
   )
     .addOption(integerOption('--messages', 'number of jobs per trial', [1, 5000, 10_000_000]))
-    .addOption(bytesOption('--payload', 'payload size in bytes', 256))
+    .addOption(payloadSizeOption('--payload', 'payload size in bytes', 256))
     .action(({ messages, payload, ...options }) => {
       const load = toLoad(options, messages, payload);
       return runEvaluation('With and without injected faults', options, [
