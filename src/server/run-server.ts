@@ -16,6 +16,7 @@ import { openServerStorage, type ServerStorage } from '../storage/server-storage
 import { type GrpcServer, startGrpcServer } from '../transport/grpc/grpc-server.ts';
 import type { Transport } from '../transport/peer/transport.ts';
 import { AccessControl } from './access/access-control.ts';
+import { containRejections } from './core/contain-rejections.ts';
 import { ForeignPeerTracker } from './core/foreign-peers.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import type { ServerContext } from './core/server-context.ts';
@@ -79,7 +80,7 @@ export async function runServer(serverOptions: ServerOptions): Promise<RunningSe
   assertPosixPlatform('running a server');
   assertServerOptions(serverOptions);
   const machines = parseDefinitions(serverOptions.machines ?? [], 'runServer: options.machines');
-  const options = { ...serverOptions, machines };
+  const options = { ...serverOptions, machines: machines.map(containRejections) };
   const { configuration, dataRoot, nodeId, logFormat = 'text' } = options;
   const endpoint = findEndpoint(options);
   const logFilePath = join(resolveOutputRoot(dataRoot, nodeId), 'logs', `${nodeId}.log`);

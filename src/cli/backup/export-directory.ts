@@ -11,6 +11,7 @@ import { customState, isActive, listRecords } from '../../machines/custom/state.
 import { stringifyValue } from '../../machines/custom/stored-value.ts';
 import { firstUserKey } from '../../machines/kv/reserved.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
+import { containRejections } from '../../server/core/contain-rejections.ts';
 import { lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { loadMachines } from '../support/load-machines.ts';
 import {
@@ -34,7 +35,7 @@ export async function exportDirectory(
   assertDataDirectory(path);
   if (existsSync(outputPath))
     throw new StartupError(`${outputPath} already exists; choose another file name`);
-  const machines = await loadMachines(options.machine);
+  const machines = (await loadMachines(options.machine)).map(containRejections);
   const lock = lockDirectoryForReading(path);
   await writeExport(path, outputPath, machines).finally(() => lock.release());
 }

@@ -8,6 +8,7 @@ import { type LoadedConfiguration, loadConfiguration } from '../../config/load-c
 import type { Config } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
+import { containRejections } from '../../server/core/contain-rejections.ts';
 import { createDataDirectory } from '../../storage/directory/data-directory.ts';
 import { finishInstall, isPendingInstall } from '../../storage/directory/install-state.ts';
 import { lockDirectory, lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
@@ -53,7 +54,8 @@ export async function recover(directory: string, options: RecoverOptions): Promi
 }
 
 async function recoverLocked(path: string, options: RecoverOptions): Promise<void> {
-  const inspection = await inspectDirectory(path, await loadMachines(options.machine));
+  const machines = (await loadMachines(options.machine)).map(containRejections);
+  const inspection = await inspectDirectory(path, machines);
   const nodeId = inspection.metadata?.nodeId ?? basename(path);
   print(await formatReport(inspection, nodeId, path));
   await assertRecoverable(inspection, path);

@@ -1,0 +1,47 @@
+import { promiseHooks } from 'node:v8';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
+
+type UserFunction = (...args: never[]) => unknown;
+
+/**
+ * Returns a definition whose functions cannot end the process with an unhandled rejection. A command
+ * that starts asynchronous work by mistake would otherwise stop every replica, and again at each
+ * replay of its entry. The first rejection from each function becomes a process warning.
+ */
+export function containRejections(definition: MachineDefinition): MachineDefinition {
+  const { name, commands, queries, previous, migrate } = definition;
+  const wrapAll = <Run extends UserFunction>(functions: Readonly<Record<string, Run>>) =>
+    Object.fromEntries(
+      Object.entries(functions).map(([key, run]) => [key, wrap(`${name}.${key}`, run)]),
+    );
+  return {
+    ...definition,
+    commands: wrapAll(commands),
+    queries: wrapAll(queries),
+    previous: previous && containRejections(previous),
+    migrate: migrate && wrap(`${name}.migrate`, migrate),
+  };
+}
+
+function wrap<Run extends UserFunction>(label: string, run: Run): Run {
+  let hasWarned = false;
+  const warn = (): void => {
+    if (hasWarned) return;
+    hasWarned = true;
+    process.emitWarning(
+      `the state machine function ${label} created a promise that was rejected later, which ` +
+        'cannot undo the call; make the function and everything that it calls synchronous',
+    );
+  };
+  const wrapped: UserFunction = (...args) => {
+    const promises: Promise<unknown>[] = [];
+    const stopTracking = promiseHooks.onInit(promise => void promises.push(promise));
+    try {
+      return run(...args);
+    } finally {
+      stopTracking();
+      for (const promise of promises) promise.catch(warn);
+    }
+  };
+  return wrapped as Run;
+}
