@@ -41,8 +41,9 @@ export function parseDefinition(options: unknown, where: string, depth = 1): Mac
   return Object.freeze({
     name,
     version,
-    // A copy, so that later changes to the caller's object cannot differ between servers.
-    initial: JSON.parse(JSON.stringify(initial)),
+    // A deeply frozen copy, because changes to it by the caller or by a command that resets the
+    // state would differ between servers.
+    initial: JSON.parse(JSON.stringify(initial), (_, value) => Object.freeze(value)),
     commands: Object.freeze({ ...commands }),
     queries: Object.freeze({ ...queries }),
     previous,

@@ -16,6 +16,8 @@ import {
 /*
  * A snapshot has a row for each machine, followed by a row for each value of its state in
  * pre-order. So a large state is written in small steps, and restoring it needs no user code.
+ * Consecutive small items of an array share a row: all rows are held in memory during a restore, and
+ * a row for each number would need many times the memory that the quota counts.
  */
 
 /** A value's place in its parent object. The key is JSON text, which preserves lone surrogates. */
@@ -27,8 +29,12 @@ type MachineRow = Omit<MachineRecord, 'state' | 'checkpoint'> & {
 type Row =
   | ({ readonly type: 'machine' } & MachineRow)
   | ({ readonly type: 'scalar'; readonly json: string } & Place)
+  | { readonly type: 'items'; readonly json: string }
   | ({ readonly type: 'array'; readonly size: number } & Place)
   | ({ readonly type: 'object'; readonly size: number; readonly nextOrder: number } & Place);
+
+const itemsPerRowMax = 1000;
+const smallStringMaxLength = 256;
 
 const json = text({ max: Number.MAX_SAFE_INTEGER });
 const place = { key: json, order: count() };
@@ -48,6 +54,7 @@ const rowCodec = oneOf<Row>('type', {
   scalar: { code: 2, shape: fields({ ...place, json }) },
   array: { code: 3, shape: fields({ ...place, size: count() }) },
   object: { code: 4, shape: fields({ ...place, size: count(), nextOrder: count() }) },
+  items: { code: 5, shape: fields({ json }) },
 });
 
 export const recordsSection = persisted({
@@ -78,7 +85,7 @@ function* writeValue(value: StoredValue, { key, order }: Place): Generator<Row> 
   if (!isContainer(value)) yield { type: 'scalar', key, order, json: JSON.stringify(value) };
   else if (value.properties === undefined) {
     yield { type: 'array', key, order, size: value.items.length };
-    for (const item of value.items) yield* writeValue(item, noPlace);
+    yield* writeItems(value.items);
   } else {
     yield { type: 'object', key, order, size: value.properties.size, nextOrder: value.nextOrder };
     for (const [name, property] of value.properties.entries()) {
@@ -87,19 +94,42 @@ function* writeValue(value: StoredValue, { key, order }: Place): Generator<Row> 
   }
 }
 
-function readValue(rows: Iterator<Row, undefined>, depth: number): Property {
-  const row = rows.next().value;
-  if (row === undefined || row.type === 'machine' || depth > customLimits.depth) {
+const isSmallScalar = (value: StoredValue): boolean =>
+  typeof value === 'string' ? value.length <= smallStringMaxLength : !isContainer(value);
+
+function* writeItems(items: readonly StoredValue[]): Generator<Row> {
+  const pending: StoredValue[] = [];
+  const takePending = (): Row => ({ type: 'items', json: JSON.stringify(pending.splice(0)) });
+  for (const item of items) {
+    if (isSmallScalar(item)) {
+      if (pending.push(item) === itemsPerRowMax) yield takePending();
+      continue;
+    }
+    if (pending.length > 0) yield takePending();
+    yield* writeValue(item, noPlace);
+  }
+  if (pending.length > 0) yield takePending();
+}
+
+type Rows = Iterator<Row, undefined>;
+
+function readValue(rows: Rows, depth: number, row = rows.next().value): Property {
+  if (
+    row === undefined ||
+    row.type === 'machine' ||
+    row.type === 'items' ||
+    depth > customLimits.depth
+  ) {
     throw new MalformedBytes('the state of a custom state machine is incomplete or too deep');
   }
   const key = row.key === '' ? '' : String(parseScalar(row.key));
   const { order } = row;
   if (row.type === 'scalar') return { key, order, value: parseScalar(row.json) };
+  if (row.type === 'array') {
+    return { key, order, value: createArray(readItems(rows, row.size, depth + 1)) };
+  }
   const children: Property[] = [];
   while (children.length < row.size) children.push(readValue(rows, depth + 1));
-  if (row.type === 'array') {
-    return { key, order, value: createArray(children.map(({ value }) => value)) };
-  }
   const isSorted = children.every(
     (child, i) => i === 0 || (children[i - 1]?.key ?? '') < child.key,
   );
@@ -107,12 +137,31 @@ function readValue(rows: Iterator<Row, undefined>, depth: number): Property {
   return { key, order, value: createObject(children, row.nextOrder) };
 }
 
+function readItems(rows: Rows, size: number, depth: number): StoredValue[] {
+  const items: StoredValue[] = [];
+  while (items.length < size) {
+    const row = rows.next().value;
+    if (row?.type === 'items') items.push(...parseScalars(row.json));
+    else items.push(readValue(rows, depth, row).value);
+  }
+  requireWellFormed(items.length === size, 'an array has more items than it declares');
+  return items;
+}
+
 function parseScalar(source: string): StoredValue {
+  const [value, ...rest] = parseScalars(`[${source}]`);
+  if (value !== undefined && rest.length === 0) return value;
+  throw new MalformedBytes('a value of a custom state machine is not a JSON scalar');
+}
+
+function parseScalars(source: string): StoredValue[] {
   try {
-    const value: unknown = JSON.parse(source);
-    if (value === null || typeof value !== 'object') return value as StoredValue;
+    const values: unknown = JSON.parse(source);
+    const isScalar = (value: unknown): boolean => value === null || typeof value !== 'object';
+    if (Array.isArray(values) && values.length <= itemsPerRowMax && values.every(isScalar))
+      return values;
   } catch {
     // Reported below.
   }
-  throw new MalformedBytes('a value of a custom state machine is not a JSON scalar');
+  throw new MalformedBytes('values of a custom state machine are not JSON scalars');
 }

@@ -2,9 +2,13 @@ import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import { inspect } from 'node:util';
 import type { MachineCommandContext } from '../../../src/machines/contract/definition.ts';
+import { parseDefinition } from '../../../src/machines/custom/define.ts';
 import { hashValue } from '../../../src/machines/custom/hash-value.ts';
 import { customLevel } from '../../../src/machines/custom/limits.ts';
 import { storeState } from '../../../src/machines/custom/run.ts';
+import { recordsSection } from '../../../src/machines/custom/snapshot.ts';
+import { customState } from '../../../src/machines/custom/state.ts';
+import { stringifyValue } from '../../../src/machines/custom/stored-value.ts';
 import { formatTransaction } from '../../../src/machines/runtime/command-text.ts';
 import { usedBytes } from '../../../src/machines/runtime/memory-usage.ts';
 import {
@@ -246,6 +250,32 @@ export const customCases: readonly Case[] = [
       assert.match(log.attempt(call('add')) ?? '', /was removed/);
       log.tick([activate(2)]);
       assert.equal(log.attempt(call('add')), '1');
+    },
+  },
+  {
+    title: 'a snapshot packs the small items of an array into few rows, and restores them in order',
+    run: () => {
+      const numbers = Array.from({ length: 2500 }, (_, index) => index);
+      const log = new MachineLog(counter);
+      log.attempt(call('set', [...numbers, 'x'.repeat(300), { a: [null] }, '\ud800', true]));
+      const { records } = customState(log.state.states);
+      const rows = [...recordsSection.capture(records)];
+      assert.ok(rows.length < 20, `${rows.length} rows`);
+      const restored = recordsSection.restore(rows).get('test')?.state ?? assert.fail('no state');
+      assert.equal(stringifyValue(restored, Number.POSITIVE_INFINITY), log.json);
+      assert.equal(restored.bytes, log.record?.state?.bytes);
+    },
+  },
+  {
+    title: 'a command cannot modify the initial state in its definition',
+    run: () => {
+      const reset = (state: State): void => {
+        Object.assign(state, definition.initial);
+        state.list.push(1);
+      };
+      const definition = parseDefinition(define({ initial, commands: { reset } }), 'test');
+      new MachineLog(definition).attempt(call('reset'));
+      assert.deepEqual(definition.initial, initial);
     },
   },
   {
