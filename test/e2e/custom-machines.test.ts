@@ -175,6 +175,10 @@ test.serial('restore --from-text replays the commands into a new cluster', async
   cluster.startGateway();
   await cluster.leader();
   await waitForBank('"version":1');
+  const otherVersion = join(folder, 'other-version.txt');
+  writeFileSync(otherVersion, readFileSync(file, 'utf8').replace('START bank 1', 'START bank 2'));
+  const { text } = await cli.run('restore', '--from-text', otherVersion);
+  t.regex(text, /needs version 2 of the state machine "bank"/);
   t.like(await cli.run('restore', '--from-text', file), { code: 0 });
   t.is(await getBalance(), 10);
 });
@@ -242,7 +246,9 @@ test.serial('a new server joins only once it has the machine', async t => {
 test.serial('backup, restore and recover keep the state, and divergence is reported', async t => {
   const balance = await getBalance();
   const backup = join(folder, 'cluster.backup');
-  t.like(await cli.run('backup', backup), { code: 0 });
+  await cluster.waitForHealth('GREEN');
+  const { code, text } = await cli.run('backup', backup);
+  t.is(code, 0, text);
   await cluster.kill(...cluster.ids, 'client');
   cluster = await TestCluster.create(scope, { count: 2 });
   t.like(await cli.run('restore', backup), { code: 0 });

@@ -5,6 +5,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { parseCommandLine, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { snapshotMarker } from '../../server/mirrors/text-mirror.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
@@ -20,7 +21,8 @@ const inFlightMax = 100;
  * cluster. All lines are parsed first, so an invalid file changes nothing.
  */
 export async function restoreText(path: string, options: { config: string }): Promise<void> {
-  const commands = readCommands(resolve(path));
+  const text = readLogText(resolve(path));
+  const commands = parseCommands(text, resolve(path));
   if (commands.length === 0) {
     throw new StartupError(`${path} contains no commands to restore; pass another file`);
   }
@@ -31,6 +33,7 @@ export async function restoreText(path: string, options: { config: string }): Pr
   let abortedCount = 0;
   await withClient(options, async client => {
     await requireEmptyCluster(client);
+    await requireSameMachines(client, text);
     progressBar.start(commands.length, 0);
     const pendingReplays = new Set<Promise<void>>();
     for (const command of commands) {
@@ -48,25 +51,23 @@ export async function restoreText(path: string, options: { config: string }): Pr
   process.stdout.write(`restored from ${commands.length} lines of ${path}${abortedSuffix}\n`);
 }
 
-function readCommands(path: string): Transaction[] {
-  return readLogText(path)
-    .split('\n')
-    .flatMap((line, index) => {
-      if (line.trim() === '') return [];
-      if (line.startsWith(`${snapshotMarker} `)) {
-        throw new StartupError(
-          `line ${index + 1} of ${path} marks entries that arrived in a snapshot and are ` +
-            'not in the file; use the logs.txt of another server, or a backup',
-        );
-      }
-      try {
-        const command = parseCommandLine(line);
-        return command === undefined ? [] : prepareReplay(command);
-      } catch (error) {
-        if (!(error instanceof UnreadableLine)) throw error;
-        throw new StartupError(`line ${index + 1} of ${path} cannot be read: ${error.message}`);
-      }
-    });
+function parseCommands(text: string, path: string): Transaction[] {
+  return text.split('\n').flatMap((line, index) => {
+    if (line.trim() === '') return [];
+    if (line.startsWith(`${snapshotMarker} `)) {
+      throw new StartupError(
+        `line ${index + 1} of ${path} marks entries that arrived in a snapshot and are ` +
+          'not in the file; use the logs.txt of another server, or a backup',
+      );
+    }
+    try {
+      const command = parseCommandLine(line);
+      return command === undefined ? [] : prepareReplay(command);
+    } catch (error) {
+      if (!(error instanceof UnreadableLine)) throw error;
+      throw new StartupError(`line ${index + 1} of ${path} cannot be read: ${error.message}`);
+    }
+  });
 }
 
 function readLogText(path: string): string {
@@ -88,20 +89,36 @@ async function requireEmptyCluster(client: ClusterClient): Promise<void> {
     requestTimeoutMs,
   );
   const { lastSeq } = await client.readEntries({ from: 1, limit: 1 }, requestTimeoutMs);
-  if (answer.count === 0 && lastSeq === 0 && !(await hasMachineData(client))) return;
+  const hasMachineData = (await listMachines(client)).some(({ revision }) => revision > 0);
+  if (answer.count === 0 && lastSeq === 0 && !hasMachineData) return;
   throw new StartupError(
     'the store is not empty; restore into a new cluster to avoid overwriting data',
   );
 }
 
-async function hasMachineData(client: ClusterClient): Promise<boolean> {
+/** The logged calls would give a different state under another version of their machine. */
+async function requireSameMachines(client: ClusterClient, text: string): Promise<void> {
+  const machines = await listMachines(client);
+  for (const [, name, version] of text.matchAll(/^(?:& )?MACHINE START (\S+) (\d+) /gm)) {
+    if (machines.some(machine => machine.name === name && machine.version === Number(version)))
+      continue;
+    throw new StartupError(
+      `the file needs version ${version} of the state machine "${name}", which is not active in ` +
+        'this cluster; start a new cluster with that version',
+    );
+  }
+}
+
+async function listMachines(
+  client: ClusterClient,
+): Promise<QueryResult<'custom.status'>['machines']> {
   const { answer } = await client.query(
     'custom.status',
     {},
     { consistency: 'lease' },
     requestTimeoutMs,
   );
-  return answer.machines.some(({ revision }) => revision > 0);
+  return answer.machines;
 }
 
 async function replayTransaction(
