@@ -30,6 +30,7 @@ test.serial(
   'all servers write the same text copy of the Raft log (logs.txt), and reads under a leader lease need no extra heartbeats',
   async t => {
     const cluster = await TestCluster.start(t, { count: 5, hasTextRecords: true });
+    await cluster.waitForHealth('GREEN');
     for (const number of [1, 2, 3]) {
       const path = `/v1/kv/name${number}`;
       t.is((await cluster.send('PUT', path, `value ${number}`, asText)).status, 201);
@@ -44,10 +45,12 @@ test.serial(
     t.is(await metric(cluster, 'gossip_raft_server_reads_total{server="'), 3);
     t.is(await metric(cluster, 'gossip_raft_server_read_rounds_total'), 0);
     const log = await waitForEqualLogs(cluster);
-    // On a busy machine there may be several elections before the first write.
+    t.regex(log, /^NO-OP \d\n/);
+    // The leader appends its own entries at any time, also between two writes.
+    const internalLines = /^(NO-OP|SESSION|TICK|(& )?KEEP [\d ]+|(LEVEL|QUOTA) \d+) \d\n/gm;
     t.regex(
-      log,
-      /^NO-OP \d\n((NO-OP|SESSION|TICK|(?:& )?KEEP [\d ]+|(?:LEVEL|QUOTA) \d+) \d\n)+SET name1 "value 1" (\d)\nSET name2 "value 2" \3\n/,
+      log.replaceAll(internalLines, ''),
+      /^SET name1 "value 1" \d\nSET name2 "value 2" \d\nSET name3 "value 3" \d\n$/,
     );
 
     const leader = await cluster.leader();
