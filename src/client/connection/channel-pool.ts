@@ -1,5 +1,6 @@
 import type { EventEmitter } from 'node:events';
-import { type CallProperties, type StatusObject, status } from '@grpc/grpc-js';
+import { isIP } from 'node:net';
+import { type CallProperties, connectivityState, type StatusObject, status } from '@grpc/grpc-js';
 import type { Endpoint } from '../../common/addresses.ts';
 import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
 import { concurrentStreamsMax, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
@@ -20,6 +21,8 @@ type Channel = { readonly client: ClientToServerClient; streamCount: number };
  * streams is reserved for reads and writes.
  */
 const longLivedStreamsMax = concurrentStreamsMax / 2;
+/** How long a channel to a DNS name may fail to connect before it is replaced. */
+const connectTimeoutMs = 5000;
 
 /**
  * The channels to one server. They are replaced when the security mode or a certificate changes.
@@ -36,6 +39,8 @@ export class ChannelPool {
   #channels: [Channel, ...Channel[]];
   #watchChannels: Channel[] = [];
   #tlsFailure: string | undefined;
+  /** When a call first failed because the main channel was not connected. */
+  #disconnectedSinceMs: number | undefined;
 
   constructor(target: ServerEndpoint, dial: DialCredentials | undefined) {
     this.#target = target;
@@ -118,6 +123,28 @@ export class ChannelPool {
       this.#tlsFailure = clearsTlsFailure
         ? undefined
         : (describeTlsFailure(result) ?? this.#tlsFailure);
+      if (result.code === status.OK) this.#disconnectedSinceMs = undefined;
+      else this.#replaceStalledChannel();
     });
+  }
+
+  /**
+   * grpc-js has no connect timeout, and resolves a name again only after an attempt has failed. The
+   * old address of a replaced container can drop packets, which stalls an attempt for minutes.
+   */
+  #replaceStalledChannel(): void {
+    const { host } = this.#target;
+    if (isIP(host) !== 0 || host === 'localhost' || this.#tlsFailure !== undefined) return;
+    const stalledClient = this.main;
+    const state = stalledClient.getChannel().getConnectivityState(false);
+    if (state !== connectivityState.CONNECTING && state !== connectivityState.TRANSIENT_FAILURE) {
+      this.#disconnectedSinceMs = undefined;
+      return;
+    }
+    this.#disconnectedSinceMs ??= performance.now();
+    if (performance.now() - this.#disconnectedSinceMs < connectTimeoutMs) return;
+    this.#disconnectedSinceMs = undefined;
+    this.#channels[0] = { client: this.#connect(), streamCount: 0 };
+    stalledClient.close();
   }
 }
