@@ -55,6 +55,8 @@ for (const transport of ['http', 'grpc']) {
       const errors = Promise.all([once(events, 'error'), once(worker, 'error')]);
       await gateway.revoke(user);
       for (const [error] of await errors) t.like(error, { code: 'unauthenticated' });
+      // The outcome of this write is unknown if it is sent just as the server closes the stream.
+      await t.throwsAsync(queue.add('racing', 0), { message: /revoked/ });
       await t.throwsAsync(queue.add('late', 0), { code: 'unauthenticated', message: /revoked/ });
     },
   );
