@@ -12,6 +12,8 @@ import { decodeUtf8 } from '../support/read-text.ts';
 import { withClient } from '../support/with-client.ts';
 import { prepareReplay } from './prepare-replay.ts';
 
+type Machines = QueryResult<'custom.status'>['machines'];
+
 const requestTimeoutMs = 30_000;
 /** Maximum number of transactions in flight. The client session preserves their order. */
 const inFlightMax = 100;
@@ -32,8 +34,9 @@ export async function restoreText(path: string, options: { config: string }): Pr
   );
   let abortedCount = 0;
   await withClient(options, async client => {
-    await requireEmptyCluster(client);
-    await requireSameMachines(client, text);
+    const machines = await listMachines(client);
+    await requireEmptyCluster(client, machines);
+    requireSameMachines(machines, text);
     progressBar.start(commands.length, 0);
     const pendingReplays = new Set<Promise<void>>();
     for (const command of commands) {
@@ -80,7 +83,7 @@ function readLogText(path: string): string {
   }
 }
 
-async function requireEmptyCluster(client: ClusterClient): Promise<void> {
+async function requireEmptyCluster(client: ClusterClient, machines: Machines): Promise<void> {
   const query = keyRange({ limit: 1, countOnly: true });
   const { answer } = await client.query(
     'keys.range',
@@ -89,7 +92,7 @@ async function requireEmptyCluster(client: ClusterClient): Promise<void> {
     requestTimeoutMs,
   );
   const { lastSeq } = await client.readEntries({ from: 1, limit: 1 }, requestTimeoutMs);
-  const hasMachineData = (await listMachines(client)).some(({ revision }) => revision > 0);
+  const hasMachineData = machines.some(({ revision }) => revision > 0);
   if (answer.count === 0 && lastSeq === 0 && !hasMachineData) return;
   throw new StartupError(
     'the store is not empty; restore into a new cluster to avoid overwriting data',
@@ -97,8 +100,7 @@ async function requireEmptyCluster(client: ClusterClient): Promise<void> {
 }
 
 /** The logged calls would give a different state under another version of their machine. */
-async function requireSameMachines(client: ClusterClient, text: string): Promise<void> {
-  const machines = await listMachines(client);
+function requireSameMachines(machines: Machines, text: string): void {
   for (const [, name, version] of text.matchAll(/^(?:& )?MACHINE START (\S+) (\d+) /gm)) {
     if (machines.some(machine => machine.name === name && machine.version === Number(version)))
       continue;
@@ -109,9 +111,7 @@ async function requireSameMachines(client: ClusterClient, text: string): Promise
   }
 }
 
-async function listMachines(
-  client: ClusterClient,
-): Promise<QueryResult<'custom.status'>['machines']> {
+async function listMachines(client: ClusterClient): Promise<Machines> {
   const { answer } = await client.query(
     'custom.status',
     {},
