@@ -120,7 +120,7 @@ export class DeploymentListener {
     if (typeof submission === 'string') return [`rejected: ${submission}`];
     await this.#waitToParse();
     const { document, userToken } = submission;
-    const senderAddress = socket.remoteAddress ?? 'somebody';
+    const senderAddress = socket.remoteAddress ?? 'an unknown address';
     return this.#options.handle(document, {
       by: senderAddress,
       userToken,
