@@ -43,6 +43,8 @@ export const serviceSpecSchema = z.strictObject({
   environment: z.record(z.string(), z.string()).default({}),
   /** The ports that the service exposes. */
   ports: z.array(portSchema).default([]),
+  /** The UDP ports that the service publishes. */
+  udpPorts: z.array(portSchema).optional(),
   /** Dependencies, each with the condition (`is`) it must reach before this service starts. */
   after: z
     .array(z.strictObject({ service: nameSchema, is: z.enum(['started', 'healthy', 'completed']) }))
@@ -58,6 +60,8 @@ export const serviceSpecSchema = z.strictObject({
   memoryFolders: stringListSchema.default([]),
   mounts: z.array(mountSchema).default([]),
   networks: stringListSchema.default([]),
+  /** Further DNS names of the service, by network. */
+  aliases: z.record(z.string(), stringListSchema).optional(),
   /** Secrets and configs: allowed host files, mounted read-only. */
   files: z.array(z.strictObject({ source: nameSchema, target: nameSchema })).default([]),
   labels: z.record(z.string(), z.string()).default({}),
@@ -71,5 +75,11 @@ export const unitSpecSchema = z.strictObject({
   services: z.array(serviceSpecSchema).min(1),
   volumes: stringListSchema.default([]),
   networks: stringListSchema.default([]),
+  /** Whether the networks span the whole deployment. Otherwise each instance has its own. */
+  sharesNetworks: z.boolean().optional(),
+  /** The networks without a route to the outside. */
+  internalNetworks: stringListSchema.optional(),
+  /** The engine's name for each network that exists independently of the deployment. */
+  externalNetworks: z.record(z.string(), nameSchema).optional(),
 });
 export type UnitSpec = z.output<typeof unitSpecSchema>;
