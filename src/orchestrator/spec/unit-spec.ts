@@ -74,6 +74,20 @@ export type ServiceSpec = z.output<typeof serviceSpecSchema>;
 export const unitSpecSchema = z.strictObject({
   services: z.array(serviceSpecSchema).min(1),
   volumes: stringListSchema.default([]),
+  /**
+   * The `volumes` of which all replicas use one copy. If this is set, even to an empty list, the
+   * replicas also share their bind mounts. Otherwise each replica has its own volumes.
+   */
+  sharedVolumes: stringListSchema.optional(),
+  /** Services of other units that must reach a condition before this unit first starts. */
+  dependsOn: z
+    .array(
+      z.strictObject({
+        service: nameSchema,
+        condition: z.enum(['started', 'healthy', 'completed']),
+      }),
+    )
+    .optional(),
   networks: stringListSchema.default([]),
   /** Whether the networks span the whole deployment. Otherwise each instance has its own. */
   sharesNetworks: z.boolean().optional(),
