@@ -41,6 +41,18 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
     values: ['client', 'api', 'orchestrator', 'machines', 'config', 'security'],
     types: ['consensus', 'transport'],
   },
+  etcd: {
+    values: [
+      'server',
+      'host',
+      'client',
+      'transport',
+      'machines',
+      'security',
+      'gateway/http/guards',
+    ],
+    types: ['config', 'consensus'],
+  },
   simulation: { values: ['host', 'consensus', 'machines', 'storage', 'formats', 'orchestrator'] },
 };
 
