@@ -6,6 +6,12 @@ import {
   parseHost,
 } from '../common/addresses.ts';
 
+export const portSchema = z
+  .number({ error: 'expected a port number' })
+  .int({ error: 'expected an integer' })
+  .min(1, { error: 'expected a port from 1 to 65535' })
+  .max(65_535, { error: 'expected a port from 1 to 65535' });
+
 /** A host name or IP address. IPv6 brackets are removed. */
 export const hostSchema = z.string({ error: 'expected a host name' }).transform((text, context) => {
   const host = parseHost(text);

@@ -2,17 +2,12 @@ import { z } from 'zod';
 import { canonicalHost, formatAddress, isLoopback } from '../common/addresses.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../common/server-name.ts';
 import { leaseMaxMs, mebibyte } from '../common/types.ts';
-import { expandAddress, hostSchema } from './address-schemas.ts';
+import { expandAddress, hostSchema, portSchema } from './address-schemas.ts';
 import { formatObjectError } from './object-error.ts';
 import { securitySchema } from './security-settings.ts';
+import { workloadsSchema } from './workloads-settings.ts';
 
 /* Schema of cluster-configuration.json. Only `nodes` is required. */
-
-const portSchema = z
-  .number({ error: 'expected a port number' })
-  .int({ error: 'expected an integer' })
-  .min(1, { error: 'expected a port from 1 to 65535' })
-  .max(65_535, { error: 'expected a port from 1 to 65535' });
 
 const positiveInteger = (unit: string) =>
   z
@@ -197,82 +192,6 @@ const retentionSchema = z.strictObject(
   },
   { error: formatObjectError },
 );
-
-const nonEmptyString = z
-  .string({ error: 'expected a string' })
-  .min(1, { error: 'expected a non-empty string' });
-const labelsMaxBytes = 1500;
-const labelSchema = nonEmptyString.refine(text => Buffer.byteLength(text) <= 100, {
-  error: 'expected at most 100 bytes',
-});
-
-const driverNames = ['process', 'docker', 'kubernetes', 'mock'] as const;
-const driverError = `expected ${driverNames.map(name => `"${name}"`).join(', ')}`;
-
-const stringListSchema = (label: string) =>
-  z.array(nonEmptyString, { error: `expected a list of ${label}` }).default([]);
-const allowListSchema = z.strictObject(
-  {
-    /** Programs that services may run, by path or by name on the PATH. Defaults to none. */
-    commands: stringListSchema('programs'),
-    /** Allowed container images. A name without a tag allows all its tags. Defaults to none. */
-    images: stringListSchema('images'),
-    /** Exact paths that containers may mount; paths below them are rejected. Defaults to none. */
-    mounts: stringListSchema('paths'),
-    /** Addresses besides 127.0.0.1 on which ports may be published. Defaults to none. */
-    addresses: z.array(hostSchema, { error: 'expected a list of addresses' }).default([]),
-    /** Whether the container engine may pull missing images. Defaults to false. */
-    pull: z.boolean({ error: 'expected true or false' }).default(false),
-  },
-  { error: formatObjectError },
-);
-
-/** Service settings. Deployments run code on the servers, so anything not listed is denied. */
-export const workloadsSchema = z.strictObject(
-  {
-    /**
-     * Drivers to enable. Defaults to `docker` if images are allowed, plus `process` unless only
-     * images are allowed.
-     */
-    drivers: z
-      .array(z.enum(driverNames, { error: driverError }), { error: `${driverError}, in a list` })
-      .min(1, { error: driverError })
-      .optional(),
-    allow: allowListSchema.default(() => allowListSchema.parse({})),
-    /** Node labels for placement constraints, such as `{"disk": "fast"}`. Defaults to none. */
-    labels: z
-      .record(labelSchema, labelSchema, { error: 'expected an object with string values' })
-      .refine(labels => Object.keys(labels).length <= 50, { error: 'expected at most 50 labels' })
-      // Labels are gossiped in every peer message, so they must stay small.
-      .refine(labels => JSON.stringify(labels).length <= labelsMaxBytes, {
-        error: `expected at most ${labelsMaxBytes} bytes in total`,
-      })
-      .default({}),
-    /**
-     * TCP port that accepts compose files. Further servers on the same machine use the next free
-     * ports. Defaults to 9093.
-     */
-    gatewayPort: portSchema.default(9093),
-    /** Listen address for `gatewayPort`. Defaults to 127.0.0.1. */
-    gatewayHost: hostSchema.default('127.0.0.1'),
-    /**
-     * Secret that must precede each compose file sent over TCP, as the line `token <secret>`.
-     * Required unless `gatewayHost` is a loopback address or security is on. Mode `require` accepts
-     * only users' tokens.
-     */
-    gatewayToken: nonEmptyString.min(16, { error: 'expected at least 16 characters' }).optional(),
-    /**
-     * Source of node loads for placement: `gossip` (the default) uses the gossiped values, and
-     * `ballot` polls a majority before each deployment.
-     */
-    placement: z
-      .enum(['gossip', 'ballot'], { error: 'expected "gossip" or "ballot"' })
-      .default('gossip'),
-  },
-  { error: formatObjectError },
-);
-/** Default service settings, which allow no commands or images. */
-export const defaultWorkloads = workloadsSchema.parse({});
 
 const configurationSchema = z
   .strictObject(

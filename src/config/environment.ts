@@ -4,8 +4,9 @@ import { canonicalHost, parseHost } from '../common/addresses.ts';
 import { nearestName } from '../common/errors/did-you-mean.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { type BindAddress, parseBindAddress } from './bind-address.ts';
-import { type ClusterConfiguration, defaultWorkloads } from './cluster-configuration.ts';
+import type { ClusterConfiguration } from './cluster-configuration.ts';
 import { readEnvFile } from './env-file.ts';
+import { defaultWorkloads } from './workloads-settings.ts';
 
 /*
  * Settings from environment variables and from the `.env` file next to the configuration file. The
@@ -65,7 +66,10 @@ export function withEnvironment<Configuration extends ClusterConfiguration>(
   const rpcPort = readSetting('RPC_PORT', parsePort, 'a port from 1 to 65535');
   const gatewayPort = readSetting('GATEWAY_PORT', parsePort, 'a port from 1 to 65535');
   const usesDemoWorkloads = readSetting('GOSSIP_RAFT_WORKLOADS', parseBoolean, '1 or 0') === true;
-  const { nodes, workloads = usesDemoWorkloads ? demoWorkloads : undefined } = configuration;
+  const { nodes } = configuration;
+  const workloads = usesDemoWorkloads
+    ? withDefaultCapabilities(configuration.workloads ?? demoWorkloads)
+    : configuration.workloads;
   return {
     ...configuration,
     ...(rpcPort === undefined ? {} : { nodes: assignPorts(nodes, rpcPort) }),
@@ -82,6 +86,12 @@ const demoWorkloads: typeof defaultWorkloads = {
   ...defaultWorkloads,
   allow: { ...defaultWorkloads.allow, commands: ['node', 'sleep', 'python3'] },
 };
+
+/** Allows the engine's default capabilities, unless the configuration decides otherwise. */
+const withDefaultCapabilities = (workloads: typeof defaultWorkloads): typeof defaultWorkloads => ({
+  ...workloads,
+  allow: { ...workloads.allow, defaultCapabilities: workloads.allow.defaultCapabilities ?? true },
+});
 
 /**
  * Applies RPC_PORT from `.env`, the only setting that an SDK client needs. The rest of the file

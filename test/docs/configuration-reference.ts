@@ -3,7 +3,7 @@ import ts from 'typescript';
 import { code, renderTable } from './markdown.ts';
 
 const schemaPath = 'src/config/cluster-configuration.ts';
-const securitySchemaPath = 'src/config/security-settings.ts';
+const sectionPaths = ['src/config/security-settings.ts', 'src/config/workloads-settings.ts'];
 
 type Schemas = ReadonlyMap<string, readonly ts.PropertyAssignment[]>;
 
@@ -37,7 +37,7 @@ function listRows(schemas: Schemas, schemaName: string, prefix = ''): string[][]
 export function renderConfiguration(): string[] {
   const source = ts.createSourceFile(
     schemaPath,
-    [schemaPath, securitySchemaPath].map(path => readFileSync(path, 'utf8')).join(''),
+    [schemaPath, ...sectionPaths].map(path => readFileSync(path, 'utf8')).join(''),
     ts.ScriptTarget.Latest,
     true,
   );

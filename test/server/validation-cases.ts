@@ -88,7 +88,7 @@ const invalidCases: readonly (readonly [object, string])[] = [
   [service({ environment: Object.fromEntries([['PATH', '.']]) }), 'environment.PATH'],
   [service({ workingFolder: '../x' }), 'workingFolder'],
   [service({}, 'docker'), 'image'],
-  [mount('/data/engine.sock', '/data'), 'mounts[0].source'],
+  [mount('/data/../etc', '/data'), 'mounts[0].source'],
   [mount('/data', 'data'), 'mounts[0].target'],
   [{ op: 'keys.limit', setsMax: 1, bytesMax: 1, ageMs: 0 }, 'keys.limit'],
   [{ op: 'jobs.limit', bytesMax: 0 }, 'jobs.limit'],

@@ -93,7 +93,7 @@ const settingFlags = [
   [
     '--workloads',
     'GOSSIP_RAFT_WORKLOADS',
-    'enable services; they may run only node, sleep and python3 unless "workloads" is configured',
+    'enable services, and default capabilities for containers; unless "workloads" is configured, only node, sleep and python3 may run',
   ],
   ['--debug', 'DEBUG', 'log every protocol event'],
   ['--time', 'TIME', 'record the duration of each phase of a deployment request'],

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { containerSettingsShape } from './container-settings.ts';
 
 /*
  * The specification of a unit: a group of services that a driver runs together on one machine. It
@@ -26,11 +27,15 @@ const healthSchema = z.strictObject({
 });
 
 const mountSchema = z.strictObject({
-  kind: z.enum(['volume', 'folder']),
-  /** A volume name, or a host path if `kind` is 'folder' (a bind mount). */
+  /** `folder` is a bind mount. `external` is an existing volume that the cluster does not manage. */
+  kind: z.enum(['volume', 'folder', 'external']),
+  /** A volume name, or a host path if `kind` is 'folder'. */
   source: nameSchema,
   target: nameSchema,
   isReadOnly: z.boolean(),
+  /** Do not fill an empty volume with the image's files. */
+  isNoCopy: z.boolean().optional(),
+  propagation: z.enum(['private', 'rprivate', 'slave', 'rslave', 'shared', 'rshared']).optional(),
 });
 
 export const serviceSpecSchema = z.strictObject({
@@ -68,6 +73,7 @@ export const serviceSpecSchema = z.strictObject({
   /** CPU limit in thousandths of a CPU. For this and `memoryMib`, 0 means unlimited. */
   cpuMille: z.number().int().min(0).default(0),
   memoryMib: z.number().int().min(0).default(0),
+  ...containerSettingsShape,
 });
 export type ServiceSpec = z.output<typeof serviceSpecSchema>;
 
@@ -86,6 +92,13 @@ export const unitSpecSchema = z.strictObject({
         service: nameSchema,
         condition: z.enum(['started', 'healthy', 'completed']),
       }),
+    )
+    .optional(),
+  /** The volume driver and its options, by entry of `volumes`. Defaults to plain local volumes. */
+  volumeOptions: z
+    .record(
+      nameSchema,
+      z.strictObject({ driver: nameSchema, options: z.record(z.string(), z.string()) }),
     )
     .optional(),
   networks: stringListSchema.default([]),

@@ -1,9 +1,5 @@
 import { constants } from 'node:os';
-import {
-  absolutePathSchema,
-  exposesEngineSocket,
-  unsafeVariablePattern,
-} from '../../orchestrator/spec/field-rules.ts';
+import { absolutePathSchema, unsafeVariablePattern } from '../../orchestrator/spec/field-rules.ts';
 import type { ServiceSpec } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach } from './fields.ts';
 
@@ -42,9 +38,7 @@ function validateContainer({ image, mounts, files }: ServiceSpec): Violation {
 
 function validateMount({ kind, source, target }: ServiceSpec['mounts'][number]): Violation {
   const violation = validatePath('target', target);
-  if (violation !== undefined || kind === 'volume') return violation;
-  if (exposesEngineSocket(source))
-    return invalidValue('source', source, 'which exposes the container engine socket');
+  if (violation !== undefined || kind !== 'folder') return violation;
   return validatePath('source', source);
 }
 
