@@ -10,8 +10,8 @@ import { addKvCommands } from './kv/commands.ts';
 import { addRunCommands } from './run/commands.ts';
 import { addSecurityCommands } from './security/commands.ts';
 import { addServiceCommands } from './services/commands.ts';
+import { addClusterOptions } from './support/cluster-options.ts';
 import { redactTokens } from './support/environment-token.ts';
-import { addAccessOptions } from './support/options.ts';
 import { addToolCommands } from './tools/commands.ts';
 
 /**
@@ -39,7 +39,7 @@ export function createProgram(): Command {
   addBackupCommands(program);
   addToolCommands(program);
   for (const command of program.commands) {
-    if (clientCommands.includes(command.name())) addAccessOptions(command);
+    if (clientCommands.includes(command.name())) addClusterOptions(command);
   }
   return program;
 }

@@ -140,6 +140,13 @@ export class ClusterClient {
     return this.#selectedLink.directory.addresses;
   }
 
+  /** Returns the ID of the cluster that the servers belong to, or undefined if none has responded. */
+  async fetchClusterId(): Promise<string | undefined> {
+    const { directory } = this.#selectedLink;
+    await directory.identify();
+    return directory.cluster.clusterId || undefined;
+  }
+
   /** Replaces the seed servers, for example after the configuration file has changed. */
   setSeedServers(servers: readonly ServerAddress[]): void {
     this.#argumentChecks?.setSeedServers(servers);

@@ -220,6 +220,7 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
     jobWaiters: new CompletionWaiters(client),
     limiter,
     clusterName: configuration.clusterName,
+    electionTimeoutMs: configuration.timing.electionMs,
     bodyMaxBytes: limits.bodyMaxBytes,
     allowedHosts: extractHostNames([
       host,

@@ -14,7 +14,9 @@ test.after.always(() => client?.close());
 
 function run(line: string): Promise<string> {
   client ??= connect({ config: join(getCluster().folder, 'client.json') });
-  return runKvCommand(new TextKeys(client, { timeoutMs: 10_000 }), tokenize(line));
+  return runKvCommand(new TextKeys(client, { timeoutMs: 10_000 }), tokenize(line)).then(
+    ({ text }) => text,
+  );
 }
 const getRevision = async (key: string): Promise<number> =>
   Number((await request('GET', `/v1/kv/${key}`)).headers.get('x-mod-revision'));

@@ -3,7 +3,7 @@ import { createProgram } from '../../src/cli/program.ts';
 import { code, renderTable } from './markdown.ts';
 
 const help = new Help();
-const configFlag = '--config';
+const sharedFlags = ['--config', '--url', '--json', '--token-file', '--ca'];
 
 const listSubcommands = (command: Command): Command[] =>
   help.visibleCommands(command).filter(child => child.name() !== 'help');
@@ -16,7 +16,9 @@ function listRows(command: Command, prefix = ''): string[][] {
     const term = arg.name() + (arg.variadic ? '...' : '');
     return arg.required ? `<${term}>` : `[${term}]`;
   });
-  const options = command.options.filter(({ hidden, long }) => !hidden && long !== configFlag);
+  const options = command.options.filter(
+    ({ hidden, long }) => !hidden && !sharedFlags.includes(long ?? ''),
+  );
   return [
     [`**${code([name, ...usage].join(' '))}**`, command.description()],
     ...args
@@ -28,8 +30,8 @@ function listRows(command: Command, prefix = ''): string[][] {
 }
 
 /**
- * Renders the help of all visible commands. Omits `--config`, which the reference page describes
- * only once.
+ * Renders the help of all visible commands. Omits the shared flags, which the reference page
+ * describes only once.
  */
 export const renderCli = (): string[] =>
   listSubcommands(createProgram()).flatMap(command => [

@@ -1,13 +1,13 @@
 import { authLimits } from '../../machines/auth/state.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { print, printRow } from '../support/print.ts';
+import { formatRow, printResult } from '../support/print.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 import { formatTime, leaseReadOptions, withUserClient } from './requests.ts';
 
-type AuditOptions = ClientOptions & { readonly after?: number; readonly json?: boolean };
+type AuditOptions = ClientOptions & { readonly after?: number };
 
 /** `gossip-raft audit`: prints the retained audit records, oldest first. */
-export const listAuditRecords = ({ after = 0, json, ...options }: AuditOptions): Promise<void> =>
+export const listAuditRecords = ({ after = 0, ...options }: AuditOptions): Promise<void> =>
   withUserClient(options, async client => {
     const input = { after, limit: authLimits.auditRecords };
     const { answer } = await client.query('auth.audit', input, leaseReadOptions, commandTimeoutMs);
@@ -19,7 +19,7 @@ export const listAuditRecords = ({ after = 0, json, ...options }: AuditOptions):
     }
     for (const { number, atMs, author, action } of answer.records) {
       const time = formatTime(atMs);
-      if (json) print(JSON.stringify({ number, time, author, action }));
-      else printRow(String(number), time, author, action);
+      const row = formatRow(String(number), time, author, action);
+      printResult(options, { number, time, author, action }, row);
     }
   });

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
-import { addAccessOptions, configOption, integerParser } from '../support/options.ts';
+import { addClusterOptions, jsonOption } from '../support/cluster-options.ts';
+import { configOption, integerParser } from '../support/options.ts';
 import {
   parseGrantArgument,
   parseLabel,
@@ -22,12 +23,11 @@ export function addAuthCommands(program: Command): void {
   );
   addClientCommand(program, 'audit', 'list the last 1000 admin actions with their time and author')
     .option('--after <number>', 'list only the records after this one', integerParser(0))
-    .option('--json', 'print JSON Lines')
     .action(async options => (await import('./audit.ts')).listAuditRecords(options));
 }
 
 const addClientCommand = (parent: Command, name: string, description: string): Command =>
-  addAccessOptions(parent.command(name).description(description).addOption(configOption()));
+  addClusterOptions(parent.command(name).description(description).addOption(configOption()));
 
 function addUserCommands(user: Command): void {
   const rolesHelp = 'admin, writer, reader, monitor or custom roles';
@@ -106,6 +106,7 @@ function addTokenCommands(token: Command): void {
     .argument('<server>', 'name of a server whose key is on this machine')
     .addOption(configOption())
     .addOption(tokenOutputOption())
+    .addOption(jsonOption())
     .action(async (server, options) => (await importTokens()).recoverAdminToken(server, options));
 }
 

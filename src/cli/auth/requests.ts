@@ -19,7 +19,13 @@ export const withUserClient = (
   withClient(options, (client, configuration) => {
     const token = client.options.security?.token;
     if (token !== undefined) return run(client, token);
-    if (options.ca === undefined) requireSecurity(configuration);
+    if (options.url !== undefined && client.credentials === undefined) {
+      throw new StartupError(
+        `this command needs a secured cluster and an https:// URL, but ${options.url} does not ` +
+          'use tokens; see "gossip-raft security init"',
+      );
+    }
+    if (options.url === undefined && options.ca === undefined) requireSecurity(configuration);
     throw new StartupError(
       'this command needs a token; pass --token-file FILE or set GOSSIP_RAFT_TOKEN',
     );

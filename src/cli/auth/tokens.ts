@@ -5,9 +5,10 @@ import { listSeedServers } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
+import { formatGrant } from '../../machines/auth/grant.ts';
 import { createToken, parseToken, type TokenDigest } from '../../security/token.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { print, printRow } from '../support/print.ts';
+import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 import {
   commitAuthChange,
@@ -30,7 +31,7 @@ export const createUserToken = (
   }: IssueOptions & { readonly label?: string; readonly ttl?: number },
 ): Promise<void> =>
   withUserClient(options, client =>
-    issueToken(user, options.out, digest =>
+    issueToken(user, options, digest =>
       commitAuthChange(client, { op: 'auth.createToken', ...digest, user, label, ttlMs }),
     ),
   );
@@ -56,7 +57,7 @@ export async function recoverAdminToken(name: string, options: IssueOptions): Pr
   });
   const registerToken = (digest: TokenDigest) =>
     commitAuthChange(client, { op: 'auth.recover', ...digest });
-  await issueToken('admin', options.out, registerToken).finally(() => client.close());
+  await issueToken('admin', options, registerToken).finally(() => client.close());
   process.stderr.write(
     'the lost token is still valid; see "token list admin" and "token revoke ID"\n',
   );
@@ -65,7 +66,7 @@ export async function recoverAdminToken(name: string, options: IssueOptions): Pr
 export const revokeToken = (id: string, options: ClientOptions): Promise<void> =>
   withUserClient(options, async client => {
     await commitAuthChange(client, { op: 'auth.revokeToken', id });
-    print(`revoked token ${id}`);
+    printResult(options, { id, revoked: true }, `revoked token ${id}`);
   });
 
 export const listTokens = (user: string | undefined, options: ClientOptions): Promise<void> =>
@@ -84,7 +85,19 @@ export const listTokens = (user: string | undefined, options: ClientOptions): Pr
     }
     for (const token of answer.tokens.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
       const status = formatTokenStatus(token.expiresAtMs, token.revokedAtMs);
-      printRow(token.id, token.user, formatTime(token.createdAtMs), status, token.label);
+      const body = {
+        id: token.id,
+        user: token.user,
+        label: token.label,
+        created_at: formatTime(token.createdAtMs),
+        expires_at: formatOptionalTime(token.expiresAtMs),
+        revoked_at: formatOptionalTime(token.revokedAtMs),
+      };
+      printResult(
+        options,
+        body,
+        formatRow(body.id, body.user, body.created_at, status, body.label),
+      );
     }
   });
 
@@ -96,11 +109,18 @@ export const showOwnToken = (options: ClientOptions): Promise<void> =>
       await client.query('auth.whoami', { id }, leaseReadOptions, commandTimeoutMs)
     ).answer;
     if (found === undefined) throw new StartupError(`token ${id} is revoked`);
-    printRow('user', found.user);
-    printRow('token', id, formatTokenStatus(found.expiresAtMs));
-    printRow('roles', found.roles.join(' ') || '-');
-    printRow('grants', formatGrants(found.grants));
+    const { user, roles, grants, expiresAtMs } = found;
+    const tokenBody = { id, expires_at: formatOptionalTime(expiresAtMs) };
+    printResult(options, { user, token: tokenBody, roles, grants: grants.map(formatGrant) }, [
+      formatRow('user', user),
+      formatRow('token', id, formatTokenStatus(expiresAtMs)),
+      formatRow('roles', roles.join(' ') || '-'),
+      formatRow('grants', formatGrants(grants)),
+    ]);
   });
+
+const formatOptionalTime = (wallMs: number | undefined): string | null =>
+  wallMs === undefined ? null : formatTime(wallMs);
 
 function formatTokenStatus(expiresAtMs: number | undefined, revokedAtMs?: number): string {
   if (revokedAtMs !== undefined) return `revoked ${formatTime(revokedAtMs)}`;
@@ -114,9 +134,10 @@ function formatTokenStatus(expiresAtMs: number | undefined, revokedAtMs?: number
  */
 async function issueToken(
   user: string,
-  file: string | undefined,
+  options: IssueOptions,
   register: (digest: TokenDigest) => Promise<void>,
 ): Promise<void> {
+  const { out: file } = options;
   const { token, id, hash } = createToken();
   if (file !== undefined) writeTokenFile(file, token);
   try {
@@ -125,9 +146,10 @@ async function issueToken(
     if (file !== undefined) rmSync(file, { force: true });
     throw error;
   }
-  if (file === undefined) print(token);
+  if (file === undefined) printResult(options, { id, user, token }, token);
+  else printResult(options, { id, user, file });
   const locationSuffix = file === undefined ? '; it cannot be shown again' : ` in ${file}`;
-  process.stderr.write(`created token ${id} for ${user}${locationSuffix}\n`);
+  printNotice(`created token ${id} for ${user}${locationSuffix}`);
 }
 
 function writeTokenFile(file: string, token: string): void {

@@ -2,7 +2,7 @@ import { quoteToken } from '../../common/tokenize.ts';
 import { formatGrant, type Grant } from '../../machines/auth/grant.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { print, printRow } from '../support/print.ts';
+import { formatRow, printResult } from '../support/print.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 import { commitAuthChange, formatTime, leaseReadOptions, withUserClient } from './requests.ts';
 
@@ -33,7 +33,9 @@ export const listUsers = (options: ClientOptions) =>
   withUserClient(options, async client => {
     const { answer } = await client.query('auth.users', {}, leaseReadOptions, commandTimeoutMs);
     for (const { name, roles, createdAtMs } of answer.users) {
-      printRow(name, roles.join(' ') || '-', formatTime(createdAtMs));
+      const createdAt = formatTime(createdAtMs);
+      const row = formatRow(name, roles.join(' ') || '-', createdAt);
+      printResult(options, { name, roles, created_at: createdAt }, row);
     }
   });
 
@@ -56,7 +58,8 @@ export const listRoles = (options: ClientOptions) =>
   withUserClient(options, async client => {
     const { answer } = await client.query('auth.roles', {}, leaseReadOptions, commandTimeoutMs);
     for (const { name, grants, isBuiltIn } of answer.roles) {
-      printRow(name, isBuiltIn ? 'built-in' : 'custom', formatGrants(grants));
+      const row = formatRow(name, isBuiltIn ? 'built-in' : 'custom', formatGrants(grants));
+      printResult(options, { name, built_in: isBuiltIn, grants: grants.map(formatGrant) }, row);
     }
   });
 
@@ -64,11 +67,11 @@ export const formatGrants = (grants: readonly Grant[]): string =>
   grants.map(grant => quoteToken(formatGrant(grant))).join(' ') || '-';
 
 const commitAndPrint = (
-  operation: Operation,
+  operation: Operation & { readonly name: string },
   message: string,
   options: ClientOptions,
 ): Promise<void> =>
   withUserClient(options, async client => {
     await commitAuthChange(client, operation);
-    print(message);
+    printResult(options, { name: operation.name, message }, message);
   });

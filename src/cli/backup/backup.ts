@@ -4,29 +4,24 @@ import { Presets, SingleBar } from 'cli-progress';
 import { openBackup } from '../../client/cluster/backup-stream.ts';
 import { ServerCalls } from '../../client/connection/server-calls.ts';
 import { ServerDirectory } from '../../client/connection/server-directory.ts';
-import { buildClientSecurity, listSeedServers } from '../../client/create-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { mebibyte } from '../../common/types.ts';
-import { loadConfiguration } from '../../config/load-configuration.ts';
 import { type BackupItem, CorruptBackupError } from '../../formats/backup-items.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { partialBackupPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
-import { type ClientOptions, readAccessOptions } from '../support/access.ts';
-import { commandTimeoutMs } from '../support/with-client.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { printResult } from '../support/print.ts';
+import { commandTimeoutMs, openClient } from '../support/with-client.ts';
 
 /** `gossip-raft backup FILE`: writes a point-in-time backup of the cluster to one file. */
 export async function createBackup(file: string, options: ClientOptions): Promise<void> {
   const path = resolve(file);
   if (existsSync(path)) throw new StartupError(`${path} already exists; choose another file name`);
-  const configuration = loadConfiguration(resolve(options.config));
-  const { clusterName } = configuration;
-  const security = buildClientSecurity(configuration, readAccessOptions(options));
-  const serverDirectory = new ServerDirectory(
-    clusterName,
-    listSeedServers(configuration),
-    security,
-  );
+  const { client } = await openClient(options);
+  const { clusterName, servers, security } = client.options;
+  client.close();
+  const serverDirectory = new ServerDirectory(clusterName, servers, security);
   const progressBar = new SingleBar(
     { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
     Presets.shades_classic,
@@ -46,9 +41,11 @@ export async function createBackup(file: string, options: ClientOptions): Promis
     const sizeBytes = await writeBackup(nodeFileSystem, path, header, parts);
     progressBar.stop();
     const formattedSize = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
-    const contentSummary = `${keys} keys and ${Math.max(0, lastSeq - firstSeq + 1)} entries`;
-    process.stdout.write(
-      `${path}: ${contentSummary}, as of log entry ${position.index}, ${formattedSize}\n`,
+    const entries = Math.max(0, lastSeq - firstSeq + 1);
+    printResult(
+      options,
+      { file: path, keys, entries, index: position.index, size_bytes: sizeBytes },
+      `${path}: ${keys} keys and ${entries} entries, as of log entry ${position.index}, ${formattedSize}`,
     );
   } catch (error) {
     progressBar.stop();

@@ -22,7 +22,7 @@ export function addBackupCommands(program: Command): void {
     .option('--server <name...>', 'restore only these servers (default: all configured servers)')
     .addOption(configOption())
     .addOption(dataDirOption())
-    .action(async (file: string | undefined, options) => {
+    .action(async (file: string | undefined, options, command: Command) => {
       if (options.fromText !== undefined) {
         if (file !== undefined)
           throw new StartupError('pass either a backup file or --from-text, not both');
@@ -32,6 +32,10 @@ export function addBackupCommands(program: Command): void {
       }
       if (file === undefined)
         throw new StartupError('missing backup file; usage: gossip-raft restore FILE');
+      if (command.getOptionValueSource('url') === 'cli')
+        throw new StartupError(
+          'a backup is restored to local directories; use --config, not --url',
+        );
       const { restoreBackup } = await import('./restore-backup.ts');
       await restoreBackup(file, options);
     });

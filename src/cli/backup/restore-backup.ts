@@ -16,6 +16,7 @@ import {
   readBackup,
   readBackupHeader,
 } from '../../storage/snapshot/backup-file.ts';
+import { printResult } from '../support/print.ts';
 import {
   assertNoServerState,
   type DirectoryContent,
@@ -25,6 +26,7 @@ import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './r
 
 type RestoreOptions = {
   readonly config: string;
+  readonly json?: boolean;
   readonly dataDir?: string;
   /** Names of the servers to restore. Defaults to all configured servers. */
   readonly server?: readonly string[];
@@ -64,7 +66,11 @@ export async function restoreBackup(file: string, options: RestoreOptions): Prom
     progressBar.stop();
     const journalEntryCount = Math.max(0, header.lastSeq - header.firstSeq + 1);
     const contentSummary = `${header.keys} keys and ${journalEntryCount} entries, backed up at ${header.madeAt}`;
-    process.stdout.write(`restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}\n`);
+    printResult(
+      options,
+      { file: path, servers: names, data_directory: dataRoot },
+      `restored ${names.join(', ')} in ${dataRoot}: ${contentSummary}`,
+    );
     printWarnings([...warnings, ...describeRevivedTokens(states, header.madeAt)]);
   } finally {
     progressBar.stop();

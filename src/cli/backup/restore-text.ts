@@ -8,6 +8,8 @@ import { parseCommandLine, UnreadableLine } from '../../machines/runtime/parse-c
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { snapshotMarker } from '../../server/mirrors/text-mirror.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { printResult } from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
 import { withClient } from '../support/with-client.ts';
 import { prepareReplay } from './prepare-replay.ts';
@@ -22,7 +24,7 @@ const inFlightMax = 100;
  * `gossip-raft restore --from-text logs.txt`: replays a text mirror of the log into an empty
  * cluster. All lines are parsed first, so an invalid file changes nothing.
  */
-export async function restoreText(path: string, options: { config: string }): Promise<void> {
+export async function restoreText(path: string, options: ClientOptions): Promise<void> {
   const text = readLogText(resolve(path));
   const commands = parseCommands(text, resolve(path));
   if (commands.length === 0) {
@@ -51,7 +53,11 @@ export async function restoreText(path: string, options: { config: string }): Pr
     await Promise.all(pendingReplays);
   }).finally(() => progressBar.stop());
   const abortedSuffix = abortedCount === 0 ? '' : `; ${abortedCount} of them could not be replayed`;
-  process.stdout.write(`restored from ${commands.length} lines of ${path}${abortedSuffix}\n`);
+  printResult(
+    options,
+    { file: path, lines: commands.length, failed: abortedCount },
+    `restored from ${commands.length} lines of ${path}${abortedSuffix}`,
+  );
 }
 
 function parseCommands(text: string, path: string): Transaction[] {

@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import { addInvitationCommands } from '../security/invitation-commands.ts';
 import { configOption, integerParser } from '../support/options.ts';
+import { printResult } from '../support/print.ts';
 
 /** Registers `leader`, `member` and `config`. */
 export function addClusterCommands(program: Command): void {
@@ -14,9 +15,8 @@ export function addClusterCommands(program: Command): void {
     .action(async (to: string | undefined, options) => {
       const { commandTimeoutMs, withClient } = await import('../support/with-client.ts');
       await withClient(options, async client => {
-        process.stdout.write(
-          `${await client.transferLeadership(to, commandTimeoutMs)} is the leader\n`,
-        );
+        const leader = await client.transferLeadership(to, commandTimeoutMs);
+        printResult(options, { leader }, `${leader} is the leader`);
       });
     });
 

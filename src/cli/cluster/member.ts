@@ -1,4 +1,3 @@
-import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
@@ -7,30 +6,35 @@ import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
-import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { print, printNotice, printResult } from '../support/print.ts';
 import { commandTimeoutMs as timeoutMs, withClient } from '../support/with-client.ts';
 
 const pollIntervalMs = 200;
 
-type ChangeOptions = {
-  readonly config: string;
+type ChangeOptions = ClientOptions & {
   readonly wait: boolean;
   /** Seconds without progress after which the command stops waiting. */
   readonly timeout: number;
 };
 
 /** `gossip-raft member list`: prints the members and pending membership changes. */
-export async function listMembers(options: { readonly config: string }): Promise<void> {
+export async function listMembers(options: ClientOptions): Promise<void> {
   await withClient(options, async client => {
     await client.currentConfig(timeoutMs);
     const { members, leader, changes } = await fetchClusterView(client);
     const idColumnWidth = Math.max(...members.map(({ id }) => id.length));
-    for (const { id, address, standing, reachable } of members) {
+    for (const { id, address, standing, reachable, isLeaving } of members) {
       const role = id === leader ? 'leader' : standing;
       const unreachableSuffix = reachable ? '' : '  (cannot be reached)';
-      print(`${id.padEnd(idColumnWidth)}  ${role.padEnd(7)}  ${address}${unreachableSuffix}`);
+      printResult(
+        options,
+        { id, address, standing, leader: id === leader, reachable, leaving: isLeaving },
+        `${id.padEnd(idColumnWidth)}  ${role.padEnd(7)}  ${address}${unreachableSuffix}`,
+      );
     }
-    for (const change of changes) print(change);
+    for (const change of changes) printProgress(options, change);
   });
 }
 
@@ -40,8 +44,9 @@ export async function addMember(
   address: string | undefined,
   options: ChangeOptions,
 ): Promise<void> {
-  const putChange = buildPutChange(loadConfiguration(resolve(options.config)), id, address);
-  await submitMemberChanges(options, () => Promise.resolve([putChange]));
+  await submitMemberChanges(options, (_client, configuration) =>
+    Promise.resolve([buildPutChange(configuration, id, address)]),
+  );
 }
 
 /** `gossip-raft member remove NAME` */
@@ -75,7 +80,7 @@ export async function replaceMember(
       `${name} cannot replace itself; omit --with to let it rejoin with an empty data directory`,
     );
   }
-  await submitMemberChanges(options, async client => {
+  await submitMemberChanges(options, async (client, configuration) => {
     const member = await client.member(name, timeoutMs);
     if (replacement !== undefined) {
       if (!canReplace(await client.currentConfig(timeoutMs), member, replacement)) {
@@ -84,7 +89,6 @@ export async function replaceMember(
             `server, or use "gossip-raft member remove ${name}"`,
         );
       }
-      const configuration = loadConfiguration(resolve(options.config));
       return [
         buildPutChange(configuration, replacement, address),
         { type: 'remove', id: member.id },
@@ -122,27 +126,36 @@ function buildPutChange(
 
 async function submitMemberChanges(
   options: ChangeOptions,
-  buildChanges: (client: ClusterClient) => Promise<readonly MemberChange[]>,
+  buildChanges: (
+    client: ClusterClient,
+    configuration: LoadedConfiguration,
+  ) => Promise<readonly MemberChange[]>,
 ): Promise<void> {
-  await withClient(options, async client => {
-    await client.changeMembers(await buildChanges(client), timeoutMs);
-    if (!options.wait) print('accepted; GET /v1/cluster shows the progress');
-    else await showProgress(client, options.timeout);
+  await withClient(options, async (client, configuration) => {
+    await client.changeMembers(await buildChanges(client, configuration), timeoutMs);
+    if (options.wait) await showProgress(client, options);
+    else printResult(options, { done: false }, 'accepted; GET /v1/cluster shows the progress');
   });
 }
 
 /** Prints pending membership changes until all complete. Throws if progress stalls. */
-async function showProgress(client: ClusterClient, timeoutSeconds: number): Promise<void> {
+async function showProgress(client: ClusterClient, options: ChangeOptions): Promise<void> {
+  const { timeout: timeoutSeconds } = options;
   let lastStatus = '';
   let lastProgressAtMs = performance.now();
   for (;;) {
     const { changes, members, leader } = await refreshView(client);
     if (changes.length === 0 && leader !== undefined) {
-      print(`done: ${members.map(({ id }) => id).join(', ')}; ${leader} is the leader`);
+      const ids = members.map(({ id }) => id);
+      printResult(
+        options,
+        { done: true, members: ids, leader },
+        `done: ${ids.join(', ')}; ${leader} is the leader`,
+      );
       return;
     }
     const statusText = changes.join('\n');
-    if (statusText !== lastStatus && statusText !== '') print(statusText);
+    if (statusText !== lastStatus && statusText !== '') printProgress(options, statusText);
     if (statusText !== lastStatus) lastProgressAtMs = performance.now();
     lastStatus = statusText;
     if (performance.now() - lastProgressAtMs > 1000 * timeoutSeconds) {
@@ -162,6 +175,5 @@ async function refreshView(client: ClusterClient): Promise<ClusterView> {
   return fetchClusterView(client);
 }
 
-const print = (line: string): void => {
-  process.stdout.write(`${line}\n`);
-};
+const printProgress = ({ json }: ClientOptions, line: string): void =>
+  json === true ? printNotice(line) : print(line);

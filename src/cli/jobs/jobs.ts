@@ -11,18 +11,17 @@ import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { Queue } from '../../sdk/jobs/queue.ts';
-import { parseJsonArgument, print, printRow } from '../support/print.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { formatRow, parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
-
-type ConfigOptions = { readonly config: string };
 
 const msPerSecond = 1000;
 const pageLimit = 1000;
 const leaseReadOptions = { consistency: 'lease' } as const;
 
-type AddJobOptions = ConfigOptions & {
+type AddJobOptions = ClientOptions & {
   readonly type?: string;
   readonly id?: string;
   readonly group?: string;
@@ -54,8 +53,9 @@ export const addJob = (
     const jobs = parseNewJobs([body], () => readRawPayload, { isSingle: true });
     const [addedJob] = toAddedJobs(jobs, await runOperation(client, { op: 'jobs.add', jobs }));
     const { id = '' } = addedJob ?? {};
-    if (wait) await waitUntilFinished(client, id);
-    print(wait ? await fetchJobJson(client, id) : id);
+    if (!wait) return printResult(options, addedJob, id);
+    await waitUntilFinished(client, id);
+    await printJob(client, id, options);
   });
 
 async function waitUntilFinished(client: ClusterClient, id: string): Promise<void> {
@@ -63,11 +63,12 @@ async function waitUntilFinished(client: ClusterClient, id: string): Promise<voi
   await new CompletionWaiters(client).wait(id, unusedAbortController.signal);
 }
 
-async function fetchJobJson(client: ClusterClient, id: string): Promise<string> {
+async function printJob(client: ClusterClient, id: string, { json }: ClientOptions): Promise<void> {
   const { answer } = await client.query('jobs.get', { id }, leaseReadOptions, commandTimeoutMs);
   if (answer.found === undefined) throw jobNotFoundProblem(id);
   // In JSON a raw carriage return is white space; escaping it would make the output invalid.
-  return serializeJob(answer.found).replaceAll('\r', '');
+  const text = serializeJob(answer.found).replaceAll('\r', '');
+  print(json === true ? toJsonLine(text) : text);
 }
 
 function toJobOptions({
@@ -88,10 +89,10 @@ function toJobOptions({
 }
 
 /** `gossip-raft job get ID`: prints the job as JSON. */
-export const showJob = (id: string, options: ConfigOptions): Promise<void> =>
-  withClient(options, async client => print(await fetchJobJson(client, id)));
+export const showJob = (id: string, options: ClientOptions): Promise<void> =>
+  withClient(options, client => printJob(client, id, options));
 
-type ListJobsOptions = ConfigOptions & {
+type ListJobsOptions = ClientOptions & {
   readonly queue?: string;
   readonly state?: string;
   readonly type?: string;
@@ -123,7 +124,11 @@ export const listJobs = ({
       );
       for (const job of page.answer.jobs.map(toJobSummary)) {
         const { id, attempt, max_attempts: max } = job;
-        printRow(id, job.queue, job.type, job.state, `${attempt}/${max}`);
+        printResult(
+          options,
+          job,
+          formatRow(id, job.queue, job.type, job.state, `${attempt}/${max}`),
+        );
       }
       cursor = page.answer.next;
     }
@@ -133,10 +138,13 @@ export const listJobs = ({
 export const applyJobAction = (
   action: 'cancel' | 'retry' | 'promote',
   ids: readonly string[],
-  options: ConfigOptions,
+  options: ClientOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     const queue = new Queue(client, 'any', { requestTimeoutMs: commandTimeoutMs });
-    for (const id of ids) await queue[action](id);
+    for (const id of ids) {
+      await queue[action](id);
+      printResult(options, { id, action });
+    }
     queue.close();
   });

@@ -1,12 +1,11 @@
 import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
 import { Queue } from '../../sdk/jobs/queue.ts';
-import { parseJsonArgument, print, printRow } from '../support/print.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { formatRow, parseJsonArgument, printResult } from '../support/print.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
-type ConfigOptions = { readonly config: string };
-
 /** `gossip-raft queue list`: prints each queue with its job counts by state. */
-export const listQueues = (options: ConfigOptions): Promise<void> =>
+export const listQueues = (options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
     const leaseReadOptions = { consistency: 'lease' } as const;
     const allQueuesQuery = { queue: undefined };
@@ -20,12 +19,14 @@ export const listQueues = (options: ConfigOptions): Promise<void> =>
       const nonZeroCounts = Object.entries(counts).filter(([, count]) => count > 0);
       const summary =
         nonZeroCounts.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
-      printRow(name, `${summary}${settings?.isPaused === true ? ', paused' : ''}`);
+      const paused = settings?.isPaused === true;
+      const row = formatRow(name, `${summary}${paused ? ', paused' : ''}`);
+      printResult(options, { name, jobs: counts, paused }, row);
     }
   });
 
 /** `gossip-raft queue set QUEUE SETTINGS`: updates the queue and prints the resulting settings. */
-export const setQueue = (name: string, settings: string, options: ConfigOptions): Promise<void> =>
+export const setQueue = (name: string, settings: string, options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
     const queue = new Queue(client, name, { requestTimeoutMs: commandTimeoutMs });
     await queue.configure(
@@ -33,5 +34,5 @@ export const setQueue = (name: string, settings: string, options: ConfigOptions)
     );
     const { jobs: _, oldest_ready_at: __, ...summary } = await queue.describe();
     queue.close();
-    print(JSON.stringify(summary, undefined, 2));
+    printResult(options, summary, JSON.stringify(summary, undefined, 2));
   });

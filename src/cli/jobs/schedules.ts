@@ -4,17 +4,16 @@ import { scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts
 import type { Read } from '../../client/read/query.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
-import { parseJsonArgument, print } from '../support/print.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
-
-type ConfigOptions = { readonly config: string };
 
 const pageLimit = 1000;
 const leaseReadOptions = { consistency: 'lease' } as const;
 
 /** `gossip-raft schedule put ID FIELDS`: creates or updates a schedule and prints its next run. */
-export const putSchedule = (id: string, fields: string, options: ConfigOptions): Promise<void> =>
+export const putSchedule = (id: string, fields: string, options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
     const body = validateInput(scheduleSchema, parseJsonArgument(fields, 'the schedule'));
     await runOperation(client, toPutSchedule(id, body, Buffer.from(fields)));
@@ -24,11 +23,11 @@ export const putSchedule = (id: string, fields: string, options: ConfigOptions):
       leaseReadOptions,
       commandTimeoutMs,
     );
-    if (answer.found !== undefined) print(formatSchedule(answer.found));
+    if (answer.found !== undefined) print(formatSchedule(answer.found, options));
   });
 
 /** `gossip-raft schedule list`: prints each schedule with its next run, last run and last job. */
-export const listSchedules = (options: ConfigOptions): Promise<void> =>
+export const listSchedules = (options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
     for (let start: string | undefined, isFirstPage = true; isFirstPage || start !== undefined; ) {
       isFirstPage = false;
@@ -39,21 +38,23 @@ export const listSchedules = (options: ConfigOptions): Promise<void> =>
         leaseReadOptions,
         commandTimeoutMs,
       );
-      for (const schedule of page.answer.schedules) print(formatSchedule(schedule));
+      for (const schedule of page.answer.schedules) print(formatSchedule(schedule, options));
       start = page.answer.next;
     }
   });
 
 /** `gossip-raft schedule remove ID`: removes the schedule but not the jobs it created. */
-export const removeSchedule = (id: string, options: ConfigOptions): Promise<void> =>
+export const removeSchedule = (id: string, options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
     const { wasThere } = await runOperation(client, { op: 'schedules.remove', id });
     if (!wasThere) throw new StartupError(`there is no schedule ${JSON.stringify(id)}`);
+    printResult(options, { id, removed: true });
   });
 
 type ScheduleInfo = Read<'schedules.list'>['answer']['schedules'][number];
 
-function formatSchedule(schedule: ScheduleInfo): string {
+function formatSchedule(schedule: ScheduleInfo, { json }: ClientOptions): string {
+  if (json === true) return toJsonLine(serializeSchedule(schedule));
   const { id, next_at: nextAt, fires } = JSON.parse(serializeSchedule(schedule));
   const [lastFiring] = fires as readonly { readonly at: string; readonly job: string | null }[];
   const lastRun =

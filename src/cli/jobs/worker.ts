@@ -1,12 +1,10 @@
-import { resolve } from 'node:path';
-import { createClusterClient } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { escapeMultiline } from '../../common/events/control-characters.ts';
-import { loadConfiguration } from '../../config/load-configuration.ts';
 import { Worker } from '../../sdk/jobs/worker.ts';
-import { type ClientOptions, readAccessOptions } from '../support/access.ts';
+import type { ClientOptions } from '../support/access.ts';
 import { exitWithError } from '../support/fail.ts';
+import { printJson, printNotice } from '../support/print.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
+import { openClient } from '../support/with-client.ts';
 import { commandAbortGraceMs, execJob, killRunningCommands } from './exec-job.ts';
 
 const msPerSecond = 1000;
@@ -27,10 +25,7 @@ export async function runWorker(
     throw new StartupError('--exec is empty; pass the command to run for each job');
   }
   process.once('exit', killRunningCommands);
-  const client = createClusterClient(loadConfiguration(resolve(options.config)), {
-    connectsAtOnce: true,
-    ...readAccessOptions(options),
-  });
+  const { client } = await openClient(options);
   const { queue, exec, concurrency, name, grace } = options;
   const nameOption = name === undefined ? {} : { name };
   const runJob = (
@@ -42,24 +37,25 @@ export async function runWorker(
     abortGraceMs: commandAbortGraceMs,
     ...nameOption,
   });
-  const log = (text: string): void => {
-    process.stderr.write(`${escapeMultiline(text)}\n`);
-  };
-  worker.on('completed', ({ id }) => log(`${id} done`));
+  const report = (event: object, text: string): void =>
+    options.json === true ? printJson(event) : printNotice(text);
+  worker.on('completed', ({ id }) => report({ event: 'completed', id }, `${id} done`));
   worker.on('failed', ({ id, attempt }, { message }) =>
-    log(`${id} attempt ${attempt}: ${message}`),
+    report({ event: 'failed', id, attempt, message }, `${id} attempt ${attempt}: ${message}`),
   );
-  worker.on('ended', ({ id }, { message }) => log(`${id}: ${message}`));
+  worker.on('ended', ({ id }, { message }) =>
+    report({ event: 'ended', id, message }, `${id}: ${message}`),
+  );
   worker.on('error', error => {
     // Exit if the access token is rejected. It will not become valid again, and without it the
     // worker cannot renew leases or report results.
     if ('code' in error && error.code === 'unauthenticated')
       exitWithError(new StartupError(error.message));
-    log(error.message);
+    printNotice(error.message);
   });
-  log(`${worker.name} is waiting for jobs from ${queue.join(', ')}`);
+  printNotice(`${worker.name} is waiting for jobs from ${queue.join(', ')}`);
   stopOnSignal(async () => {
-    log('shutting down: no longer claiming jobs');
+    printNotice('shutting down: no longer claiming jobs');
     await worker.close({ graceMs: msPerSecond * grace });
     client.close();
   });

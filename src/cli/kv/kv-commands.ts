@@ -3,10 +3,13 @@ import { hasControlCharacters } from '../../common/events/control-characters.ts'
 import { quoteToken } from '../../common/tokenize.ts';
 import { type FlagKinds, type Flags, splitFlags, UsageError } from './kv-flags.ts';
 
+/** The output of a command as text, and as the value that `--json` prints. */
+export type KvResult = { readonly text: string; readonly body: object };
+
 type KvCommand = {
   readonly usage: string;
   readonly help: string;
-  run(keys: TextKeys, args: readonly string[]): Promise<string>;
+  run(keys: TextKeys, args: readonly string[]): Promise<KvResult>;
 };
 
 const msPerSecond = 1000;
@@ -17,10 +20,10 @@ function defineCommand<const Kinds extends FlagKinds>(fields: {
   readonly help: string;
   readonly argCount: { readonly min: number; readonly max: number };
   readonly flags: Kinds;
-  run(keys: TextKeys, args: readonly string[], flags: Flags<Kinds>): Promise<string>;
+  run(keys: TextKeys, args: readonly string[], flags: Flags<Kinds>): Promise<KvResult>;
 }): KvCommand {
   const { usage, help, argCount: count, flags: kinds } = fields;
-  const run = (keys: TextKeys, rawArgs: readonly string[]): Promise<string> => {
+  const run = (keys: TextKeys, rawArgs: readonly string[]): Promise<KvResult> => {
     // A command without flags takes its arguments verbatim, even if they start with `--`.
     const hasNoFlags = Object.keys(kinds).length === 0;
     const { words: args, flags } = hasNoFlags
@@ -78,7 +81,8 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
       }
       const ttlMs = ttl === undefined ? undefined : Math.max(1, Math.round(msPerSecond * ttl));
       const previous = await keys.set(key, value, { ttlMs, lease, prev });
-      return prev ? (previous ?? '') : 'OK';
+      if (!prev) return { text: 'OK', body: { key } };
+      return { text: previous ?? '', body: { key, previous: previous ?? null } };
     },
   }),
   GET: defineCommand({
@@ -86,7 +90,10 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'print the value of a key, or an empty line if the key does not exist',
     argCount: { min: 1, max: 1 },
     flags: { revision: 'number' },
-    run: async (keys, [key = ''], { revision }) => (await keys.get(key, { revision })) ?? '',
+    async run(keys, [key = ''], { revision }) {
+      const value = await keys.get(key, { revision });
+      return { text: value ?? '', body: { key, value: value ?? null } };
+    },
   }),
   DEL: defineCommand({
     usage: 'DEL key | DEL --prefix PREFIX | DEL --start KEY --end KEY',
@@ -98,13 +105,13 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
       if (key !== undefined) {
         if (Object.keys(flags).length > 0)
           throw new UsageError('DEL takes a key or a range, not both');
-        return (await keys.delete(key)) ? '1' : '0';
+        return toNumberResult('deleted', (await keys.delete(key)) ? 1 : 0);
       }
       const hasBothBounds = range.start !== undefined && range.end !== undefined;
       if (!range.prefix && !hasBothBounds) {
         throw new UsageError('DEL needs a key, or --prefix, or both --start and --end');
       }
-      return String(await keys.deleteRange(range));
+      return toNumberResult('deleted', await keys.deleteRange(range));
     },
   }),
   KEYS: defineCommand({
@@ -112,7 +119,10 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     help: 'list the keys that start with a prefix (default: all keys)',
     argCount: { min: 0, max: 1 },
     flags: {},
-    run: async (keys, [prefix = '']) => (await keys.list(prefix)).map(formatKey).join('\n'),
+    async run(keys, [prefix = '']) {
+      const names = await keys.list(prefix);
+      return { text: names.map(formatKey).join('\n'), body: { keys: names } };
+    },
   }),
   LIST: defineCommand({
     usage: 'LIST [--prefix PREFIX | --start KEY --end KEY] [flags]',
@@ -129,7 +139,8 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     async run(keys, [key = '', amount = '1']) {
       if (!/^-?\d{1,15}$/.test(amount))
         throw new UsageError('the INCR amount must be an integer of at most 15 digits');
-      return await keys.add(key, Number(amount));
+      const value = await keys.add(key, Number(amount));
+      return { text: value, body: { key, value } };
     },
   }),
   COMPACT: defineCommand({
@@ -140,16 +151,21 @@ const kvCommands: Readonly<Record<string, KvCommand>> = {
     async run(keys, [revision = '']) {
       if (!/^[1-9]\d{0,14}$/.test(revision))
         throw new UsageError('the COMPACT revision must be a positive integer');
-      return String(await keys.compact(Number(revision)));
+      return toNumberResult('oldest_revision', await keys.compact(Number(revision)));
     },
   }),
 };
+
+const toNumberResult = (field: string, value: number): KvResult => ({
+  text: String(value),
+  body: { [field]: value },
+});
 
 /** A key alone on its line needs quotes only if it contains control characters. */
 const formatKey = (key: string): string => (hasControlCharacters(key) ? quoteToken(key) : key);
 
 /** Lists keys and values, quoted so that each line is valid input for `SET`. */
-async function listKeyValues(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<string> {
+async function listKeyValues(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<KvResult> {
   const isKeysOnly = flags['keys-only'] ?? false;
   const { items, count, isMore } = await keys.read({
     ...toKeyRange(flags),
@@ -165,15 +181,17 @@ async function listKeyValues(keys: TextKeys, flags: Flags<typeof listFlags>): Pr
     createdFrom: flags['min-create-revision'] ?? 0,
     createdThrough: flags['max-create-revision'] ?? 0,
   });
-  if (flags['count-only']) return String(count);
+  if (flags['count-only']) return toNumberResult('count', count);
   if (isMore && items.length < (flags.limit ?? count)) {
     throw new UsageError('too many keys to sort in one response; pass a lower --limit');
   }
-  return items
+  const text = items
     .map(({ key, value }) =>
       isKeysOnly ? formatKey(key) : `${quoteToken(key)} ${quoteToken(value ?? '')}`,
     )
     .join('\n');
+  const listedItems = items.map(({ key, value }) => (isKeysOnly ? { key } : { key, value }));
+  return { text, body: { items: listedItems, count } };
 }
 
 const formatUsages = (): string =>
@@ -194,8 +212,11 @@ export const formatKvHelp = (): string =>
 export async function runKvCommand(
   keys: TextKeys,
   [name = '', ...args]: readonly string[],
-): Promise<string> {
-  if (name.toUpperCase() === 'HELP') return formatKvHelp();
+): Promise<KvResult> {
+  if (name.toUpperCase() === 'HELP') {
+    const text = formatKvHelp();
+    return { text, body: { help: text } };
+  }
   const command = kvCommands[name.toUpperCase()];
   if (command === undefined) {
     const commandNames = Object.keys(kvCommands).join(', ');

@@ -1,39 +1,37 @@
-import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
-import { createCheckedClient } from '../../client/create-client.ts';
 import { TextKeys } from '../../client/kv/text-keys.ts';
 import { InvalidArgumentError } from '../../common/errors/arguments.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { KeyValueError } from '../../common/errors/key-value-error.ts';
-import { escapeMultiline } from '../../common/events/control-characters.ts';
 import { TokenizeError, tokenize } from '../../common/tokenize.ts';
-import { loadConfiguration } from '../../config/load-configuration.ts';
-import { type ClientOptions, readAccessOptions } from '../support/access.ts';
-import { commandTimeoutMs } from '../support/with-client.ts';
-import { runKvCommand } from './kv-commands.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { printJson, printNotice, printRaw } from '../support/print.ts';
+import { commandTimeoutMs, openClient } from '../support/with-client.ts';
+import { type KvResult, runKvCommand } from './kv-commands.ts';
 import { UsageError } from './kv-flags.ts';
 
 /** `gossip-raft kv`: runs the given command, or reads commands from stdin if there is none. */
 export async function runKv(args: readonly string[], options: ClientOptions): Promise<void> {
-  const client = createCheckedClient(loadConfiguration(resolve(options.config)), {
-    connectsAtOnce: false,
-    ...readAccessOptions(options),
-  });
+  const { client } = await openClient(options);
   try {
     const keys = new TextKeys(client, { timeoutMs: commandTimeoutMs });
-    if (args.length > 0) await runSingleCommand(keys, args);
-    else await runStdinCommands(keys);
+    if (args.length > 0) await runSingleCommand(keys, args, options);
+    else await runStdinCommands(keys, options);
   } finally {
     client.close();
   }
 }
 
-async function runSingleCommand(keys: TextKeys, args: readonly string[]): Promise<void> {
-  const problem = await printResult(() => runKvCommand(keys, args));
+async function runSingleCommand(
+  keys: TextKeys,
+  args: readonly string[],
+  options: ClientOptions,
+): Promise<void> {
+  const problem = await printOutcome(options, () => runKvCommand(keys, args));
   if (problem !== undefined) process.exitCode = problem instanceof ClusterError ? 1 : 2;
 }
 
-async function runStdinCommands(keys: TextKeys): Promise<void> {
+async function runStdinCommands(keys: TextKeys, options: ClientOptions): Promise<void> {
   const isInteractive = process.stdin.isTTY === true;
   const lineReader = createInterface({
     input: process.stdin,
@@ -46,7 +44,7 @@ async function runStdinCommands(keys: TextKeys): Promise<void> {
   for await (const line of lineReader) {
     if (['exit', 'quit'].includes(line.trim().toLowerCase())) break;
     if (line.trim() !== '') {
-      const problem = await printResult(() => runKvCommand(keys, tokenize(line)));
+      const problem = await printOutcome(options, () => runKvCommand(keys, tokenize(line)));
       if (problem !== undefined && !isInteractive) process.exitCode = 1;
     }
     lineReader.prompt();
@@ -55,11 +53,15 @@ async function runStdinCommands(keys: TextKeys): Promise<void> {
 }
 
 /** Prints the command's output. On an expected error, prints the message and returns the error. */
-async function printResult(run: () => Promise<string>): Promise<Error | undefined> {
+async function printOutcome(
+  { json }: ClientOptions,
+  run: () => Promise<KvResult>,
+): Promise<Error | undefined> {
   try {
-    const output = await run();
+    const { text, body } = await run();
+    if (json === true) printJson(body);
     // A script that reads a value through a pipe needs it unchanged.
-    process.stdout.write(`${process.stdout.isTTY ? escapeMultiline(output) : output}\n`);
+    else printRaw(`${text}\n`);
     return undefined;
   } catch (error) {
     const isExpected =
@@ -69,7 +71,7 @@ async function printResult(run: () => Promise<string>): Promise<Error | undefine
       error instanceof TokenizeError ||
       error instanceof ClusterError;
     if (!isExpected) throw error;
-    process.stderr.write(`${error.message}\n`);
+    printNotice(error.message);
     return error;
   }
 }

@@ -5,12 +5,13 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { type HeldLock, LockWaiters } from '../../client/kv/lock-waiters.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { TransactionResult } from '../../machines/runtime/transaction.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { printNotice, printResult } from '../support/print.ts';
 import { submitOperation } from '../support/run-operation.ts';
 import { withClient } from '../support/with-client.ts';
 import { keepAlive } from './keep-alive.ts';
 
-type LockOptions = {
-  readonly config: string;
+type LockOptions = ClientOptions & {
   /** Seconds after which the lock expires unless it is renewed. */
   readonly ttl: number;
   /** Maximum number of seconds to wait for the lock. */
@@ -39,6 +40,7 @@ export const runWithLock = (
         `lock ${name} is held by another client; try again later or use --wait`,
       );
     }
+    printResult(options, { lock: name, token: heldLock.token });
     try {
       process.exitCode = await runWhileHeld(client, { ...heldLock, ttlMs }, name, args);
     } finally {
@@ -114,7 +116,7 @@ async function runWhileHeld(
 }
 
 function terminateOnLockLoss(child: ChildProcess, name: string): void {
-  process.stderr.write(`lost lock ${name}; terminating the command\n`);
+  printNotice(`lost lock ${name}; terminating the command`);
   child.kill('SIGTERM');
   setTimeout(() => child.kill('SIGKILL'), killGraceMs).unref();
 }

@@ -1,7 +1,8 @@
 import { Argument, type Command, Option } from 'commander';
 import { securityModes } from '../../config/security-settings.ts';
 import { identityKinds } from '../../security/identity.ts';
-import { addAccessOptions, configOption, integerParser } from '../support/options.ts';
+import { addClusterOptions } from '../support/cluster-options.ts';
+import { configOption, integerParser } from '../support/options.ts';
 import { caCertOption, caKeyOption, certificateHostOption } from './options.ts';
 
 /** Registers the commands that create and rotate credentials. */
@@ -46,7 +47,7 @@ function addRolloutCommands(program: Command): void {
       const { setSecurityMode } = await import('./mode.ts');
       setSecurityMode(mode, options);
     });
-  addAccessOptions(securityCommand.command('status'))
+  addClusterOptions(securityCommand.command('status'))
     .description('show modes and certificates; exit with code 1 unless the next step is safe')
     .addOption(configOption())
     .action(async options => {

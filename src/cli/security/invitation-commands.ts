@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { alsoNeedsConfiguration } from '../support/cluster-options.ts';
 import { configOption, integerParser } from '../support/options.ts';
 import { caKeyOption, certificateHostOption } from './options.ts';
 
@@ -6,8 +7,7 @@ const weekSeconds = 604_800;
 
 /** Registers `member invite`, `member uninvite` and `join`. */
 export function addInvitationCommands(program: Command, member: Command): void {
-  member
-    .command('invite')
+  alsoNeedsConfiguration(member.command('invite'))
     .description('print a single-use invitation for a new server of a secured cluster')
     .argument('<server>', 'new server as NAME=HOST:PORT')
     .option(

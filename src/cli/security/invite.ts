@@ -19,7 +19,7 @@ import {
 } from '../../security/invitation.ts';
 import { toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { print } from '../support/print.ts';
+import { printResult } from '../support/print.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 import {
@@ -80,9 +80,11 @@ export async function inviteMember(server: string, options: InviteOptions): Prom
     // Keep a copy in the TLS directory, so that a later CA rotation reissues this certificate too.
     writeFiles(toKeyPairFiles(security.tls, identity, keyPair));
     const ca = formatCertificates(readCaBundle(security.tls));
-    print(formatInvitation({ clusterName, servers, ca, secret }));
+    const invitation = formatInvitation({ clusterName, servers, ca, secret });
+    const expiresAt = new Date(expiresAtMs).toISOString();
+    printResult(options, { name, invitation, expires_at: expiresAt }, invitation);
     process.stderr.write(
-      `Keep this invitation secret. Before ${new Date(expiresAtMs).toISOString()}, run ` +
+      `Keep this invitation secret. Before ${expiresAt}, run ` +
         `"gossip-raft join --dir DIR" on ${endpoint.host} and paste it.\n`,
     );
   });
@@ -94,7 +96,7 @@ export async function cancelInvitation(name: string, options: ClientOptions): Pr
   await withClient(options, async client => {
     const { existed } = await runOperation(client, { op: 'auth.removeInvitation', name });
     if (!existed) throw new StartupError(`there is no open invitation for ${name}`);
-    print(`cancelled the invitation for ${name}`);
+    printResult(options, { name, cancelled: true }, `cancelled the invitation for ${name}`);
   });
 }
 

@@ -1,11 +1,13 @@
 import { existsSync } from 'node:fs';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { MemberView } from '../../client/cluster/member-view.ts';
+import { type SecurityMode, securityModes } from '../../config/security-settings.ts';
 import { describeCertificate, parseCertificates } from '../../security/certificates.ts';
 import { listExpiryWarnings } from '../../security/expiry.ts';
 import { nextCaFile, readPem } from '../../security/tls-files.ts';
+import type { CertificateSummary__Output as CertificateSummary } from '../../transport/generated/gossipraft/CertificateSummary.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { print } from '../support/print.ts';
+import { printResult } from '../support/print.ts';
 import { withClient } from '../support/with-client.ts';
 import { assessRollout } from './rollout.ts';
 
@@ -18,25 +20,49 @@ export const showSecurityStatus = (options: ClientOptions): Promise<void> =>
     const { members, reason } = await fetchClusterView(client);
     const { mode = 'off', tls } = client.credentials?.current ?? {};
     const localSecurity = {
-      mode,
+      mode: options.url === undefined ? mode : findWeakestMode(members),
       hasToken: client.options.security?.token !== undefined,
       authorities: tls?.authorities.map(({ fingerprint }) => fingerprint) ?? [],
       nextAuthorities: security && tls ? readFingerprints(nextCaFile(security.tls)) : [],
     };
-    for (const member of members) print(formatMember(member).join('\n  '));
-    if (members.some(({ reachable }) => !reachable)) print(reason);
     const { next, blockers } = assessRollout(localSecurity, members);
-    printVerdict(security?.mode === 'off' ? 'security mode accept' : next, blockers);
+    const command = security?.mode === 'off' ? 'security mode accept' : next;
+    const body = { members: members.map(toMemberBody), next: command ?? null, blockers };
+    printResult(options, body, [
+      ...members.map(member => formatMember(member).join('\n  ')),
+      ...(members.some(({ reachable }) => !reachable) ? [reason] : []),
+      formatVerdict(command, blockers),
+    ]);
+    if (blockers.length > 0) process.exitCode = 1;
   });
 
-function printVerdict(command: string | undefined, blockers: readonly string[]): void {
+/** Without a configuration file, the servers should agree on the weakest mode that one of them has. */
+const findWeakestMode = (members: readonly MemberView[]): SecurityMode =>
+  securityModes.find(mode =>
+    members.some(({ reachable, security }) => reachable && (security?.mode ?? 'off') === mode),
+  ) ?? 'off';
+
+const toMemberBody = ({ id, reachable, security }: MemberView) => ({
+  id,
+  reachable,
+  mode: reachable ? (security?.mode ?? 'off') : null,
+  certificate: security?.certificate ? toCertificateBody(security.certificate) : null,
+  authorities: security?.authorities.map(toCertificateBody) ?? [],
+});
+
+const toCertificateBody = (certificate: CertificateSummary) => ({
+  subject: certificate.subject,
+  serial: certificate.serial,
+  fingerprint: certificate.fingerprint,
+  expires_at: new Date(certificate.expiresAtMs).toISOString(),
+});
+
+function formatVerdict(command: string | undefined, blockers: readonly string[]): string {
   if (blockers.length === 0) {
-    print(command ? `Ready for "gossip-raft ${command}".` : 'The cluster is secured.');
-    return;
+    return command ? `Ready for "gossip-raft ${command}".` : 'The cluster is secured.';
   }
   const title = command ? `Not ready for "gossip-raft ${command}":` : 'Needs attention:';
-  print([title, ...blockers].join('\n  '));
-  process.exitCode = 1;
+  return [title, ...blockers].join('\n  ');
 }
 
 const readFingerprints = (file: string): string[] =>

@@ -6,7 +6,12 @@ import { readBytes } from './read-text.ts';
 
 /** The values of `--token-file` and `--ca`. Both are file paths. */
 export type AccessOptions = { readonly tokenFile?: string; readonly ca?: string };
-export type ClientOptions = AccessOptions & { readonly config: string };
+/** The options of every command that talks to a cluster. `url`, if set, replaces `config`. */
+export type ClientOptions = AccessOptions & {
+  readonly config: string;
+  readonly url?: string | undefined;
+  readonly json?: boolean;
+};
 
 /** Reads a command's token and CA bundle (PEM). Throws a StartupError if either is invalid. */
 export function readAccessOptions({ tokenFile, ca }: AccessOptions): {

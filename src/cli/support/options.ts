@@ -50,12 +50,10 @@ export const caOption = (): Option =>
   ).argParser(parseNonEmptyPath);
 
 /**
- * Adds `--token-file` and `--ca` to a command, or to each of its subcommands. No flag takes the
- * token itself, because other local users can read a process's arguments.
+ * Adds `--token-file` and `--ca` to a command. No flag takes the token itself, because other local
+ * users can read a process's arguments.
  */
 export function addAccessOptions(command: Command, ca: () => Option = caOption): Command {
-  for (const subcommand of command.commands) addAccessOptions(subcommand, ca);
-  if (command.commands.length > 0) return command;
   const help = 'file with an access token (default: the token in GOSSIP_RAFT_TOKEN)';
   return command
     .addOption(new Option('--token-file <file>', help).argParser(parseNonEmptyPath))

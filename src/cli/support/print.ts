@@ -6,9 +6,40 @@ export const print = (line: string): void => {
   process.stdout.write(`${escapeMultiline(line)}\n`);
 };
 
-/** Prints one row of a listing. Tabs and line breaks within a column are escaped. */
-export const printRow = (...columns: readonly string[]): void =>
-  print(columns.map(escapeControls).join('\t').trimEnd());
+/** Prints a line to stderr with control characters escaped. */
+export const printNotice = (line: string): void => {
+  process.stderr.write(`${escapeMultiline(line)}\n`);
+};
+
+/** Writes text unchanged to a pipe or file, and with control characters escaped to a terminal. */
+export const printRaw = (text: string): void => {
+  process.stdout.write(process.stdout.isTTY ? escapeMultiline(text) : text);
+};
+
+/** Formats one row of a listing. Tabs and line breaks within a column are escaped. */
+export const formatRow = (...columns: readonly string[]): string =>
+  columns.map(escapeControls).join('\t').trimEnd();
+
+export const printRow = (...columns: readonly string[]): void => print(formatRow(...columns));
+
+/**
+ * Puts valid JSON text on one line, without changing its value. Raw tabs and line breaks can only be
+ * white space, and other control characters can only be in strings, where the escapes are valid.
+ */
+export const toJsonLine = (json: string): string =>
+  escapeControls(json.replace(/[\t\r\n]+ */g, ''));
+
+export const printJson = (value: unknown): void => print(JSON.stringify(value));
+
+/** Prints `value` as one line of JSON with `--json`, and otherwise the lines of `text`. */
+export function printResult(
+  { json }: { readonly json?: boolean },
+  value: unknown,
+  text: string | readonly string[] = [],
+): void {
+  if (json === true) printJson(value);
+  else for (const line of [text].flat()) print(line);
+}
 
 /** Parses a JSON argument. Throws a StartupError that names `label` if it is invalid. */
 export function parseJsonArgument(text: string, label: string): unknown {

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { RequestProblem } from '../../api/core/problem.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
@@ -8,24 +9,47 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { Identity } from '../../security/identity.ts';
 import { type ClientOptions, readAccessOptions } from './access.ts';
+import { discoverCluster } from './discover-cluster.ts';
+import { Gateway } from './gateway.ts';
 
 /** Timeout for each cluster request of a CLI command, including retries. */
 export const commandTimeoutMs = 5000;
 
+type Certificate = { readonly identity: Identity };
+
 /**
- * Calls `run` with a cluster client, then closes it. Request errors become StartupErrors.
- * With `certificate`, the client acts as that identity and sends no token.
+ * Connects to the cluster that `--url` or the configuration file names. The caller closes the
+ * client. With `certificate`, the client acts as that identity and sends no token.
  */
-export async function withClient(
+export async function openClient(
   options: ClientOptions,
-  run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<void>,
-  certificate?: { readonly identity: Identity },
-): Promise<void> {
-  const configuration = loadConfiguration(resolve(options.config));
+  certificate?: Certificate,
+): Promise<{ readonly client: ClusterClient; readonly configuration: LoadedConfiguration }> {
+  if (options.url !== undefined) {
+    return await discoverCluster(new Gateway(options.url, options), commandTimeoutMs);
+  }
+  const path = resolve(options.config);
+  if (!existsSync(path)) {
+    throw new StartupError(
+      `cannot load the configuration ${path}: no such file; pass one with --config FILE, or a ` +
+        'gateway with --url URL',
+    );
+  }
+  const configuration = loadConfiguration(path);
   const access = certificate ?? readAccessOptions(options);
   const client = createClusterClient(configuration, { connectsAtOnce: false, ...access });
+  return { client, configuration };
+}
+
+/** Calls `run` with the result of `openClient`, then closes it. Request errors become StartupErrors. */
+export async function withClient<Result>(
+  options: ClientOptions,
+  run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<Result>,
+  certificate?: Certificate,
+): Promise<Result> {
+  const { client, configuration } = await openClient(options, certificate);
   try {
-    await run(client, configuration);
+    return await run(client, configuration);
   } catch (error) {
     if (error instanceof EncodeError) {
       throw new StartupError(`invalid argument: ${error.message}`);

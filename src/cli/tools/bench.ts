@@ -5,9 +5,11 @@ import { parseGatewayUrl } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import { type AccessOptions, readAccessOptions } from '../support/access.ts';
+import { printResult } from '../support/print.ts';
 
 type BenchOptions = AccessOptions & {
   readonly url: string;
+  readonly json?: boolean;
   readonly clients: number;
   readonly entries: number;
   readonly seconds: number;
@@ -48,10 +50,20 @@ export async function bench(options: BenchOptions): Promise<void> {
     read === undefined
       ? `${entries} entries per put: ${rate} puts/s, ${Math.round(requestsPerSecond * entries)} entries/s`
       : `${read} reads: ${rate} reads/s`;
-  process.stdout.write(
+  const result = {
+    clients,
+    requests_per_second: rate,
+    entries_per_second: read === undefined ? Math.round(requestsPerSecond * entries) : null,
+    median_ms: histogram.percentile(50) / microsecondsPerMs,
+    p99_ms: histogram.percentile(99) / microsecondsPerMs,
+    max_ms: histogram.max / microsecondsPerMs,
+  };
+  printResult(
+    options,
+    result,
     `${clients} clients, ${throughput}; ` +
       `latency in ms: median ${formatAsMs(histogram.percentile(50))}, ` +
-      `p99 ${formatAsMs(histogram.percentile(99))}, max ${formatAsMs(histogram.max)}\n`,
+      `p99 ${formatAsMs(histogram.percentile(99))}, max ${formatAsMs(histogram.max)}`,
   );
 }
 

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { jsonOption } from '../support/cluster-options.ts';
 import { addAccessOptions, integerParser } from '../support/options.ts';
 import { readText } from '../support/read-text.ts';
 import { addEvaluateCommands } from './evaluation/commands.ts';
@@ -38,7 +39,12 @@ function addBenchCommand(program: Command): void {
   const command = program
     .command('bench')
     .description('measure the throughput and latency of a running gateway')
-    .option('--url <url>', 'gateway URL', 'http://127.0.0.1:8000')
+    .addOption(
+      new Option('--url <url>', 'gateway URL')
+        .env('GOSSIP_RAFT_URL')
+        .default('http://127.0.0.1:8000'),
+    )
+    .addOption(jsonOption())
     .option('--clients <count>', 'number of concurrent requests', integerParser(1, 10_000), 1)
     .option('--entries <count>', 'journal entries per write request', integerParser(1, 100_000), 1)
     .addOption(

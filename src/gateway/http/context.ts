@@ -37,6 +37,7 @@ export type GatewayContext = {
   readonly jobWaiters: CompletionWaiters;
   readonly limiter: ConcurrencyLimiter;
   readonly clusterName: string;
+  readonly electionTimeoutMs: number;
   readonly bodyMaxBytes: number;
   /** Names accepted in the Host header, in addition to IP addresses and localhost. */
   readonly allowedHosts: readonly string[];

@@ -20,6 +20,7 @@ export const routeTable: readonly Row[] = [
   [everyone, 'GET /readyz'],
   [users, 'GET /hello'],
   [users, 'GET /v1/auth/whoami'],
+  [users, 'GET /v1/endpoints'],
   [monitors, 'GET /metrics'],
   [monitors, 'GET /v1/cluster'],
   [monitors, 'GET /v1/gossip?server=n0'],

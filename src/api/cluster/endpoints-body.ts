@@ -1,0 +1,16 @@
+import { z } from 'zod';
+
+/** The response of `GET /v1/endpoints`: what a client needs to connect to the servers. */
+export const endpointsSchema = z.object({
+  cluster: z.string().describe('The cluster name.'),
+  cluster_id: z.string().nullable().describe('Null until the gateway has reached a member.'),
+  servers: z.array(z.object({ id: z.string(), address: z.string().describe('gRPC HOST:PORT.') })),
+  election_timeout_ms: z.number().optional(),
+  ca: z.string().nullable().describe("The cluster's CAs in PEM format. Null if security is off."),
+  workloads: z
+    .looseObject({})
+    .nullable()
+    .describe('The settings that deployments are checked against. Needs `services:deploy`.'),
+});
+
+export type EndpointsBody = z.infer<typeof endpointsSchema>;

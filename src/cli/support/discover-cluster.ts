@@ -1,0 +1,102 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { type EndpointsBody, endpointsSchema } from '../../api/cluster/endpoints-body.ts';
+import type { toStatusBody } from '../../api/cluster/status-body.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
+import { ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
+import { listSeedServers } from '../../client/create-client.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { parseConfiguration, workloadsSchema } from '../../config/cluster-configuration.ts';
+import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import type { Gateway } from './gateway.ts';
+
+const retryDelayMs = 100;
+
+/**
+ * Asks a gateway for the addresses of the servers and connects to them. The returned configuration
+ * has the gateway's URL as its `path`, and defaults for everything that a client does not need.
+ */
+export async function discoverCluster(
+  gateway: Gateway,
+  timeoutMs: number,
+): Promise<{ readonly client: ClusterClient; readonly configuration: LoadedConfiguration }> {
+  const endpoints = await fetchEndpoints(gateway);
+  const configuration = toConfiguration(gateway.url, endpoints);
+  // HTTPS may use a public certificate, so the servers' CA comes from the verified gateway.
+  const ca = gateway.url.startsWith('https:') ? (endpoints.ca ?? undefined) : undefined;
+  const client = new ClusterClient({
+    connectsAtOnce: false,
+    clusterName: configuration.clusterName,
+    servers: listSeedServers(configuration),
+    pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
+    stallMs: endpoints.election_timeout_ms ?? configuration.timing.electionMs,
+    security: ca === undefined ? undefined : { ca, token: gateway.access.token },
+  });
+  try {
+    await assertSameCluster(client, gateway.url, endpoints, timeoutMs);
+  } catch (error) {
+    client.close();
+    throw error;
+  }
+  return { client: uncheckedClient(client), configuration };
+}
+
+async function fetchEndpoints(gateway: Gateway): Promise<EndpointsBody> {
+  const body = await gateway.getJson<EndpointsBody>('/v1/endpoints', 'servers').catch(error => {
+    if (error instanceof RequestProblem && error.code === 'notFound') return readStatus(gateway);
+    throw error;
+  });
+  const result = endpointsSchema.safeParse(body);
+  if (result.success) return result.data;
+  throw new StartupError(`${gateway.url} is not a Gossip-Raft gateway; check the URL`);
+}
+
+/** A gateway of release 0.3.0 lists the servers only in its status, which needs `cluster:monitor`. */
+async function readStatus(gateway: Gateway): Promise<EndpointsBody> {
+  const status = await gateway.getJson<ReturnType<typeof toStatusBody>>('/v1/cluster', 'members');
+  const { cluster, cluster_id, members: servers } = status;
+  return { cluster, cluster_id, servers, ca: gateway.access.ca ?? null, workloads: null };
+}
+
+function toConfiguration(url: string, endpoints: EndpointsBody): LoadedConfiguration {
+  const result = parseConfiguration({
+    clusterName: endpoints.cluster,
+    nodes: Object.fromEntries(endpoints.servers.map(({ id, address }) => [id, address])),
+    // The servers enforce these settings, so a client that cannot parse them can do without.
+    workloads: workloadsSchema.safeParse(endpoints.workloads).data,
+  });
+  if (result.type === 'valid') {
+    return { ...result.configuration, path: url, dataRoot: '', warnings: [] };
+  }
+  throw new StartupError(`${url} reports an invalid ${result.field}: ${result.problem}`);
+}
+
+/**
+ * An address such as `localhost:50051` may lead to another cluster from here than from the gateway.
+ * Without this check, a command could change that cluster.
+ */
+async function assertSameCluster(
+  client: ClusterClient,
+  url: string,
+  { cluster_id: expectedId, servers }: EndpointsBody,
+  timeoutMs: number,
+): Promise<void> {
+  const addresses = servers.map(({ address }) => address).join(', ');
+  if (expectedId === null) {
+    throw new StartupError(
+      `the gateway at ${url} has not reached a cluster member (${addresses}); start the servers, ` +
+        'or run "gossip-raft doctor"',
+    );
+  }
+  const deadlineMs = performance.now() + timeoutMs;
+  let clusterId = await client.fetchClusterId();
+  while (clusterId === undefined && performance.now() < deadlineMs) {
+    await wait(retryDelayMs);
+    clusterId = await client.fetchClusterId();
+  }
+  if (clusterId === expectedId) return;
+  const problem = clusterId === undefined ? 'do not respond' : 'belong to another cluster';
+  throw new StartupError(
+    `from this machine, the servers of ${url} (${addresses}) ${problem}; this command needs ` +
+      'their gRPC ports: run it where they can be reached, or check them with "gossip-raft doctor"',
+  );
+}

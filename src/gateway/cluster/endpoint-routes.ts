@@ -1,0 +1,44 @@
+import type { EndpointsBody } from '../../api/cluster/endpoints-body.ts';
+import { formatAddress } from '../../common/addresses.ts';
+import { confirmAccess } from '../http/access.ts';
+import type { GatewayContext } from '../http/context.ts';
+import { type Route, route } from '../http/route.ts';
+
+/** Lets a client that knows only this gateway connect to the servers. */
+export const endpointRoutes: readonly Route[] = [
+  route({
+    method: 'get',
+    path: '/v1/endpoints',
+    permission: 'authenticated',
+    async handle(ctx, context, { deadlineMs }) {
+      const { gatewayClient, clusterName, electionTimeoutMs } = context;
+      const clusterId = await gatewayClient.fetchClusterId();
+      ctx.body = {
+        cluster: clusterName,
+        cluster_id: clusterId ?? null,
+        servers: gatewayClient.servers.map(server => ({
+          id: server.id,
+          address: formatAddress(server.advertised ?? server),
+        })),
+        election_timeout_ms: electionTimeoutMs,
+        ca: gatewayClient.credentials?.current.tls?.ca ?? null,
+        workloads: await readWorkloads(context, deadlineMs),
+      } satisfies EndpointsBody;
+    },
+  }),
+];
+
+/** Returns the workload settings if the caller may deploy. Never includes `gatewayToken`. */
+async function readWorkloads(
+  context: GatewayContext,
+  deadlineMs: number,
+): Promise<EndpointsBody['workloads']> {
+  if (context.workloads === undefined) return null;
+  const { allow, gatewayPort, placement } = context.workloads;
+  return await confirmAccess(context, caller =>
+    caller.authorize('services.deploy', deadlineMs),
+  ).then(
+    () => ({ allow, gatewayPort, placement }),
+    () => null,
+  );
+}
