@@ -5,8 +5,9 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
 import { listSeedServers } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { parseConfiguration, workloadsSchema } from '../../config/cluster-configuration.ts';
+import { parseConfiguration } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import { workloadsSchema } from '../../config/workloads-settings.ts';
 import type { Gateway } from './gateway.ts';
 
 const retryDelayMs = 100;
