@@ -1,4 +1,5 @@
 #!/usr/bin/env node
+import { retainTickShape } from '../common/platform/tick-shape.ts';
 import { createProgram } from './program.ts';
 import { takeEnvironmentToken } from './support/environment-token.ts';
 import { exitWithError } from './support/fail.ts';
@@ -8,5 +9,6 @@ for (const stream of [process.stdout, process.stderr]) stream.on('error', () => 
 
 // Remove the token from the environment for every command, so that no child process inherits it.
 takeEnvironmentToken();
+retainTickShape();
 
 await createProgram().parseAsync().catch(exitWithError);

@@ -75,7 +75,8 @@ export class QueryExecutor {
     options: ReadOptions,
   ): Promise<QueryReply<Name>> {
     const receivedAtMs = this.#context.host.now();
-    if (!(await this.#hasApplied(options.minIndex, options.waitMaxMs))) {
+    const mustWait = options.minIndex > this.#context.applyLoop.state.appliedIndex;
+    if (mustWait && !(await this.#hasApplied(options.minIndex, options.waitMaxMs))) {
       const { appliedIndex } = this.#context.applyLoop.state;
       return { answer: undefined, refused: minIndexRejection(options.minIndex, appliedIndex) };
     }

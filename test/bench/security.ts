@@ -13,9 +13,9 @@ import { deadlineHeaders, value } from './target.ts';
  */
 
 const clients = 64;
-const firstCount = 1000;
+const firstCount = 5000;
 const warmUpRounds = 6;
-const rounds = 18;
+const rounds = 24;
 const workloads = ['PUT', 'GET'] as const;
 const variants = ['secured', 'unsecured', '0.3.0'] as const;
 const goals = [
@@ -33,7 +33,7 @@ type Series = {
 
 const { values } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '180' },
+    seconds: { type: 'string', default: '360' },
     servers: { type: 'string', default: '3' },
   },
 });
@@ -76,7 +76,9 @@ async function measure(clusters: readonly Series[][]): Promise<void> {
     // A slow machine gets fewer rounds, but at least one after the warm-up.
     if (left < rounds && process.uptime() > seconds) return;
     const first = left % clusters.length;
-    const order = [...clusters.slice(first), ...clusters.slice(0, first)].flat();
+    const rotated = [...clusters.slice(first), ...clusters.slice(0, first)].flat();
+    // The turns that a ratio compares are adjacent, because machine speed drifts within seconds.
+    const order = workloads.flatMap(name => rotated.filter(({ request }) => request.method === name));
     const turnSeconds = (seconds - process.uptime()) / left / order.length;
     for (const { request, rates } of order) {
       const count = Math.max(firstCount, Math.round((rates.at(-1) ?? 0) * turnSeconds));

@@ -1,5 +1,6 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { copyMap } from '../../common/collections/copy-map.ts';
+import type { NumberedQuery } from '../../transport/generated/gossipraft/NumberedQuery.ts';
 import type { NumberedReply__Output as NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
 import type { QueriesReply__Output as QueriesReply } from '../../transport/generated/gossipraft/QueriesReply.ts';
 import type { QueriesRequest } from '../../transport/generated/gossipraft/QueriesRequest.ts';
@@ -60,12 +61,11 @@ export class QueryStream {
 
   #send(): void {
     const nowMs = Date.now();
-    const queries = this.#unsentIds.flatMap(id => {
-      const pendingQuery = this.#pendingQueries.get(id);
-      return pendingQuery === undefined
-        ? []
-        : [{ id, leftMs: pendingQuery.deadlineMs - nowMs, query: pendingQuery.query }];
-    });
+    const queries: NumberedQuery[] = [];
+    for (const id of this.#unsentIds) {
+      const pending = this.#pendingQueries.get(id);
+      if (pending) queries.push({ id, leftMs: pending.deadlineMs - nowMs, query: pending.query });
+    }
     this.#unsentIds = [];
     if (queries.length === 0) return;
     this.#call ??= this.#connect();

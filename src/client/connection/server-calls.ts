@@ -40,7 +40,7 @@ export class ServerCalls {
     server: string,
     send: (connection: ServerConnection) => Promise<Reply>,
   ): Promise<Reply> {
-    const connection = this.#directory.connections.find(({ id }) => id === server);
+    const connection = this.#directory.get(server);
     if (connection === undefined) {
       const knownIds = this.#directory.connections.map(({ id }) => id).join(', ');
       throw new ClusterError('unknownServer', `there is no server "${server}", only ${knownIds}`);
@@ -113,9 +113,10 @@ export class ServerCalls {
     let lastRefusal: Refused | undefined;
     let leaderHint = this.#getLeaderHint() ?? this.#leader;
     const deadline = Date.now() + timeoutMs;
-    await this.#directory.identify();
+    if (!this.#directory.isIdentified) await this.#directory.identify();
     for (let remainingMs = timeoutMs; remainingMs > 0; remainingMs = deadline - Date.now()) {
-      const connection = await this.#leaderFinder.find(leaderHint, remainingMs);
+      const connection =
+        this.#directory.get(leaderHint) ?? (await this.#leaderFinder.find(undefined, remainingMs));
       if (this.#directory.isClosed) break;
       const attemptMs = Math.min(attemptTimeoutMs, deadline - Date.now());
       if (connection === undefined || attemptMs <= 0) break;

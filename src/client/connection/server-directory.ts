@@ -56,6 +56,10 @@ export class ServerDirectory {
     return this.#entries.map(({ connection }) => connection);
   }
 
+  get(serverId: string | undefined): ServerConnection | undefined {
+    return this.#entries.find(({ connection }) => connection.id === serverId)?.connection;
+  }
+
   /** The cluster name and ID to send with requests. */
   get cluster(): NamedCluster {
     return this.#clusterIdentity.cluster;
@@ -92,6 +96,11 @@ export class ServerDirectory {
       this.#clusterIdLookup = undefined;
     });
     await this.#clusterIdLookup;
+  }
+
+  /** Whether `identify` would resolve at once. */
+  get isIdentified(): boolean {
+    return !this.#isClosed && this.#clusterIdentity.isKnown;
   }
 
   /** The newest membership configuration that any server has reported. */

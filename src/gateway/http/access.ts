@@ -36,12 +36,26 @@ export const precheckedPermissions: Readonly<Partial<Record<RoutePermission, Req
 
 const bearerSchemePattern = /^bearer(?: +|$)/i;
 
+/** The caller of each connection's last request. A connection usually repeats one token. */
+const lastCallers = new WeakMap<
+  object,
+  { readonly authorization: string | undefined; readonly context: GatewayContext }
+>();
+
 /**
  * Returns a context whose client acts as the caller. Throws `unauthenticated` if the token is
  * malformed, arrived without TLS, or is missing in mode `require`.
  */
 export function identifyCaller(ctx: Exchange, context: GatewayContext): GatewayContext {
   if (context.securityMode === undefined) return context;
+  const { socket, headers } = ctx.req;
+  const last = lastCallers.get(socket);
+  if (
+    last?.context.securityMode === context.securityMode &&
+    last.authorization === headers.authorization
+  ) {
+    return last.context;
+  }
   const token = readBearerToken(ctx);
   if (token === undefined) {
     if (context.securityMode !== 'require') return context;
@@ -52,7 +66,9 @@ export function identifyCaller(ctx: Exchange, context: GatewayContext): GatewayC
     const message = 'the token was sent without encryption; use https:// and replace the token';
     throw new ClusterError('unauthenticated', message);
   }
-  return { ...context, client: context.client.withToken(token) };
+  const callerContext = { ...context, client: context.client.withToken(token) };
+  lastCallers.set(socket, { authorization: headers.authorization, context: callerContext });
+  return callerContext;
 }
 
 /**

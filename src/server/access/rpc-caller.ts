@@ -1,7 +1,7 @@
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import { type AuthContext, verifyToken } from '../../machines/auth/caller.ts';
 import type { Denial, Principal } from '../../machines/auth/principal.ts';
-import { getAuthState, isSerialRevoked } from '../../machines/auth/state.ts';
+import { type AuthState, getAuthState, isSerialRevoked } from '../../machines/auth/state.ts';
 import { backdateMs } from '../../security/certificates.ts';
 import { parseToken, type TokenDigest } from '../../security/token.ts';
 import { getCallSecurity } from '../../transport/grpc/call-security.ts';
@@ -41,6 +41,8 @@ export class RpcCaller {
    */
   #credentials: CallerCredentials | undefined;
   #forwardedCallers: Map<string, RpcCaller> | undefined;
+  /** The inputs of the last successful `verify`, which the requests of one batch share. */
+  #verified: { readonly state: AuthState; readonly wallMs: number } | undefined;
 
   constructor(call: RpcCall, forwarded?: { readonly sender: RpcCaller; readonly token: string }) {
     this.#call = call;
@@ -78,6 +80,14 @@ export class RpcCaller {
    * credentials of the forwarding gateway are checked too.
    */
   verify(authContext: AuthContext): Denial | undefined {
+    const [state, wallMs] = [getAuthState(authContext.states), authContext.wallMs];
+    if (this.#verified?.state === state && this.#verified.wallMs === wallMs) return undefined;
+    const denial = this.#findDenial(authContext);
+    this.#verified = denial === undefined ? { state, wallMs } : undefined;
+    return denial;
+  }
+
+  #findDenial(authContext: AuthContext): Denial | undefined {
     const { digest, serial, error } = this.#getCredentials();
     if (error !== undefined) return { code: 'unauthenticated', detail: error };
     if (serial !== undefined && isSerialRevoked(authContext.states, serial)) {

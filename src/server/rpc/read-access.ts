@@ -15,32 +15,55 @@ type Query<Name extends QueryName> = {
 /**
  * Runs a query if the caller has permission for it. `onAdmitted` is called before the query runs.
  */
-export async function runAuthorizedQuery<Name extends QueryName>(
-  { access, queries }: ServerContext,
+export function runAuthorizedQuery<Name extends QueryName>(
+  context: ServerContext,
   caller: RpcCaller,
-  { name, fields, options }: Query<Name>,
+  query: Query<Name>,
   onAdmitted?: () => void,
 ): Promise<QueryReply<Name> | { readonly denial: Refused }> {
+  const { access, queries } = context;
+  const { name, fields, options } = query;
   // Skip access checks while security is off, except for `auth` queries: stored users and tokens
   // must stay private.
   if (!access.isEnabled && !name.startsWith('auth.')) {
     onAdmitted?.();
-    return await queries.run(name, fields, options);
+    return queries.run(name, fields, options);
   }
   const rule: AccessRule = {
     authorize: (authContext, principal) => authorizeQuery(authContext, principal, name, fields),
     servesData: true,
   };
-  let denial = await new Promise<Refused | undefined>(done => access.admit(caller, rule, done));
-  if (denial !== undefined) return { denial };
+  // Most callers are allowed at once. Only a denial may need to wait for newer entries.
+  if (access.check(caller, rule, false) === undefined)
+    return runAdmittedQuery(context, caller, rule, query, onAdmitted);
+  return new Promise(resolve => {
+    access.admit(caller, rule, denial => {
+      resolve(denial ? { denial } : runAdmittedQuery(context, caller, rule, query, onAdmitted));
+    });
+  });
+}
+
+/**
+ * Runs a query that has just passed `rule`. A read that has to wait is checked again when it
+ * executes, because entries applied in the meantime may have revoked the caller's access.
+ */
+async function runAdmittedQuery<Name extends QueryName>(
+  { access, queries }: ServerContext,
+  caller: RpcCaller,
+  rule: AccessRule,
+  { name, fields, options }: Query<Name>,
+  onAdmitted: (() => void) | undefined,
+): Promise<QueryReply<Name> | { readonly denial: Refused }> {
   access.countIfAnonymous(caller);
   onAdmitted?.();
-  // Check again when the read executes. Entries applied while it waited may have revoked the
-  // caller's access.
+  let denial: Refused | undefined;
+  let hasWaited = false;
   const isAllowed = (): boolean => {
-    denial = access.check(caller, rule);
+    if (hasWaited) denial = access.check(caller, rule);
     return denial === undefined;
   };
-  const reply = await queries.run(name, fields, { isAllowed, ...options });
+  const pendingReply = queries.run(name, fields, { isAllowed, ...options });
+  hasWaited = true;
+  const reply = await pendingReply;
   return denial === undefined ? reply : { denial };
 }

@@ -80,7 +80,7 @@ export class ConcurrencyLimiter {
   /** Runs a write, or rejects with `overloaded` if the count or byte limit is reached. */
   async run(ctx: Exchange, run: () => Promise<void>): Promise<void> {
     const { req, state } = ctx;
-    const backoffMs = await this.#delayEarlyRetry(ctx);
+    const backoffMs = this.#backoffBySocket.has(req.socket) ? await this.#delayEarlyRetry(ctx) : 0;
     const contentLength = Number(req.headers['content-length'] ?? 0);
     const exceedsByteLimit =
       this.#bytesInFlight > 0 && this.#bytesInFlight + contentLength > this.#inFlightBytesMax;

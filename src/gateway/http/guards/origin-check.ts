@@ -51,10 +51,17 @@ function requireHost(ctx: Exchange): void {
   }
 }
 
+/** The last Host header that passed each list of allowed hosts. Clients repeat the same one. */
+const lastAllowedHosts = new WeakMap<readonly string[], string>();
+
 function requireAllowedHost(ctx: Exchange, allowedHosts: readonly string[]): void {
   const { host } = ctx.req.headers;
   // HTTP/1.0 clients may omit Host. That is safe because browsers always send it.
-  if (host === undefined || isAllowedHost(host, allowedHosts)) return;
+  if (host === undefined || host === lastAllowedHosts.get(allowedHosts)) return;
+  if (isAllowedHost(host, allowedHosts)) {
+    lastAllowedHosts.set(allowedHosts, host);
+    return;
+  }
   const quotedHost = JSON.stringify(host.slice(0, 100));
   const hint =
     'Use an IP address or localhost, or add the name to --allowed-hosts or to ' +
