@@ -7,12 +7,13 @@ import { createFastPath } from './http/fast-path.ts';
 import { rejectUnmatched } from './http/not-found.ts';
 import { addRoutes, type Route } from './http/route.ts';
 import { serveRequest } from './http/serve-request.ts';
+import { createOpenApiRoute } from './openapi/route.ts';
 import * as listed from './routes.ts';
 
 const getWildcardRank = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
 
 /** All routes of the gateway. Wildcard paths come last so that they do not shadow other routes. */
-export const routes: readonly Route[] = Object.values(listed)
+export const routes: readonly Route[] = [...Object.values(listed), createOpenApiRoute(() => routes)]
   .flat()
   .sort((a, b) => getWildcardRank(a) - getWildcardRank(b));
 

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
+import { jsonSchemaKeywords } from './json-schema.ts';
 
 /* Schemas for parameters and headers. Parsing is strict, so that typos are rejected. */
 
@@ -25,7 +26,11 @@ export const integerParam = ({ min, max }: { readonly min: number; readonly max:
     if (!integerPattern.test(text)) return undefined;
     const number = Number(text);
     return Number.isSafeInteger(number) && number >= min && number <= max ? number : undefined;
-  }, `an integer from ${min} to ${max}, in digits`);
+  }, `an integer from ${min} to ${max}, in digits`).register(jsonSchemaKeywords, {
+    type: 'integer',
+    minimum: min,
+    maximum: max,
+  });
 
 /** The page size of a list request. */
 export const pageLimitParam = () => integerParam({ min: 1, max: 1000 }).default(100);
@@ -40,7 +45,7 @@ export const booleanParam = () =>
   parsedStringSchema(
     text => (Object.hasOwn(booleanValues, text) ? booleanValues[text] : undefined),
     'true or false (or 1 or 0)',
-  );
+  ).register(jsonSchemaKeywords, { type: 'boolean' });
 
 /** Parses a duration in seconds, which may be fractional, to milliseconds. */
 export const secondsParam = () =>
@@ -51,7 +56,11 @@ export const secondsParam = () =>
       return isValid ? ttlMs : undefined;
     },
     `seconds above 0, such as 30 or 0.5, and at most ${ttlMaxMs / msPerSecond}`,
-  );
+  ).register(jsonSchemaKeywords, {
+    type: 'number',
+    exclusiveMinimum: 0,
+    maximum: ttlMaxMs / msPerSecond,
+  });
 
 export const customParam = <Value>(
   parse: (text: string) => Value | undefined,

@@ -117,7 +117,8 @@ export type Problem = {
 export const oldestRevisionField = ({ oldest }: Pick<ClusterError, 'oldest'>): object =>
   oldest === undefined ? {} : { oldest_revision: oldest };
 
-const problemTypes = {
+/** The HTTP status and title of every error code. */
+export const problemTypes = {
   ...requestProblems,
   ...clusterErrors,
   internal: { status: 500, title: 'Internal error' },

@@ -14,6 +14,7 @@ import {
   findStringProblem,
 } from '../../machines/runtime/input-rules.ts';
 import { customParam } from '../core/fields.ts';
+import { jsonSchemaKeywords } from '../core/json-schema.ts';
 
 /* Schemas for job fields in request bodies and parameters. */
 
@@ -21,10 +22,13 @@ const datePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d
 
 const validatedString =
   (validate: (text: string, maxBytes: number) => string | undefined) => (maxBytes: number) =>
-    z.string({ error: 'expected a name' }).superRefine((text, context) => {
-      const message = validate(text, maxBytes);
-      if (message !== undefined) context.addIssue({ code: 'custom', message });
-    });
+    z
+      .string({ error: 'expected a name' })
+      .superRefine((text, context) => {
+        const message = validate(text, maxBytes);
+        if (message !== undefined) context.addIssue({ code: 'custom', message });
+      })
+      .register(jsonSchemaKeywords, { minLength: 1, maxLength: maxBytes });
 export const boundedNameSchema = validatedString(findNameProblem);
 
 export const queueNameSchema = boundedNameSchema(nameMaxBytes);

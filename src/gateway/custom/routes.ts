@@ -19,6 +19,7 @@ import { runOperation } from '../http/transact.ts';
 /** Reads any JSON value as text. An empty body means that the call has no input. */
 const inputBody: BodyReader<string | undefined> = {
   schema: anyJsonSchema,
+  isOptional: true,
   async read(ctx, bodyMaxBytes) {
     checkCsrf(ctx);
     const maxBytes = Math.min(bodyMaxBytes, customLimits.inputBytes);

@@ -1,3 +1,4 @@
+import { z } from 'zod';
 import { parseJsonBody } from '../../api/core/parse-json.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
@@ -10,6 +11,7 @@ import { readBody } from '../http/request/read-body.ts';
 
 /** Newline-delimited JSON. It needs no CSRF check because HTML forms cannot send this type. */
 const ndjsonType = 'application/x-ndjson';
+const exampleBody = '{"payload":{"hello":"world"}}';
 const newlineByte = 0x0a;
 
 /** The parsed values of a body, with the raw bytes of each. */
@@ -26,10 +28,11 @@ export type ParsedJobs = { readonly jobs: readonly JobToAdd[]; readonly isSingle
 
 /** Reads one job, an array of jobs, or NDJSON. Payloads keep their original bytes. */
 export const jobsBody: BodyReader<ParsedJobs> = {
-  schema: newJobsSchema,
+  schema: z.union([newJobsSchema.element, newJobsSchema]),
+  example: exampleBody,
   async read(ctx, bodyMaxBytes) {
     const isNdjson = getMediaType(ctx) === ndjsonType;
-    if (!isNdjson) requireJson(ctx, formatCurlFlags('{"payload":{"hello":"world"}}'));
+    if (!isNdjson) requireJson(ctx, formatCurlFlags(exampleBody));
     const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
     const jsonValues = isNdjson ? parseNdjson(bytes) : parseJsonValues(bytes);
     return { value: parseJobs(jsonValues), bytes };

@@ -85,7 +85,11 @@ const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
     path: `/v1/jobs/:id/${action}`,
     permission: 'queues:work',
     params: z.strictObject({ id: existingJobIdSchema }),
-    body: jsonBody<z.ZodType>(settleSchemas[action], '{"token":9}', { isLarge: true }),
+    body: jsonBody<z.ZodType>(
+      settleSchemas[action],
+      action === 'fail' ? '{"token":9,"error":"timed out"}' : '{"token":9}',
+      { isLarge: true },
+    ),
     isWrite: true,
     retryHint,
     async handle(ctx, context, { params: { id }, body, bytes, ...options }) {

@@ -19,6 +19,7 @@ export const routeTable: readonly Row[] = [
   [everyone, 'GET /livez'],
   [everyone, 'GET /readyz'],
   [users, 'GET /hello'],
+  [users, 'GET /openapi.json'],
   [users, 'GET /v1/auth/whoami'],
   [users, 'GET /v1/endpoints'],
   [monitors, 'GET /metrics'],

@@ -18,6 +18,10 @@ export type ReceivedBody<Body> = { readonly value: Body; readonly bytes: Uint8Ar
 export type BodyReader<Body> = {
   /** The schema, for describing the API. Undefined for an empty or raw body. */
   readonly schema: z.ZodType | undefined;
+  /** A valid body, as JSON. */
+  readonly example?: string;
+  /** True if the client may omit the body. */
+  readonly isOptional?: boolean;
   read(ctx: Exchange, bodyMaxBytes: number): Promise<ReceivedBody<Body>>;
 };
 
@@ -75,6 +79,7 @@ export const jsonBody = <Schema extends z.ZodType>(
   { isLarge = false } = {},
 ): BodyReader<z.output<Schema>> => ({
   schema,
+  example,
   async read(ctx, bodyMaxBytes) {
     requireJson(ctx, formatCurlFlags(example));
     const body = await readBody(ctx, isLarge ? largeBodyLimit(bodyMaxBytes) : smallBodyLimit);
@@ -89,6 +94,8 @@ export const optionalJsonBody = <Schema extends z.ZodType>(
   example: string,
 ): BodyReader<z.output<Schema>> => ({
   schema,
+  example,
+  isOptional: true,
   async read(ctx) {
     checkCsrf(ctx);
     const bytes = await readBody(ctx, smallBodyLimit);
@@ -114,6 +121,7 @@ const batchBody = (
   toBatch: (body: ParsedBody) => EntryBatch,
 ): BodyReader<EntryBatch> => ({
   schema,
+  example,
   async read(ctx, bodyMaxBytes) {
     requireJson(ctx, formatCurlFlags(example));
     const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));

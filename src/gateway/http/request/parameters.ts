@@ -220,26 +220,24 @@ function rejectHeaders(ctx: Exchange, headers: readonly Header[]): void {
   );
 }
 
-const parseIdempotencyHeader = createHeaderParser(
-  z.object({
-    [idempotencyHeader]: z
-      .string()
-      .max(idempotencyKeyMaxLength, {
-        error: `which is longer than ${idempotencyKeyMaxLength} characters: use a UUID`,
-      })
-      .optional(),
-  }),
-);
+export const idempotencyHeaderSchema = z.object({
+  [idempotencyHeader]: z
+    .string()
+    .max(idempotencyKeyMaxLength, {
+      error: `which is longer than ${idempotencyKeyMaxLength} characters: use a UUID`,
+    })
+    .optional(),
+});
+const parseIdempotencyHeader = createHeaderParser(idempotencyHeaderSchema);
 
 /** Returns the Idempotency-Key header, which deduplicates retries of a write. */
 export const readIdempotencyKey = (ctx: Exchange): string | undefined =>
   parseIdempotencyHeader(ctx)[idempotencyHeader];
 
-const parseDeadlineHeader = createHeaderParser(
-  z.object({
-    [deadlineHeader]: integerParam({ min: 1, max: deadlineMaxMs }).default(defaultDeadlineMs),
-  }),
-);
+export const deadlineHeaderSchema = z.object({
+  [deadlineHeader]: integerParam({ min: 1, max: deadlineMaxMs }).default(defaultDeadlineMs),
+});
+const parseDeadlineHeader = createHeaderParser(deadlineHeaderSchema);
 
 /** Returns the request timeout from X-Deadline-Ms, or the default. */
 export const readDeadlineMs = memoize(

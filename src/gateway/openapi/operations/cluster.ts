@@ -1,0 +1,93 @@
+import { z } from 'zod';
+import type { OperationGroup } from '../operation.ts';
+import { clusterStatus, fact, health, survives } from './cluster-status.ts';
+import { flag, integer, json, text, texts } from './fields.ts';
+
+const accepted = json(
+  'A majority knows the change, which continues in the background.',
+  z.object({ member: text, accepted: flag, progress: text }),
+);
+
+export const cluster: OperationGroup = {
+  tag: 'Cluster',
+  description: 'Status, membership and monitoring.',
+  inputs: { id: 'The name of the server.', address: 'The `host:port` of the server.' },
+  operations: {
+    'GET /v1/cluster': {
+      id: 'getCluster',
+      summary: 'Get health, members, connected clients and pending changes',
+      responses: { 200: clusterStatus },
+    },
+    'GET /v1/gossip': {
+      id: 'getGossip',
+      summary: "Get a server's gossip map",
+      inputs: { server: 'The name of the server. The request fails without it.' },
+      responses: {
+        200: z.object({
+          server: text,
+          leader: text.nullable(),
+          connected_peers: texts,
+          facts: z.array(fact),
+        }),
+      },
+      errors: ['unknownServer'],
+    },
+    'POST /v1/leader/transfer': {
+      id: 'transferLeadership',
+      summary: 'Transfer leadership',
+      inputs: { to: 'The new leader. By default, the leader chooses.' },
+      responses: { 200: z.object({ leader: text, took_ms: integer }) },
+      errors: ['unknownServer', 'cannotTransfer'],
+    },
+    'PUT /v1/members/{id}': {
+      id: 'putMember',
+      summary: 'Add a member or change its address',
+      responses: { 202: accepted },
+      errors: ['unsafeChange'],
+    },
+    'DELETE /v1/members/{id}': {
+      id: 'removeMember',
+      summary: 'Remove a member',
+      responses: { 202: accepted },
+      errors: ['unknownServer', 'unsafeChange', 'stillNeeded'],
+    },
+    'POST /v1/members/{id}/replace': {
+      id: 'replaceMember',
+      summary: "Replace a member's data directory, or the member itself",
+      inputs: {
+        with: 'The name of the replacement server. Omit it to replace the data directory.',
+        force: 'Abandon the data directory even if the member still runs with it.',
+      },
+      responses: { 202: accepted },
+      errors: ['unknownServer', 'unsafeChange', 'stillThere', 'alreadyMember'],
+    },
+    'GET /livez': {
+      id: 'checkLiveness',
+      summary: 'Check that the gateway is running',
+      responses: { 200: z.object({ status: z.literal('alive') }) },
+    },
+    'GET /readyz': {
+      id: 'checkReadiness',
+      summary: 'Check that the cluster serves requests',
+      responses: {
+        200: z.object({ status: z.literal('ready'), health, reason: text, survives, leader: text }),
+      },
+      errors: ['noLeader', 'level', 'notMember'],
+    },
+    'GET /metrics': {
+      id: 'getMetrics',
+      summary: 'Get metrics in the Prometheus format',
+      responses: { 200: { content: { 'text/plain': text } } },
+    },
+    'GET /hello': {
+      id: 'hello',
+      summary: 'Get the responding server and the leader',
+      responses: { 200: z.object({ msg: text, server: text.nullable(), leader: text.nullable() }) },
+    },
+    'GET /openapi.json': {
+      id: 'getOpenApiDocument',
+      summary: 'Get this document',
+      responses: { 200: z.looseObject({ openapi: text }) },
+    },
+  },
+};

@@ -1,0 +1,84 @@
+import { z } from 'zod';
+import { instanceStates } from '../../../machines/services/instance.ts';
+import { flag, integer, named, text, texts, time } from './fields.ts';
+
+const instance = named(
+  'Instance',
+  z.object({
+    id: text,
+    node: text.nullable(),
+    state: z.enum(instanceStates),
+    epoch: integer,
+    replaces: text.nullable(),
+    restarts: integer,
+    addresses: z.array(z.object({ service: text, port: integer, address: text })),
+    message: text.describe('Why the instance is pending, has exited or was not replaced.'),
+    changed_at: time,
+  }),
+);
+
+export const decision = named(
+  'PlacementDecision',
+  z.object({
+    number: integer,
+    at: time,
+    term: integer,
+    deployment: text,
+    service: text,
+    instance: text,
+    from: text.nullable(),
+    to: text.nullable(),
+    why: text,
+    scores: z.array(z.object({ node: text, score: z.number().nullable(), why: text })),
+  }),
+);
+
+const deploymentFields = { name: text, can_roll_back: flag, by: text, changed_at: time };
+export const deploymentSummary = named(
+  'DeploymentSummary',
+  z.object({ ...deploymentFields, services: texts }),
+);
+
+const publishedPort = z.object({
+  host: text,
+  port: integer,
+  service: text,
+  target: integer,
+  nodes: texts.describe('The nodes that listen on the port.'),
+  message: text,
+});
+
+export const deployment = named(
+  'Deployment',
+  z.object({
+    ...deploymentFields,
+    services: z.array(z.object({ name: text, replicas: integer, instances: z.array(instance) })),
+    published: z.array(publishedPort),
+    decisions: z.array(decision),
+  }),
+);
+
+export const node = named(
+  'Node',
+  z.object({
+    name: text,
+    state: z.enum(['open', 'cordoned', 'draining', 'lost', 'without services']),
+    level: integer.nullable().describe('The load level.'),
+    cpu: z.number(),
+    memory: z.number(),
+    drivers: z.record(text, z.object({ usable: flag, note: text })),
+    labels: z.record(text, text),
+    lease_until: time.nullable().describe('The node stops its services then, unless renewed.'),
+    instances: texts,
+  }),
+);
+
+export const policy = named(
+  'PlacementPolicy',
+  z.object({
+    fenceMs: integer,
+    graceMs: integer,
+    weights: z.object({ level: integer, recent: integer, same: integer }),
+    balancing: z.object({ levels: integer, afterMs: integer, quietMs: integer }),
+  }),
+);

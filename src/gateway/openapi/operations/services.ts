@@ -1,0 +1,152 @@
+import { z } from 'zod';
+import type { OperationDescription, OperationGroup } from '../operation.ts';
+import { endEvent, flag, integer, json, leader, named, nextName, text, texts } from './fields.ts';
+import { decision, deployment, deploymentSummary, node, policy } from './service-fields.ts';
+
+const placement = { service: text, instance: text, node: text.nullable() };
+const deployResult = named(
+  'DeployResult',
+  z.object({
+    name: text,
+    changed: flag,
+    instances: z.array(z.object({ ...placement, level: integer, message: text })),
+    warnings: texts,
+    leader,
+  }),
+);
+const plan = named(
+  'DeploymentPlan',
+  z.object({
+    changes: flag,
+    decisions: z.array(decision),
+    ends: z.array(z.object({ ...placement, why: text })).describe('The instances that would stop.'),
+    whole: flag.describe('The plan lists every step.'),
+    warnings: texts,
+  }),
+);
+
+const changed = z.object({ name: text, leader });
+const placements = { 200: z.object({ placements: z.array(decision) }) };
+
+const markNode = (id: string, summary: string): OperationDescription => ({
+  id,
+  summary,
+  responses: {
+    200: z.object({ node: text, state: z.enum(['open', 'cordoned', 'draining']), leader }),
+  },
+  errors: ['nodeNotFound'],
+});
+
+export const services: OperationGroup = {
+  tag: 'Services',
+  description: 'Deployments of Compose files, and the nodes that run them.',
+  inputs: {
+    name: 'The name of the deployment.',
+    service: 'Select one service.',
+    instance: 'The ID of an instance.',
+    node: 'The name of the server.',
+  },
+  operations: {
+    'POST /v1/deployments': {
+      id: 'deploy',
+      summary: 'Apply a Compose file',
+      inputs: { plan: 'Only preview the changes.' },
+      rawBody: { 'application/json': z.looseObject({}), 'application/yaml': text },
+      responses: { 200: json('The result, or the plan.', z.union([deployResult, plan])) },
+      errors: ['portTaken', 'cannotRun'],
+    },
+    'GET /v1/deployments': {
+      id: 'listDeployments',
+      summary: 'List deployments',
+      responses: { 200: z.object({ deployments: z.array(deploymentSummary), next: nextName }) },
+    },
+    'GET /v1/deployments/{name}': {
+      id: 'getDeployment',
+      summary: 'Get a deployment with its instances',
+      responses: { 200: deployment },
+      errors: ['deploymentNotFound'],
+    },
+    'PATCH /v1/deployments/{name}': {
+      id: 'scaleDeployment',
+      summary: 'Scale services',
+      inputs: { services: 'The settings, by service name.', replicas: 'The number of instances.' },
+      responses: {
+        200: changed.extend({ services: z.record(text, z.object({ replicas: integer })) }),
+      },
+      errors: ['deploymentNotFound', 'cannotRun'],
+    },
+    'DELETE /v1/deployments/{name}': {
+      id: 'removeDeployment',
+      summary: 'Remove a deployment',
+      responses: { 200: changed },
+      errors: ['deploymentNotFound'],
+    },
+    'POST /v1/deployments/{name}/restart': {
+      id: 'restartDeployment',
+      summary: 'Replace all instances, or those of one service',
+      responses: { 200: changed },
+      errors: ['deploymentNotFound'],
+    },
+    'POST /v1/deployments/{name}/rollback': {
+      id: 'rollBackDeployment',
+      summary: 'Undo the last change',
+      responses: { 200: changed },
+      errors: ['deploymentNotFound', 'cannotMove', 'portTaken'],
+    },
+    'POST /v1/deployments/{name}/migrate': {
+      id: 'moveInstance',
+      summary: 'Move an instance to another node',
+      inputs: { to: 'The target node. By default, the cluster chooses.' },
+      responses: { 200: changed.extend({ instance: text }) },
+      errors: ['deploymentNotFound', 'nodeNotFound', 'cannotMove'],
+    },
+    'GET /v1/deployments/{name}/logs': {
+      id: 'getDeploymentLogs',
+      summary: 'Get or follow service logs',
+      inputs: { tail: 'The number of earlier lines.', follow: 'Keep sending new lines.' },
+      responses: {
+        200: {
+          description: 'Text, or events with `Accept: text/event-stream`.',
+          content: { 'text/plain': text },
+          events: { log: z.object({ line: text }), end: endEvent },
+        },
+      },
+      headers: ['X-Raft-Missing'],
+      errors: ['deploymentNotFound'],
+    },
+    'GET /v1/nodes': {
+      id: 'listNodes',
+      summary: 'List nodes with their load, drivers and instances',
+      responses: { 200: z.object({ nodes: z.array(node) }) },
+    },
+    'POST /v1/nodes/{node}/drain': markNode('drainNode', 'Move all instances off a node'),
+    'POST /v1/nodes/{node}/cordon': markNode('cordonNode', 'Block new placements on a node'),
+    'POST /v1/nodes/{node}/uncordon': markNode('uncordonNode', 'End a drain or cordon'),
+    'GET /v1/placements': {
+      id: 'listPlacements',
+      summary: 'List placement decisions, newest first',
+      responses: placements,
+    },
+    'GET /v1/placements/{name}': {
+      id: 'listDeploymentPlacements',
+      summary: 'List the placement decisions of a deployment',
+      responses: placements,
+    },
+    'GET /v1/placement': {
+      id: 'getPlacementPolicy',
+      summary: 'Get the placement settings',
+      responses: { 200: policy },
+    },
+    'PATCH /v1/placement': {
+      id: 'changePlacementPolicy',
+      summary: 'Change the placement settings',
+      inputs: {
+        fenceMs: 'A node without contact to the leader stops its services after this time.',
+        graceMs: 'The leader replaces the instances of a silent node after this time.',
+        weights: "The weights of a node's score.",
+        balancing: 'When instances move from a loaded node to an idle one.',
+      },
+      responses: { 200: policy.extend({ leader }) },
+    },
+  },
+};

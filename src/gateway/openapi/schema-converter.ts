@@ -1,0 +1,66 @@
+import { z } from 'zod';
+import { jsonSchemaKeywords } from '../../api/core/json-schema.ts';
+
+export type JsonSchema = z.core.JSONSchema.BaseSchema;
+
+/** Converts zod schemas to JSON Schema, and collects those with a name as shared components. */
+export class SchemaConverter {
+  readonly components: Record<string, JsonSchema> = {};
+
+  /**
+   * Describes the input of `schema`. A `z.object` stays open, so that clients tolerate the response
+   * fields of later versions.
+   */
+  convert(schema: z.ZodType): JsonSchema {
+    // zod would inline a named schema at the root, so convert a wrapper.
+    const converted = z.toJSONSchema(z.object({ root: schema }), {
+      io: 'input',
+      metadata: jsonSchemaKeywords,
+      override: completeSchema,
+    });
+    const { properties, $defs } = JSON.parse(
+      JSON.stringify(converted).replaceAll('"#/$defs/', '"#/components/schemas/'),
+    );
+    Object.assign(this.components, $defs);
+    return properties.root;
+  }
+}
+
+function completeSchema({
+  zodSchema,
+  jsonSchema,
+}: {
+  readonly zodSchema: z.core.$ZodTypes;
+  readonly jsonSchema: JsonSchema;
+}): void {
+  const description = z.globalRegistry.get(zodSchema)?.description;
+  if (description !== undefined) jsonSchema.description = description;
+  // Every integer is a safe integer. Repeating that range would hide the real limits.
+  if (jsonSchema.maximum === Number.MAX_SAFE_INTEGER) delete jsonSchema.maximum;
+  if (jsonSchema.minimum === Number.MIN_SAFE_INTEGER) delete jsonSchema.minimum;
+  // Without a format, generators for Java and Go choose 32 bits, too few for revisions.
+  if (jsonSchema.type === 'integer') jsonSchema.format = 'int64';
+  if (jsonSchema.format === 'date-time') delete jsonSchema.pattern;
+  if (jsonSchema.type !== 'integer' && jsonSchema.type !== 'boolean') return;
+  // zod omits the default of a value that is parsed from a string.
+  if (zodSchema instanceof z.ZodDefault) jsonSchema.default = zodSchema.def.defaultValue;
+}
+
+/** Gives each property without a description, at any depth, the one listed under its name. */
+export function describeProperties(
+  schema: JsonSchema,
+  descriptions: Readonly<Record<string, string>>,
+): JsonSchema {
+  const { properties = {}, anyOf = [], oneOf = [], items, additionalProperties } = schema;
+  for (const [name, property] of Object.entries(properties)) {
+    const description = descriptions[name];
+    if (typeof property === 'object' && description !== undefined) {
+      property.description ??= description;
+    }
+  }
+  const children = [Object.values(properties), anyOf, oneOf, items, additionalProperties].flat();
+  for (const child of children) {
+    if (typeof child === 'object') describeProperties(child, descriptions);
+  }
+  return schema;
+}

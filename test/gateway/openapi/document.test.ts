@@ -1,0 +1,74 @@
+import { Validator } from '@seriousme/openapi-schema-validator';
+import test from 'ava';
+import { routes } from '../../../src/gateway/app.ts';
+import { noBodyReader } from '../../../src/gateway/http/request/bodies.ts';
+import { formatRequest, operationDescriptions } from '../../../src/gateway/openapi/document.ts';
+import { InMemoryGateway } from '../in-memory-gateway.ts';
+import { ApiDocument } from './api-document.ts';
+
+const { text } = await new InMemoryGateway().get('/openapi.json');
+const api = new ApiDocument(text);
+const byName = (a: string, b: string): number => a.localeCompare(b);
+
+test('every route has a description in src/gateway/openapi/operations, and no other route has', t => {
+  const requests = routes.map(formatRequest).sort(byName);
+  t.deepEqual([...operationDescriptions.keys()].sort(byName), requests);
+  t.deepEqual([...api.operations.keys()].sort(byName), requests);
+});
+
+test('the document is valid OpenAPI 3.1, and its references resolve', async t => {
+  const validator = new Validator();
+  t.deepEqual(await validator.validate(JSON.parse(text)), { valid: true });
+  t.is(validator.version, '3.1');
+  t.notThrows(() => validator.resolveRefs());
+});
+
+test('operation IDs are unique, and every parameter and request body is described', t => {
+  const ids = [...api.operations.values()].map(({ operationId }) => operationId);
+  t.is(new Set(ids).size, ids.length);
+  for (const route of routes) {
+    const request = formatRequest(route);
+    const { parameters, requestBody } = api.getOperation(request);
+    t.deepEqual(
+      parameters.filter(({ description }) => !description),
+      [],
+      request,
+    );
+    t.deepEqual(
+      parameters.filter(({ in: location }) => location === 'path').map(({ name }) => `{${name}}`),
+      [...(request.match(/\{\w+\}/g) ?? [])],
+      request,
+    );
+    t.is(requestBody !== undefined, route.body !== noBodyReader, request);
+  }
+});
+
+test('parameters have the type, range and default that the gateway enforces', t => {
+  const { parameters } = api.getOperation('GET /v1/kv');
+  t.like(Object.fromEntries(parameters.map(({ name, schema }) => [name, schema])), {
+    limit: { type: 'integer', minimum: 1, maximum: 10_000, default: 100 },
+    keys_only: { type: 'boolean', default: false },
+    consistency: { enum: ['lease', 'quorum', 'bounded', 'local'], default: 'lease' },
+    cursor: { type: 'string', default: undefined },
+    'X-Deadline-Ms': { type: 'integer', maximum: 60_000, default: 5000 },
+  });
+});
+
+test('the example of every request body is accepted by the gateway', t => {
+  for (const route of routes) {
+    const { schema, example } = route.body;
+    if (example === undefined) continue;
+    t.is(schema?.safeParse(JSON.parse(example)).error, undefined, formatRequest(route));
+  }
+});
+
+test('the document and the gateway agree on valid and invalid jobs', async t => {
+  const gateway = new InMemoryGateway();
+  const valid = [{ payload: null }, [{ payload: 1, priority: 1, runAt: '2030-01-31T08:00:00Z' }]];
+  const invalidFields = [{ priorty: 1 }, { priority: -1 }, { queue: '' }, { ifDead: 'x' }];
+  for (const body of [...valid, {}, [], ...invalidFields.map(job => ({ payload: 1, ...job }))]) {
+    const { status } = await gateway.post('/v1/jobs', JSON.stringify(body));
+    const isValid = api.checkRequestBody('POST /v1/jobs', body) === undefined;
+    t.is(status, isValid ? 201 : 422, JSON.stringify(body));
+  }
+});
