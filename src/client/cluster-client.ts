@@ -345,11 +345,14 @@ export class ClusterClient {
     throw new ClusterError('unknownServer', message);
   }
 
-  /** Returns one server's status. `wantsQueues` (default false) adds job activity per queue. */
+  /**
+   * Returns one server's status. `wantsQueues` (default false) adds job activity per queue, and
+   * `tracedIndex` the timings of a recent log entry.
+   */
   async describe(
     server: string,
     timeoutMs: number,
-    options: { readonly wantsQueues?: boolean } = {},
+    options: { readonly wantsQueues?: boolean; readonly tracedIndex?: number } = {},
   ): Promise<ServerDescription> {
     this.#argumentChecks?.describe(server, timeoutMs, options);
     const { description } = await this.#selectedLink.calls.callServer(server, connection =>

@@ -54,6 +54,15 @@ export const initialFeatureLevel = 1;
 
 export const mebibyte = 1024 * 1024;
 
+/** Histogram bucket bounds for the steps of the write path, shared by servers and gateways. */
+export const latencyBoundsMs: readonly number[] = [
+  ...[0.125, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50],
+  ...[100, 250, 500, 1000, 2500, 5000, 10_000],
+];
+
+/** How many recent leaders the cluster status lists. */
+export const leaderHistoryMax = 50;
+
 /** Histogram bucket bounds for job wait and run times, shared by servers and gateways. */
 export const jobDurationBoundsMs: readonly number[] = [
   ...[1, 2, 5, 10, 20, 50, 100, 250, 500],

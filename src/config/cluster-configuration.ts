@@ -176,6 +176,8 @@ const limitsSchema = z.strictObject(
     httpConnectionsMax: positiveInteger('connections').default(4096),
     /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
     httpStreamsMax: positiveInteger('streams').optional(),
+    /** Gateways log HTTP requests that take at least this long. Defaults to 1000. */
+    slowRequestMs: positiveInteger('milliseconds').optional(),
   },
   { error: formatObjectError },
 );

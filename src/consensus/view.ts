@@ -1,4 +1,9 @@
-import { describeReplica, type ReplicaDescription } from './gossip/describe.ts';
+import {
+  describeLinks,
+  describeReplica,
+  type LinkDescriptions,
+  type ReplicaDescription,
+} from './gossip/describe.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownServer } from './gossip/gossip.ts';
 import { isConfigInstalled } from './membership/reconfigure.ts';
@@ -80,6 +85,8 @@ export type View = {
   readonly ownSequence: number;
   /** Returns the latest gossiped state of each member that has been heard from. */
   memberFacts(): readonly Fact[];
+  /** The last index of this term that a peer is known to hold durably, or 0. For monitoring. */
+  durableIndexOf(peer: NodeId): number;
   /** The position at an index that is still in the log. */
   positionAt(index: LogIndex): Position;
   /** Whether the server is a member or, before bootstrap, is listed in the configuration file. */
@@ -107,6 +114,7 @@ export type View = {
    */
   readonly isConfigInstalled: boolean;
   describe(now: MonotonicMs): ReplicaDescription;
+  describeLinks(now: MonotonicMs): LinkDescriptions;
 };
 
 /** Delegates to the replica and has no state of its own. */
@@ -240,6 +248,11 @@ class ReplicaView implements View {
     });
   }
 
+  durableIndexOf(peer: NodeId): number {
+    const durable = this.#replica.facts.get(peer)?.fact.durable;
+    return durable?.term === this.#replica.term ? durable.index : 0;
+  }
+
   positionAt(index: LogIndex): Position {
     return positionAt(this.#replica.log, index);
   }
@@ -254,6 +267,10 @@ class ReplicaView implements View {
 
   checkConfig(config: Config, sender: Sender): ConfigRejection | undefined {
     return checkConfig(this.#replica, config, sender);
+  }
+
+  describeLinks(now: MonotonicMs): LinkDescriptions {
+    return describeLinks(this.#replica, now);
   }
 
   describe(now: MonotonicMs): ReplicaDescription {

@@ -11,6 +11,7 @@ export { clusterRoutes } from './cluster/status-routes.ts';
 export { machineRoutes } from './custom/routes.ts';
 export { jobRoutes } from './jobs/job-routes.ts';
 export { jobLogRoutes } from './jobs/log-routes.ts';
+export { jobOverviewRoutes } from './jobs/overview-routes.ts';
 export { jobQueueRoutes } from './jobs/queue-routes.ts';
 export { jobRemovalRoutes } from './jobs/removal-routes.ts';
 export { scheduleRoutes } from './jobs/schedule-routes.ts';

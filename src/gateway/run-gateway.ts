@@ -33,6 +33,7 @@ import {
 import { acceptHttps } from './http/https.ts';
 import { GatewayMetrics } from './http/metrics/metrics.ts';
 import { createHttpServer, defaultHttpLimits } from './http/server.ts';
+import { defaultSlowRequestMs, SlowRequestLog } from './http/slow-requests.ts';
 import { StreamLimiter } from './watch/stream-limiter.ts';
 import { WatchHub } from './watch/watch-hub.ts';
 
@@ -54,7 +55,8 @@ export type GatewayOptions = {
    */
   readonly ownServer?: string;
   /**
-   * Receives warnings about addresses, certificates and handshakes. By default they are dropped.
+   * Receives warnings about addresses, certificates, handshakes and slow requests. By default they
+   * are dropped.
    */
   readonly onWarning?: (message: string) => void;
   /** Receives internal errors with their request ID. By default they become process warnings. */
@@ -208,11 +210,17 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
     bytesMax: limits.uncommittedMaxBytes,
     hasLeader: () => client.leader !== undefined,
   });
+  const slowRequests = new SlowRequestLog({
+    thresholdMs: limits.slowRequestMs ?? defaultSlowRequestMs,
+    client,
+    warn: message => options.onWarning?.(message),
+  });
   return {
     client: client.withToken(undefined),
     gatewayClient: client,
     securityMode: 'require',
-    metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, limiter }),
+    metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, limiter, slowRequests }),
+    slowRequests,
     watches,
     streams,
     lockWaiters,

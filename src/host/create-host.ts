@@ -149,7 +149,7 @@ const createInstaller = (
   });
 
 /** Creates the background tasks, and the query executor that reads from them. */
-function createTasks(context: HostContext, options: HostOptions) {
+function createTasks(context: HostContext, options: HostOptions, meter: JobMeter) {
   const { archive, observer, listener } = options;
   const leaseManager = new LeaseManager(context);
   const expiryTicker = new ExpiryTicker(context, options.limits);
@@ -171,7 +171,7 @@ function createTasks(context: HostContext, options: HostOptions) {
     customMachines,
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
-  const queries = new QueryExecutor({ ...context, ...sources });
+  const queries = new QueryExecutor({ ...context, ...sources, dispatcher, meter });
   return { tasks: backgroundTasks, queries, dispatcher, nodeLease, customMachines };
 }
 
@@ -223,7 +223,7 @@ export function createHost(options: HostOptions): CreatedHost {
     dispatcher,
     nodeLease,
     customMachines,
-  } = createTasks(context, options);
+  } = createTasks(context, options, jobMeter);
   return {
     ...context,
     queries,

@@ -16,6 +16,7 @@ import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core
 import { fromQueryError, minIndexRejection, type ReadRejection } from './core/rejection.ts';
 import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
 import type { CustomMachineManager } from './custom/custom-machines.ts';
+import { describeActivity, listWorkers, type OverviewSources } from './jobs/overview.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
 import type { NodeLease } from './services/node-lease.ts';
 import type { NodeMonitor } from './services/node-monitor.ts';
@@ -46,13 +47,14 @@ class UndecidedError extends Error {
   override readonly name = 'UndecidedError';
 }
 
-type QueryServices = HostContext & {
-  readonly archive: Archive;
-  readonly leases: LeaseManager;
-  readonly nodeLease: NodeLease;
-  readonly nodeMonitor: NodeMonitor;
-  readonly customMachines: CustomMachineManager;
-};
+type QueryServices = HostContext &
+  OverviewSources & {
+    readonly archive: Archive;
+    readonly leases: LeaseManager;
+    readonly nodeLease: NodeLease;
+    readonly nodeMonitor: NodeMonitor;
+    readonly customMachines: CustomMachineManager;
+  };
 
 const staleDiskReadRejection: ReadRejection = {
   reason: 'tooStale',
@@ -149,6 +151,14 @@ export class QueryExecutor {
     if (name === 'custom.status') {
       const status = this.#context.customMachines.describeMachines();
       return () => status;
+    }
+    if (name === 'jobs.activity') {
+      const activity = describeActivity(this.#context, query as QueryFields<'jobs.activity'>);
+      return () => activity;
+    }
+    if (name === 'jobs.workerPage') {
+      const workers = listWorkers(this.#context, query as QueryFields<'jobs.workerPage'>);
+      return () => workers;
     }
     if (name === 'leases.keepAlive') {
       return this.#keepAlive(query as QueryFields<'leases.keepAlive'>, receivedAtMs);

@@ -46,6 +46,7 @@ import { ServiceReporter } from './services/service-reporter.ts';
 import { type LoadedState, loadState } from './snapshot/load-state.ts';
 import { Scrubber } from './snapshot/scrubber.ts';
 import type { SnapshotFetcher } from './snapshot/snapshot-fetcher.ts';
+import { Telemetry } from './telemetry/telemetry.ts';
 
 /** Handle of a server started by `runServer`. */
 export type RunningServer = {
@@ -113,6 +114,7 @@ async function start(
     reserveBytes: configuration.limits.diskReserveBytes,
     listener: {
       persisted: (logGeneration, index) => onPersisted(server?.context, logGeneration, index),
+      synced: durationMs => server?.context.telemetry.synced(durationMs),
       failed: error => fatal(formatDiskError(error, join(dataRoot, nodeId))),
     },
     load: directory => loadState(directory, text => eventLog.log('warn', text)),
@@ -182,6 +184,7 @@ function onPersisted(
 ): void {
   if (context === undefined) return;
   context.counters.logSyncs += 1;
+  context.telemetry.persisted(index);
   context.requestTimes?.persisted(index);
   context.host.dispatch({ type: 'persisted', logGeneration, index });
 }
@@ -265,12 +268,8 @@ function assembleComponents(
   const raftView = view(replica);
   const textMirror = createTextMirror(options, storage, raftView, eventLog);
   const serviceReporter = new ServiceReporter(options, loaded.state, log.lastIndex, eventLog);
-  const foreignPeers = new ForeignPeerTracker();
-  const listener = createTransportListener(
-    event => host.host.dispatch(event),
-    foreignPeers,
-    eventLog,
-  );
+  const monitors = { foreignPeers: new ForeignPeerTracker(), telemetry: new Telemetry(raftView) };
+  const listener = createTransportListener(event => host.host.dispatch(event), monitors, eventLog);
   const peers = security.members;
   const { transport, service, faults } = openTransport(options, storage, raftView, listener, peers);
   const snapshots = createSnapshotStore(options, storage, raftView, eventLog, textMirror, peers);
@@ -285,7 +284,7 @@ function assembleComponents(
     archive,
     snapshotStore: snapshots,
     outbox: transport,
-    observer: createObserver(raftView, eventLog, textMirror, serviceReporter),
+    observer: createObserver(raftView, eventLog, textMirror, { ...monitors, serviceReporter }),
     listener: createHostListener(options, onConfig, fatal, eventLog),
     ...toHostLimits(configuration),
     machines: options.machines,
@@ -296,7 +295,7 @@ function assembleComponents(
     ...host,
     access: new AccessControl({ ...host, credentials: security.credentials, security }),
     cluster: () => raftView.cluster,
-    foreignPeers,
+    ...monitors,
     credentials: security.credentials,
     security,
     nodeId,

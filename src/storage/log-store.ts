@@ -39,6 +39,8 @@ export type LogStore = {
 /** Callbacks through which a log store reports write completion or failure. */
 export type LogStoreListener = {
   persisted(logGeneration: number, index: LogIndex): void;
+  /** Called after a group of entries has been written and synced. For monitoring only. */
+  synced?(durationMs: number): void;
   failed(error: Error): void;
 };
 

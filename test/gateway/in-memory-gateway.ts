@@ -55,6 +55,7 @@ export class InMemoryGateway {
         claim: async (request: Omit<ClaimRequest, 'id'>) => this.#claim(request),
       },
       metrics: { begin: () => () => undefined },
+      slowRequests: { observe: () => undefined },
       limiter: permissiveLimiter,
       bodyMaxBytes,
       allowedHosts: [],

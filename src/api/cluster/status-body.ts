@@ -1,6 +1,7 @@
 import type { ClusterView, ForeignPeerView } from '../../client/cluster/cluster-view.ts';
 import type { MemberView } from '../../client/cluster/member-view.ts';
 import { readMemoryStatus } from '../../client/cluster/memory-status.ts';
+import { toClusterDetails, toMemberDetails } from './details-body.ts';
 
 type ClusterSettings = {
   readonly clusterName: string;
@@ -25,6 +26,16 @@ export function toStatusBody(view: ClusterView, context: ClusterSettings) {
     foreign: view.foreigners.map(toForeignPeerBody),
   };
 }
+
+/** Builds the response of `GET /v1/cluster?details=true`. */
+export const toDetailedStatusBody = (view: ClusterView, context: ClusterSettings) => ({
+  ...toStatusBody(view, context),
+  ...toClusterDetails(view),
+  members: view.members.map(member => ({
+    ...toMemberBody(member, context),
+    ...toMemberDetails(member),
+  })),
+});
 
 /** Describes a connected caller. Gateways have the role `broker`, and SDK clients `client`. */
 const toCallerBody = ({ address, door: gateway }: ClusterView['callers'][number]) => ({

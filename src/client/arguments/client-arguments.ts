@@ -150,6 +150,9 @@ export const clientArgumentChecks = {
   describe: createArgumentCheck('ClusterClient.describe', {
     server: idSchema,
     timeoutMs: timeoutSchema,
-    options: optionsSchema({ wantsQueues: z.boolean().optional() }),
+    options: optionsSchema({
+      wantsQueues: z.boolean().optional(),
+      tracedIndex: z.int().min(0).optional(),
+    }),
   }),
 };

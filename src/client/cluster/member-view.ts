@@ -28,6 +28,7 @@ export type MemberView = {
   readonly damagedFiles: readonly string[];
   readonly isDiskFull: boolean;
   readonly security?: ServerDescription['security'];
+  readonly telemetry?: ServerDescription['telemetry'];
   readonly machineProblems?: ServerDescription['machineProblems'] | undefined;
   /** Describes how the server's timing settings differ from the leader's. */
   readonly timingProblem: string | undefined;
@@ -72,6 +73,7 @@ export function buildMemberView(
     damagedFiles: description?.damagedFiles ?? [],
     isDiskFull: description?.isDiskFull ?? false,
     security: description?.security,
+    telemetry: description?.telemetry,
     machineProblems: description?.machineProblems,
     timingProblem: describeTimingMismatch(
       description?.facts[0]?.fact.timing,

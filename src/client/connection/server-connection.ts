@@ -158,7 +158,7 @@ export class ServerConnection {
 
   describe(
     timeoutMs: number,
-    { wantsQueues = false, isBrief = false, leadsWithinMs = 0 } = {},
+    { wantsQueues = false, isBrief = false, leadsWithinMs = 0, tracedIndex = 0 } = {},
     token?: ForwardedToken,
   ): Promise<DescribeReply> {
     const request = {
@@ -166,6 +166,7 @@ export class ServerConnection {
       wantsQueues,
       isBrief,
       leadsWithinMs,
+      tracedIndex,
       ...writeToken(token),
     };
     return this.#callUnary(timeoutMs, (options, done) =>

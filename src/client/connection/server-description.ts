@@ -6,6 +6,7 @@ import type { Figure__Output as Figure } from '../../transport/generated/gossipr
 import type { Foreigner__Output as Foreigner } from '../../transport/generated/gossipraft/Foreigner.ts';
 import type { QueueActivity__Output as QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
 import type { SecurityStatus__Output as SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
+import type { Telemetry__Output as Telemetry } from '../../transport/generated/gossipraft/Telemetry.ts';
 import { readConfig, readGossipEntry } from '../../transport/wire/gossip.ts';
 
 /** One server's own view of the cluster. */
@@ -47,6 +48,8 @@ export type ServerDescription = {
   readonly omittedQueues?: number;
   /** Divergence and failed migrations of the server's custom state machines. */
   readonly machineProblems?: readonly string[];
+  /** Latencies, links and recent leaders; undefined if the server does not measure them. */
+  readonly telemetry?: Telemetry | undefined;
   /** Why the server rejects reads and writes until an upgrade completes. */
   readonly upgradeOutage?: string | undefined;
 };
@@ -73,6 +76,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   queues: description.queues,
   omittedQueues: description.omittedQueues,
   machineProblems: description.machineProblems,
+  telemetry: description.telemetry ?? undefined,
   upgradeOutage: description.upgradeOutage,
   staleJobTokens: description.staleJobTokens,
 });

@@ -1,4 +1,6 @@
-import type { Replica } from '../state/replica.ts';
+import type { SourceReason } from '../../common/events/cluster-event.ts';
+import { getChoiceReason } from '../replication/sync-source.ts';
+import { isLinkUp, type Replica } from '../state/replica.ts';
 import type {
   Config,
   GossipEntry,
@@ -34,5 +36,33 @@ export function describeReplica(replica: Replica, now: MonotonicMs): ReplicaDesc
     config: replica.config,
     commit: replica.commit,
     facts: facts.map(knownFact => toGossipEntry(knownFact, now)),
+  };
+}
+
+export type LinkDescriptions = {
+  /** Why the replica pulls from its sync source. Undefined if it has none. */
+  readonly syncReason: SourceReason | undefined;
+  /** One element for each other server whose state this one has received. */
+  readonly links: readonly {
+    readonly peer: NodeId;
+    readonly factAgeMs: number;
+    /** False if the peer's state arrives only through other servers, or not at all. */
+    readonly isUp: boolean;
+    readonly roundTripMs: number;
+  }[];
+};
+
+export function describeLinks(replica: Replica, now: MonotonicMs): LinkDescriptions {
+  const source = replica.pulling.stream?.source;
+  const sourceFact = source && replica.facts.get(source)?.fact;
+  const peerFacts = describeReplica(replica, now).facts.slice(1);
+  return {
+    syncReason: sourceFact ? getChoiceReason(replica, sourceFact, now) : undefined,
+    links: peerFacts.map(({ fact: { owner }, ageMs }) => ({
+      peer: owner,
+      factAgeMs: ageMs,
+      isUp: isLinkUp(replica, owner, now),
+      roundTripMs: replica.peers.get(owner)?.roundTripMs ?? 0,
+    })),
   };
 }

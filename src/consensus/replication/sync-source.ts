@@ -103,7 +103,7 @@ function getSourceCost(replica: Replica, fact: Fact): number {
   return roundTripMs + hopCost + loadCost + depthPenalty + snapshotCost - bonusMs;
 }
 
-function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason {
+export function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason {
   const { leader } = replica;
   if (leader === undefined) return 'noLeader';
   if (fact.owner === leader) return 'leader';

@@ -1,10 +1,9 @@
 import { z } from 'zod';
-import { toStatusBody } from '../../api/cluster/status-body.ts';
+import { toDetailedStatusBody, toStatusBody } from '../../api/cluster/status-body.ts';
+import { booleanParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { GossipEntry } from '../../consensus/state/types.ts';
-import type { GatewayContext } from '../http/context.ts';
-import type { Exchange } from '../http/exchange.ts';
 import { optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 
@@ -48,16 +47,19 @@ const gossipRoute = route({
   },
 });
 
-/** Cluster status, the gossip map and leadership transfer. */
-export const clusterRoutes: readonly Route[] = [
-  route({ method: 'get', path: '/v1/cluster', permission: 'cluster:monitor', handle: showCluster }),
-  gossipRoute,
-  transferLeadershipRoute,
-];
+const statusRoute = route({
+  method: 'get',
+  path: '/v1/cluster',
+  permission: 'cluster:monitor',
+  query: z.strictObject({ details: booleanParam().default(false) }),
+  async handle(ctx, context, { query }) {
+    const view = await fetchClusterView(context.client);
+    ctx.body = query.details ? toDetailedStatusBody(view, context) : toStatusBody(view, context);
+  },
+});
 
-async function showCluster(ctx: Exchange, context: GatewayContext): Promise<void> {
-  ctx.body = toStatusBody(await fetchClusterView(context.client), context);
-}
+/** Cluster status, the gossip map and leadership transfer. */
+export const clusterRoutes: readonly Route[] = [statusRoute, gossipRoute, transferLeadershipRoute];
 
 function toFactBody({ fact, ageMs }: GossipEntry) {
   return {

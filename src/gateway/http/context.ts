@@ -8,6 +8,7 @@ import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { ConcurrencyLimiter } from './guards/concurrency-limiter.ts';
 import type { GatewayMetrics } from './metrics/metrics.ts';
+import type { SlowRequestLog } from './slow-requests.ts';
 
 /** Dependencies shared by all route handlers. */
 export type GatewayContext = {
@@ -27,6 +28,7 @@ export type GatewayContext = {
    */
   securityMode: Exclude<SecurityMode, 'off'> | undefined;
   readonly metrics: GatewayMetrics;
+  readonly slowRequests: SlowRequestLog;
   readonly watches: WatchHub;
   readonly streams: StreamLimiter;
   /** Requests waiting for a lock at this gateway. */

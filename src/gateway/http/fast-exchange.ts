@@ -24,7 +24,7 @@ export class FastExchange implements Exchange {
   readonly path: string;
   readonly querystring: string;
   readonly captures: readonly string[];
-  readonly state: GatewayState = { requestId: '' };
+  readonly state: GatewayState = { requestId: '', timeLeftMs: undefined, logIndex: undefined };
   respond = true;
   #status: number | undefined;
   /** An object is sent as JSON. For a string or Buffer, the route must set `type`. */

@@ -14,6 +14,7 @@ export function disconnectSignal(ctx: Exchange, waitMs: number): AbortSignal {
   if (waitMs > 0) {
     ctx.req.socket.setTimeout(waitMs + idleMarginMs);
     ctx.state.permit?.release();
+    ctx.state.isLongPoll = true;
   }
   return controller.signal;
 }

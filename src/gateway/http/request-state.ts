@@ -15,6 +15,12 @@ export type GatewayState = {
   retryHint?: string;
   /** The deadline as a `performance.now()` time, counted from the arrival of the headers. */
   endsAtMs?: number;
+  /** The time that was left until the deadline when the handler started. */
+  timeLeftMs?: number | undefined;
+  /** The index of the log entry that applied the write. */
+  logIndex?: number | undefined;
+  /** The client asked the gateway to wait, so the request's duration is not latency. */
+  isLongPoll?: boolean;
   /** Set once the concurrency limiter admits a write. */
   permit?: WritePermit;
 };

@@ -103,6 +103,7 @@ export function route<
     const idempotency = isWrite ? readIdempotency(ctx, headerNames, bytes) : undefined;
     if (idempotency !== undefined) ctx.state.retryHint = idempotentRetryHint;
     const deadlineMs = requireTimeLeftMs(ctx);
+    ctx.state.timeLeftMs = deadlineMs;
     await handle(ctx, context, {
       params,
       query,

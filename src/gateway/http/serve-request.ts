@@ -28,6 +28,7 @@ export async function serveRequest(
     readonly routeName: () => string;
   },
 ): Promise<void> {
+  const startedAtMs = performance.now();
   setSecurityHeaders(ctx);
   // The ID links the response to the gateway's log.
   ctx.state.requestId = randomUUID();
@@ -43,6 +44,7 @@ export async function serveRequest(
     sendProblem(ctx, problem);
   }
   recordDuration(ctx, route.routeName());
+  context.slowRequests.observe(ctx, route.routeName(), startedAtMs);
 }
 
 function toProblem(error: unknown, { requestId: request, retryHint }: GatewayState): Problem {

@@ -38,6 +38,7 @@ export async function sendTransaction(
 ): Promise<TransactResponse> {
   const response = await client.transact(transaction, { timeoutMs: deadlineMs, idempotency });
   setWriteHeaders(ctx, response);
+  if (!response.isReplay) ctx.state.logIndex = response.index;
   return response;
 }
 

@@ -36,6 +36,7 @@ export function createEffectRunner({
       case 'remember':
         return persist(() => metadata.update(effect.what));
       case 'append':
+        observer.appending?.(effect.entries);
         return log.append(effect.entries, effect.logGeneration);
       case 'truncate':
         return log.truncate(effect.fromIndex, effect.logGeneration);

@@ -88,6 +88,8 @@ export type SnapshotStore = {
 
 /** Receives notifications for logging and monitoring. It cannot affect the protocol. */
 export type Observer = {
+  /** Called before entries are appended to the log. */
+  appending?(entries: readonly Entry[]): void;
   /** Called before an entry is applied. */
   applying?(): void;
   /** Called after an entry is applied, with the result of each request batched in it. */

@@ -109,6 +109,11 @@ export class JobDispatcher {
     return this.#waitingClaims.queues();
   }
 
+  /** Lists the claim requests that have no response yet. */
+  openRequests(): ClaimRequest[] {
+    return [...this.#waitingClaims.all(), ...this.#inFlightClaims.values()].map(w => w.request);
+  }
+
   open(listener: ClaimListener): CancellableConnection {
     const connection: ConnectionState = { listener, isClosed: false };
     this.#connections.add(connection);

@@ -1,3 +1,4 @@
+import { type DurationHistogram, HistogramRecorder } from '../../common/collections/histogram.ts';
 import { jobDurationBoundsMs } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { JobEvent } from '../../machines/jobs/events.ts';
@@ -9,8 +10,6 @@ import type { Clock } from '../core/environment.ts';
 /** A counted event: a job was added, entered a state or was removed. */
 export type JobTransition = 'added' | JobState | 'removed';
 
-/** Bucket counts for `jobDurationBoundsMs`. The extra last bucket counts longer durations. */
-export type DurationHistogram = { readonly counts: number[]; readonly sumMs: number };
 export type QueueActivity = {
   readonly queue: string;
   readonly marks: Readonly<Partial<Record<JobTransition, number>>>;
@@ -61,22 +60,6 @@ class RateCounter {
   }
 }
 
-class HistogramRecorder {
-  readonly #counts = new Array<number>(jobDurationBoundsMs.length + 1).fill(0);
-  #sumMs = 0;
-
-  add(ms: number): void {
-    const index = jobDurationBoundsMs.findIndex(bound => ms <= bound);
-    const bucket = index < 0 ? jobDurationBoundsMs.length : index;
-    this.#counts[bucket] = (this.#counts[bucket] ?? 0) + 1;
-    this.#sumMs += ms;
-  }
-
-  snapshot(): DurationHistogram {
-    return { counts: [...this.#counts], sumMs: this.#sumMs };
-  }
-}
-
 class QueueMetricsRecorder {
   readonly marks: Partial<Record<JobTransition, number>> = {};
   readonly seconds = {
@@ -84,8 +67,8 @@ class QueueMetricsRecorder {
     claimed: new RateCounter(),
     done: new RateCounter(),
   };
-  readonly toStart = new HistogramRecorder();
-  readonly toDone = new HistogramRecorder();
+  readonly toStart = new HistogramRecorder(jobDurationBoundsMs);
+  readonly toDone = new HistogramRecorder(jobDurationBoundsMs);
 
   record(transition: JobTransition, nowSeconds: number): void {
     this.marks[transition] = (this.marks[transition] ?? 0) + 1;
@@ -149,6 +132,21 @@ export class JobMeter {
       toStart: toStart.snapshot(),
       toDone: toDone.snapshot(),
     }));
+  }
+
+  /** Counts a queue's jobs in the last completed second and minute. */
+  recentCounts(queue: string): QueueActivity['rates'] {
+    const counters = this.#recordersByQueue.get(queue)?.seconds;
+    const countRecent = (transition: RateTransition) => {
+      const rates = counters?.[transition].rates(this.#currentSecond);
+      const { lastSecond = 0, lastMinute = 0 } = rates ?? {};
+      return { lastSecond, lastMinute: Math.round(lastMinute * secondsPerMinute) };
+    };
+    return {
+      added: countRecent('added'),
+      claimed: countRecent('claimed'),
+      done: countRecent('done'),
+    };
   }
 
   get #jobsState(): JobsState {

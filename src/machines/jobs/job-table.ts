@@ -81,6 +81,11 @@ export class JobTable {
     return [...this.#queues].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
+  /** Returns the names of all queues, in unspecified order. */
+  queueNames(): Iterable<string> {
+    return this.#queues.keys();
+  }
+
   /** Counts the jobs in a state across all queues. */
   countOf(state: JobState): number {
     let count = 0;

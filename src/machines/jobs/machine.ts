@@ -12,6 +12,7 @@ import { logWeigher } from './job-log.ts';
 import { fireJobTimers } from './lifecycle.ts';
 import { appendLog, readLog } from './log-operations.ts';
 import { queueSettingsBytes } from './memory.ts';
+import { activity, queuePage, workerPage } from './overview-queries.ts';
 import { claimedJobsQuery, getJobQuery, listJobs, parents, queues, workers } from './queries.ts';
 import { configured, deduplication, events, logs, table } from './snapshot.ts';
 import { defaultJobsMaxBytes, type JobsState, jobsSlot } from './state.ts';
@@ -67,6 +68,9 @@ export const jobs = machine(jobsSlot, {
     countMany: countMatchingJobs,
     newest,
     logs: readLog,
+    queuePage,
+    workerPage,
+    activity,
   },
   due: {
     nextMs: ({ table, deduplication: keys }: JobsState, { nowMs, wallMs }) => {

@@ -195,52 +195,47 @@ const countByState = (queueIndex: QueueIndex): ValueOf<typeof countsCodec> =>
     typeof countsCodec
   >;
 
+export const queueCodec = fields({
+  name: queueNameCodec,
+  counts: countsCodec,
+  /** When the longest-waiting job became ready. Only the first job of each priority is considered. */
+  oldestReadyAtMs: optional(count()),
+  /** Undefined if the queue uses only default settings. */
+  settings: optional(fields(settingsFields)),
+});
+
+export function describeQueue(state: JobsState, name: string): ValueOf<typeof queueCodec> {
+  const queueIndex = state.table.queue(name) ?? new QueueIndex({ bytes: 0 });
+  return {
+    name,
+    counts: countByState(queueIndex),
+    oldestReadyAtMs: oldestReadyAtMs(state.table, queueIndex),
+    settings: getQueueSettings(state, name),
+  };
+}
+
 /** Describes one queue, or all queues that have jobs or settings, sorted by name. */
 export const queues = query({
   input: { queue: optional(queueNameCodec) },
-  output: {
-    queues: list(
-      fields({
-        name: queueNameCodec,
-        counts: countsCodec,
-        /**
-         * When the longest-waiting job became ready. Only the first job of each priority is
-         * considered.
-         */
-        oldestReadyAtMs: optional(count()),
-        /** Undefined if the queue uses only default settings. */
-        settings: optional(fields(settingsFields)),
-      }),
-    ),
-    bytes: count(),
-    bytesMax: count(),
-  },
+  output: { queues: list(queueCodec), bytes: count(), bytesMax: count() },
   permission: ({ queue = '' }) => needs.any([needs.queue('read', queue), needs.monitor()]),
   execute: (state: JobsState, { queue }) => {
-    const { table, bytesMax, configured: queueConfigs } = state;
-    const names = table.queues().map(([name]) => name);
-    const allQueueNames = new Set([
-      ...names,
-      ...Array.from(queueConfigs.entries(), ([name]) => name),
-    ]);
-    const selectedNames =
-      queue === undefined ? [...allQueueNames].sort((a, b) => (a < b ? -1 : 1)) : [queue];
+    const names =
+      queue === undefined ? listQueueNames(state).sort((a, b) => (a < b ? -1 : 1)) : [queue];
     return {
-      queues: selectedNames.map(name => {
-        const queueIndex = table.queue(name) ?? new QueueIndex({ bytes: 0 });
-        const settings = getQueueSettings(state, name);
-        return {
-          name,
-          counts: countByState(queueIndex),
-          oldestReadyAtMs: oldestReadyAtMs(table, queueIndex),
-          settings,
-        };
-      }),
-      bytes: table.bytes,
-      bytesMax,
+      queues: names.map(name => describeQueue(state, name)),
+      bytes: state.table.bytes,
+      bytesMax: state.bytesMax,
     };
   },
 });
+
+/** Lists the queues that have jobs or settings, in unspecified order. */
+export function listQueueNames({ table, configured }: JobsState): string[] {
+  const names = [...table.queueNames()];
+  for (const [name] of configured.entries()) if (table.queue(name) === undefined) names.push(name);
+  return names;
+}
 
 export function oldestReadyAtMs(
   table: JobsState['table'],
@@ -254,19 +249,25 @@ export function oldestReadyAtMs(
 
 const workersMax = 10_000;
 
+/** Counts the jobs that each worker holds. Stops once it has found `limit` workers. */
+export function countJobsByWorker(table: JobsState['table'], limit: number): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const [, numbers] of table.claims()) {
+    const [number = 0] = numbers;
+    const { worker = '' } = table.get(number)?.run.claim ?? {};
+    counts.set(worker, (counts.get(worker) ?? 0) + numbers.size);
+    if (counts.size === limit) break;
+  }
+  return counts;
+}
+
 /** Lists the workers that hold jobs, with their job counts, sorted by name. */
 export const workers = query({
   input: {},
   output: { workers: list(fields({ worker: workerNameCodec, jobs: count() })) },
   permission: () => needs.any([needs.queue('read', ''), needs.monitor()]),
   execute: ({ table }: JobsState) => {
-    const counts = new Map<string, number>();
-    for (const [, numbers] of table.claims()) {
-      const [number = 0] = numbers;
-      const { worker = '' } = table.get(number)?.run.claim ?? {};
-      counts.set(worker, (counts.get(worker) ?? 0) + numbers.size);
-      if (counts.size === workersMax) break;
-    }
+    const counts = countJobsByWorker(table, workersMax);
     const workerCounts = [...counts].map(([worker, jobs]) => ({ worker, jobs }));
     return { workers: workerCounts.sort((a, b) => (a.worker < b.worker ? -1 : 1)) };
   },

@@ -9,6 +9,7 @@ import type { Transport } from '../../transport/peer/transport.ts';
 import type { AccessControl } from '../access/access-control.ts';
 import type { TextMirror } from '../mirrors/text-mirror.ts';
 import type { ServerSecurity } from '../security/server-security.ts';
+import type { Telemetry } from '../telemetry/telemetry.ts';
 import type { ForeignPeerTracker } from './foreign-peers.ts';
 import type { RequestTimes } from './request-times.ts';
 
@@ -31,6 +32,7 @@ export type ServerContext = CreatedHost & {
   readonly faults: InjectedFaultCounts;
   /** Undefined if the text mirror is disabled. */
   readonly textMirror: TextMirror | undefined;
+  readonly telemetry: Telemetry;
   /** Undefined if request timing is disabled. */
   readonly requestTimes: RequestTimes | undefined;
   /** Clients that have an acknowledgement stream open. */

@@ -9,6 +9,7 @@ import type { ForeignPeerTracker } from '../core/foreign-peers.ts';
 import type { ServerOptions } from '../core/server-options.ts';
 import type { TextMirror } from '../mirrors/text-mirror.ts';
 import type { ServiceReporter } from '../services/service-reporter.ts';
+import type { Telemetry } from '../telemetry/telemetry.ts';
 import { formatDiskError } from './disk-error-message.ts';
 
 /* Callbacks that connect the Raft runtime (`Host`) and the transport to the rest of the server. */
@@ -18,10 +19,15 @@ export const createObserver = (
   view: View,
   eventLog: EventLog,
   textMirror: TextMirror | undefined,
-  serviceReporter: ServiceReporter,
+  { serviceReporter, telemetry }: { serviceReporter: ServiceReporter; telemetry: Telemetry },
 ): Observer => ({
-  applying: () => serviceReporter.times?.applying(),
+  appending: entries => telemetry.appended(entries),
+  applying: () => {
+    serviceReporter.times?.applying();
+    telemetry.applying();
+  },
   applied: (entry, items) => {
+    telemetry.applied(entry.index, items.length);
     textMirror?.applied(entry, items, view.role === 'leader');
     serviceReporter.applied(entry.index);
   },
@@ -30,6 +36,7 @@ export const createObserver = (
     serviceReporter.skipped();
   },
   onEvent: event => {
+    telemetry.onEvent(event);
     textMirror?.emit(event);
     serviceReporter.times?.onEvent(event);
     eventLog.emit(event);
@@ -48,10 +55,13 @@ export const createObserver = (
 /** Creates the listener that turns transport callbacks into consensus events. */
 export const createTransportListener = (
   dispatch: (event: Event) => void,
-  foreignPeers: ForeignPeerTracker,
+  { foreignPeers, telemetry }: { foreignPeers: ForeignPeerTracker; telemetry: Telemetry },
   eventLog: EventLog,
 ): TransportListener => ({
-  received: message => dispatch({ type: 'message', message }),
+  received: message => {
+    dispatch({ type: 'message', message });
+    telemetry.received();
+  },
   connected: peer => dispatch({ type: 'connected', peer }),
   disconnected: () => undefined,
   connectionRefused: peer => dispatch({ type: 'connectionRefused', peer }),

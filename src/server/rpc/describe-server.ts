@@ -6,6 +6,7 @@ import { collectMachineMetrics, collectMemoryMetrics } from '../../machines/runt
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { DescribeServerRequest__Output as DescribeServerRequest } from '../../transport/generated/gossipraft/DescribeServerRequest.ts';
 import type { Description } from '../../transport/generated/gossipraft/Description.ts';
+import type { Telemetry } from '../../transport/generated/gossipraft/Telemetry.ts';
 import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { UnaryHandler } from './handlers.ts';
@@ -20,14 +21,15 @@ export const describeServer = (
   context: ServerContext,
 ): UnaryHandler<DescribeServerRequest, DescribeServerReply> => {
   const readBarrier = new ReadBarrier(context);
-  return ({ wantsQueues, isBrief, leadsWithinMs }, reply) => {
+  return ({ wantsQueues, isBrief, leadsWithinMs, tracedIndex }, reply) => {
     if (isBrief) {
       whenLeading(context, leadsWithinMs, () => reply({ description: describeBriefly(context) }));
       return;
     }
     const description = describeFully(context, readBarrier.leaseRemainingMs());
+    const telemetry = describeTelemetry(context, tracedIndex);
     const queues = wantsQueues ? describeQueues(context) : {};
-    reply({ description: { ...description, ...queues } });
+    reply({ description: { ...description, ...queues, telemetry } });
   };
 };
 
@@ -48,6 +50,11 @@ function whenLeading(
   };
   const cancelTimer = timers.after(Math.min(timeoutMs, leaderWaitMaxMs), finishWaiting);
   const unsubscribe = requests.onElected(finishWaiting);
+}
+
+function describeTelemetry({ host, telemetry }: ServerContext, tracedIndex: number): Telemetry {
+  const { syncReason = '', links } = host.view().describeLinks(host.now());
+  return { ...telemetry.describe(tracedIndex), syncReason, links: [...links] };
 }
 
 function describeBriefly({ host, nodeId }: ServerContext): Description {

@@ -315,8 +315,10 @@ export class WriteAheadLog implements LogStore {
 
   async #writeGroup(segment: Segment, entries: readonly Entry[]): Promise<void> {
     const { bytes, lastCrc } = this.#encoder.encode(segment, entries, this.#durableIndex);
+    const startedAtMs = performance.now();
     await writeDurably(segment, bytes);
     this.#syncCount += 1;
+    this.#options.listener.synced?.(performance.now() - startedAtMs);
     segment.endOffset += bytes.length;
     segment.lastCrc = lastCrc;
     segment.lastIndex = entries.at(-1)?.index ?? segment.lastIndex;

@@ -27,17 +27,20 @@ import type { Description as _gossipraft_Description, Description__Output as _go
 import type { DigestEntry as _gossipraft_DigestEntry, DigestEntry__Output as _gossipraft_DigestEntry__Output } from './gossipraft/DigestEntry.ts';
 import type { Door as _gossipraft_Door, Door__Output as _gossipraft_Door__Output } from './gossipraft/Door.ts';
 import type { Durations as _gossipraft_Durations, Durations__Output as _gossipraft_Durations__Output } from './gossipraft/Durations.ts';
+import type { EntryTimes as _gossipraft_EntryTimes, EntryTimes__Output as _gossipraft_EntryTimes__Output } from './gossipraft/EntryTimes.ts';
 import type { Envelope as _gossipraft_Envelope, Envelope__Output as _gossipraft_Envelope__Output } from './gossipraft/Envelope.ts';
 import type { Fact as _gossipraft_Fact, Fact__Output as _gossipraft_Fact__Output } from './gossipraft/Fact.ts';
 import type { Figure as _gossipraft_Figure, Figure__Output as _gossipraft_Figure__Output } from './gossipraft/Figure.ts';
 import type { Foreigner as _gossipraft_Foreigner, Foreigner__Output as _gossipraft_Foreigner__Output } from './gossipraft/Foreigner.ts';
 import type { GossipEntry as _gossipraft_GossipEntry, GossipEntry__Output as _gossipraft_GossipEntry__Output } from './gossipraft/GossipEntry.ts';
+import type { Leadership as _gossipraft_Leadership, Leadership__Output as _gossipraft_Leadership__Output } from './gossipraft/Leadership.ts';
 import type { Member as _gossipraft_Member, Member__Output as _gossipraft_Member__Output } from './gossipraft/Member.ts';
 import type { MemberChange as _gossipraft_MemberChange, MemberChange__Output as _gossipraft_MemberChange__Output } from './gossipraft/MemberChange.ts';
 import type { NumberedQuery as _gossipraft_NumberedQuery, NumberedQuery__Output as _gossipraft_NumberedQuery__Output } from './gossipraft/NumberedQuery.ts';
 import type { NumberedReply as _gossipraft_NumberedReply, NumberedReply__Output as _gossipraft_NumberedReply__Output } from './gossipraft/NumberedReply.ts';
 import type { OpenSessionReply as _gossipraft_OpenSessionReply, OpenSessionReply__Output as _gossipraft_OpenSessionReply__Output } from './gossipraft/OpenSessionReply.ts';
 import type { OpenSessionRequest as _gossipraft_OpenSessionRequest, OpenSessionRequest__Output as _gossipraft_OpenSessionRequest__Output } from './gossipraft/OpenSessionRequest.ts';
+import type { PeerLink as _gossipraft_PeerLink, PeerLink__Output as _gossipraft_PeerLink__Output } from './gossipraft/PeerLink.ts';
 import type { Piece as _gossipraft_Piece, Piece__Output as _gossipraft_Piece__Output } from './gossipraft/Piece.ts';
 import type { Position as _gossipraft_Position, Position__Output as _gossipraft_Position__Output } from './gossipraft/Position.ts';
 import type { PostedBatch as _gossipraft_PostedBatch, PostedBatch__Output as _gossipraft_PostedBatch__Output } from './gossipraft/PostedBatch.ts';
@@ -54,6 +57,7 @@ import type { Refused as _gossipraft_Refused, Refused__Output as _gossipraft_Ref
 import type { Round as _gossipraft_Round, Round__Output as _gossipraft_Round__Output } from './gossipraft/Round.ts';
 import type { SecurityStatus as _gossipraft_SecurityStatus, SecurityStatus__Output as _gossipraft_SecurityStatus__Output } from './gossipraft/SecurityStatus.ts';
 import type { ServerView as _gossipraft_ServerView, ServerView__Output as _gossipraft_ServerView__Output } from './gossipraft/ServerView.ts';
+import type { Telemetry as _gossipraft_Telemetry, Telemetry__Output as _gossipraft_Telemetry__Output } from './gossipraft/Telemetry.ts';
 import type { Timing as _gossipraft_Timing, Timing__Output as _gossipraft_Timing__Output } from './gossipraft/Timing.ts';
 import type { TransferLeadershipReply as _gossipraft_TransferLeadershipReply, TransferLeadershipReply__Output as _gossipraft_TransferLeadershipReply__Output } from './gossipraft/TransferLeadershipReply.ts';
 import type { TransferLeadershipRequest as _gossipraft_TransferLeadershipRequest, TransferLeadershipRequest__Output as _gossipraft_TransferLeadershipRequest__Output } from './gossipraft/TransferLeadershipRequest.ts';
@@ -96,17 +100,20 @@ export interface ProtoGrpcType {
     DigestEntry: MessageTypeDefinition<_gossipraft_DigestEntry, _gossipraft_DigestEntry__Output>
     Door: MessageTypeDefinition<_gossipraft_Door, _gossipraft_Door__Output>
     Durations: MessageTypeDefinition<_gossipraft_Durations, _gossipraft_Durations__Output>
+    EntryTimes: MessageTypeDefinition<_gossipraft_EntryTimes, _gossipraft_EntryTimes__Output>
     Envelope: MessageTypeDefinition<_gossipraft_Envelope, _gossipraft_Envelope__Output>
     Fact: MessageTypeDefinition<_gossipraft_Fact, _gossipraft_Fact__Output>
     Figure: MessageTypeDefinition<_gossipraft_Figure, _gossipraft_Figure__Output>
     Foreigner: MessageTypeDefinition<_gossipraft_Foreigner, _gossipraft_Foreigner__Output>
     GossipEntry: MessageTypeDefinition<_gossipraft_GossipEntry, _gossipraft_GossipEntry__Output>
+    Leadership: MessageTypeDefinition<_gossipraft_Leadership, _gossipraft_Leadership__Output>
     Member: MessageTypeDefinition<_gossipraft_Member, _gossipraft_Member__Output>
     MemberChange: MessageTypeDefinition<_gossipraft_MemberChange, _gossipraft_MemberChange__Output>
     NumberedQuery: MessageTypeDefinition<_gossipraft_NumberedQuery, _gossipraft_NumberedQuery__Output>
     NumberedReply: MessageTypeDefinition<_gossipraft_NumberedReply, _gossipraft_NumberedReply__Output>
     OpenSessionReply: MessageTypeDefinition<_gossipraft_OpenSessionReply, _gossipraft_OpenSessionReply__Output>
     OpenSessionRequest: MessageTypeDefinition<_gossipraft_OpenSessionRequest, _gossipraft_OpenSessionRequest__Output>
+    PeerLink: MessageTypeDefinition<_gossipraft_PeerLink, _gossipraft_PeerLink__Output>
     Piece: MessageTypeDefinition<_gossipraft_Piece, _gossipraft_Piece__Output>
     Position: MessageTypeDefinition<_gossipraft_Position, _gossipraft_Position__Output>
     PostedBatch: MessageTypeDefinition<_gossipraft_PostedBatch, _gossipraft_PostedBatch__Output>
@@ -125,6 +132,7 @@ export interface ProtoGrpcType {
     Round: MessageTypeDefinition<_gossipraft_Round, _gossipraft_Round__Output>
     SecurityStatus: MessageTypeDefinition<_gossipraft_SecurityStatus, _gossipraft_SecurityStatus__Output>
     ServerView: MessageTypeDefinition<_gossipraft_ServerView, _gossipraft_ServerView__Output>
+    Telemetry: MessageTypeDefinition<_gossipraft_Telemetry, _gossipraft_Telemetry__Output>
     Timing: MessageTypeDefinition<_gossipraft_Timing, _gossipraft_Timing__Output>
     TransferLeadershipReply: MessageTypeDefinition<_gossipraft_TransferLeadershipReply, _gossipraft_TransferLeadershipReply__Output>
     TransferLeadershipRequest: MessageTypeDefinition<_gossipraft_TransferLeadershipRequest, _gossipraft_TransferLeadershipRequest__Output>

@@ -1907,6 +1907,10 @@ export const schema: object = {
             "leadsWithinMs": {
               "type": "uint32",
               "id": 4
+            },
+            "tracedIndex": {
+              "type": "uint64",
+              "id": 20
             }
           }
         },
@@ -2062,6 +2066,105 @@ export const schema: object = {
               "rule": "repeated",
               "type": "string",
               "id": 60
+            },
+            "telemetry": {
+              "type": "Telemetry",
+              "id": 80
+            }
+          }
+        },
+        "Telemetry": {
+          "fields": {
+            "diskSync": {
+              "type": "Durations",
+              "id": 1
+            },
+            "replication": {
+              "keyType": "string",
+              "type": "Durations",
+              "id": 2
+            },
+            "commit": {
+              "type": "Durations",
+              "id": 3
+            },
+            "apply": {
+              "type": "Durations",
+              "id": 4
+            },
+            "writes": {
+              "type": "uint64",
+              "id": 5
+            },
+            "leaders": {
+              "rule": "repeated",
+              "type": "Leadership",
+              "id": 6
+            },
+            "syncReason": {
+              "type": "string",
+              "id": 7
+            },
+            "links": {
+              "rule": "repeated",
+              "type": "PeerLink",
+              "id": 8
+            },
+            "tracedEntry": {
+              "type": "EntryTimes",
+              "id": 9
+            }
+          }
+        },
+        "Leadership": {
+          "fields": {
+            "term": {
+              "type": "uint64",
+              "id": 1
+            },
+            "leader": {
+              "type": "string",
+              "id": 2
+            },
+            "sinceWallMs": {
+              "type": "uint64",
+              "id": 3
+            }
+          }
+        },
+        "PeerLink": {
+          "fields": {
+            "peer": {
+              "type": "string",
+              "id": 1
+            },
+            "factAgeMs": {
+              "type": "double",
+              "id": 2
+            },
+            "isUp": {
+              "type": "bool",
+              "id": 3
+            },
+            "roundTripMs": {
+              "type": "double",
+              "id": 4
+            }
+          }
+        },
+        "EntryTimes": {
+          "fields": {
+            "durableMs": {
+              "type": "double",
+              "id": 1
+            },
+            "committedMs": {
+              "type": "double",
+              "id": 2
+            },
+            "appliedMs": {
+              "type": "double",
+              "id": 3
             }
           }
         },

@@ -24,7 +24,11 @@ export class JobMetrics {
     const counter = (name: string, help: string, labelNames: string[] = []): Counter =>
       new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers: [registry] });
     const histogram = (name: string, help: string): RemoteHistogram =>
-      new RemoteHistogram(registry, `gossip_raft_${name}`, help, bucketBoundsSeconds);
+      new RemoteHistogram(
+        registry,
+        { name: `gossip_raft_${name}`, help, labelNames: ['queue'] },
+        bucketBoundsSeconds,
+      );
     this.#omittedQueuesGauge = gauge(
       'queues_omitted',
       'Queues missing from the per-queue metrics because there are too many',

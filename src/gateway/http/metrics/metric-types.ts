@@ -1,6 +1,11 @@
 import { collectDefaultMetrics, type Metric, type Registry } from 'prom-client';
 
 type Labels = Readonly<Record<string, string>>;
+type Definition = {
+  readonly name: string;
+  readonly help: string;
+  readonly labelNames: readonly string[];
+};
 type Sample = { readonly metricName: string; readonly labels: Labels; readonly value: number };
 
 /**
@@ -12,13 +17,13 @@ export class RemoteHistogram {
   readonly #bucketBounds: readonly number[];
   #samples: Sample[] = [];
 
-  constructor(registry: Registry, name: string, help: string, bounds: readonly number[]) {
+  constructor(registry: Registry, definition: Definition, bounds: readonly number[]) {
+    const { name, help } = definition;
     this.#name = name;
     this.#bucketBounds = bounds;
     const collectSamples = () => ({ name, help, type: 'histogram', values: this.#samples });
     registry.registerMetric({
-      name,
-      help,
+      ...definition,
       type: 'histogram',
       get: collectSamples,
     } as unknown as Metric);

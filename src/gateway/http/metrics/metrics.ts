@@ -8,8 +8,10 @@ import type { LockWaiters } from '../../../client/kv/lock-waiters.ts';
 import type { WatchHub } from '../../watch/watch-hub.ts';
 import type { Exchange } from '../exchange.ts';
 import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
+import type { SlowRequestLog } from '../slow-requests.ts';
 import { CertificateMetrics } from './certificate-metrics.ts';
 import { JobMetrics } from './job-metrics.ts';
+import { LatencyMetrics } from './latency-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
 import { registerProcessMetrics } from './metric-types.ts';
 
@@ -21,6 +23,7 @@ type MetricSources = {
   readonly lockWaiters: LockWaiters;
   readonly claims: JobClaims;
   readonly limiter: ConcurrencyLimiter;
+  readonly slowRequests: SlowRequestLog;
 };
 
 /** Prometheus metrics for the gateway and for its view of the cluster. */
@@ -45,6 +48,7 @@ export class GatewayMetrics {
   readonly #jobMetrics: JobMetrics;
   readonly #certificateMetrics = new CertificateMetrics(this.#registry);
   readonly #memoryMetrics = new MemoryMetrics(this.#registry);
+  readonly #latencyMetrics = new LatencyMetrics(this.#registry);
   readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
 
   constructor(sources: MetricSources) {
@@ -137,7 +141,8 @@ export class GatewayMetrics {
   }
 
   /** Registers the gateway's own metrics, which are read at each scrape. */
-  #registerGatewayMetrics({ client, watches, lockWaiters, claims, limiter }: MetricSources): void {
+  #registerGatewayMetrics(sources: MetricSources): void {
+    const { client, watches, lockWaiters, claims, limiter, slowRequests } = sources;
     const register = (name: string, help: string, read: () => number): void => {
       this.#registry.registerMetric(createScrapedMetric(`gossip_raft_${name}`, help, read));
     };
@@ -147,6 +152,11 @@ export class GatewayMetrics {
     register('command_messages_total', 'Write batches sent to leaders', () => client.sent.messages);
     register('writes_at_once_max', 'Current limit on concurrent writes', () => limiter.limit);
     register('writes_refused_total', 'Writes rejected due to overload', () => limiter.refusedCount);
+    register(
+      'slow_requests_total',
+      'Requests slower than limits.slowRequestMs',
+      () => slowRequests.count,
+    );
     register('watches', 'Upstream watches open from this gateway', () => watches.upstreamCount);
     register(
       'lock_waiters',
@@ -184,6 +194,7 @@ export class GatewayMetrics {
     this.#jobMetrics.observe(view);
     this.#certificateMetrics.observe(members);
     this.#memoryMetrics.observe(members);
+    this.#latencyMetrics.observe(members);
     this.#faultTolerance.set(survives);
     this.#healthGauge.set(healthValues[health]);
     this.#termGauge.set(term);

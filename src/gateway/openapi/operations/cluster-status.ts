@@ -8,6 +8,41 @@ const role = text.describe('The Raft role, such as `leader` or `follower`.');
 const syncSource = text.nullable().describe('The server from which this one pulls entries.');
 const pathLength = integer.nullable().describe('Replication hops from the leader.');
 
+const histogram = named(
+  'Histogram',
+  z.object({
+    bounds_ms: z.array(z.number()).describe('The inclusive upper bound of each bucket.'),
+    counts: z.array(integer).describe('Samples per bucket, then those above all bounds.'),
+  }),
+);
+
+/** Describes a field of a member that `details=true` adds. */
+const detail = (schema: z.ZodType, description: string) =>
+  schema.nullable().optional().describe(`${description} Needs \`details=true\`.`);
+
+const memberDetails = {
+  sync_reason: detail(
+    z.enum(['leader', 'closer', 'leaderUnreachable', 'noLeader']),
+    'Why the server pulls from its sync source.',
+  ),
+  gossip: detail(
+    z.array(
+      z.object({
+        server: text,
+        age_ms: integer,
+        direct: flag,
+        round_trip_ms: z.number().nullable(),
+      }),
+    ),
+    "The age of each peer's gossiped state, and whether the direct link works.",
+  ),
+  totals: detail(z.object({ writes: integer, reads: integer }), 'Counts since the server started.'),
+  latency: detail(
+    z.object({ disk_sync: histogram, replication: histogram, commit: histogram, apply: histogram }),
+    'Latencies since the server started.',
+  ),
+};
+
 const member = named(
   'Member',
   z.object({
@@ -40,6 +75,7 @@ const member = named(
     version: text.nullable(),
     command_level: integer.nullable().describe('The active feature level.'),
     knows_command_level: integer.nullable().describe('The highest supported feature level.'),
+    ...memberDetails,
   }),
 );
 
@@ -74,6 +110,12 @@ export const clusterStatus = named(
     members: z.array(member),
     clients: z.array(caller).describe('The clients that write through the leader.'),
     foreign: z.array(foreignPeer).describe('Recently seen servers of other clusters.'),
+    election_timeout_ms: detail(z.number(), "The leader's election timeout."),
+    heartbeat_interval_ms: detail(z.number(), "The leader's heartbeat interval."),
+    leaders: detail(
+      z.array(z.object({ term: integer, leader: text, since: time })),
+      'Recent leaders, oldest first.',
+    ),
   }),
 );
 

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { endpointsSchema } from '../../../api/cluster/endpoints-body.ts';
 import type { OperationGroup } from '../operation.ts';
 import { clusterStatus, fact, health, survives } from './cluster-status.ts';
 import { flag, integer, json, text, texts } from './fields.ts';
@@ -16,7 +17,15 @@ export const cluster: OperationGroup = {
     'GET /v1/cluster': {
       id: 'getCluster',
       summary: 'Get health, members, connected clients and pending changes',
+      inputs: {
+        details: 'Add recent leaders, and the links, totals and latencies of each member.',
+      },
       responses: { 200: clusterStatus },
+    },
+    'GET /v1/endpoints': {
+      id: 'getEndpoints',
+      summary: 'Get what a client needs to connect to the servers',
+      responses: { 200: endpointsSchema },
     },
     'GET /v1/gossip': {
       id: 'getGossip',

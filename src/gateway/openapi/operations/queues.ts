@@ -82,6 +82,7 @@ export const queues: OperationGroup = {
           queues: z.array(queue),
           bytes: integer.describe('The size of all jobs.'),
           bytes_max: integer,
+          count: integer.optional(),
           next: nextName.optional(),
         }),
       },

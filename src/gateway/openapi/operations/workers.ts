@@ -23,7 +23,8 @@ const worker = named(
     jobs: integer.describe('The number of jobs that it holds.'),
     role: z.literal('worker'),
     state: z.enum(['busy', 'idle']).optional().describe('Sent with `idle=true`.'),
-    queues: texts.optional().describe('The queues that it works on. Sent with `idle=true`.'),
+    waiting: integer.optional().describe('Its waiting claim requests. Sent with `idle=true`.'),
+    queues: texts.optional().describe('The queues of those requests.'),
   }),
 );
 
@@ -119,13 +120,14 @@ export const workers: OperationGroup = {
       summary: 'List workers by name',
       description: '`cluster:monitor` also allows it.',
       inputs: {
-        idle: 'Include the workers that wait for jobs at any gateway.',
-        limit: 'The page size. By default, the list is not paged.',
+        idle: 'Include the workers that wait for jobs at any gateway, and page the list.',
+        limit: 'The page size, with `idle=true`. Defaults to 100.',
       },
       responses: {
         200: z.object({
           workers: z.array(worker),
           waiting_here: integer.describe('Claim requests waiting at this gateway.'),
+          count: integer.optional(),
           next: nextName.optional(),
         }),
       },

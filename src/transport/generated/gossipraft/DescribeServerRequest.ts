@@ -1,5 +1,6 @@
 // Original file: proto/client.proto
 
+import type { Long } from '@grpc/proto-loader';
 
 export interface DescribeServerRequest {
   'clusterId'?: (string);
@@ -8,6 +9,7 @@ export interface DescribeServerRequest {
   'leadsWithinMs'?: (number);
   'token'?: (string);
   'clusterName'?: (string);
+  'tracedIndex'?: (number | string | Long);
   '_token'?: "token";
 }
 
@@ -18,5 +20,6 @@ export interface DescribeServerRequest__Output {
   'leadsWithinMs': (number);
   'token'?: (string);
   'clusterName': (string);
+  'tracedIndex': (number);
   '_token'?: "token";
 }

@@ -8,6 +8,7 @@ import type { Figure as _gossipraft_Figure, Figure__Output as _gossipraft_Figure
 import type { Caller as _gossipraft_Caller, Caller__Output as _gossipraft_Caller__Output } from '../gossipraft/Caller.ts';
 import type { QueueActivity as _gossipraft_QueueActivity, QueueActivity__Output as _gossipraft_QueueActivity__Output } from '../gossipraft/QueueActivity.ts';
 import type { SecurityStatus as _gossipraft_SecurityStatus, SecurityStatus__Output as _gossipraft_SecurityStatus__Output } from '../gossipraft/SecurityStatus.ts';
+import type { Telemetry as _gossipraft_Telemetry, Telemetry__Output as _gossipraft_Telemetry__Output } from '../gossipraft/Telemetry.ts';
 import type { Long } from '@grpc/proto-loader';
 
 export interface Description {
@@ -35,6 +36,7 @@ export interface Description {
   'omittedQueues'?: (number);
   'security'?: (_gossipraft_SecurityStatus | null);
   'machineProblems'?: (string)[];
+  'telemetry'?: (_gossipraft_Telemetry | null);
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
   '_upgradeOutage'?: "upgradeOutage";
@@ -65,6 +67,7 @@ export interface Description__Output {
   'omittedQueues': (number);
   'security': (_gossipraft_SecurityStatus__Output | null);
   'machineProblems': (string)[];
+  'telemetry': (_gossipraft_Telemetry__Output | null);
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
   '_upgradeOutage'?: "upgradeOutage";

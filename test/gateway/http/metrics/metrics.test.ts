@@ -18,6 +18,7 @@ test('the gateway stops exporting Prometheus metrics for a server that has left 
       claims: { waitingCount: 0 },
     },
     limiter: permissiveLimiter,
+    slowRequests: { count: 0 },
   } as never);
   metrics.observeCluster(members('n0', 'n1'));
   t.regex(await metrics.text(), /^gossip_raft_server_leads\{server="n0"\} 1$/m);

@@ -1,0 +1,170 @@
+import { z } from 'zod';
+import { booleanParam, integerParam } from '../../api/core/fields.ts';
+import { queueNameSchema, workerNameSchema } from '../../api/jobs/job-fields.ts';
+import { toQueueBody } from '../../api/jobs/queue-settings.ts';
+import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import type { ReadOptions, ReadView } from '../../client/read/query.ts';
+import { overviewPageMax } from '../../machines/jobs/overview-queries.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
+import type { GatewayContext } from '../http/context.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
+import { type Route, route } from '../http/route.ts';
+
+type Queue = QueryResult<'jobs.queues'>['queues'][number];
+type Rate = { readonly lastSecond: number; readonly lastMinute: number };
+
+const defaultLimit = 100;
+const secondsPerMinute = 60;
+const limitParam = integerParam({ min: 1, max: overviewPageMax }).optional();
+
+const listQueuesRoute = route({
+  method: 'get',
+  path: '/v1/queues',
+  permission: 'queues:read',
+  query: z
+    .strictObject({
+      prefix: queueNameSchema.optional(),
+      start: queueNameSchema.optional(),
+      limit: limitParam,
+      ...readOptionFields,
+    })
+    .superRefine(checkReadOptions),
+  async handle(ctx, context, { query: { prefix, start, limit, ...options }, deadlineMs }) {
+    if ((prefix ?? start ?? limit) === undefined) {
+      const { body, view } = await listAllQueues(context, options, deadlineMs);
+      setReadHeaders(ctx, view);
+      ctx.body = body;
+      return;
+    }
+    const { client } = context;
+    const page = { prefix, start, limit: limit ?? defaultLimit };
+    const { answer, view } = await client.query('jobs.queuePage', page, options, deadlineMs);
+    setReadHeaders(ctx, view);
+    const { bytes, bytesMax, count, next = null } = answer;
+    const queues = await describeQueues(client, answer.queues, view, deadlineMs);
+    ctx.body = { queues, bytes, bytes_max: bytesMax, count, next };
+  },
+});
+
+async function listAllQueues(
+  { client, gatewayClient }: GatewayContext,
+  options: ReadOptions,
+  timeoutMs: number,
+) {
+  const allQueuesQuery = { queue: undefined };
+  const { answer, view } = await client.query('jobs.queues', allQueuesQuery, options, timeoutMs);
+  // Job rates are best-effort: the queues are still listed if this call fails. Using the gateway's
+  // own credentials is safe, because the query above proved that the caller may read every queue.
+  const description = await gatewayClient
+    .describe(view.server, timeoutMs, { wantsQueues: true })
+    .catch(() => undefined);
+  const activityByQueue = new Map(description?.queues.map(activity => [activity.queue, activity]));
+  const queues = answer.queues.map(queue => {
+    const { rates = {}, waitingWorkers = 0 } = activityByQueue.get(queue.name) ?? {};
+    return toQueueWithActivity(queue, event => rates[event], waitingWorkers);
+  });
+  return { body: { queues, bytes: answer.bytes, bytes_max: answer.bytesMax }, view };
+}
+
+/** Adds the rates seen by the server that listed the queues. They are 0 if it does not respond. */
+async function describeQueues(
+  client: ClusterClient,
+  queues: readonly Queue[],
+  { server }: ReadView,
+  timeoutMs: number,
+): Promise<object[]> {
+  const names = queues.map(({ name }) => name);
+  const read = await client
+    .query('jobs.activity', { queues: names }, { consistency: 'local', server }, timeoutMs)
+    .catch(() => undefined);
+  return queues.map((queue, index) => {
+    const activity = read?.answer.queues[index];
+    const getRate = (event: 'added' | 'claimed' | 'done'): Rate | undefined =>
+      activity && { ...activity[event], lastMinute: activity[event].lastMinute / secondsPerMinute };
+    return toQueueWithActivity(queue, getRate, activity?.waiting ?? 0);
+  });
+}
+
+/** `getRate` returns jobs per second, over the last second and averaged over the last minute. */
+function toQueueWithActivity(
+  queue: Queue,
+  getRate: (event: 'added' | 'claimed' | 'done') => Rate | undefined,
+  waitingWorkers: number,
+): object {
+  const [added, claimed, done] = [getRate('added'), getRate('claimed'), getRate('done')].map(
+    rate => ({ last_second: rate?.lastSecond ?? 0, last_minute: rate?.lastMinute ?? 0 }),
+  );
+  return {
+    ...toQueueBody(queue),
+    per_second: { added, claimed, done },
+    waiting_workers: waitingWorkers,
+  };
+}
+
+/** Queues exist implicitly, so an unused name returns an empty queue. */
+const getQueueRoute = route({
+  method: 'get',
+  path: '/v1/queues/:queue',
+  permission: 'queues:read',
+  params: z.strictObject({ queue: queueNameSchema }),
+  query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
+  async handle(ctx, { client }, { params: { queue }, query, deadlineMs }) {
+    const { answer, view } = await client.query('jobs.queues', { queue }, query, deadlineMs);
+    setReadHeaders(ctx, view);
+    [ctx.body] = await describeQueues(client, answer.queues, view, deadlineMs);
+  },
+});
+
+const workersQuerySchema = z
+  .strictObject({
+    idle: booleanParam().default(false),
+    start: workerNameSchema.optional(),
+    limit: limitParam,
+    ...readOptionFields,
+  })
+  .superRefine(checkReadOptions)
+  .superRefine(({ idle, start, limit, consistency }, context) => {
+    const reject = (field: string, message: string): void =>
+      context.addIssue({ code: 'custom', path: [field], message });
+    if (idle && (consistency === 'local' || consistency === 'bounded')) {
+      reject('consistency', 'but only the leader knows the idle workers: use lease or quorum');
+    }
+    if (!idle && (start ?? limit) !== undefined) {
+      reject(start === undefined ? 'limit' : 'start', 'but the list is paged only with idle=true');
+    }
+  });
+
+const listWorkersRoute = route({
+  method: 'get',
+  path: '/v1/workers',
+  permission: 'queues:read',
+  query: workersQuerySchema,
+  async handle(ctx, { client, claims }, { query, deadlineMs }) {
+    const { idle, start, limit = defaultLimit, ...options } = query;
+    if (!idle) {
+      const { answer, view } = await client.query('jobs.workers', {}, options, deadlineMs);
+      setReadHeaders(ctx, view);
+      const workers = answer.workers.map(worker => ({ ...worker, role: 'worker' }));
+      ctx.body = { workers, waiting_here: claims.waitingCount };
+      return;
+    }
+    const page = { start, limit };
+    const { answer, view } = await client.query('jobs.workerPage', page, options, deadlineMs);
+    setReadHeaders(ctx, view);
+    const workers = answer.workers.map(worker => ({
+      ...worker,
+      role: 'worker',
+      state: worker.jobs > 0 ? 'busy' : 'idle',
+    }));
+    const { count, next = null } = answer;
+    ctx.body = { workers, waiting_here: claims.waitingCount, count, next };
+  },
+});
+
+/** Routes that list queues and workers. */
+export const jobOverviewRoutes: readonly Route[] = [
+  listQueuesRoute,
+  getQueueRoute,
+  listWorkersRoute,
+];
