@@ -41,6 +41,8 @@ function completeSchema({
   // Without a format, generators for Java and Go choose 32 bits, too few for revisions.
   if (jsonSchema.type === 'integer') jsonSchema.format = 'int64';
   if (jsonSchema.format === 'date-time') delete jsonSchema.pattern;
+  // OpenAPI 3.1 replaced this format with `contentEncoding`, which zod also sets.
+  if (jsonSchema.format === 'base64') delete jsonSchema.format;
   if (jsonSchema.type !== 'integer' && jsonSchema.type !== 'boolean') return;
   // zod omits the default of a value that is parsed from a string.
   if (zodSchema instanceof z.ZodDefault) jsonSchema.default = zodSchema.def.defaultValue;
