@@ -2,8 +2,11 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
+import type { ContainerAllowList } from '../../src/orchestrator/drivers/container/container-start.ts';
 import { DockerDriver } from '../../src/orchestrator/drivers/container/docker-driver.ts';
+import { readFileTail } from '../../src/orchestrator/logs/log-files.ts';
 import type { InstanceSpec, RunningInstance } from '../../src/orchestrator/spec/driver.ts';
+import type { AllowList } from '../../src/orchestrator/spec/requirements.ts';
 import type { Podman } from '../fixtures/podman.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -15,28 +18,44 @@ export type ContainerCase = {
 const cycles = 20;
 
 /** Creates a Docker driver, configured as in an agent, and a helper that starts a unit with it. */
-function createDriver(t: ExecutionContext, podman: Podman) {
+export function createDriver(
+  t: ExecutionContext,
+  podman: Podman,
+  allow: AllowList = {},
+  keepsVolumes = false,
+) {
   process.env['DOCKER_HOST'] = `unix://${podman.socketPath}`;
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-agent-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const open = (): DockerDriver =>
     new DockerDriver({
       home: { cluster: 'test', node: 'n0', folder },
-      allow: { images: ['localhost/busybox'], mounts: [join(folder, 'shared')], pull: false },
-      hasDeployment: async () => false,
+      allow: {
+        images: ['localhost/busybox'],
+        mounts: [join(folder, 'shared')],
+        pull: false,
+        ...allow,
+      } as ContainerAllowList,
+      hasDeployment: async () => keepsVolumes,
     });
   const driver = open();
-  const start = (instance: string, unit: object, signal = new AbortController().signal) => {
+  const start = (
+    instance: string,
+    unit: object,
+    signal: AbortSignal = new AbortController().signal,
+  ) => {
     const work: InstanceSpec = {
       ...{ instance, epoch: 7, deployment: 'shop', unit: 'web', replica: 0 },
       content: JSON.stringify(unit),
     };
     return driver.start(work, signal);
   };
-  return { folder, open, start };
+  const readLog = (instance: string): string =>
+    readFileTail(join(folder, instance, 'output.log'), 2 ** 20).toString();
+  return { folder, open, start, readLog };
 }
 
-const waitUntilHealthy = (running: RunningInstance): Promise<true> =>
+export const waitUntilHealthy = (running: RunningInstance): Promise<true> =>
   until('the instance to become healthy', async () => (await running.check()) === '');
 
 const health = { intervalMs: 500, timeoutMs: 2000, retries: 10, startMs: 0 };
@@ -99,7 +118,8 @@ export const containerCases: readonly ContainerCase[] = [
         t.true(output.split('\n').includes(line), line);
       }
       await t.throwsAsync(start('three', { services: [{ name: 'web', image: 'nginx' }] }), {
-        message: 'the image nginx is not allowed on this server',
+        message:
+          'web: the image nginx is not allowed on this server: add "nginx" to workloads.allow.images',
       });
       const missingImageService = { name: 'web', image: 'localhost/busybox:9' };
       await t.throwsAsync(start('three', { services: [missingImageService] }), {

@@ -57,6 +57,7 @@ export class DriverMonitor {
   readonly #drivers: readonly (readonly [string, Driver])[];
   readonly #problemByDriver = new Map<string, string | undefined>();
   readonly #noteByDriver = new Map<string, string>();
+  readonly #probesInFlight = new Set<string>();
   readonly #timer: NodeJS.Timeout;
 
   constructor(drivers: ReadonlyMap<DriverName, Driver>, enabledDrivers: readonly DriverName[]) {
@@ -84,7 +85,13 @@ export class DriverMonitor {
 
   /** Probes the drivers concurrently, so a slow one does not delay the others. */
   #probeAll(): void {
-    for (const [name, driver] of this.#drivers) this.#probe(name, driver).catch(() => undefined);
+    for (const [name, driver] of this.#drivers) {
+      if (this.#probesInFlight.has(name)) continue;
+      this.#probesInFlight.add(name);
+      this.#probe(name, driver)
+        .catch(() => undefined)
+        .finally(() => this.#probesInFlight.delete(name));
+    }
   }
 
   async #probe(name: string, driver: Driver): Promise<void> {

@@ -1,6 +1,18 @@
 import type { InstanceSpec } from '../spec/driver.ts';
 import type { ServiceSpec } from '../spec/unit-spec.ts';
 
+/** Builds a container's environment. The file's own variables override ours. */
+export function buildContainerEnvironment(
+  spec: InstanceSpec,
+  service: ServiceSpec,
+  node: string,
+): Readonly<Record<string, string>> {
+  // Compose sets no `PORT`, which would override the one that an image declares.
+  const ports = service.isStandard === true ? [] : service.ports;
+  const variables = buildServiceEnvironment(spec, { ...service, ports }, { node, ports });
+  return { ...variables, ...service.environment };
+}
+
 /** Builds a service's environment for any driver. `ports` are the ports it must listen on. */
 export function buildServiceEnvironment(
   { instance, epoch }: InstanceSpec,

@@ -1,5 +1,5 @@
 import type { ServiceSpec } from '../spec/unit-spec.ts';
-import { probeTcp } from './tcp-check.ts';
+import { probeAny } from './tcp-check.ts';
 
 type HealthPolicy = Pick<
   NonNullable<ServiceSpec['health']>,
@@ -82,16 +82,17 @@ export class ServiceHealth {
 
 /**
  * Creates the default health check. A service is healthy if it accepts a TCP connection that stays
- * open for `holdMs` or, if it has no address, once it has run for one second.
+ * open for `holdMs` on any address or, if it has none, once it has run for one second.
  */
 export function createDefaultHealth(
-  address: string | undefined,
+  addresses: readonly { readonly address: string }[],
   holdMs: number,
   now: () => number,
 ): ServiceHealth {
   const startedAtMs = now();
   const uptimeProbe = async (): Promise<string> =>
     now() - startedAtMs >= minUptimeMs ? '' : 'the service has only just started';
-  const tcpProbe = address && (() => probeTcp(address, holdMs));
-  return new ServiceHealth(defaultHealthPolicy, tcpProbe || uptimeProbe, now);
+  const tcpAddresses = addresses.filter(({ address }) => !address.endsWith('/udp'));
+  const probe = tcpAddresses.length === 0 ? uptimeProbe : () => probeAny(tcpAddresses, holdMs);
+  return new ServiceHealth(defaultHealthPolicy, probe, now);
 }

@@ -4,6 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { parseAddress } from '../../common/addresses.ts';
 
 const connectTimeoutMs = 1000;
+const probedAddressesMax = 16;
 /**
  * How long a connection to a container must stay open. Some engines proxy ports: they accept every
  * connection and close it if the container is not listening.
@@ -28,6 +29,20 @@ export async function probeTcp(address: string, holdMs: number): Promise<string>
   } finally {
     closeGracefully(socket);
   }
+}
+
+/** Resolves with '' as soon as one of the first addresses accepts, or else with the first reason. */
+export async function probeAny(
+  addresses: readonly { readonly address: string }[],
+  holdMs: number,
+): Promise<string> {
+  let firstProblem = '';
+  for (const { address } of addresses.slice(0, probedAddressesMax)) {
+    const problem = await probeTcp(address, holdMs);
+    if (problem === '') return '';
+    firstProblem ||= problem;
+  }
+  return firstProblem;
 }
 
 /** Closes gracefully. Closing with unread data sends a reset, which crashes some servers. */

@@ -36,14 +36,17 @@ const isWithin = (path: string, folder: string): boolean => {
  * before the engine mounts it (CVE-2017-1002101).
  *
  * @param sockets container engine sockets, which would give a service control of the host.
+ * @param readOnlyPaths further allowed paths, whose contents no service can change.
  */
 export function resolveAllowedPath(
   path: string,
   allowedPaths: readonly string[],
   sockets: readonly string[],
+  readOnlyPaths: readonly string[] = [],
 ): string {
   const pathError = (reason: string): Error => new Error(`the path ${path} ${reason}`);
-  if (!isPathListed(path, allowedPaths)) throw pathError('is not allowed on this server');
+  if (!isPathListed(path, [...allowedPaths, ...readOnlyPaths]))
+    throw pathError('is not allowed on this server');
   const normalizedPath = resolve(path);
   if (resolveExisting([normalizedPath]).length === 0)
     throw pathError('does not exist on this server');
@@ -57,7 +60,9 @@ export function resolveAllowedPath(
     throw pathError(`is inside ${enclosingAllowedDir}, which services may change`);
   const [realPath] = traversedPaths;
   if (resolveExisting(sockets).some(socket => isWithin(socket, realPath))) {
-    throw pathError('leads to the socket of a container engine');
+    throw pathError(
+      'leads to the socket of a container engine, which needs workloads.allow.engineSocket',
+    );
   }
   return realPath;
 }

@@ -101,6 +101,8 @@ export const unitSpecSchema = z.strictObject({
       z.strictObject({ driver: nameSchema, options: z.record(z.string(), z.string()) }),
     )
     .optional(),
+  /** The restart policy is not `always`. The Kubernetes driver then uses a Job. */
+  runsOnce: z.boolean().optional(),
   networks: stringListSchema.default([]),
   /** Whether the networks span the whole deployment. Otherwise each instance has its own. */
   sharesNetworks: z.boolean().optional(),

@@ -11,15 +11,18 @@ import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { instanceLogPath, readLastLines, rotateLogIfFull } from '../../logs/log-files.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
+import { assertAllowed } from '../../spec/requirements.ts';
 import { serviceSpecSchema, unitSpecSchema } from '../../spec/unit-spec.ts';
 import { isInitService, sortByDependencies } from '../start-order.ts';
-import { connectionHoldMs, probeTcp } from '../tcp-check.ts';
+import { connectionHoldMs, probeAny } from '../tcp-check.ts';
 import { CliInstance, type PollResult } from './cli-instance.ts';
 import { buildComposeFile, readProjectMetadata } from './compose-file.ts';
-import { buildDeploymentLabels, buildResourceName } from './container-labels.ts';
+import { hasOwnNetwork, listDirectAddresses } from './container-isolation.ts';
+import { buildDeploymentLabels, buildResourceName, withoutSecrets } from './container-labels.ts';
 import { buildCheckedRequest } from './container-start.ts';
 import { describeUnexpectedExit } from './container-unit.ts';
 import type { ContainerOptions } from './engine-driver.ts';
+import { isSeed, removeInlineFiles, writeInlineFiles } from './inline-files.ts';
 import { retryForever } from './retry.ts';
 import { type CommandOptions, runCommand } from './run-command.ts';
 import { UnitResources } from './unit-resources.ts';
@@ -95,6 +98,12 @@ export class ComposeDriver implements Driver {
   #writeComposeFile(spec: InstanceSpec): Project {
     const { home: owner, allow } = this.#options;
     const unit = unitSpecSchema.parse(JSON.parse(spec.content));
+    assertAllowed({ driver: 'docker', spec: unit }, allow);
+    if (unit.services.some(({ inlineFiles }) => inlineFiles?.some(isSeed))) {
+      throw new Error(
+        "copying files into a volume needs the engine's socket: set DOCKER_HOST, or mount the directory read-only",
+      );
+    }
     const resources = new UnitResources(owner, spec, unit);
     const context = {
       home: owner,
@@ -106,17 +115,21 @@ export class ComposeDriver implements Driver {
     const services = sortByDependencies(unit.services).map(service => ({
       service,
       request: buildCheckedRequest(service, context, { isPodman: false }),
-      networks: resources.getNetworks(service),
+      networks: hasOwnNetwork(service) ? resources.getNetworks(service) : [],
     }));
     const { instance, epoch } = spec;
     const project = buildResourceName(owner, instance, epoch)
       .toLowerCase()
       .replaceAll(/[^a-z0-9]/g, '-');
-    const metadata = { instance, epoch, project, services: unit.services };
+    const metadata = { instance, epoch, project, services: unit.services.map(withoutSecrets) };
     const path = join(owner.folder, `${project}.compose.json`);
-    const { networks, volumes } = resources;
+    const { networks } = resources;
+    const volumes = Object.fromEntries(
+      unit.volumes.map(name => [resources.getVolumeName(name), unit.volumeOptions?.[name]]),
+    );
+    for (const service of unit.services) writeInlineFiles(owner.folder, spec, service);
     const labels = buildDeploymentLabels(owner, spec.deployment);
-    const { pull } = allow;
+    const { pull = false } = allow;
     // The file may contain secrets in environment variables, so only its owner may read it.
     const text = buildComposeFile({ services, networks, volumes, labels, pull, metadata });
     // Write and rename, so a crash cannot leave a partial file.
@@ -166,6 +179,7 @@ const runCompose = (
 /** Removes the project but keeps its volumes. */
 async function removeProject(project: Project): Promise<void> {
   await runCompose(project, ['down', '--timeout', '0']);
+  removeInlineFiles(dirname(project.path), project);
   rmSync(project.path, { force: true });
 }
 
@@ -177,15 +191,17 @@ async function listStates(project: Project): Promise<readonly ContainerState[]> 
 }
 
 async function resolveAddresses(project: Project): Promise<RunningInstance['addresses']> {
-  const servicePorts = project.services.flatMap(({ name, ports }) =>
-    ports.map(port => ({ service: name, port })),
-  );
-  return Promise.all(
+  const servicePorts = project.services
+    .filter(hasOwnNetwork)
+    .flatMap(({ name, ports }) => ports.map(port => ({ service: name, port })));
+  const mappedAddresses = await Promise.all(
     servicePorts.map(async ({ service, port }) => {
       const address = (await runCompose(project, ['port', service, String(port)])).trim();
       return { service, port, address };
     }),
   );
+  const directAddresses = project.services.flatMap(service => listDirectAddresses(service) ?? []);
+  return [...mappedAddresses, ...directAddresses];
 }
 
 async function pollProject(
@@ -218,10 +234,10 @@ async function pollProject(
 
 async function checkHealth(
   states: readonly ContainerState[],
-  [firstAddress]: RunningInstance['addresses'],
+  addresses: RunningInstance['addresses'],
 ): Promise<string | undefined> {
   const unhealthy = states.find(({ Health }) => Health === 'unhealthy');
   if (unhealthy !== undefined) return `${unhealthy.Service}: health check failed`;
   if (states.some(({ Health }) => Health === 'starting')) return undefined;
-  return firstAddress === undefined ? '' : probeTcp(firstAddress.address, connectionHoldMs);
+  return probeAny(addresses, connectionHoldMs);
 }

@@ -1,5 +1,6 @@
 import type { ContainerCreateOptions } from 'dockerode';
-import type { ServiceSpec } from '../../spec/unit-spec.ts';
+import type { ServiceSpec, UnitSpec } from '../../spec/unit-spec.ts';
+import { hasOwnNetwork } from './container-isolation.ts';
 
 /* Translates Docker API container requests into a compose file. */
 
@@ -17,7 +18,10 @@ export type ComposeFileInput = {
     readonly networks: readonly string[];
   }[];
   readonly networks: readonly string[];
-  readonly volumes: readonly string[];
+  /** Driver options, if any, by the engine's name for each managed volume. */
+  readonly volumes: Readonly<
+    Record<string, NonNullable<UnitSpec['volumeOptions']>[string] | undefined>
+  >;
   readonly labels: Readonly<Record<string, string>>;
   readonly pull: boolean;
   /** Metadata for a later agent that adopts the project. */
@@ -34,13 +38,22 @@ export function buildComposeFile({ services, metadata, ...parts }: ComposeFileIn
         service.name,
         {
           ...toComposeService(service, request),
-          ...toPullPolicy(pull),
+          ...toSettings(service, request),
+          pull_policy: pull ? (service.pullPolicy ?? 'missing') : 'never',
           ...toNetworks(service, attachedNetworks),
         },
       ]),
     ),
     networks: toDefinitions(networks),
-    volumes: toDefinitions(volumes),
+    volumes: Object.fromEntries([
+      ...Object.entries(volumes).map(([name, volume]) => [
+        name,
+        { name, labels, driver: volume?.driver, driver_opts: volume?.options },
+      ]),
+      ...services
+        .flatMap(({ service }) => service.mounts.filter(({ kind }) => kind === 'external'))
+        .map(({ source }) => [source, { external: true }]),
+    ]),
   };
   // Escape dollar signs, or Compose would substitute variables from its own environment.
   const escapedJson = JSON.stringify(file, (_, value) =>
@@ -55,17 +68,17 @@ export function buildComposeFile({ services, metadata, ...parts }: ComposeFileIn
 export const readProjectMetadata = (text: string): unknown =>
   JSON.parse(Buffer.from(JSON.parse(text)['x-gossip-raft'], 'base64').toString());
 
-const toPullPolicy = (pull: boolean): object => ({ pull_policy: pull ? 'missing' : 'never' });
-
 const toNetworks = ({ name }: ServiceSpec, networks: readonly string[]): object =>
   networks.length === 0
     ? {}
     : { networks: Object.fromEntries(networks.map(network => [network, { aliases: [name] }])) };
 
 function toComposeService(
-  { after, health, stopGraceMs, ports }: ServiceSpec,
+  spec: ServiceSpec,
   { HostConfig = {}, ...request }: ContainerCreateOptions,
 ): object {
+  const { after, stopGraceMs } = spec;
+  const ports = hasOwnNetwork(spec) ? spec.ports : [];
   const { LogConfig, NanoCpus = 0, Mounts = [], Tmpfs = {} } = HostConfig;
   return {
     container_name: request.name,
@@ -85,19 +98,15 @@ function toComposeService(
         { condition: composeConditions[condition] },
       ]),
     ),
-    healthcheck: health && {
-      test: ['CMD', ...health.command],
-      interval: `${health.intervalMs}ms`,
-      timeout: `${health.timeoutMs}ms`,
-      start_period: `${health.startMs}ms`,
-      retries: health.retries,
-    },
+    healthcheck: toHealthcheck(spec),
     // The engine picks a free host port.
     ports: ports.map(port => `127.0.0.1::${port}`),
-    volumes: Mounts.map(({ Type, Source, Target, ReadOnly }) => ({
+    volumes: Mounts.map(({ Type, Source, Target, ReadOnly, BindOptions, VolumeOptions }) => ({
       ...{ type: Type, source: Source, target: Target, read_only: ReadOnly },
+      bind: BindOptions && { propagation: BindOptions.Propagation },
+      volume: VolumeOptions && { nocopy: VolumeOptions.NoCopy },
     })),
-    tmpfs: Object.entries(Tmpfs).map(([path, options]) => `${path}:${options}`),
+    tmpfs: Object.entries(Tmpfs).map(([path, options]) => (options ? `${path}:${options}` : path)),
     cap_drop: HostConfig.CapDrop,
     security_opt: HostConfig.SecurityOpt,
     sysctls: HostConfig.Sysctls,
@@ -108,5 +117,39 @@ function toComposeService(
     read_only: HostConfig.ReadonlyRootfs,
     init: HostConfig.Init,
     logging: { driver: LogConfig?.Type, options: LogConfig?.Config },
+  };
+}
+
+function toHealthcheck({ health, imageHealth, isStandard }: ServiceSpec): object | undefined {
+  const timing = health ?? imageHealth;
+  if (timing === undefined) return isStandard === true ? { disable: true } : undefined;
+  const toDuration = (ms: number | undefined) => (ms === undefined ? undefined : `${ms}ms`);
+  return {
+    test: health && ['CMD', ...health.command],
+    interval: toDuration(timing.intervalMs),
+    timeout: toDuration(timing.timeoutMs),
+    start_period: toDuration(timing.startMs),
+    retries: timing.retries,
+  };
+}
+
+/** Translates the optional settings of `container-settings.ts`. */
+function toSettings(service: ServiceSpec, { HostConfig = {} }: ContainerCreateOptions): object {
+  const { namespaces = {}, deviceRequests } = service;
+  const devices = deviceRequests?.map(({ ids, ...request }) => ({ ...request, device_ids: ids }));
+  return {
+    ...{ platform: service.platform, runtime: service.runtime },
+    ...{ privileged: service.isPrivileged, cap_add: HostConfig.CapAdd, group_add: service.groups },
+    ...{ network_mode: namespaces.network, pid: namespaces.pid, ipc: namespaces.ipc },
+    ...{ uts: namespaces.uts, userns_mode: namespaces.user, cgroup: namespaces.cgroup },
+    ...{ hostname: service.hostname, domainname: service.domainName },
+    ...{ dns: service.dnsServers, dns_search: service.dnsSearch, dns_opt: service.dnsOptions },
+    ...{ tty: service.hasTty, stdin_open: service.isStdinOpen, extra_hosts: HostConfig.ExtraHosts },
+    ...{ shm_size: service.shmBytes, ulimits: service.ulimits },
+    ...{ cpu_shares: service.cpuShares, cpuset: service.cpuSet },
+    mem_reservation: HostConfig.MemoryReservation,
+    devices: service.devices,
+    device_cgroup_rules: service.deviceCgroupRules,
+    deploy: devices && { resources: { reservations: { devices } } },
   };
 }

@@ -3,16 +3,25 @@ import type Docker from 'dockerode';
 
 /** Socket idle timeout for engine requests. Log streams that time out are reopened. */
 const idleTimeoutMs = 30_000;
+/** Idle timeout for pulls. An engine sends nothing while it unpacks a large layer. */
+const slowIdleTimeoutMs = 30 * 60 * 1000;
+/** The API version to use if the engine supports it. */
+const preferredApiVersion = '1.44';
+const podmanApiVersion = 'v4.0.0';
 
 /** A local container engine that implements the Docker Engine API. */
 export type ContainerEngine = {
   readonly api: Docker;
+  /** The same API, for requests that may be silent for minutes. */
+  readonly slowApi: Docker;
   readonly socketPath: string;
   readonly version: string;
   /**
    * Podman needs special handling: each exec in a container leaves a process behind for minutes.
    */
   readonly isPodman: boolean;
+  /** Sends a GET request to Podman's own API. */
+  readonly getFromPodman: (path: string) => Promise<unknown>;
 };
 
 /** Returns the socket paths to try. DOCKER_HOST, if set, replaces the defaults. */
@@ -38,18 +47,45 @@ export async function findEngine(sockets: readonly string[]): Promise<ContainerE
   // Load dockerode lazily: it pulls in 25 packages that most servers never need.
   const { default: DockerClient } = await import('dockerode');
   for (const socketPath of existingSockets) {
-    const api = new DockerClient({ socketPath, timeout: idleTimeoutMs });
+    const connect = (version: string | undefined, timeout = idleTimeoutMs): Docker =>
+      new DockerClient({ socketPath, timeout, version });
     try {
-      const { Components = [], Version } = await api.version();
+      const { Components = [], Version, ...range } = await connect(undefined).version();
       const isPodman = Components.some(({ Name }) => Name.startsWith('Podman'));
-      const version = `${isPodman ? 'podman' : 'Docker'} ${Version}`;
-      return { api, socketPath, version, isPodman };
+      const apiVersion = `v${negotiateApiVersion(range)}`;
+      return {
+        ...{ socketPath, isPodman, version: `${isPodman ? 'podman' : 'Docker'} ${Version}` },
+        api: connect(apiVersion),
+        slowApi: connect(apiVersion, slowIdleTimeoutMs),
+        getFromPodman: path => get(connect(podmanApiVersion), `/libpod${path}`),
+      };
     } catch {
       // The socket is stale; try the next one.
     }
   }
   return undefined;
 }
+
+/** Returns the version in the engine's range that is closest to the preferred one. */
+export function negotiateApiVersion({
+  ApiVersion: newest = preferredApiVersion,
+  MinAPIVersion: oldest = newest,
+}: {
+  readonly ApiVersion?: string;
+  readonly MinAPIVersion?: string;
+}): string {
+  const compare = (version: string): number =>
+    version.localeCompare(preferredApiVersion, 'en', { numeric: true });
+  if (compare(newest) < 0) return newest;
+  return compare(oldest) > 0 ? oldest : preferredApiVersion;
+}
+
+const get = ({ modem }: Docker, path: string): Promise<unknown> =>
+  new Promise((resolve, reject) => {
+    modem.dial({ path, method: 'GET', statusCodes: { 200: true } }, (error, response) =>
+      error === null ? resolve(response) : reject(error),
+    );
+  });
 
 const getStatusCode = (error: unknown): number | undefined =>
   (error as { statusCode?: number }).statusCode;

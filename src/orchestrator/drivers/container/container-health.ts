@@ -28,7 +28,7 @@ export function createCommandProbe(
       .finally(() => {
         pendingCheck = undefined;
       });
-    return Promise.race([pendingCheck, wait(timeoutMs, 'health check timed out')]);
+    return Promise.race([pendingCheck, wait(timeoutMs, 'health check timed out', { ref: false })]);
   };
 }
 
@@ -41,14 +41,7 @@ async function execCheck(container: Container, command: readonly string[]): Prom
 }
 
 /** Uses Podman's health check endpoint, since an exec leaves a process behind for five minutes. */
-function runPodmanCheck({ api }: ContainerEngine, { id }: Container): Promise<string> {
-  const path = `/v4.0.0/libpod/containers/${id}/healthcheck`;
-  const request = { path, method: 'GET', statusCodes: { 200: true } };
-  return new Promise((resolve, reject) => {
-    api.modem.dial(request, (error, response) => {
-      const { Status } = (response ?? {}) as { readonly Status?: string };
-      if (error === null) resolve(Status === 'healthy' ? '' : failureMessage);
-      else reject(error);
-    });
-  });
+async function runPodmanCheck(engine: ContainerEngine, { id }: Container): Promise<string> {
+  const response = await engine.getFromPodman(`/containers/${id}/healthcheck`);
+  return (response as { readonly Status?: string }).Status === 'healthy' ? '' : failureMessage;
 }

@@ -50,8 +50,13 @@ export const buildInstanceLabels = (owner: ResourceOwner, spec: InstanceSpec): L
  * the container. Fields that may hold secrets are left out.
  */
 export const buildServiceLabels = (service: ServiceSpec, serviceCount: number): Labels => ({
-  [prefixLabel('service')]: JSON.stringify({ ...service, environment: {}, files: [], labels: {} }),
+  [prefixLabel('service')]: JSON.stringify(withoutSecrets(service)),
   [prefixLabel('serviceCount')]: String(serviceCount),
+});
+
+export const withoutSecrets = ({ inlineFiles: _, ...service }: ServiceSpec): ServiceSpec => ({
+  ...service,
+  ...{ environment: {}, files: [], labels: {} },
 });
 
 /** Builds an engine list filter that matches resources with all of these labels. */

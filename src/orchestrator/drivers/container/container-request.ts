@@ -1,13 +1,11 @@
 import type { ContainerCreateOptions, MountSettings } from 'dockerode';
-import { mebibyte } from '../../../common/types.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
+import { hasOwnNetwork, toLimits, toNamespaces, toPrivileges } from './container-isolation.ts';
 
-/* Builds the Docker API request for a least-privilege container. */
+/* Builds the Docker API request for a container. */
 
-const containerPidsMax = 512;
-/** Converts milliseconds to nanoseconds, and also milli-CPUs to nano-CPUs. */
 const nanosecondsPerMs = 1e6;
-const tmpfsOptions = 'rw,nosuid,nodev,size=64m';
+const defaultTmpfsOptions = 'rw,nosuid,nodev,size=64m';
 /** The agent copies the container's logs, so the engine's own copy is kept small. */
 const logConfig = { Type: 'json-file', Config: { 'max-size': '2m', 'max-file': '2' } };
 const loopbackHost = '127.0.0.1';
@@ -23,81 +21,103 @@ export type ContainerContext = {
   readonly resolvePath: (file: string) => string;
   /** Whether to register the health check command with the engine. */
   readonly hasHealthCommand: boolean;
+  readonly hasDefaultCapabilities?: boolean;
+  /** Bind mounts of the files that travel with the deployment. */
+  readonly inlineMounts?: readonly MountSettings[];
+  /** Returns the container name of another service of the unit. */
+  readonly getContainerName?: (service: string) => string;
 };
 
 export function buildContainerRequest(
   service: ServiceSpec,
-  {
-    name,
-    labels,
-    environment,
-    networks,
-    resolveMount,
-    resolvePath,
-    hasHealthCommand,
-  }: ContainerContext,
+  context: ContainerContext,
 ): ContainerCreateOptions {
-  const {
-    image = '',
-    entrypoint,
-    command,
-    user,
-    workingFolder,
-    stopSignal,
-    ports,
-    health,
-  } = service;
+  const { name, labels, environment, networks, hasHealthCommand } = context;
+  const { hasDefaultCapabilities = false, getContainerName = String } = context;
+  const { health } = service;
+  const ports = hasOwnNetwork(service) ? service.ports : [];
   const [firstNetwork] = networks;
-  return {
+  return omitUndefined({
     name,
-    Image: image,
-    ...(entrypoint === undefined ? {} : { Entrypoint: entrypoint }),
-    ...(command.length === 0 ? {} : { Cmd: command }),
-    ...(user === undefined ? {} : { User: user }),
-    ...(workingFolder === undefined ? {} : { WorkingDir: workingFolder }),
+    ...toProcess(service),
     Env: Object.entries(environment).map(([variable, value]) => `${variable}=${value}`),
     Labels: { ...service.labels, ...labels },
-    StopSignal: stopSignal,
     ...(hasHealthCommand && health !== undefined ? { Healthcheck: toHealthcheck(health) } : {}),
     ExposedPorts: Object.fromEntries(ports.map(port => [`${port}/tcp`, {}])),
-    HostConfig: {
+    HostConfig: omitUndefined({
+      ...toPrivileges(service, hasDefaultCapabilities),
       ...toLimits(service),
+      ...toNamespaces(service, getContainerName),
+      ...toNameResolution(service),
+      ...toStorage(service, context),
       ...(firstNetwork === undefined ? {} : { NetworkMode: firstNetwork }),
       // Let the engine pick a free host port. A fixed port could take traffic from another process.
       PortBindings: Object.fromEntries(
         ports.map(port => [`${port}/tcp`, [{ HostIp: loopbackHost, HostPort: '' }]]),
       ),
-      Mounts: [
-        ...service.mounts.map(mount => toMount(mount, resolveMount(mount))),
-        ...service.files.map(({ source, target }) => ({
-          ...{ Type: 'bind' as const, Source: resolvePath(source), Target: target, ReadOnly: true },
-        })),
-      ],
-      Tmpfs: Object.fromEntries(service.memoryFolders.map(path => [path, tmpfsOptions])),
+      Init: service.hasInit,
       LogConfig: logConfig,
-    },
+    }),
     ...(firstNetwork === undefined
       ? {}
       : { NetworkingConfig: { EndpointsConfig: { [firstNetwork]: { Aliases: [service.name] } } } }),
-  };
+  });
 }
 
-const toLimits = ({ memoryMib, cpuMille, isReadOnly, hasInit }: ServiceSpec) => ({
-  Privileged: false,
-  CapDrop: ['ALL'],
-  SecurityOpt: ['no-new-privileges'],
-  // With all capabilities dropped, the service needs this to bind port 80 in its own namespace.
-  Sysctls: { 'net.ipv4.ip_unprivileged_port_start': '0' },
-  PidsLimit: containerPidsMax,
-  // Allow no swap, which would only delay the out-of-memory kill.
-  ...(memoryMib === 0 ? {} : { Memory: memoryMib * mebibyte, MemorySwap: memoryMib * mebibyte }),
-  ...(cpuMille === 0 ? {} : { NanoCpus: cpuMille * nanosecondsPerMs }),
-  ReadonlyRootfs: isReadOnly,
-  Init: hasInit,
+const omitUndefined = <Fields extends object>(fields: Fields) =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as {
+    [Key in keyof Fields]: Exclude<Fields[Key], undefined>;
+  };
+
+const toProcess = (service: ServiceSpec) => ({
+  Image: service.image,
+  platform: service.platform,
+  Entrypoint: service.entrypoint,
+  Cmd: service.command.length === 0 ? undefined : service.command,
+  User: service.user,
+  WorkingDir: service.workingFolder,
+  StopSignal: service.usesImageStopSignal === true ? undefined : service.stopSignal,
+  Hostname: service.hostname,
+  Domainname: service.domainName,
+  Tty: service.hasTty,
+  OpenStdin: service.isStdinOpen,
 });
 
+const toNameResolution = (service: ServiceSpec) => ({
+  ExtraHosts: service.extraHosts?.map(({ host, address }) => `${host}:${address}`),
+  Dns: service.dnsServers,
+  DnsSearch: service.dnsSearch,
+  DnsOptions: service.dnsOptions,
+});
+
+const toStorage = (
+  { mounts, files, memoryFolders, tmpfsOptions, isStandard }: ServiceSpec,
+  { resolveMount, resolvePath, inlineMounts = [] }: ContainerContext,
+) => ({
+  Mounts: [
+    ...mounts.map(mount => toMount(mount, resolveMount(mount))),
+    ...files.map(({ source, target }) => ({
+      ...{ Type: 'bind' as const, Source: resolvePath(source), Target: target, ReadOnly: true },
+    })),
+    ...inlineMounts,
+  ],
+  Tmpfs: Object.fromEntries(
+    memoryFolders.map(path => [
+      path,
+      tmpfsOptions?.[path] ?? (isStandard === true ? '' : defaultTmpfsOptions),
+    ]),
+  ),
+});
+
+/** Podman 4 joins the words of a test and splits them again at spaces, unless it is a shell command. */
+function toHealthTest(command: readonly string[]): string[] {
+  if (command.every(word => /^\S+$/.test(word))) return ['CMD', ...command];
+  const quotedWords = command.map(word => `'${word.replaceAll("'", "'\\''")}'`);
+  return ['CMD-SHELL', quotedWords.join(' ')];
+}
+
 const toHealthcheck = ({ command, ...policy }: NonNullable<ServiceSpec['health']>) => ({
-  Test: ['CMD', ...command],
+  Test: toHealthTest(command),
   Interval: policy.intervalMs * nanosecondsPerMs,
   Timeout: policy.timeoutMs * nanosecondsPerMs,
   Retries: policy.retries,
@@ -105,11 +125,15 @@ const toHealthcheck = ({ command, ...policy }: NonNullable<ServiceSpec['health']
 });
 
 const toMount = (
-  { kind, target, isReadOnly }: ServiceSpec['mounts'][number],
+  { kind, target, isReadOnly, isNoCopy, propagation }: ServiceSpec['mounts'][number],
   source: string,
 ): MountSettings => ({
-  Type: kind === 'volume' ? 'volume' : 'bind',
+  Type: kind === 'folder' ? 'bind' : 'volume',
   Source: source,
   Target: target,
   ReadOnly: isReadOnly,
+  ...(propagation !== undefined && { BindOptions: { Propagation: propagation } }),
+  ...(isNoCopy === true && {
+    VolumeOptions: { NoCopy: true } as NonNullable<MountSettings['VolumeOptions']>,
+  }),
 });

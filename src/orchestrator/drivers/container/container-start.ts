@@ -1,9 +1,11 @@
 import type { Container, ContainerCreateOptions } from 'dockerode';
-import { isImageAllowed, resolveAllowedPath } from '../../spec/allow-list.ts';
+import { resolveAllowedPath } from '../../spec/allow-list.ts';
 import type { InstanceSpec } from '../../spec/driver.ts';
+import type { AllowList } from '../../spec/requirements.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
-import { buildServiceEnvironment } from '../service-environment.ts';
+import { buildContainerEnvironment } from '../service-environment.ts';
 import { type ContainerEngine, isNotFoundError, listAllEngineSockets } from './container-engine.ts';
+import { hasOwnNetwork } from './container-isolation.ts';
 import {
   buildInstanceLabels,
   buildResourceName,
@@ -11,16 +13,11 @@ import {
   type ResourceOwner,
 } from './container-labels.ts';
 import { buildContainerRequest } from './container-request.ts';
+import { listInlineMounts, writeInlineFiles } from './inline-files.ts';
 import type { UnitResources } from './unit-resources.ts';
+import { seedVolumes } from './volume-seeds.ts';
 
-/** The images and host paths that containers may use. */
-export type ContainerAllowList = {
-  readonly images: readonly string[];
-  /** Host files and directories that may be mounted. */
-  readonly mounts: readonly string[];
-  /** Whether the engine may pull missing images. */
-  readonly pull: boolean;
-};
+export type ContainerAllowList = AllowList & Required<Pick<AllowList, 'images' | 'mounts'>>;
 
 export type UnitStartContext = {
   /** The cluster, node and agent directory with which the containers are labelled. */
@@ -43,8 +40,11 @@ export async function startContainer(
   context: ContainerStartContext,
 ): Promise<Container> {
   const { engine, room: resources, isUnwanted: signal } = context;
-  const networks = resources.getNetworks(service);
-  const container = await createOrPull(buildCheckedRequest(service, context, engine), context);
+  const networks = hasOwnNetwork(service) ? resources.getNetworks(service) : [];
+  await assertExternalVolumesExist(service, engine);
+  writeInlineFiles(context.home.folder, context.work, service);
+  const container = await createContainer(buildCheckedRequest(service, context, engine), engine);
+  await seedVolumes(container, service);
   for (const network of networks.slice(1)) {
     const EndpointConfig = { Aliases: [service.name] };
     await engine.api.getNetwork(network).connect({ Container: container.id, EndpointConfig });
@@ -54,48 +54,68 @@ export async function startContainer(
   return container;
 }
 
-/** Builds a container request. Throws if the image or a host path is not allowed. */
+/** Builds a container request. Throws if a host path is not allowed. */
 export function buildCheckedRequest(
   service: ServiceSpec,
   { home: owner, allow, work: spec, room: resources, serviceCount }: UnitStartContext,
   { socketPath, isPodman }: Pick<ContainerEngine, 'isPodman'> & { readonly socketPath?: string },
 ): ContainerCreateOptions {
-  const { node } = owner;
-  const { image, ports } = service;
-  if (image === undefined) throw new Error('a container needs an image');
-  if (!isImageAllowed(image, allow.images))
-    throw new Error(`the image ${image} is not allowed on this server`);
+  if (service.image === undefined) throw new Error('a container needs an image');
   const engineSocketPaths = [
     ...listAllEngineSockets(process.env),
     ...(socketPath === undefined ? [] : [socketPath]),
   ];
-  const resolvePath = (path: string): string =>
-    resolveAllowedPath(path, allow.mounts, engineSocketPaths);
-  return buildContainerRequest(service, {
-    name: buildResourceName(owner, spec.instance, spec.epoch, service.name),
+  const sockets = allow.engineSocket === true ? [] : engineSocketPaths;
+  const resolvePath = (path: string, isReadOnly = true): string =>
+    resolveAllowedPath(path, allow.mounts, sockets, isReadOnly ? allow.readOnlyMounts : []);
+  const getContainerName = (name: string): string =>
+    buildResourceName(owner, spec.instance, spec.epoch, name);
+  const request = buildContainerRequest(service, {
+    name: getContainerName(service.name),
     labels: { ...buildInstanceLabels(owner, spec), ...buildServiceLabels(service, serviceCount) },
-    environment: buildServiceEnvironment(spec, service, { node, ports }),
-    networks: resources.getNetworks(service),
-    resolveMount: ({ kind, source }) =>
-      kind === 'volume' ? resources.getVolumeName(source) : resolvePath(source),
-    resolvePath,
-    hasHealthCommand: isPodman,
+    environment: buildContainerEnvironment(spec, service, owner.node),
+    networks: hasOwnNetwork(service) ? resources.getNetworks(service) : [],
+    resolveMount: ({ kind, source, isReadOnly }) => {
+      if (kind === 'external') return source;
+      return kind === 'volume' ? resources.getVolumeName(source) : resolvePath(source, isReadOnly);
+    },
+    inlineMounts: listInlineMounts(owner.folder, spec, service).map(({ source, file }) => ({
+      ...{ Type: 'bind', Source: source, Target: file.target, ReadOnly: file.isWritable !== true },
+    })),
+    ...{ resolvePath, getContainerName, hasHealthCommand: isPodman },
+    hasDefaultCapabilities: allow.defaultCapabilities === true,
   });
+  if (isPodman) assertPlainMountPaths(request);
+  return request;
 }
 
-async function createOrPull(
-  request: ContainerCreateOptions,
-  { engine: { api }, allow, isUnwanted: signal }: ContainerStartContext,
+/** Podman turns a mount into `source=…,dst=…`, so a comma in a path could name another source. */
+function assertPlainMountPaths({ HostConfig }: ContainerCreateOptions): void {
+  const paths = HostConfig?.Mounts?.flatMap(({ Source, Target }) => [Source, Target]);
+  const path = paths?.find(entry => /[,"\r\n]/.test(entry));
+  if (path !== undefined)
+    throw new Error(
+      `Podman cannot mount ${path}: use a path without commas, quotes or line breaks`,
+    );
+}
+
+/** An engine would create a missing volume, and the service would start without its data. */
+async function assertExternalVolumesExist({ mounts }: ServiceSpec, { api }: ContainerEngine) {
+  for (const { source } of mounts.filter(({ kind }) => kind === 'external')) {
+    try {
+      await api.getVolume(source).inspect();
+    } catch (error) {
+      if (!isNotFoundError(error)) throw error;
+      throw new Error(`the external volume ${source} does not exist on this server; create it`);
+    }
+  }
+}
+
+/** Separates the query from the body. Otherwise dockerode also puts the variables into the URL. */
+function createContainer(
+  { name, platform, ...body }: ContainerCreateOptions,
+  { api }: ContainerEngine,
 ): Promise<Container> {
-  try {
-    return await api.createContainer(request);
-  } catch (error) {
-    if (!isNotFoundError(error)) throw error;
-  }
-  const { Image: image = '' } = request;
-  if (!allow.pull) {
-    throw new Error(`the image ${image} is not on this server, and pulling images is disabled`);
-  }
-  for await (const _ of await api.pull(image)) signal.throwIfAborted();
-  return api.createContainer(request);
+  const request = { _query: { name, ...(platform && { platform }) }, _body: body };
+  return api.createContainer(request as ContainerCreateOptions);
 }

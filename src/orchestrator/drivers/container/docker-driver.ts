@@ -17,6 +17,7 @@ const composeBackendName = 'docker compose';
 export class DockerDriver implements Driver {
   readonly #options: ContainerOptions;
   #backend: Backend | undefined;
+  #search: Promise<Backend | string> | undefined;
   #hasStartedInstance = false;
 
   constructor(options: ContainerOptions) {
@@ -57,11 +58,19 @@ export class DockerDriver implements Driver {
     return backend.driver.start(spec, signal);
   }
 
+  /** Shares one search among concurrent callers, so that requests to a slow engine do not pile up. */
+  #findBackend(): Promise<Backend | string> {
+    this.#search ??= this.#searchBackend().finally(() => {
+      this.#search = undefined;
+    });
+    return this.#search;
+  }
+
   /**
    * Returns a backend, or the reason none is available. While containers may exist, only the
    * backend that started them is considered.
    */
-  async #findBackend(): Promise<Backend | string> {
+  async #searchBackend(): Promise<Backend | string> {
     const recordedBackend = this.#recordedBackend;
     const sockets =
       recordedBackend === undefined ? listEngineSockets(process.env) : [recordedBackend];

@@ -1,6 +1,7 @@
 import type { Container, ContainerInfo } from 'dockerode';
 import { getLastWriteMs, instanceLogPath, readLastLines } from '../../logs/log-files.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
+import { assertAllowed } from '../../spec/requirements.ts';
 import { type ServiceSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
 import { sortByDependencies } from '../start-order.ts';
 import { removeAll, removeNetworks, removeVolumes } from './cleanup.ts';
@@ -15,6 +16,8 @@ import {
 } from './container-labels.ts';
 import { buildCheckedRequest, type ContainerAllowList, startContainer } from './container-start.ts';
 import { ContainerUnit, waitForDependencies } from './container-unit.ts';
+import { applyImageSettings, ensureImage } from './images.ts';
+import { removeInlineFiles } from './inline-files.ts';
 import { ServiceContainer } from './service-container.ts';
 import { UnitResources } from './unit-resources.ts';
 
@@ -80,7 +83,7 @@ export class EngineDriver implements Driver {
     const { home: owner, allow } = this.#options;
     const engine = this.#engine;
     const unit = unitSpecSchema.parse(JSON.parse(spec.content));
-    const orderedServices = sortByDependencies(unit.services);
+    assertAllowed({ driver: 'docker', spec: unit }, allow);
     const resources = new UnitResources(owner, spec, unit);
     const context = {
       engine,
@@ -88,11 +91,16 @@ export class EngineDriver implements Driver {
       allow,
       work: spec,
       room: resources,
-      serviceCount: orderedServices.length,
+      serviceCount: unit.services.length,
       isUnwanted: signal,
     };
     // Check every service against the allow list before creating anything.
-    for (const service of orderedServices) buildCheckedRequest(service, context, engine);
+    for (const service of unit.services) buildCheckedRequest(service, context, engine);
+    const orderedServices = await Promise.all(
+      sortByDependencies(unit.services).map(async service =>
+        applyImageSettings(service, await ensureImage(service, { engine, allow, signal }), engine),
+      ),
+    );
     const startedContainers: ServiceContainer[] = [];
     try {
       await resources.prepare(engine);
@@ -110,6 +118,7 @@ export class EngineDriver implements Driver {
       return this.#createUnit(spec, startedContainers);
     } catch (error) {
       await removeAll(engine, buildRunLabels(owner, spec));
+      removeInlineFiles(owner.folder, spec);
       const logTail =
         startedContainers.length === 0
           ? ''
@@ -162,6 +171,7 @@ export class EngineDriver implements Driver {
     const { home: owner } = this.#options;
     const logFile = instanceLogPath(owner.folder, run.instance);
     return new ContainerUnit(run, containers, logFile, async () => {
+      removeInlineFiles(owner.folder, run);
       await removeAll(this.#engine, buildRunLabels(owner, run));
       setTimeout(() => this.#removeVolumes(), volumeCleanupDelayMs).unref();
     });

@@ -27,6 +27,6 @@ export async function runCommand(
     signal?.throwIfAborted();
     const { stderr = '', message, killed } = error as Error & { stderr?: string; killed?: boolean };
     const reason = killed === true ? `timed out after ${timeoutMs} ms` : stderr.trim() || message;
-    throw new Error(`${program}: ${reason.split('\n').slice(-3).join(' ')}`);
+    throw new Error(`${program}: ${reason.split('\n').slice(-3).join(' ')}`, { cause: error });
   }
 }

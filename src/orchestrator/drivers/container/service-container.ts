@@ -1,21 +1,18 @@
-import { appendFileSync, mkdirSync } from 'node:fs';
-import { dirname } from 'node:path';
-import { finished, Writable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import type { Container, ContainerInspectInfo } from 'dockerode';
-import { rotateLogIfFull } from '../../logs/log-files.ts';
+import { appendLines } from '../../logs/line-writer.ts';
 import type { RunningInstance } from '../../spec/driver.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { createDefaultHealth, ServiceHealth } from '../service-health.ts';
 import { connectionHoldMs } from '../tcp-check.ts';
 import { type ContainerEngine, isErrorResponse, isNotFoundError } from './container-engine.ts';
 import { createCommandProbe } from './container-health.ts';
+import { listDirectAddresses } from './container-isolation.ts';
+import { LogFrameDecoder } from './log-frames.ts';
 
 const millisecondsPerSecond = 1000;
 const retryDelayMs = 250;
 const exitedStates: readonly string[] = ['stopped', 'exited', 'dead', 'removing'];
-const streamFinished = promisify(finished);
 
 export type MonitorOptions = {
   readonly engine: ContainerEngine;
@@ -40,6 +37,7 @@ export class ServiceContainer {
   readonly #container: Container;
   readonly #health: ServiceHealth;
   readonly #options: MonitorOptions;
+  readonly #logDecoder: LogFrameDecoder;
   #logsCopiedUntilMs: number;
   #exit: { readonly code: number | undefined } | undefined;
 
@@ -48,7 +46,9 @@ export class ServiceContainer {
     this.#logsCopiedUntilMs = options.copiedUntilMs;
     this.#container = options.container;
     this.service = options.service;
-    this.addresses = resolveAddresses(options.service, info);
+    this.#logDecoder = new LogFrameDecoder(options.service);
+    this.addresses =
+      listDirectAddresses(options.service) ?? resolveAddresses(options.service, info);
     this.#health = this.#createHealth(options);
     this.ended = this.#waitForExit();
   }
@@ -107,6 +107,7 @@ export class ServiceContainer {
       await this.#copyOutput().catch(() => undefined);
       const state = await this.#inspectState();
       if (state === undefined || exitedStates.includes(state.Status)) {
+        this.#writeLines(this.#logDecoder.flush());
         this.#exit = { code: state?.ExitCode };
         return state?.ExitCode;
       }
@@ -126,30 +127,19 @@ export class ServiceContainer {
   }
 
   async #copyOutput(): Promise<void> {
-    const { output: logFile, isAlone, service } = this.#options;
     const sinceSeconds = this.#logsCopiedUntilMs / millisecondsPerSecond;
     const options = { follow: true, stdout: true, stderr: true, since: sinceSeconds } as const;
-    mkdirSync(dirname(logFile), { recursive: true, mode: 0o700 });
-    const stream = await this.#container.logs(options);
-    const logWriter = new Writable({
-      writev: (lines, done) => {
-        const linePrefix = isAlone ? '' : `${service.name} | `;
-        const text = lines.map(({ chunk }) => `${linePrefix}${chunk}`).join('');
-        try {
-          appendFileSync(logFile, text, { mode: 0o600 });
-          this.#logsCopiedUntilMs = Date.now();
-        } catch {
-          // Drop the output if the disk is full. Other services depend on the agent staying up.
-        }
-        rotateLogIfFull(logFile);
-        done();
-      },
-    });
-    // Batch lines that arrive together into one write, because some services log heavily.
-    stream.on('data', () => logWriter.cork());
-    this.#container.modem.demuxStream(stream, logWriter, logWriter);
-    stream.on('data', () => logWriter.uncork());
-    await streamFinished(stream);
+    this.#logDecoder.restart();
+    for await (const chunk of await this.#container.logs(options)) {
+      // The clock is rounded down, so the output may be stamped within the next millisecond.
+      this.#logsCopiedUntilMs = Date.now() + 1;
+      this.#writeLines(this.#logDecoder.push(chunk as Buffer));
+    }
+  }
+
+  #writeLines(lines: readonly string[]): void {
+    const { output: logFile, isAlone, service } = this.#options;
+    appendLines(logFile, lines, isAlone ? undefined : service.name);
   }
 
   #createHealth({ engine, service, container }: MonitorOptions): ServiceHealth {
@@ -158,7 +148,7 @@ export class ServiceContainer {
     if (health !== undefined) {
       return new ServiceHealth(health, createCommandProbe(engine, container, health), now);
     }
-    return createDefaultHealth(this.addresses[0]?.address, connectionHoldMs, now);
+    return createDefaultHealth(this.addresses, connectionHoldMs, now);
   }
 }
 

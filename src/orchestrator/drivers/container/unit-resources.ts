@@ -27,9 +27,10 @@ export class UnitResources {
     for (const Name of this.networks) {
       await api.createNetwork({ Name, Labels: buildInstanceLabels(this.#owner, this.#spec) });
     }
-    for (const Name of this.volumes) {
+    for (const volume of this.#unit.volumes) {
       const Labels = buildDeploymentLabels(this.#owner, deployment);
-      await api.createVolume({ Name, Labels });
+      const { driver: Driver, options: DriverOpts } = this.#unit.volumeOptions?.[volume] ?? {};
+      await api.createVolume({ Name: this.getVolumeName(volume), Labels, Driver, DriverOpts });
     }
   }
 

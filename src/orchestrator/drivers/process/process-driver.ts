@@ -8,6 +8,7 @@ import { discardPath } from '../../logs/discard.ts';
 import { instanceLogPath } from '../../logs/log-files.ts';
 import { matchesCommand } from '../../spec/allow-list.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
+import { describeRemedy } from '../../spec/requirements.ts';
 import { type ServiceSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
 import { buildServiceEnvironment } from '../service-environment.ts';
 import { isInitService, sortByDependencies } from '../start-order.ts';
@@ -144,7 +145,10 @@ export class ProcessDriver implements Driver {
 
   #resolveCommand([name = '', ...args]: readonly string[]): string[] {
     const program = this.#resolveProgram(name);
-    if (program === undefined) throw new Error(`the command ${name} is not allowed on this server`);
+    if (program === undefined) {
+      const remedy = describeRemedy({ key: 'command', setting: 'commands', value: name });
+      throw new Error(`the command ${name} is not allowed on this server: ${remedy}`);
+    }
     return [program, ...args];
   }
 

@@ -38,7 +38,7 @@ export class ServiceProcess {
     const { health, addresses } = record;
     this.#health =
       health === undefined
-        ? createDefaultHealth(addresses[0]?.address, 0, now)
+        ? createDefaultHealth(addresses.slice(0, 1), 0, now)
         : new ServiceHealth(health, () => runHealthCheck(record), now);
     this.ended = this.#waitForExit(folder, exitPromise);
     this.#watchMemory().catch(() => undefined);

@@ -156,7 +156,9 @@ test.serial(
       toSpec({ services: [{ name: 'web', image: 'nginx', mounts }] }),
       signal,
     );
-    await t.throwsAsync(startPromise, { message: /leads to the socket of a container engine$/ });
+    await t.throwsAsync(startPromise, {
+      message: /leads to the socket of a container engine, .*engineSocket$/,
+    });
   },
 );
 

@@ -127,7 +127,9 @@ test('only allow-listed host paths can be mounted, not their subdirectories', t 
     t.throws(() => resolve(path), { message: /is not allowed on this server$/ }, path);
   }
   t.throws(() => resolve('nothing'), { message: /does not exist on this server$/ });
-  t.throws(() => resolve('engine'), { message: /leads to the socket of a container engine$/ });
+  t.throws(() => resolve('engine'), {
+    message: /leads to the socket of a container engine, .*engineSocket$/,
+  });
   t.throws(() => resolve('open/file'), { message: /open, which services may change$/ });
   t.throws(() => resolve('current'), { message: /open, which services may change$/ });
   // Simulate a service that mounts `open` and creates a symlink to `/` in it. Mounting that path

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { PassThrough, type Readable, type Writable } from 'node:stream';
+import { PassThrough } from 'node:stream';
 import test from 'ava';
 import type { Container } from 'dockerode';
 import type { ContainerEngine } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
@@ -18,15 +18,10 @@ test('container output is dropped on a full disk without crashing the agent', as
   const container = {
     inspect: async () => ({ State, NetworkSettings: { Ports: {}, Networks: {} } }),
     logs: async () => logStream,
-    modem: {
-      demuxStream: (stream: Readable, copy: Writable) => {
-        stream.on('data', chunk => copy.write(chunk));
-      },
-    },
   } as unknown as Container;
   const { ended } = await ServiceContainer.follow({
     ...{ container, output, engine: {} as ContainerEngine, isAlone: true, copiedUntilMs: 0 },
-    service: serviceSpecSchema.parse({ name: 'web', image: 'nginx' }),
+    service: serviceSpecSchema.parse({ name: 'web', image: 'nginx', hasTty: true }),
   });
   logStream.end('words\n');
   t.is(await ended, 3);
