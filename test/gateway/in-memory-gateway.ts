@@ -54,7 +54,7 @@ export class InMemoryGateway {
         waitingCount: 0,
         claim: async (request: Omit<ClaimRequest, 'id'>) => this.#claim(request),
       },
-      metrics: { begin: () => () => undefined },
+      metrics: { requests: { record: () => undefined } },
       slowRequests: { observe: () => undefined },
       limiter: permissiveLimiter,
       bodyMaxBytes,

@@ -33,7 +33,6 @@ export async function serveRequest(
   // The ID links the response to the gateway's log.
   ctx.state.requestId = randomUUID();
   ctx.set('X-Request-Id', ctx.state.requestId);
-  const recordDuration = context.metrics.begin(getArrivalTimeMs(ctx.req));
   try {
     // DNS rebinding gains nothing once every request needs a token.
     checkHostAndOrigin(ctx, context.securityMode === 'require' ? 'any' : context.allowedHosts);
@@ -43,8 +42,12 @@ export async function serveRequest(
     if (problem.code === 'internal') context.onError(ctx.state.requestId, error as Error);
     sendProblem(ctx, problem);
   }
-  recordDuration(ctx, route.routeName());
-  context.slowRequests.observe(ctx, route.routeName(), startedAtMs);
+  const [routeName, durationMs] = [
+    route.routeName(),
+    performance.now() - getArrivalTimeMs(ctx.req),
+  ];
+  context.metrics.requests.record(ctx.method, routeName, ctx.status, durationMs);
+  context.slowRequests.observe(ctx, routeName, startedAtMs);
 }
 
 function toProblem(error: unknown, { requestId: request, retryHint }: GatewayState): Problem {

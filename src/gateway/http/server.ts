@@ -57,6 +57,9 @@ export function createHttpServer(
   server.on('request', orderPipelinedRequests(lastResponses, scheduledListener));
   server.maxConnections = limits.connectionsMax + streams.max + overflowConnectionsMax;
   server.timeout = limits.idleTimeoutMs;
+  // The idle timeout also applies between requests. A separate one would cost two timers per
+  // request, and Node's default of 5 s closes connections that a load balancer is about to reuse.
+  server.keepAliveTimeout = 0;
   let connectionCount = 0;
   server.on('connection', socket => {
     connectionCount += 1;

@@ -9,7 +9,7 @@ type Definition = {
 type Sample = { readonly metricName: string; readonly labels: Labels; readonly value: number };
 
 /**
- * A histogram built from bucket counts that a server reports. The Histogram of prom-client accepts
+ * A histogram built from bucket counts, such as those of a server. The Histogram of prom-client accepts
  * only individual observations.
  */
 export class RemoteHistogram {

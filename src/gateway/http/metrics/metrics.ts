@@ -1,4 +1,4 @@
-import { Counter, Gauge, Histogram, Registry } from 'prom-client';
+import { Counter, Gauge, Registry } from 'prom-client';
 import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import type { Health } from '../../../client/cluster/health.ts';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
@@ -6,7 +6,6 @@ import type { ClusterClient } from '../../../client/cluster-client.ts';
 import type { JobClaims } from '../../../client/jobs/claims.ts';
 import type { LockWaiters } from '../../../client/kv/lock-waiters.ts';
 import type { WatchHub } from '../../watch/watch-hub.ts';
-import type { Exchange } from '../exchange.ts';
 import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
 import type { SlowRequestLog } from '../slow-requests.ts';
 import { CertificateMetrics } from './certificate-metrics.ts';
@@ -14,6 +13,7 @@ import { JobMetrics } from './job-metrics.ts';
 import { LatencyMetrics } from './latency-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
 import { registerProcessMetrics } from './metric-types.ts';
+import { RequestMetrics } from './request-metrics.ts';
 
 const healthValues: Readonly<Record<Health, number>> = { GREEN: 2, YELLOW: 1, RED: 0 };
 
@@ -29,7 +29,7 @@ type MetricSources = {
 /** Prometheus metrics for the gateway and for its view of the cluster. */
 export class GatewayMetrics {
   readonly #registry = new Registry();
-  readonly #requestDurations: Histogram;
+  readonly requests = new RequestMetrics(this.#registry);
   readonly #healthGauge: Gauge;
   readonly #faultTolerance: Gauge;
   readonly #termGauge: Gauge;
@@ -54,13 +54,6 @@ export class GatewayMetrics {
   constructor(sources: MetricSources) {
     const registers = [this.#registry];
     registerProcessMetrics(this.#registry);
-    this.#requestDurations = new Histogram({
-      name: 'gossip_raft_http_request_seconds',
-      help: 'HTTP request duration in seconds',
-      labelNames: ['method', 'route', 'status'],
-      buckets: [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5],
-      registers,
-    });
     const gauge = (name: string, help: string, labelNames: string[] = []): Gauge => {
       const metric = new Gauge({ name: `gossip_raft_${name}`, help, labelNames, registers });
       if (labelNames.includes('server')) this.#perServerMetrics.push(metric);
@@ -176,17 +169,8 @@ export class GatewayMetrics {
   }
 
   text(): Promise<string> {
+    this.requests.publish();
     return this.#registry.metrics();
-  }
-
-  /** Returns a callback that records a request's duration from its `performance.now()` start. */
-  begin(
-    startedAtMs: number,
-  ): (response: Pick<Exchange, 'method' | 'status'>, route: string) => void {
-    return ({ method, status }, route) => {
-      const labels = { method, route, status: `${Math.floor(status / 100)}xx` };
-      this.#requestDurations.observe(labels, (performance.now() - startedAtMs) / 1000);
-    };
   }
 
   observeCluster(view: ClusterView): void {
