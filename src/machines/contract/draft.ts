@@ -25,6 +25,12 @@ export type Slot<State extends object = object, Name extends string = string> = 
   readonly create: () => State;
 };
 
+/**
+ * Receives data for a local client's response that is too large to cache as a result. It exists on
+ * some servers only, so it must not throw or change anything that an operation reads.
+ */
+export type CallObserver = (call: number, outcome: unknown) => void;
+
 export const reasonMaxBytes = 300;
 
 /**
@@ -59,6 +65,7 @@ export class Draft {
   readonly level: number;
   /** The code of the custom state machines that this server has loaded. */
   readonly definitions: readonly MachineDefinition[] | undefined;
+  readonly observer: CallObserver | undefined;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   readonly #initialStates: States;
@@ -78,11 +85,13 @@ export class Draft {
       token,
       level = 0,
       definitions,
+      observer,
     }: {
       readonly states: States;
       readonly token: number;
       readonly level?: number;
       readonly definitions?: readonly MachineDefinition[] | undefined;
+      readonly observer?: CallObserver | undefined;
     },
     leaseEnded: (draft: Draft, lease: number) => void,
     quotaCheck?: (draft: Draft) => void,
@@ -91,6 +100,7 @@ export class Draft {
     this.at = at;
     this.level = level;
     this.definitions = definitions;
+    this.observer = observer;
     this.#initialStates = states;
     this.#lastFencingToken = token;
     this.#notifyLeaseEnded = leaseEnded;

@@ -14,7 +14,11 @@ type Relation = '=' | '!=' | '<' | '>';
 const boundsFields = { start: rangeBoundCodec, end: rangeBoundCodec };
 const is = enumeration<Relation>('=', '!=', '<', '>');
 
-function compare<T extends string | number>(left: T, relation: Relation, right: T): boolean {
+export function compare<T extends string | number | bigint>(
+  left: T,
+  relation: Relation,
+  right: T,
+): boolean {
   if (relation === '=') return left === right;
   if (relation === '!=') return left !== right;
   return relation === '<' ? left < right : left > right;

@@ -128,7 +128,8 @@ export const deleteRange = operation({
   text: formatDelete,
 });
 
-function scanRange(draft: Draft, range: KeyRange): KeyEntry[] {
+/** Returns the keys of a range, and counts them towards the transaction's scan limit. */
+export function scanRange(draft: Draft, range: KeyRange): KeyEntry[] {
   const matchedEntries = takeKeys(draft.get(keysSlot), range, scannedKeysMax + 1);
   countScannedKeys(draft, matchedEntries.length);
   return matchedEntries;

@@ -26,8 +26,8 @@ const revisionFilterFields = {
   modifiedThrough: revisionCodec,
 };
 type SortField = 'key' | 'version' | 'createRevision' | 'modRevision' | 'value';
-type SortOrder = { readonly sort: SortField; readonly isDescending: boolean };
-type RevisionFilter = { readonly [Name in keyof typeof revisionFilterFields]: number };
+export type SortOrder = { readonly sort: SortField; readonly isDescending: boolean };
+export type RevisionFilter = { readonly [Name in keyof typeof revisionFilterFields]: number };
 type Page = { readonly items: Item[]; readonly next: ByteString | undefined; isMore: boolean };
 
 /** Reads a key range at the latest revision or at a retained older one. */
@@ -91,13 +91,13 @@ function requireRetained(state: KeysState, revision: number): void {
 }
 
 /** Returns the keys of a range in the requested order. */
-function sortKeys(
+export function sortKeys(
   state: KeysState,
   keyRange: KeyRange,
   { sort, isDescending, revision, count }: SortOrder & { readonly revision: number; count: number },
 ): Iterable<KeyEntry> {
   if (sort === 'key' && !isDescending) return scanKeys(state, keyRange, revision);
-  const isLatestRevision = revision === newestRevision(state);
+  const isLatestRevision = revision >= newestRevision(state);
   if (sort === 'key' && isLatestRevision) return scanLatestReversed(state, keyRange);
   if (count > scannedKeysMax) {
     const detail = `${count} keys are too many to sort; the limit is ${scannedKeysMax}`;
@@ -144,7 +144,7 @@ export const getRemainingTtl = (
   queryContext: QueryContext,
 ): number | undefined => (lease === 0 ? undefined : queryContext.leaseRemainingMs(lease));
 
-const matchesFilter = (
+export const matchesFilter = (
   { createRevision, modRevision }: KeyRecord,
   { createdFrom, createdThrough, modifiedFrom, modifiedThrough }: RevisionFilter,
 ): boolean =>

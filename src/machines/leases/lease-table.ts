@@ -2,6 +2,7 @@ import { count } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import { Aborted } from '../contract/draft.ts';
+import { type AliasTable, emptyAliasTable, isChosenId } from './aliases.ts';
 
 /**
  * A lease that its holder keeps alive. Attached keys and locks are deleted when it ends.
@@ -31,6 +32,8 @@ export type LeasesState = {
    * before it, so that the state matches that of older servers, which do not support checkpoints.
    */
   readonly firstCheckpointMs: number | undefined;
+  /** The lease IDs that etcd clients have chosen. */
+  readonly aliases: AliasTable;
 };
 
 /** The feature level that introduces replicated deadlines. */
@@ -47,6 +50,7 @@ export const leasesSlot: Slot<LeasesState, 'leases'> = {
     granted: PersistentMap.empty(),
     deadlines: PersistentMap.empty(),
     firstCheckpointMs: undefined,
+    aliases: emptyAliasTable,
   }),
 };
 
@@ -79,7 +83,7 @@ export function readDeadlineMs(state: LeasesState, lease: number): number | unde
  */
 export function checkpointLeases(draft: Draft, keptAliveLeaseIds: readonly number[]): void {
   const state = draft.get(leasesSlot);
-  const { granted: liveLeases, firstCheckpointMs = draft.at.nowMs } = state;
+  const { granted: liveLeases, firstCheckpointMs = draft.at.nowMs, aliases } = state;
   let { deadlines } = state;
   for (const key of keptAliveLeaseIds.map(leaseKey)) {
     const existingLease = liveLeases.get(key);
@@ -88,11 +92,11 @@ export function checkpointLeases(draft: Draft, keptAliveLeaseIds: readonly numbe
       atMs: draft.at.nowMs + existingLease.ttlMs + keepAliveMarginMs,
     });
   }
-  draft.set(leasesSlot, { granted: liveLeases, deadlines, firstCheckpointMs });
+  draft.set(leasesSlot, { granted: liveLeases, deadlines, firstCheckpointMs, aliases });
 }
 
 function saveLease(draft: Draft, lease: number, value: Lease, deadlineMinMs = 0): void {
-  const { granted: liveLeases, deadlines, firstCheckpointMs } = draft.get(leasesSlot);
+  const { granted: liveLeases, deadlines, firstCheckpointMs, aliases } = draft.get(leasesSlot);
   const key = leaseKey(lease);
   const deadlineMs = Math.max(deadlineMinMs, draft.at.nowMs + value.ttlMs);
   draft.set(leasesSlot, {
@@ -100,15 +104,17 @@ function saveLease(draft: Draft, lease: number, value: Lease, deadlineMinMs = 0)
     deadlines:
       firstCheckpointMs === undefined ? deadlines : deadlines.with(key, { atMs: deadlineMs }),
     firstCheckpointMs,
+    aliases,
   });
 }
 
 function removeLeases(draft: Draft, sortedKeys: readonly string[]): void {
-  const { granted: liveLeases, deadlines, firstCheckpointMs } = draft.get(leasesSlot);
+  const { granted: liveLeases, deadlines, firstCheckpointMs, aliases } = draft.get(leasesSlot);
   draft.set(leasesSlot, {
     granted: liveLeases.withoutAll(sortedKeys),
     deadlines: deadlines.withoutAll(sortedKeys),
     firstCheckpointMs,
+    aliases,
   });
 }
 
@@ -117,7 +123,9 @@ export function grantLease(
   draft: Draft,
   { ttlMs, isPrivate }: { readonly ttlMs: number; readonly isPrivate: boolean },
 ): number {
-  const lease = draft.nextToken();
+  let lease = draft.nextToken();
+  // An etcd client would otherwise see two leases with one ID.
+  while (isChosenId(draft.get(leasesSlot).aliases, lease)) lease = draft.nextToken();
   saveLease(draft, lease, { ttlMs, isPrivate, renewals: 0 });
   return lease;
 }

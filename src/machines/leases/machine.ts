@@ -11,6 +11,7 @@ import {
   query,
 } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
+import { aliasSection, bytesPerAlias, restoreAliases } from './aliases.ts';
 import {
   checkpointFeatureLevel,
   checkpointLeases,
@@ -206,12 +207,18 @@ export const leases = machine(leasesSlot, {
       capture: (atMs: number | undefined) => (atMs === undefined ? [] : [atMs]),
       restore: rows => rows.at(-1),
     }),
+    aliases: aliasSection,
   },
   changes: undefined,
   // Lease IDs come from the shared token counter, which a restore advances. Deadlines are dropped,
   // because the backup lacks later keep-alives.
-  afterRestore: ({ granted: liveLeases }) => ({ ...leasesSlot.create(), granted: liveLeases }),
-  memoryBytes: ({ granted: liveLeases }) => liveLeases.size * bytesPerLease,
+  afterRestore: ({ granted: liveLeases, aliases }) => ({
+    ...leasesSlot.create(),
+    granted: liveLeases,
+    aliases: restoreAliases(aliases),
+  }),
+  memoryBytes: ({ granted: liveLeases, aliases }) =>
+    liveLeases.size * bytesPerLease + aliases.byLease.size * bytesPerAlias,
   metrics: ({ granted: liveLeases }) => ({ leases: liveLeases.size }),
 });
 

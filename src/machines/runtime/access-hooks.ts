@@ -82,7 +82,8 @@ class CallerHooks implements AccessHooks {
 
   after(draft: Draft, operation: Operation, result: OperationResult): void {
     const { owner, principal } = this.#caller;
-    if (result.op === 'leases.grant' && owner !== undefined) {
+    const isGrant = result.op === 'leases.grant' || result.op === 'etcd.grant';
+    if (isGrant && owner !== undefined) {
       const { lease } = result;
       const leaseOwners = draft.get(authSlot).leaseOwners.with(leaseKey(lease), { lease, owner });
       updateAuth(draft, { leaseOwners });

@@ -5,6 +5,7 @@
 
 export { auth } from '../auth/machine.ts';
 export { custom } from '../custom/machine.ts';
+export { etcd } from '../etcd/machine.ts';
 export { jobs } from '../jobs/machine.ts';
 export { journal } from '../journal/machine.ts';
 export { keys } from '../kv/machine.ts';

@@ -1,6 +1,8 @@
 import { quoteToken } from '../../common/tokenize.ts';
 import { isAuthOperation } from '../auth/state.ts';
+import { listExecutedWrites } from '../etcd/replay.ts';
 import type { Command } from './command.ts';
+import type { Operation } from './registry.ts';
 import type { Result } from './result.ts';
 import { formatOperation, type Transaction } from './transaction.ts';
 
@@ -41,9 +43,16 @@ export function formatTransaction(transaction: Transaction, result?: Result): st
   }
   const [operation] = success;
   const isSingleOperation = compare.length === 0 && success.length === 1 && operation !== undefined;
-  if (isSingleOperation) return formatOperation(operation);
+  if (isSingleOperation) return formatOperation(withoutComparisons(operation, result));
   const logged = tookFailureBranch(result) ? { ...transaction, succeeded: false } : transaction;
   return `TXN ${quoteToken(stringifyTransaction(logged))}`;
+}
+
+function withoutComparisons(operation: Operation, result: Result | undefined): Operation {
+  if (operation.op !== 'etcd.txn' || result?.type !== 'done') return operation;
+  const [outcome] = result.answers;
+  if (outcome?.op !== 'etcd.txn') return operation;
+  return { ...operation, steps: listExecutedWrites(operation.steps, outcome.branches) };
 }
 
 const tookFailureBranch = (result: Result | undefined): boolean =>

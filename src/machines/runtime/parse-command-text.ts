@@ -7,6 +7,7 @@ import {
 } from '../../common/codec/byte-string.ts';
 import { decode, encode } from '../../common/codec/codec.ts';
 import { TokenizeError, tokenize } from '../../common/tokenize.ts';
+import { withoutLeasedPuts } from '../etcd/replay.ts';
 import { parseTransactionJson } from './command-text.ts';
 import { convertLegacyTransaction } from './legacy/old-lines.ts';
 import type { LegacyTransaction } from './legacy/old-transaction.ts';
@@ -42,6 +43,7 @@ const ignoredCommands = new Set([
   'KEYS_RAW',
   'COMPACT',
   'KEEP',
+  'ETCD_ENDPOINT',
 ]);
 /**
  * Commands that are not replayed. Holders of locks and leases cannot know that the cluster was
@@ -61,6 +63,10 @@ const ephemeralCommands = new Set([
 ]);
 
 const ephemeralOperations: ReadonlySet<string> = new Set<Operation['op']>([
+  'etcd.compact',
+  'etcd.grant',
+  'etcd.publish',
+  'etcd.revoke',
   'keys.acquire',
   'keys.renew',
   'keys.release',
@@ -133,7 +139,9 @@ function parseTransaction(name: string, tokens: readonly string[]): Transaction 
     const operation = parseOperation(name, tokens);
     return operation && validateByRoundTrip(singleOperation(operation));
   } catch (error) {
-    const isInvalidInput = error instanceof MalformedBytes || error instanceof TypeError;
+    const isInvalidInput = [MalformedBytes, TypeError, SyntaxError].some(
+      type => error instanceof type,
+    );
     if (!isInvalidInput && !(error instanceof RangeError)) throw error;
     throw new UnreadableLine(`${name} has missing or invalid arguments`);
   }
@@ -166,6 +174,8 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
       return { op: 'keys.add', key: fromUtf8(firstArgument), by: Number(secondArgument) };
     case 'INCR_RAW':
       return { op: 'keys.add', key: fromBase64(firstArgument), by: Number(secondArgument) };
+    case 'ETCD_TXN':
+      return { op: 'etcd.txn', call: 0, steps: withoutLeasedPuts(JSON.parse(firstArgument)) };
     case 'CALL':
       return {
         op: 'custom.call',

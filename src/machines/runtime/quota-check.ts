@@ -28,6 +28,9 @@ const unlimitedFactor = Number.POSITIVE_INFINITY;
  */
 const quotaExemptOperations: ReadonlySet<Operation['op']> = new Set([
   'custom.activate',
+  'etcd.compact',
+  'etcd.publish',
+  'etcd.revoke',
   'jobs.claim',
   'jobs.clean',
   'jobs.delete',

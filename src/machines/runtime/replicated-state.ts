@@ -2,7 +2,13 @@ import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { initialFeatureLevel, mebibyte } from '../../common/types.ts';
 import { formatDenial } from '../auth/principal.ts';
 import type { MachineDefinition } from '../contract/definition.ts';
-import { Aborted, type ApplyPoint, Draft, type States } from '../contract/draft.ts';
+import {
+  Aborted,
+  type ApplyPoint,
+  type CallObserver,
+  Draft,
+  type States,
+} from '../contract/draft.ts';
 import { type AccessHooks, leaderHooks, recheckAccess, unattributedHooks } from './access-hooks.ts';
 import { type Command, type CommandItem, decodeCommand, type Idempotency } from './command.ts';
 import {
@@ -99,6 +105,8 @@ export type ReplicatedState = {
   readonly idempotency: IdempotencyKeys;
   /** The code of the custom state machines. It is local, so `replaceState` keeps it. */
   definitions?: readonly MachineDefinition[];
+  /** Local too. It is set while this server serves the etcd API. */
+  observer?: CallObserver | undefined;
 };
 
 export const createReplicatedState = (limits: StateLimits = stateLimits): ReplicatedState => ({

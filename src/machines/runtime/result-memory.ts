@@ -4,6 +4,7 @@ import type { Result } from './result.ts';
 
 const objectOverheadBytes = 200;
 const bytesPerJobOutcome = 64;
+const bytesPerNumber = 8;
 
 /** Estimated memory of a result that a session keeps for retries, without the values it returns. */
 export function resultBytes(result: Result): number {
@@ -21,6 +22,8 @@ function contentBytes(operationResult: OperationResult): number {
       return operationResult.previous.length * objectOverheadBytes;
     case 'keys.range':
       return operationResult.items.length * objectOverheadBytes;
+    case 'etcd.txn':
+      return operationResult.branches.length * bytesPerNumber;
     case 'custom.call':
       // The text may take two bytes per character, of which the session counts one.
       return operationResult.result?.length ?? 0;

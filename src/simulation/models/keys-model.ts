@@ -197,7 +197,7 @@ const lockNames = ['l0', 'l1'] as const;
 export const randomKeyName = (random: Random) => encodeUtf8(random.pick(keyNames));
 
 /** Returns a random range that covers one key or several. */
-function randomBounds(random: Random) {
+export function randomBounds(random: Random) {
   const start = randomKeyName(random);
   const candidateEnds = [`${start}\0`, `${start}\0`, randomKeyName(random), 'y'] as const;
   return { start, end: encodeUtf8(random.pick(candidateEnds)) };

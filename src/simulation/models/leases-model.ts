@@ -15,6 +15,8 @@ type LeasesData = {
    * leader first writes lease deadlines to the log.
    */
   readonly deadlines?: ReadonlyMap<number, number>;
+  /** The IDs that etcd clients have chosen, by lease, including the leases that have ended. */
+  readonly chosenIds?: ReadonlyMap<number, bigint>;
 };
 
 export const readDeadlines = (draft: ModelDraft): LeasesData['deadlines'] =>
@@ -47,8 +49,19 @@ function storeLease(draft: ModelDraft, lease: number, value: LeaseData | undefin
   draft.change<LeasesData>('leases', { granted: withKey(getLeases(draft), lease, value) });
 }
 
+/** Returns the ID under which etcd clients know a lease. */
+export const getEtcdId = (draft: ModelDraft, lease: number): bigint =>
+  draft.get<LeasesData>('leases').chosenIds?.get(lease) ?? BigInt(lease);
+
+export function setChosenId(draft: ModelDraft, lease: number, id: bigint): void {
+  const { chosenIds = new Map() } = draft.get<LeasesData>('leases');
+  draft.change<LeasesData>('leases', { chosenIds: withKey(chosenIds, lease, id) });
+}
+
 export function grantLease(draft: ModelDraft, ttlMs: number, isPrivate: boolean): number {
-  const lease = draft.nextToken();
+  const idsInUse = [...getLeases(draft).keys()].map(live => getEtcdId(draft, live));
+  let lease = draft.nextToken();
+  while (idsInUse.includes(BigInt(lease))) lease = draft.nextToken();
   storeLease(draft, lease, { ttlMs, isPrivate, renewals: 0 });
   return lease;
 }

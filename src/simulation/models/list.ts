@@ -2,6 +2,7 @@
 
 export { authModel } from './auth-model.ts';
 export { customModel } from './custom-model.ts';
+export { etcdModel } from './etcd-model.ts';
 export { jobsModel } from './jobs-model.ts';
 export { journalModel } from './journal-model.ts';
 export { keysModel } from './keys-model.ts';

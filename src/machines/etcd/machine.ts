@@ -1,0 +1,89 @@
+import { count, fields, text } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft } from '../contract/draft.ts';
+import { machine, noTimers, operation, persisted, persistedMap } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
+import { currentRevision } from '../kv/change.ts';
+import { appendRevision } from '../kv/history.ts';
+import { compactToRevision, keysSlot, newestRevision } from '../kv/state.ts';
+import { dropUnusedAliases, endAlias, grantOperation, revokeOperation } from './leases.ts';
+import { etcdFeatureLevel, etcdSlot } from './state.ts';
+import { txnOperation } from './txn.ts';
+
+const endpointFields = { member: text({ min: 1, max: 256 }), address: text({ min: 1, max: 300 }) };
+/** Estimated memory of one endpoint. */
+const bytesPerEndpoint = 1200;
+
+/**
+ * Publishes the address of a member's etcd port. It also moves a store that was never written to
+ * revision 1, where etcd starts: clients take revision 0 to mean "unset".
+ */
+const publishOperation = operation({
+  code: 1,
+  input: endpointFields,
+  output: {},
+  permission: needs.server,
+  apply: (draft, { member, address }) => {
+    const { compacted, endpoints } = draft.get(etcdSlot);
+    draft.set(etcdSlot, { compacted, endpoints: endpoints.with(member, { member, address }) });
+    draft.onCommit(leaveRevisionZero);
+    return {};
+  },
+  text: ({ member, address }) => `ETCD_ENDPOINT ${quoteToken(member)} ${quoteToken(address)}`,
+});
+
+function leaveRevisionZero(draft: Draft): void {
+  const keys = draft.get(keysSlot);
+  if (currentRevision(draft) > 0 || newestRevision(keys) > 0) return;
+  draft.set(keysSlot, { ...keys, history: appendRevision(keys.history, draft.at.nowMs, []) });
+}
+
+/** Compacts as etcd does: a watch can still start at `revision`, and a repetition is refused. */
+const compactOperation = operation({
+  code: 2,
+  input: { revision: count() },
+  output: { revision: count() },
+  permission: needs.admin,
+  isAudited: true,
+  apply: (draft, { revision }) => {
+    const { compacted = -1, endpoints } = draft.get(etcdSlot);
+    const keys = draft.get(keysSlot);
+    draft.require(revision > compacted, 'compacted');
+    draft.require(revision <= newestRevision(keys), 'futureRevision');
+    draft.set(etcdSlot, { compacted: revision, endpoints });
+    draft.set(keysSlot, compactToRevision(keys, revision - 1));
+    dropUnusedAliases(draft);
+    return { revision: currentRevision(draft) };
+  },
+  text: ({ revision }) => `COMPACT ${revision} ETCD`,
+});
+
+/** The operations on keys and leases whose meaning in etcd differs from ours. */
+export const etcd = machine(etcdSlot, {
+  code: 9,
+  since: etcdFeatureLevel,
+  operations: {
+    publish: publishOperation,
+    compact: compactOperation,
+    txn: txnOperation,
+    grant: grantOperation,
+    revoke: revokeOperation,
+  },
+  conditions: {},
+  queries: {},
+  due: noTimers,
+  leaseEnded: endAlias,
+  parts: {
+    compacted: persisted({
+      row: count(),
+      capture: (revision: number | undefined) => (revision === undefined ? [] : [revision]),
+      restore: rows => rows.at(-1),
+    }),
+    endpoints: persistedMap(fields(endpointFields), ({ member }) => member),
+  },
+  changes: undefined,
+  // A restore empties the history, and the new members publish their own addresses.
+  afterRestore: etcdSlot.create,
+  memoryBytes: ({ endpoints }) => endpoints.size * bytesPerEndpoint,
+  metrics: () => ({}),
+});

@@ -1,0 +1,27 @@
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { Slot, States } from '../contract/draft.ts';
+import { type KeysState, keysSlot, oldestRevision } from '../kv/state.ts';
+
+export const etcdFeatureLevel = 7;
+
+/** The `host:port` at which a member serves the etcd API. */
+export type EtcdEndpoint = { readonly member: string; readonly address: string };
+
+/** The state that only the etcd API needs. Keys and leases are in their own state machines. */
+export type EtcdState = {
+  /** The revision of the last `etcd.compact`. */
+  readonly compacted: number | undefined;
+  readonly endpoints: PersistentMap<EtcdEndpoint>;
+};
+
+export const etcdSlot: Slot<EtcdState, 'etcd'> = {
+  name: 'etcd',
+  create: () => ({ compacted: undefined, endpoints: PersistentMap.empty() }),
+};
+
+export const getEtcdState = (states: States): EtcdState => states[etcdSlot.name] as EtcdState;
+export const getKeysState = (states: States): KeysState => states[keysSlot.name] as KeysState;
+
+/** The oldest revision that an etcd client can read. */
+export const oldestReadableRevision = (states: States): number =>
+  Math.max(getEtcdState(states).compacted ?? 0, oldestRevision(getKeysState(states)));

@@ -1,0 +1,170 @@
+import type { Comparison, Step, StepOf } from '../../machines/etcd/steps.ts';
+import { fromEtcdLeaseId, toEtcdLeaseId } from '../../machines/leases/aliases.ts';
+import { randomEtcdOperation } from './etcd-generators.ts';
+import {
+  getKeysData,
+  getRevision,
+  type KeyData,
+  type KeyRow,
+  type KeysData,
+  listRows,
+  markChanged,
+  removeKeys,
+  writeKey,
+} from './keys-data.ts';
+import { keysModel } from './keys-model.ts';
+import {
+  endLeases,
+  endPrivateLease,
+  getEtcdId,
+  getLeases,
+  grantLease,
+  requireSharedLease,
+  setChosenId,
+} from './leases-model.ts';
+import type { MachineModel } from './model.ts';
+import { ModelAborted, type ModelDraft } from './model-draft.ts';
+
+type EtcdData = { readonly compacted: number; readonly isPublished: boolean };
+
+/** The data for the response to one step of a transaction. */
+export type ModelStepOutcome = {
+  readonly revision: number;
+  /** The keys that a range read at the newest revision, or that a write replaced. */
+  readonly rows: readonly KeyRow[];
+};
+
+export const getEtcdData = (draft: ModelDraft): EtcdData => draft.get('etcd');
+
+const findLease = (draft: ModelDraft, id: bigint): number | undefined =>
+  [...getLeases(draft).keys()].find(lease => getEtcdId(draft, lease) === id);
+
+function requireLease(draft: ModelDraft, id: bigint): number {
+  const lease = findLease(draft, id);
+  if (lease === undefined) throw new ModelAborted('leaseNotFound');
+  return lease;
+}
+
+function getOperands(draft: ModelDraft, comparison: Comparison, record: KeyData | undefined) {
+  if (comparison.target === 'value') return record && ([record.value, comparison.value] as const);
+  if (comparison.target === 'lease') {
+    return [getEtcdId(draft, record?.lease ?? 0), fromEtcdLeaseId(comparison.id)] as const;
+  }
+  return [record?.[comparison.target] ?? 0, comparison.number] as const;
+}
+
+function holds(draft: ModelDraft, comparison: Comparison): boolean {
+  const records = listRows(getKeysData(draft).keys, comparison).map(([, record]) => record);
+  return (records.length === 0 ? [undefined] : records).every(record => {
+    const operands = getOperands(draft, comparison, record);
+    if (operands === undefined) return false;
+    const [left, right] = operands;
+    const results = {
+      '=': left === right,
+      '!=': left !== right,
+      '<': left < right,
+      '>': left > right,
+    };
+    return results[comparison.is];
+  });
+}
+
+function put(draft: ModelDraft, { branch, key, value, lease: id }: StepOf<'put'>): KeyRow[] {
+  const previous = getKeysData(draft).keys.get(key);
+  const hasKey = previous !== undefined || (value !== undefined && id !== undefined);
+  if (branch !== 0) draft.require(hasKey, 'keyNotFound');
+  let lease = id === undefined ? (previous?.lease ?? 0) : 0;
+  if (id !== undefined && fromEtcdLeaseId(id) !== 0n) {
+    lease = requireLease(draft, fromEtcdLeaseId(id));
+    requireSharedLease(draft, lease);
+  }
+  draft.require(hasKey, 'keyNotFound');
+  const content = value === undefined ? previous : { value, type: 'application/octet-stream' };
+  writeKey(draft, key, { value: content?.value ?? '', type: content?.type ?? '', lease });
+  if (previous === undefined) return [];
+  if (previous.lease !== lease) endPrivateLease(draft, previous.lease);
+  return [[key, previous]];
+}
+
+function runStep(draft: ModelDraft, step: Step): readonly KeyRow[] {
+  if (step.kind === 'txn') return [];
+  if (step.kind === 'put') return put(draft, step);
+  const rows = listRows(getKeysData(draft).keys, step);
+  if (step.kind === 'range') return rows;
+  removeKeys(
+    draft,
+    rows.map(([key]) => key),
+  );
+  for (const [, { lease }] of rows) endPrivateLease(draft, lease);
+  return rows;
+}
+
+/** Runs an etcd transaction. The outcome of a step that does not run is undefined. */
+export function runModelSteps(draft: ModelDraft, steps: readonly Step[]) {
+  const branches = [0];
+  for (const [index, step] of steps.entries()) {
+    if (step.kind !== 'txn' || !branches.includes(step.branch)) continue;
+    branches.push(2 * index + (step.compare.every(item => holds(draft, item)) ? 1 : 2));
+  }
+  const outcomes = steps.map((step): ModelStepOutcome | undefined =>
+    branches.includes(step.branch)
+      ? { rows: runStep(draft, step), revision: getRevision(draft) }
+      : undefined,
+  );
+  const { revision: newest, oldest } = getKeysData(draft);
+  for (const step of steps) {
+    if (step.kind !== 'range' || step.revision === 0 || !branches.includes(step.branch)) continue;
+    draft.require(step.revision <= newest, 'futureRevision');
+    draft.require(step.revision >= Math.max(oldest, getEtcdData(draft).compacted), 'compacted');
+  }
+  return { branches, outcomes };
+}
+
+export const etcdModel: MachineModel<'etcd'> = {
+  name: 'etcd',
+  create: (): EtcdData => ({ compacted: -1, isPublished: false }),
+  operations: {
+    'etcd.publish': draft => {
+      draft.change<EtcdData>('etcd', { isPublished: true });
+      return {};
+    },
+    'etcd.compact': (draft, { revision }) => {
+      const { revision: newest, oldest } = getKeysData(draft);
+      draft.require(revision > getEtcdData(draft).compacted, 'compacted');
+      draft.require(revision <= newest, 'futureRevision');
+      draft.change<EtcdData>('etcd', { compacted: revision });
+      draft.change<KeysData>('keys', { oldest: Math.max(oldest, revision - 1) });
+      return { revision: getRevision(draft) };
+    },
+    'etcd.txn': (draft, { steps }) => {
+      const { branches, outcomes } = runModelSteps(draft, steps);
+      const deleted = outcomes.flatMap((outcome, index) =>
+        steps[index]?.kind === 'delete' ? (outcome?.rows ?? []) : [],
+      );
+      return { revision: getRevision(draft), deleted: deleted.length, branches };
+    },
+    'etcd.grant': (draft, { id, ttlMs }) => {
+      const chosenId = fromEtcdLeaseId(id);
+      draft.require(findLease(draft, chosenId) === undefined, 'leaseExists');
+      const lease = grantLease(draft, ttlMs, false);
+      if (chosenId !== 0n) setChosenId(draft, lease, chosenId);
+      return { id: toEtcdLeaseId(getEtcdId(draft, lease)), lease, revision: getRevision(draft) };
+    },
+    'etcd.revoke': (draft, { id }) => {
+      endLeases(draft, [requireLease(draft, fromEtcdLeaseId(id))]);
+      return { revision: getRevision(draft) };
+    },
+  },
+  conditions: {},
+  queries: {},
+  due: () => undefined,
+  leaseEnded: () => undefined,
+  // Runs before the keys model turns the change into a revision.
+  passed: draft => {
+    if (getEtcdData(draft).isPublished && getRevision(draft) === 0) markChanged(draft, {});
+  },
+  operation: randomEtcdOperation,
+  condition: () => undefined,
+  // The etcd API reads the keys, so this machine has no queries of its own.
+  question: keysModel.question,
+};
