@@ -62,8 +62,13 @@ export class ClusterLinks {
   /** Returns the link that can carry the token. Throws a ClusterError if there is none. */
   select(token: ForwardedToken): ClusterLink {
     if (!token) return this.main;
+    assertForwardable(token, this.main.directory.credentials);
+    return this.forwarding;
+  }
+
+  /** The link for requests with forwarded credentials, which always uses TLS. */
+  get forwarding(): ClusterLink {
     const { credentials, isClosed } = this.main.directory;
-    assertForwardable(token, credentials);
     if (credentials?.hasToken || isClosed) return this.main;
     this.#forwardingLink ??= this.#openLink(true);
     return this.#forwardingLink;

@@ -19,7 +19,7 @@ import { AccessControl } from './access/access-control.ts';
 import { containRejections } from './core/contain-rejections.ts';
 import { ForeignPeerTracker } from './core/foreign-peers.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
-import type { ServerContext } from './core/server-context.ts';
+import { type ServerContext, withServerContext } from './core/server-context.ts';
 import { assertServerOptions, type ServerOptions, throwUncaught } from './core/server-options.ts';
 import { bootReplica } from './lifecycle/boot-replica.ts';
 import { createTextMirror } from './lifecycle/create-text-mirror.ts';
@@ -154,14 +154,14 @@ async function start(
     () => openSqlite(options, components, eventLog),
     stopAll,
   );
-  return {
+  return withServerContext(context, {
     ...createHandle(context, endpoint, eventLog),
     stop: once(async () => {
       await handOverLeadership(context);
       await sqliteMirror?.close();
       await stopAll();
     }),
-  };
+  });
 }
 
 /** Runs a startup step and cleans up if it fails, so that an embedding program can retry. */

@@ -35,6 +35,7 @@ function addServerCommand(program: Command): void {
     .addOption(machineOption())
     .option('--sqlite', 'mirror the log, jobs and queues to raft.db (SQLite) in the data directory')
     .option('--http <port>', 'also serve the HTTP API on this port (default: off)', parsePort)
+    .option('--etcd <port>', "also serve etcd's v3 API on this port (default: off)", parsePort)
     .addOption(hostOption())
     .addOption(allowedHostsOption())
     .action(async (name: string | undefined, options) => {
@@ -71,6 +72,11 @@ function addDevCommand(program: Command): void {
     .addOption(logFormatOption())
     .addOption(machineOption())
     .option('-p, --port <port>', 'HTTP port of the gateway', parsePort, 8000)
+    .option(
+      '--etcd <port>',
+      "serve etcd's v3 API on consecutive ports, one per server (default: off)",
+      integerParser(1, 65_535),
+    )
     .option('--secure', 'require TLS and tokens; the first run creates the credentials')
     .action(async (options, command: Command) => {
       const { runLocalCluster } = await import('./dev.ts');

@@ -32,6 +32,8 @@ type DevOptions = {
   /** True if the user chose the port. Otherwise the next free port is used. */
   readonly isPortGiven: boolean;
   readonly secure?: boolean;
+  /** The etcd port of the first server. */
+  readonly etcd?: number;
   /** Files that export custom state machines. */
   readonly machine?: readonly string[];
   readonly logFormat: LogFormat;
@@ -58,6 +60,7 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
     config: configuration.path,
     dataDir: options.dataDir,
     machineFiles: options.machine ?? [],
+    firstEtcdPort: options.etcd,
     logFormat: options.logFormat,
     log: (level, text) => log.log(level, text),
     onAllExited: () => {
@@ -151,10 +154,13 @@ async function waitForHealth(
   }
 }
 
+const formatEtcdEndpoints = (firstPort: number, count: number): string =>
+  Array.from({ length: count }, (_, index) => `${host}:${firstPort + index}`).join(',');
+
 function printWelcome(
-  { clusterName, dataRoot, security }: LoadedConfiguration,
+  { clusterName, dataRoot, security, nodes }: LoadedConfiguration,
   { port, client }: RunningGateway,
-  { dataDir }: DevOptions,
+  { dataDir, etcd }: DevOptions,
   { tookMs, health }: { readonly tookMs: number; readonly health: ClusterView },
 ): void {
   const isSecured = security !== undefined && security.mode !== 'off';
@@ -169,6 +175,9 @@ function printWelcome(
     `  health ${formatHealth(health)}`,
     `  HTTP   ${pc.cyan(url)}    cluster: ${url}/v1/cluster`,
     `  gRPC   ${servers.join(', ')}`,
+    ...(etcd === undefined
+      ? []
+      : [`  etcd   ${formatEtcdEndpoints(etcd, Object.keys(nodes).length)}`]),
     `  data   ${dataDir === undefined ? dataRoot : resolve(dataDir)}`,
     '',
     `  try    ${curlCommand} ${url}/put_all -H 'content-type: application/json' -d '[{"hello":"world"}]'`,

@@ -20,6 +20,8 @@ export type LocalServersOptions = {
   readonly dataDir: string | undefined;
   readonly logFormat: LogFormat;
   readonly machineFiles?: readonly string[];
+  /** The etcd port of the first server. Each further server gets the next one. */
+  readonly firstEtcdPort?: number | undefined;
   readonly log: (level: EventLevel, text: string) => void;
   /** Called when no server is running and no restart is scheduled. */
   readonly onAllExited: () => void;
@@ -42,6 +44,7 @@ type LocalServer = {
 export class LocalServers {
   readonly #options: LocalServersOptions;
   readonly #servers = new Map<string, LocalServer>();
+  readonly #etcdPorts = new Map<string, number>();
   #configuredNames: readonly string[] = [];
   #isStopping = false;
 
@@ -88,6 +91,7 @@ export class LocalServers {
     const loggingFlags = ['--log-format', logFormat, '--text-records'];
     const machines = machineFiles.flatMap(file => ['--machine', file]);
     const flags = [name, '--config', config, ...loggingFlags, ...dataDirFlags, ...machines];
+    flags.push(...this.#etcdFlags(name));
     const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
       // The IPC channel closes when this process exits for any reason, which stops the child.
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
@@ -105,6 +109,15 @@ export class LocalServers {
     child.on('error', ({ code }: NodeJS.ErrnoException) => {
       if (child.pid === undefined) this.#onSpawnError(name, server, code);
     });
+  }
+
+  /** A server keeps its port when it restarts. */
+  #etcdFlags(name: string): string[] {
+    const { firstEtcdPort } = this.#options;
+    if (firstEtcdPort === undefined) return [];
+    const port = this.#etcdPorts.get(name) ?? firstEtcdPort + this.#etcdPorts.size;
+    this.#etcdPorts.set(name, port);
+    return ['--etcd', String(port)];
   }
 
   #onSpawnError(name: string, server: LocalServer, reason = 'unknown reason'): void {

@@ -4,9 +4,8 @@ import { type Endpoint, isWildcard } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { readServerSettings, type ServerSettings, withOwnHost } from '../../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
-import type { RunningGateway } from '../../gateway/run-gateway.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
-import { runServer } from '../../server/run-server.ts';
+import { type RunningServer, runServer } from '../../server/run-server.ts';
 import { exitWithError } from '../support/fail.ts';
 import { loadMachines } from '../support/load-machines.ts';
 import { notifyParent, onClusterShutdown } from '../support/parent-ipc.ts';
@@ -33,6 +32,8 @@ type ServeOptions = HttpFlags & {
   readonly machine?: readonly string[];
   /** Port of a gateway to run in the same process. By default there is none. */
   readonly http?: number;
+  /** Port of the etcd API. By default there is none. */
+  readonly etcd?: number;
   /**
    * Listen address of a member that the configuration no longer lists. It is started only because
    * its removal needs a majority of the old membership.
@@ -93,29 +94,21 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   const server = await serverPromise;
   if (faults !== undefined)
     server.say('warn', `fault injection is enabled: ${describeFaults(faults)}`);
-  // The embedded gateway reaches this server over the network, like a standalone gateway.
-  let gateway: RunningGateway | undefined;
+  const apis: { stop(): Promise<void> }[] = [];
   const agent =
     configuration.workloads && new AgentProcess(nodeId, { ...localConfiguration, nodes, dataRoot });
   const stop = async (): Promise<void> => {
     // Stop the agent first, while this server can still replicate its final reports.
     await agent?.stop();
-    await gateway?.stop();
+    await Promise.all(apis.map(api => api.stop()));
     await server.stop();
   };
-  if (options.http !== undefined) {
-    const { startGateway } = await import('./start-gateway.ts');
-    const gatewayOptions = {
-      configuration: localConfiguration,
-      port: options.http,
-      flags: options,
-      ownServer: nodeId,
-    };
-    gateway = await startGateway({ ...gatewayOptions, log: server.say }).catch(async error => {
+  await startApis(apis, server, { ...options, nodeId, configuration: localConfiguration }).catch(
+    async error => {
       await stop();
       throw error;
-    });
-  }
+    },
+  );
   const reloader = new ConfigReloader(configuration, server, ownHost);
   onClusterShutdown(server.silence);
   stopOnSignal(() => {
@@ -123,4 +116,24 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     return stop();
   });
   notifyParent('listening');
+}
+
+/** Starts the requested APIs and adds each to `apis`. The code of the others is not loaded. */
+async function startApis(
+  apis: { stop(): Promise<void> }[],
+  server: RunningServer,
+  options: ServeOptions & { readonly nodeId: string; readonly configuration: LoadedConfiguration },
+): Promise<void> {
+  const { nodeId: ownServer, configuration, http, etcd, host, allowedHosts } = options;
+  if (http !== undefined) {
+    // The embedded gateway reaches this server over the network, like a standalone gateway.
+    const { startGateway } = await import('./start-gateway.ts');
+    apis.push(
+      await startGateway({ configuration, port: http, flags: options, ownServer, log: server.say }),
+    );
+  }
+  if (etcd !== undefined) {
+    const { startEtcd } = await import('../../etcd/start-etcd.ts');
+    apis.push(await startEtcd(server, { configuration, host, port: etcd, allowedHosts }));
+  }
 }

@@ -5,7 +5,11 @@ import { type AuthState, getAuthState, isSerialRevoked } from '../../machines/au
 import { backdateMs } from '../../security/certificates.ts';
 import { parseToken, type TokenDigest } from '../../security/token.ts';
 import { getCallSecurity } from '../../transport/grpc/call-security.ts';
-import { type ForwardedToken, gatewayMetadataKey } from '../../transport/wire/access.ts';
+import {
+  type ForwardedToken,
+  gatewayMetadataKey,
+  readForwardedCertificate,
+} from '../../transport/wire/access.ts';
 
 export type RpcCall = Parameters<typeof getCallSecurity>[0] &
   Pick<ServerUnaryCall<unknown, unknown>, 'metadata' | 'getPeer'>;
@@ -47,8 +51,7 @@ export class RpcCaller {
   constructor(call: RpcCall, forwarded?: { readonly sender: RpcCaller; readonly token: string }) {
     this.#call = call;
     this.#forwarder = forwarded?.sender;
-    if (forwarded)
-      this.#credentials = forwarded.token === '' ? {} : readToken(call, forwarded.token);
+    if (forwarded) this.#credentials = readForwarded(call, forwarded.sender, forwarded.token);
   }
 
   get address(): string {
@@ -134,6 +137,15 @@ function readCredentials(call: RpcCall): CallerCredentials {
     serial,
     validFromMs,
   };
+}
+
+function readForwarded(call: RpcCall, sender: RpcCaller, token: string): CallerCredentials {
+  if (token === '') return {};
+  // Only a server may vouch for a certificate. Any other sender could pose as any user.
+  const certificate = sender.principal?.kind === 'server' && readForwardedCertificate(token);
+  if (!certificate) return readToken(call, token);
+  const { user: name, serial, validFromMs } = certificate;
+  return { principal: { kind: 'user', name }, serial, validFromMs };
 }
 
 function readToken(call: RpcCall, token: string): CallerCredentials {

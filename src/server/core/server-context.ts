@@ -1,3 +1,4 @@
+import { assert } from '../../common/assert.ts';
 import type { ClusterReference } from '../../consensus/state/cluster-identity.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
@@ -48,3 +49,20 @@ export type ServerContext = CreatedHost & {
   /** True while the disk has no space for new writes. */
   readonly isDiskFull: () => boolean;
 };
+
+const contextsByServer = new WeakMap<object, ServerContext>();
+
+/** Links a server's public handle to its components, without exposing them to embedding programs. */
+export function withServerContext<Handle extends object>(
+  context: ServerContext,
+  server: Handle,
+): Handle {
+  contextsByServer.set(server, context);
+  return server;
+}
+
+export function getServerContext(server: object): ServerContext {
+  const context = contextsByServer.get(server);
+  assert(context !== undefined, 'the server must come from runServer');
+  return context;
+}

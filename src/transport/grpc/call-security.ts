@@ -14,6 +14,11 @@ const securityByCall = new WeakMap<Metadata, CallSecurity>();
 export const getCallSecurity = ({ metadata }: { readonly metadata: Metadata }): CallSecurity =>
   securityByCall.get(metadata) ?? plaintextSecurity;
 
+/** For a call that does not pass through grpc-js. */
+export function setCallSecurity(metadata: Metadata, security: CallSecurity): void {
+  securityByCall.set(metadata, security);
+}
+
 /**
  * Associates calls with their connections. `getAuthContext` of grpc-js parses the certificate on
  * every call, and cannot distinguish plaintext from TLS without a valid certificate.

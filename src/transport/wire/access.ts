@@ -9,6 +9,23 @@ import { MalformedMessage } from './validate.ts';
  */
 export type ForwardedToken = string | undefined;
 
+/** A user's certificate that a server has verified on its etcd port. */
+type ForwardedCertificate = { readonly serial: string; readonly validFromMs: number };
+
+/** Encodes a verified certificate in place of a token. The leader accepts it only from a server. */
+export const writeForwardedCertificate = (
+  user: string,
+  { serial, validFromMs }: ForwardedCertificate,
+): string => `certificate ${serial} ${validFromMs} ${user}`;
+
+export function readForwardedCertificate(
+  token: string,
+): (ForwardedCertificate & { readonly user: string }) | undefined {
+  const [, serial, validFrom, user] =
+    /^certificate ([0-9a-f]{1,64}) (-?\d{1,15}) (.{1,64})$/.exec(token) ?? [];
+  return serial && user ? { serial, validFromMs: Number(validFrom), user } : undefined;
+}
+
 /** The permissions that the Authorize RPC can check. */
 export const permissionNames = [
   'authenticated',

@@ -1,0 +1,82 @@
+import { Metadata } from '@grpc/grpc-js';
+import type { States } from '../../machines/contract/draft.ts';
+import type { Permission } from '../../machines/contract/permission.ts';
+import { authorize } from '../../machines/runtime/authorize.ts';
+import type { Connection } from '../../security/tls-acceptor.ts';
+import type { AccessControl, AccessRule } from '../../server/access/access-control.ts';
+import { RpcCaller } from '../../server/access/rpc-caller.ts';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { setCallSecurity } from '../../transport/grpc/call-security.ts';
+import { writeForwardedCertificate } from '../../transport/wire/access.ts';
+import { type EtcdError, etcdError, fromRefusal } from '../wire/errors.ts';
+
+/** A rule for a request whose response contains stored data. */
+export const dataRule = (getPermission: (states: States) => Permission): AccessRule => ({
+  authorize: (authContext, principal) =>
+    authorize(authContext, principal, getPermission(authContext.states)),
+  servesData: true,
+});
+
+/** An etcd client, identified by its token or else by the certificate of its connection. */
+export class EtcdCaller {
+  readonly connection: Connection;
+  /** The `token` or `authorization` header as it was sent. */
+  readonly header: string | undefined;
+  readonly #access: AccessControl;
+  readonly #token: string | undefined;
+  readonly #rpcCaller: RpcCaller;
+
+  constructor(access: AccessControl, connection: Connection, header: string | undefined) {
+    this.#access = access;
+    this.connection = connection;
+    this.header = header;
+    // Metadata takes only printable ASCII. A token with other characters stays malformed.
+    this.#token = header?.replace(/^Bearer +/i, '').replaceAll(/[^!-~]/g, '?') || undefined;
+    const metadata = new Metadata();
+    if (this.#token !== undefined) metadata.set('authorization', `Bearer ${this.#token}`);
+    setCallSecurity(metadata, connection);
+    const peer = `${connection.address}:${connection.socket.remotePort}`;
+    this.#rpcCaller = new RpcCaller({ metadata, getPeer: () => peer });
+  }
+
+  /** The credentials with which the leader checks a forwarded request. Empty for none. */
+  get forwarded(): string {
+    // Only well-formed credentials have a principal, so a token cannot pose as a certificate.
+    const principal = this.#access.identify(this.#rpcCaller);
+    const { peer } = this.connection;
+    if (principal.kind === 'token') return this.#token ?? '';
+    return principal.kind === 'user' && peer ? writeForwardedCertificate(principal.name, peer) : '';
+  }
+
+  /** Rejects unless the rule allows this caller. A stale member catches up before it denies. */
+  admit(rule: AccessRule): Promise<void> | undefined {
+    const access = this.#access;
+    if (!access.isEnabled) return undefined;
+    return new Promise((resolve, reject) => {
+      access.admit(this.#rpcCaller, rule, refusal => {
+        if (refusal !== undefined) return reject(this.#toError(refusal));
+        access.countIfAnonymous(this.#rpcCaller);
+        resolve();
+      });
+    });
+  }
+
+  /** Returns why the rule refuses this caller in the current state, if it does. */
+  check(rule: AccessRule): EtcdError | undefined {
+    const refusal = this.#access.isEnabled ? this.#access.check(this.#rpcCaller, rule) : undefined;
+    return refusal && this.#toError(refusal);
+  }
+
+  /** Calls `end` once if the caller stops satisfying the rule. Returns a function that cancels. */
+  monitor(rule: AccessRule, end: (error: EtcdError) => void): () => void {
+    return this.#access.monitor(this.#rpcCaller, rule, refusal => end(this.#toError(refusal)));
+  }
+
+  #toError(refusal: Refused): EtcdError {
+    const { peer, certificateError } = this.connection;
+    const isAnonymous = (this.#token ?? peer ?? certificateError) === undefined;
+    return isAnonymous && refusal.reason === 'REFUSAL_UNAUTHENTICATED'
+      ? etcdError('noCredentials', refusal.detail)
+      : fromRefusal(refusal);
+  }
+}

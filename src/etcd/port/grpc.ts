@@ -1,0 +1,175 @@
+import {
+  type IncomingHttpHeaders,
+  type OutgoingHttpHeaders,
+  performServerHandshake,
+  type ServerHttp2Session,
+  type ServerHttp2Stream,
+} from 'node:http2';
+import { mebibyte } from '../../common/types.ts';
+import type { Connection } from '../../security/tls-acceptor.ts';
+import { concurrentStreamsMax } from '../../transport/grpc/channel-options.ts';
+import { type Call, ResponseStream } from '../core/call.ts';
+import { bufferedMaxBytes } from '../core/memory-budget.ts';
+import type { EtcdApi } from '../services/api.ts';
+import {
+  findUnsupported,
+  methodsByGrpcPath,
+  type StreamMethod,
+  type UnaryMethod,
+} from '../services/methods.ts';
+import { EtcdError, statuses } from '../wire/errors.ts';
+import { type Encoded, encodedBytes } from '../wire/messages.ts';
+import { FrameReader, frameMessage } from './grpc-frames.ts';
+
+/*
+ * gRPC directly on node:http2. etcd clients send one unary call per operation, and the overhead of
+ * grpc-js for such a call exceeds the cost of the operation itself.
+ */
+
+const responseHeaders = { ':status': 200, 'content-type': 'application/grpc' };
+const withTrailers = { waitForTrailers: true, sendDate: false };
+const okTrailers = { 'grpc-status': '0' };
+const connectionWindowBytes = 8 * mebibyte;
+/** A larger response is written chunk by chunk instead of being copied. */
+const copyMaxBytes = mebibyte;
+const sessionOptions = {
+  settings: { maxConcurrentStreams: concurrentStreamsMax, initialWindowSize: mebibyte },
+  // In megabytes. The memory budget limits the buffers, with an error that clients understand.
+  maxSessionMemory: (2 * bufferedMaxBytes) / mebibyte,
+};
+
+const ignoreError = (): void => undefined;
+
+/** Serves gRPC on a connection that has sent the start of the HTTP/2 preface. */
+export function serveGrpc(api: EtcdApi, connection: Connection): ServerHttp2Session {
+  const session = performServerHandshake(connection.socket, sessionOptions);
+  // Node.js destroys a session or stream that fails, and the client sees that.
+  session.on('error', ignoreError);
+  session.on('stream', (stream, headers) => {
+    stream.on('error', ignoreError);
+    serveCall(api, connection, stream, headers);
+  });
+  session.once('connect', () => {
+    if (!session.destroyed) session.setLocalWindowSize(connectionWindowBytes);
+  });
+  return session;
+}
+
+function serveCall(
+  api: EtcdApi,
+  connection: Connection,
+  stream: ServerHttp2Stream,
+  headers: IncomingHttpHeaders,
+): void {
+  if (!isOpen(stream)) return;
+  // A web page cannot send this content type to another origin without a preflight request.
+  if (!headers['content-type']?.startsWith('application/grpc')) {
+    stream.respond({ ':status': 415 }, { endStream: true });
+    stream.resume();
+    return;
+  }
+  const path = headers[':path'] ?? '';
+  const method = methodsByGrpcPath.get(path);
+  if (method === undefined) {
+    const message = `unknown method ${path.slice(0, 100)}`;
+    finish(stream, findUnsupported(path) ?? new EtcdError('unimplemented', message));
+    return;
+  }
+  const token = (headers['token'] ?? headers.authorization) as string | undefined;
+  const call = api.createCall(connection, token, headers['hasleader'] === 'true');
+  stream.on('close', () => call.memory.close());
+  if ('unary' in method) serveUnary(api, method, stream, call);
+  else serveStream(api, method, stream, call);
+}
+
+function serveUnary(
+  api: EtcdApi,
+  method: UnaryMethod,
+  stream: ServerHttp2Stream,
+  call: Call,
+): void {
+  const reader = new FrameReader(call.memory);
+  let request: Buffer | undefined;
+  let requestCount = 0;
+  stream.on('data', (chunk: Buffer) => {
+    if (stream.headersSent) return;
+    try {
+      const messages = reader.add(chunk);
+      request ??= messages[0];
+      requestCount += messages.length;
+    } catch (error) {
+      finish(stream, api.toError(error));
+    }
+  });
+  stream.on('end', () => {
+    if (stream.headersSent || !isOpen(stream)) return;
+    if (request === undefined || requestCount > 1 || reader.hasPartialMessage) {
+      finish(stream, new EtcdError('internal', 'grpc: expected exactly one complete request'));
+      return;
+    }
+    void api.unary(method, request, call).then(response => {
+      if (response instanceof EtcdError) finish(stream, response);
+      else respond(stream, frameMessage(response));
+    });
+  });
+}
+
+function respond(stream: ServerHttp2Stream, chunks: Encoded): void {
+  if (!isOpen(stream)) return;
+  stream.respond(responseHeaders, withTrailers);
+  stream.on('wantTrailers', () => sendTrailers(stream, okTrailers));
+  const length = encodedBytes(chunks);
+  if (length <= copyMaxBytes) stream.end(Buffer.concat(chunks, length));
+  else {
+    for (const chunk of chunks) stream.write(chunk);
+    stream.end();
+  }
+}
+
+function serveStream(
+  api: EtcdApi,
+  method: StreamMethod,
+  stream: ServerHttp2Stream,
+  call: Call,
+): void {
+  const responses = new ResponseStream(stream, call.memory, {
+    frame: response => {
+      if (!stream.headersSent && isOpen(stream)) stream.respond(responseHeaders, withTrailers);
+      return frameMessage(response);
+    },
+    finish: error => finish(stream, error),
+  });
+  void api.stream(method, new FrameReader(call.memory).read(readChunks(stream)), responses, call);
+}
+
+async function* readChunks(stream: ServerHttp2Stream): AsyncGenerator<Buffer> {
+  try {
+    yield* stream.iterator({ destroyOnReturn: false });
+  } catch {
+    // The client has reset the stream, which ends its requests.
+  }
+}
+
+/** Ends a call with its status, and discards any further requests. */
+function finish(stream: ServerHttp2Stream, error: EtcdError | undefined): void {
+  if (!isOpen(stream)) return;
+  const trailers = error === undefined ? okTrailers : toTrailers(error);
+  if (stream.headersSent) stream.on('wantTrailers', () => sendTrailers(stream, trailers)).end();
+  else stream.respond({ ...responseHeaders, ...trailers }, { endStream: true });
+  stream.resume();
+}
+
+const isOpen = (stream: ServerHttp2Stream): boolean => !stream.destroyed && !stream.closed;
+
+function sendTrailers(stream: ServerHttp2Stream, trailers: OutgoingHttpHeaders): void {
+  if (isOpen(stream)) stream.sendTrailers(trailers);
+}
+
+const percentEncode = (text: string): string =>
+  text.toWellFormed().replaceAll(/[^ -$&-~]+/g, match => encodeURIComponent(match));
+
+const toTrailers = ({ status, message, detail }: EtcdError): OutgoingHttpHeaders => ({
+  'grpc-status': String(statuses[status].code),
+  'grpc-message': percentEncode(message),
+  ...(detail === undefined ? {} : { 'gossip-raft-detail': percentEncode(detail) }),
+});

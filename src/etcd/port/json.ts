@@ -1,0 +1,159 @@
+import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
+import getRawBody from 'raw-body';
+import { mebibyte } from '../../common/types.ts';
+import { isAllowedHost } from '../../gateway/http/guards/host-check.ts';
+import type { Connection } from '../../security/tls-acceptor.ts';
+import { type Call, ResponseStream, requestMaxBytes } from '../core/call.ts';
+import type { EtcdApi } from '../services/api.ts';
+import { etcdVersions } from '../services/maintenance.ts';
+import {
+  findUnsupported,
+  type Method,
+  methodsByRoute,
+  type StreamMethod,
+} from '../services/methods.ts';
+import { EtcdError, etcdError, statuses } from '../wire/errors.ts';
+import { encodeJsonRequest, parseJson, parseJsonObjects, toJsonResponse } from '../wire/json.ts';
+import { type Encoded, encodedBytes } from '../wire/messages.ts';
+
+/** Leaves room for the largest request in base64. */
+const bodyMaxBytes = 2 * requestMaxBytes;
+/** Limit on the protobuf size of a response. Converting one to JSON blocks the event loop. */
+const responseMaxBytes = 16 * mebibyte;
+const jsonHeaders = { 'Content-Type': 'application/json', 'X-Content-Type-Options': 'nosniff' };
+const routePattern = /^\/v3(?:beta)?\/(.*)$/;
+
+export type JsonExchange = {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly connection: Connection;
+};
+
+/** Serves one HTTP/1.1 request in the format of etcd's gRPC gateway. Never rejects. */
+export async function serveJson(
+  api: EtcdApi,
+  exchange: JsonExchange,
+  allowedHosts: readonly string[],
+): Promise<void> {
+  const { request, response } = exchange;
+  const [path = ''] = (request.url ?? '').split('?', 1);
+  response.on('error', () => response.destroy());
+  try {
+    // Probes use whichever name service discovery gave them, and these two reveal no data.
+    if (path === '/version') return sendJson(response, 200, etcdVersions);
+    if (path === '/health') return await sendHealth(api, response);
+    rejectBrowsers(request, allowedHosts);
+    const method = methodsByRoute.get(routePattern.exec(path)?.[1] ?? '');
+    if (method === undefined) throw findUnsupported(path) ?? new EtcdError('notFound', 'Not Found');
+    if (request.method === 'POST') return await serveMethod(api, method, exchange);
+    response.setHeader('Allow', 'POST');
+    sendJson(response, 405, toErrorBody(new EtcdError('unimplemented', 'Method Not Allowed')));
+  } catch (error) {
+    sendError(response, api.toError(error));
+  }
+}
+
+/** Prevents CSRF and DNS rebinding. This port serves no pages, so no origin is its own. */
+function rejectBrowsers({ headers }: IncomingMessage, allowedHosts: readonly string[]): void {
+  const { host, origin, 'sec-fetch-site': site = 'none' } = headers;
+  if (host !== undefined && !isAllowedHost(host, allowedHosts)) {
+    const problem = `the Host header ${JSON.stringify(host.slice(0, 100))} is not allowed`;
+    throw new EtcdError('permissionDenied', `${problem}; add the name to --allowed-hosts`);
+  }
+  if (origin !== undefined || site !== 'none') {
+    throw new EtcdError('permissionDenied', 'requests from web pages are not allowed');
+  }
+}
+
+async function sendHealth({ member }: EtcdApi, response: ServerResponse): Promise<void> {
+  const isHealthy =
+    member.isReady &&
+    member.hasLeader &&
+    (await member.linearize().then(
+      () => true,
+      () => false,
+    ));
+  sendJson(response, isHealthy ? 200 : 503, { health: String(isHealthy) });
+}
+
+async function serveMethod(api: EtcdApi, method: Method, exchange: JsonExchange): Promise<void> {
+  const { request, response, connection } = exchange;
+  const { authorization, 'grpc-metadata-hasleader': hasLeader } = request.headers;
+  const call = api.createCall(connection, authorization, hasLeader === 'true');
+  response.once('close', () => call.memory.close());
+  const body = await readBody(request, call);
+  if ('stream' in method) return await serveStream(api, method, body, response, call);
+  const json = body.trim() === '' ? {} : parseJson(body);
+  const result = await api.unary(method, encodeJsonRequest(method.requestType, json), call);
+  if (result instanceof EtcdError) throw result;
+  sendJson(response, 200, toJson(method, result));
+}
+
+async function readBody(request: IncomingMessage, { memory }: Call): Promise<string> {
+  const length = Number(request.headers['content-length'] ?? bodyMaxBytes);
+  if (length > bodyMaxBytes) throw etcdError('requestTooLarge');
+  memory.reserve(length);
+  const body = await getRawBody(request, { limit: bodyMaxBytes }).catch(({ status }) => {
+    throw status === 413
+      ? etcdError('requestTooLarge')
+      : new EtcdError('invalidArgument', 'the request body is incomplete');
+  });
+  memory.release(length - body.length);
+  // Unlike `toString`, it drops the byte order mark that some editors write.
+  return new TextDecoder().decode(body);
+}
+
+function serveStream(
+  api: EtcdApi,
+  method: StreamMethod,
+  body: string,
+  response: ServerResponse,
+  call: Call,
+): Promise<void> {
+  function* readRequests(): Generator<Uint8Array> {
+    for (const json of parseJsonObjects(body)) yield encodeJsonRequest(method.requestType, json);
+  }
+  const responses = new ResponseStream(response, call.memory, {
+    frame: message => {
+      const line = Buffer.from(`${JSON.stringify({ result: toJson(method, message) })}\n`);
+      if (!response.headersSent) response.writeHead(200, jsonHeaders);
+      return [line];
+    },
+    finish: error => {
+      if (error === undefined) response.end();
+      else if (response.headersSent) response.end(`${JSON.stringify(toStreamError(error))}\n`);
+      else sendError(response, error);
+    },
+  });
+  return api.stream(method, readRequests(), responses, call);
+}
+
+function toJson({ responseType }: Method, message: Encoded): object {
+  if (encodedBytes(message) <= responseMaxBytes)
+    return toJsonResponse(responseType, Buffer.concat(message));
+  // The status is not one that would tell the client that a write had no effect.
+  const problem = `the request ran, but its response exceeds ${responseMaxBytes / mebibyte} MiB`;
+  throw new EtcdError('unknown', `etcdserver: ${problem}; set a limit, or use gRPC`);
+}
+
+const toErrorBody = ({ status, message, detail }: EtcdError): object => ({
+  error: message,
+  message,
+  code: statuses[status].code,
+  detail,
+});
+
+function toStreamError({ status, message }: EtcdError): object {
+  const { code, http } = statuses[status];
+  return { error: { grpc_code: code, http_code: http, message, http_status: STATUS_CODES[http] } };
+}
+
+const sendError = (response: ServerResponse, error: EtcdError): void =>
+  sendJson(response, statuses[error.status].http, toErrorBody(error));
+
+function sendJson(response: ServerResponse, status: number, body: object): void {
+  const bytes = Buffer.from(JSON.stringify(body));
+  response.writeHead(status, { ...jsonHeaders, 'Content-Length': bytes.length }).end(bytes);
+  // Discard the rest of a refused body, so that the client gets to read the response.
+  response.req.resume();
+}

@@ -1,0 +1,135 @@
+import type { Type } from 'protobufjs';
+import type { Connection } from '../../security/tls-acceptor.ts';
+import type { Call, ResponseStream } from '../core/call.ts';
+import { EtcdCaller } from '../core/caller.ts';
+import type { EtcdMember } from '../core/member.ts';
+import { bufferedMaxBytes, type MemoryBudget, Reservation } from '../core/memory-budget.ts';
+import { EtcdError, etcdError, internalError, toEtcdError } from '../wire/errors.ts';
+import { type Encoded, encode } from '../wire/messages.ts';
+import type { Method, StreamMethod, UnaryMethod } from './methods.ts';
+import { WatchHub } from './watch-hub.ts';
+
+/** A stream that requires a leader ends after this many election timeouts without one. */
+const leaderlessTimeoutsMax = 3;
+/** Maximum number of Watch and LeaseKeepAlive calls on one member. */
+const streamsMax = 10_000;
+
+/** The checks and the error handling that all calls share, over gRPC and over JSON. */
+export class EtcdApi {
+  readonly member: EtcdMember;
+  readonly #hub: WatchHub;
+  readonly #budget: MemoryBudget = { usedBytes: 0, maxBytes: bufferedMaxBytes };
+  /** The last caller on each connection, so that its token is hashed only once. */
+  readonly #callers = new WeakMap<Connection, EtcdCaller>();
+  readonly #streams = new Map<ResponseStream, Call>();
+  readonly #leaderTimer: NodeJS.Timeout;
+  readonly #unsubscribe: () => void;
+  #leaderlessTimeouts = 0;
+  #unaryCallCount = 0;
+
+  constructor(member: EtcdMember) {
+    const { host, requests } = member.context;
+    this.member = member;
+    this.#hub = new WatchHub(() => member.states);
+    this.#unsubscribe = requests.onAdvance(() => this.#hub.sync());
+    const { electionTimeoutMs } = host.view().timings;
+    this.#leaderTimer = setInterval(() => this.#checkLeader(), electionTimeoutMs).unref();
+  }
+
+  get isIdle(): boolean {
+    return this.#unaryCallCount === 0;
+  }
+
+  /** Close the call's `memory` when it ends. */
+  createCall(connection: Connection, token: string | undefined, requiresLeader: boolean): Call {
+    let caller = this.#callers.get(connection);
+    if (caller === undefined || caller.header !== token) {
+      caller = new EtcdCaller(this.member.context.access, connection, token);
+      this.#callers.set(connection, caller);
+    }
+    return { caller, memory: new Reservation(this.#budget), requiresLeader };
+  }
+
+  /** Resolves to the response or to the error. */
+  async unary(method: UnaryMethod, bytes: Uint8Array, call: Call): Promise<Encoded | EtcdError> {
+    this.#unaryCallCount += 1;
+    try {
+      const admission = this.#admit(method, call);
+      if (admission !== undefined) await admission;
+      const request = decode(method.requestType, bytes);
+      const response = await method.unary(this.member, request, call, bytes.length);
+      return Array.isArray(response) ? response : [encode(method.responseType, response)];
+    } catch (error) {
+      return this.toError(error);
+    } finally {
+      this.#unaryCallCount -= 1;
+    }
+  }
+
+  /** Serves a streaming call and ends `responses`. Never rejects. */
+  async stream(
+    method: StreamMethod,
+    messages: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+    responses: ResponseStream,
+    call: Call,
+  ): Promise<void> {
+    async function* readRequests(): AsyncGenerator<never> {
+      for await (const bytes of messages) {
+        // Most requests have a response, so read no more from a client that does not read those.
+        await responses.drained();
+        if (responses.isClosed) return;
+        yield decode(method.requestType, bytes);
+      }
+    }
+    try {
+      await this.#admit(method, call);
+      if (this.#streams.size >= streamsMax) {
+        throw etcdError('tooManyRequests', `this member has ${streamsMax} open streams`);
+      }
+      this.#streams.set(responses, call);
+      void responses.closed.then(() => this.#streams.delete(responses));
+      await method.stream({ member: this.member, hub: this.#hub }, readRequests(), responses, call);
+      responses.end();
+    } catch (error) {
+      if (!responses.isClosed) responses.end(this.toError(error));
+    }
+  }
+
+  /** Converts a failure to its response, and logs it if it is a bug. */
+  toError(error: unknown): EtcdError {
+    const expectedError = toEtcdError(error);
+    if (expectedError === undefined) this.member.context.onRequestError(error);
+    return expectedError ?? internalError();
+  }
+
+  /** Ends the streams, so that their clients connect to another member. */
+  close(): void {
+    clearInterval(this.#leaderTimer);
+    this.#unsubscribe();
+    for (const responses of this.#streams.keys()) responses.end(etcdError('stopped'));
+  }
+
+  #admit({ access }: Method, { caller, requiresLeader }: Call): Promise<void> | undefined {
+    const { member } = this;
+    if (requiresLeader && !member.hasLeader) throw etcdError('noLeader');
+    const admission = caller.admit(access);
+    return member.isReady ? admission : Promise.resolve(admission).then(() => member.whenReady());
+  }
+
+  #checkLeader(): void {
+    this.#leaderlessTimeouts = this.member.hasLeader ? 0 : this.#leaderlessTimeouts + 1;
+    if (this.#leaderlessTimeouts < leaderlessTimeoutsMax) return;
+    for (const [responses, { requiresLeader }] of this.#streams) {
+      if (requiresLeader) responses.end(etcdError('noLeader'));
+    }
+  }
+}
+
+function decode(type: Type, bytes: Uint8Array): never {
+  try {
+    return type.decode(bytes) as never;
+  } catch (error) {
+    const { message } = error as Error;
+    throw new EtcdError('internal', `grpc: error unmarshalling request: ${message}`);
+  }
+}

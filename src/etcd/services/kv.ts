@@ -1,0 +1,71 @@
+import { isWrite } from '../../machines/etcd/steps.ts';
+import { needsSteps } from '../../machines/etcd/txn.ts';
+import { type Call, writeMaxBytes } from '../core/call.ts';
+import { dataRule } from '../core/caller.ts';
+import type { EtcdMember } from '../core/member.ts';
+import { EtcdError, etcdError, toEtcdError } from '../wire/errors.ts';
+import { type Encoded, type Int64, type RequestOp, toNumber } from '../wire/messages.ts';
+import { type ParsedTxn, parseOperation } from './parse-txn.ts';
+import { ResponseEncoder } from './txn-response.ts';
+
+/** Serves Range, Put, DeleteRange and Txn, which differ only in their outermost operation. */
+export function runOperation(
+  member: EtcdMember,
+  operation: RequestOp,
+  call: Call,
+  requestBytes: number,
+): Promise<Encoded> {
+  const txn = parseOperation(operation);
+  if (!txn.steps.some(isWrite)) return read(member, txn, call);
+  if (requestBytes > writeMaxBytes) throw etcdError('requestTooLarge');
+  return write(member, txn, call);
+}
+
+async function read(
+  member: EtcdMember,
+  txn: ParsedTxn,
+  { caller, memory }: Call,
+): Promise<Encoded> {
+  const { steps, rangeOptions, isSerializable } = txn;
+  const rule = dataRule(states => needsSteps(states, steps));
+  const admission = caller.admit(rule);
+  if (admission !== undefined) await admission;
+  // A transaction of comparisons alone has no range that could ask for stale data.
+  if (!isSerializable || rangeOptions.length === 0) await member.linearize();
+  // The entries that were applied during the wait may have revoked the caller's access.
+  const denial = caller.check(rule);
+  if (denial !== undefined) throw denial;
+  const outcome = member.read(steps);
+  return await new ResponseEncoder(txn, outcome, memory).encodeStep(
+    member.header(outcome.revision),
+  );
+}
+
+async function write(
+  member: EtcdMember,
+  txn: ParsedTxn,
+  { caller, memory }: Call,
+): Promise<Encoded> {
+  const outcome = await member.transact(caller, txn.steps);
+  const { revision } = outcome;
+  try {
+    return await new ResponseEncoder(txn, outcome, memory).encodeStep(member.header(revision));
+  } catch (error) {
+    const reason = toEtcdError(error);
+    if (reason === undefined) throw error;
+    // The usual error would tell the client that the write had no effect.
+    const problem = `the write committed at revision ${revision}, but its response is too large`;
+    throw new EtcdError('unknown', `etcdserver: ${problem}`, reason.detail);
+  }
+}
+
+export async function compact(
+  member: EtcdMember,
+  request: { readonly revision: Int64 },
+  { caller }: Call,
+): Promise<object> {
+  const revision = toNumber(request.revision);
+  if (revision < 0) throw etcdError('compacted');
+  const result = await member.write(caller, { op: 'etcd.compact', revision });
+  return { header: member.header(result.revision) };
+}

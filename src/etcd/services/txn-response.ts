@@ -1,0 +1,151 @@
+import { branchOf, type Step, type StepOf } from '../../machines/etcd/steps.ts';
+import type { StepOutcome, TxnOutcome } from '../../machines/etcd/txn.ts';
+import { matchesFilter, sortKeys } from '../../machines/kv/read-range.ts';
+import { toKeyRange } from '../../machines/kv/reserved.ts';
+import { countKeys, type KeyEntry } from '../../machines/kv/select.ts';
+import type { Reservation } from '../core/memory-budget.ts';
+import { TimeSlice } from '../core/time-slice.ts';
+import { toKeyValue } from '../wire/key-value.ts';
+import { type Encoded, embed, encode } from '../wire/messages.ts';
+import { messageType } from '../wire/schema.ts';
+import type { ParsedTxn, RangeOptions } from './parse-txn.ts';
+
+const rangeResponse = messageType('RangeResponse');
+const putResponse = messageType('PutResponse');
+const deleteResponse = messageType('DeleteRangeResponse');
+const txnResponse = messageType('TxnResponse');
+
+/** Field numbers of `TxnResponse.responses` and of the variants of `ResponseOp`. */
+const responsesField = 3;
+const responseOpFields = { range: 1, put: 2, delete: 3, txn: 4 };
+
+/** Keys are encoded in chunks of about this size, with a chance to yield between them. */
+const chunkMaxBytes = 64 * 1024;
+/** Upper bound on the encoded size of a key's metadata. */
+const keyOverheadBytes = 48;
+
+type Selection = Pick<RangeOptions, 'limit' | 'withValues'> & {
+  readonly filter?: RangeOptions;
+  /** Encodes the next keys. `more` is set only for the last chunk. */
+  encodeChunk(kvs: readonly object[], isFirst: boolean, more: boolean): Uint8Array;
+};
+
+/**
+ * Encodes the response to a transaction or a single operation. It reads immutable states, so it
+ * can yield to the event loop during a long range without mixing revisions.
+ */
+export class ResponseEncoder {
+  readonly #txn: ParsedTxn;
+  readonly #outcome: TxnOutcome;
+  readonly #memory: Reservation;
+  readonly #slice = new TimeSlice();
+  /** The index of the next step to encode. Steps are listed depth first. */
+  #nextIndex = 0;
+
+  constructor(txn: ParsedTxn, outcome: TxnOutcome, memory: Reservation) {
+    this.#txn = txn;
+    this.#outcome = outcome;
+    this.#memory = memory;
+  }
+
+  /** Encodes the response to the next step, which must have run. */
+  encodeStep(header: object): Promise<Encoded> {
+    const index = this.#nextIndex++;
+    const step = this.#txn.steps[index] as Step;
+    const outcome = this.#outcome.steps[index] as StepOutcome;
+    switch (step.kind) {
+      case 'txn':
+        return this.#encodeTxn(index, header);
+      case 'range':
+        return this.#encodeRange(
+          step,
+          this.#txn.rangeOptions[index] as RangeOptions,
+          outcome,
+          header,
+        );
+      case 'put':
+        return this.#encodeKeys(step.wantsPrevious ? outcome.previous : [], {
+          limit: 1,
+          withValues: true,
+          encodeChunk: ([previous]) => encode(putResponse, { header, prev_kv: previous }),
+        });
+      case 'delete': {
+        const deleted = outcome.previous.length;
+        return this.#encodeKeys(step.wantsPrevious ? outcome.previous : [], {
+          limit: deleted,
+          withValues: true,
+          encodeChunk: (prev_kvs, isFirst) =>
+            encode(deleteResponse, isFirst ? { header, deleted, prev_kvs } : { prev_kvs }),
+        });
+      }
+    }
+  }
+
+  async #encodeTxn(index: number, header: object): Promise<Encoded> {
+    const { steps } = this.#txn;
+    const succeeded = this.#outcome.branches.has(branchOf(index, true));
+    const responses: Encoded[] = [];
+    while (this.#nextIndex < steps.length) {
+      const { kind, branch } = steps[this.#nextIndex] as Step;
+      const outcome = this.#outcome.steps[this.#nextIndex];
+      if (outcome === undefined) {
+        this.#nextIndex += 1;
+        continue;
+      }
+      if (branch !== branchOf(index, succeeded)) break;
+      if (this.#slice.isOver) await this.#slice.renew();
+      // As in etcd, an inner header has only a revision, and that of a nested Txn is empty.
+      const inner = await this.encodeStep(kind === 'txn' ? {} : { revision: outcome.revision });
+      responses.push(embed(responsesField, embed(responseOpFields[kind], inner)));
+    }
+    return [encode(txnResponse, { header, succeeded })].concat(...responses);
+  }
+
+  #encodeRange(
+    step: StepOf<'range'>,
+    options: RangeOptions,
+    { keys }: StepOutcome,
+    header: object,
+  ) {
+    const { sort, isDescending, limit, withValues, countOnly } = options;
+    const range = toKeyRange(step);
+    const revision = step.revision === 0 ? Number.POSITIVE_INFINITY : step.revision;
+    const count = countKeys(keys, range, revision);
+    const entries = countOnly ? [] : sortKeys(keys, range, { sort, isDescending, revision, count });
+    return this.#encodeKeys(entries, {
+      limit,
+      withValues,
+      filter: options,
+      encodeChunk: (kvs, isFirst, more) =>
+        encode(rangeResponse, isFirst ? { header, kvs, more, count } : { kvs, more }),
+    });
+  }
+
+  async #encodeKeys(entries: Iterable<KeyEntry>, selection: Selection): Promise<Encoded> {
+    const { limit, withValues, filter, encodeChunk } = selection;
+    const chunks: Uint8Array[] = [];
+    let kvs: object[] = [];
+    let chunkBytes = 0;
+    let keyCount = 0;
+    const finishChunk = (more: boolean): Encoded => {
+      const chunk = encodeChunk(kvs, chunks.length === 0, more);
+      this.#memory.reserve(chunk.length);
+      chunks.push(chunk);
+      kvs = [];
+      chunkBytes = 0;
+      return chunks;
+    };
+    for (const [key, record] of entries) {
+      if (chunkBytes >= chunkMaxBytes) finishChunk(false);
+      if (chunkBytes === 0 && chunks.length > 0 && this.#slice.isOver) await this.#slice.renew();
+      // A key that the filter skips counts too, so that a long scan yields.
+      chunkBytes += keyOverheadBytes;
+      if (filter !== undefined && !matchesFilter(record, filter)) continue;
+      if (keyCount === limit) return finishChunk(true);
+      keyCount += 1;
+      chunkBytes += key.length + (withValues ? record.value.length : 0);
+      kvs.push(toKeyValue(key, record, this.#outcome.aliases, withValues));
+    }
+    return finishChunk(false);
+  }
+}

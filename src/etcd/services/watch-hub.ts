@@ -1,0 +1,164 @@
+import { endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
+import { binarySearch } from '../../common/collections/binary-search.ts';
+import { mebibyte } from '../../common/types.ts';
+import type { States } from '../../machines/contract/draft.ts';
+import { getLeasesState } from '../../machines/etcd/leases.ts';
+import { getKeysState } from '../../machines/etcd/state.ts';
+import { getChangeRange } from '../../machines/kv/history.ts';
+import { compareKeys, newestRevision, oldestRevision } from '../../machines/kv/state.ts';
+import type { AliasTable } from '../../machines/leases/aliases.ts';
+import { changesAfter } from '../../machines/runtime/query.ts';
+import type { WatchChange, WatchFilter } from '../../machines/runtime/registry.ts';
+import { TimeSlice } from '../core/time-slice.ts';
+import { toKeyValue } from '../wire/key-value.ts';
+import { encode } from '../wire/messages.ts';
+import { messageType } from '../wire/schema.ts';
+
+const watchResponse = messageType('WatchResponse');
+/** By number, because protobufjs does not encode an enum's name. */
+const deleteEventType = 1;
+/** A response ends with the revision at which it reaches this size. */
+const pageMaxBytes = mebibyte / 2;
+const noQueryContext = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
+
+export type Subscription = {
+  readonly filter: WatchFilter<'keys'>;
+  /** Called when a change after `revision` may match. No earlier one did since the last call. */
+  wake(revision: number): void;
+};
+
+/** A stream with responses to send. */
+export type Sender = {
+  /** Sends what it can in the time slice. To continue later, it calls `schedule`. */
+  flush(slice: TimeSlice): void;
+  /** Called if `flush` throws. */
+  fail(error: unknown): void;
+};
+
+export type EventPage = {
+  /** Each event, encoded as a WatchResponse without other fields. */
+  readonly events: readonly Uint8Array[];
+  /** The last revision that the page covers. */
+  readonly through: number;
+};
+
+/**
+ * Scans new changes once for all of a member's watchers, and wakes only those that they concern. A
+ * watcher then reads its events from the key history, so a slow client costs no memory.
+ */
+export class WatchHub {
+  readonly #getStates: () => States;
+  readonly #byKey = new Map<string, Set<Subscription>>();
+  readonly #ranges = new Set<Subscription>();
+  readonly #senders = new Set<Sender>();
+  /** The pages of the current flush, which watchers with equal filters share. */
+  readonly #pages = new Map<string, EventPage>();
+  #size = 0;
+  #revision = 0;
+  #isScheduled = false;
+
+  constructor(getStates: () => States) {
+    this.#getStates = getStates;
+  }
+
+  get size(): number {
+    return this.#size;
+  }
+
+  /** Wakes the subscriptions that new changes concern, and returns the newest revision. */
+  sync(): number {
+    const keys = getKeysState(this.#getStates());
+    const previous = this.#revision;
+    this.#revision = newestRevision(keys);
+    if (this.#revision === previous || this.#size === 0) return this.#revision;
+    if (previous < oldestRevision(keys)) {
+      // The changes are compacted, so any watcher may have missed one.
+      for (const subscriptions of [this.#ranges, ...this.#byKey.values()]) {
+        for (const subscription of subscriptions) subscription.wake(previous);
+      }
+    } else {
+      const { from } = getChangeRange(keys.history, previous + 1);
+      const changedKeys = Array.from(keys.history.changes.items(from), ({ key }) => key);
+      this.#wakeMatching(changedKeys.sort(compareKeys), previous);
+    }
+    return this.#revision;
+  }
+
+  /** Call `sync` first. Returns a function that unsubscribes; call it once. */
+  subscribe(subscription: Subscription): () => void {
+    const { start, end } = subscription.filter;
+    const isSingleKey = end === endOfKey(start);
+    const subscriptions = isSingleKey ? (this.#byKey.get(start) ?? new Set()) : this.#ranges;
+    if (isSingleKey) this.#byKey.set(start, subscriptions);
+    subscriptions.add(subscription);
+    this.#size += 1;
+    return () => {
+      this.#size -= 1;
+      subscriptions.delete(subscription);
+      if (isSingleKey && subscriptions.size === 0) this.#byKey.delete(start);
+    };
+  }
+
+  schedule(sender: Sender): void {
+    this.#senders.add(sender);
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    setImmediate(() => this.#flush());
+  }
+
+  /** Reads the events after `cursor`, during a flush. Throws `QueryRefused` if they are compacted. */
+  readPage(filter: WatchFilter<'keys'>, cursor: number): EventPage {
+    const { start, end, puts, deletes, withPrevious } = filter;
+    const cacheKey = `${cursor} ${puts} ${deletes} ${withPrevious} ${start.length} ${start}${end}`;
+    let page = this.#pages.get(cacheKey);
+    if (page === undefined) {
+      const states = this.#getStates();
+      const { aliases } = getLeasesState(states);
+      const from = { cursor, maxBytes: pageMaxBytes };
+      const { changes, through } = changesAfter(states, 'keys', from, filter, noQueryContext);
+      page = { events: changes.map(change => encodeEvent(change, aliases)), through };
+      this.#pages.set(cacheKey, page);
+    }
+    return page;
+  }
+
+  #wakeMatching(sortedKeys: readonly string[], revision: number): void {
+    for (const key of sortedKeys) {
+      for (const subscription of this.#byKey.get(key) ?? []) subscription.wake(revision);
+    }
+    for (const subscription of this.#ranges) {
+      const { start, end } = subscription.filter;
+      const first = binarySearch(0, sortedKeys.length, index => (sortedKeys[index] ?? '') >= start);
+      const key = sortedKeys[first];
+      if (key !== undefined && (end === '' || key < end)) subscription.wake(revision);
+    }
+  }
+
+  #flush(): void {
+    this.#isScheduled = false;
+    const slice = new TimeSlice();
+    for (const sender of [...this.#senders]) {
+      // The senders that are left stay first in line.
+      if (slice.isOver) {
+        this.schedule(sender);
+        break;
+      }
+      this.#senders.delete(sender);
+      try {
+        sender.flush(slice);
+      } catch (error) {
+        sender.fail(error);
+      }
+    }
+    this.#pages.clear();
+  }
+}
+
+function encodeEvent({ key, revision, item, previous }: WatchChange<'keys'>, aliases: AliasTable) {
+  const event = {
+    type: item === undefined ? deleteEventType : undefined,
+    kv: item ? toKeyValue(key, item, aliases) : { key: toBuffer(key), mod_revision: revision },
+    prev_kv: previous && toKeyValue(key, previous, aliases),
+  };
+  return encode(watchResponse, { events: [event] });
+}
