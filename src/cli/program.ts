@@ -10,6 +10,7 @@ import { addKvCommands } from './kv/commands.ts';
 import { addRunCommands } from './run/commands.ts';
 import { addSecurityCommands } from './security/commands.ts';
 import { addServiceCommands } from './services/commands.ts';
+import { addStatusCommands } from './status/commands.ts';
 import { addClusterOptions } from './support/cluster-options.ts';
 import { redactTokens } from './support/environment-token.ts';
 import { addToolCommands } from './tools/commands.ts';
@@ -30,6 +31,7 @@ export function createProgram(): Command {
     .hook('preAction', checkPlatform)
     .showSuggestionAfterError();
   addRunCommands(program);
+  addStatusCommands(program);
   addKvCommands(program);
   addJobCommands(program);
   addServiceCommands(program);
@@ -47,7 +49,7 @@ export function createProgram(): Command {
 /** These commands, and all their subcommands, act on a running cluster on behalf of a user. */
 const clientCommands = [
   ...['kv', 'lock', 'lease', 'job', 'queue', 'schedule', 'worker', 'deploy', 'service', 'node'],
-  ...['leader', 'member', 'backup', 'restore'],
+  ...['status', 'doctor', 'leader', 'member', 'backup', 'restore'],
 ];
 
 /** Reformats a commander error as one line, like all other CLI errors. */

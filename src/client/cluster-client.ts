@@ -346,13 +346,13 @@ export class ClusterClient {
   }
 
   /**
-   * Returns one server's status. `wantsQueues` (default false) adds job activity per queue, and
-   * `tracedIndex` the timings of a recent log entry.
+   * Returns one server's status. `wantsQueues` (default false) adds job activity per queue,
+   * `wantsDiagnostics` the results of its probes, and `tracedIndex` the timings of a recent entry.
    */
   async describe(
     server: string,
     timeoutMs: number,
-    options: { readonly wantsQueues?: boolean; readonly tracedIndex?: number } = {},
+    options: { readonly wantsDiagnostics?: boolean; readonly wantsQueues?: boolean; readonly tracedIndex?: number } = {},
   ): Promise<ServerDescription> {
     this.#argumentChecks?.describe(server, timeoutMs, options);
     const { description } = await this.#selectedLink.calls.callServer(server, connection =>

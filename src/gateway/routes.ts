@@ -4,6 +4,7 @@ export { auditRoutes } from './auth/audit-routes.ts';
 export { roleRoutes } from './auth/role-routes.ts';
 export { tokenRoutes } from './auth/token-routes.ts';
 export { userRoutes } from './auth/user-routes.ts';
+export { diagnosticsRoutes } from './cluster/diagnostics-routes.ts';
 export { endpointRoutes } from './cluster/endpoint-routes.ts';
 export { healthRoutes } from './cluster/health-routes.ts';
 export { memberRoutes } from './cluster/member-routes.ts';

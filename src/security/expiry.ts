@@ -2,7 +2,7 @@ import type { CertificateInfo } from './certificates.ts';
 import type { CredentialStore } from './credential-store.ts';
 
 const dayMs = 86_400_000;
-const expiryWarningDays = 90;
+export const expiryWarningDays = 90;
 
 type CertificateExpiry = Pick<CertificateInfo, 'subject' | 'expiresAtMs'>;
 

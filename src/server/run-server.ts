@@ -21,6 +21,7 @@ import { ForeignPeerTracker } from './core/foreign-peers.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import { type ServerContext, withServerContext } from './core/server-context.ts';
 import { assertServerOptions, type ServerOptions, throwUncaught } from './core/server-options.ts';
+import { createServerProbe } from './diagnostics/server-probe.ts';
 import { bootReplica } from './lifecycle/boot-replica.ts';
 import { createTextMirror } from './lifecycle/create-text-mirror.ts';
 import { formatDiskError } from './lifecycle/disk-error-message.ts';
@@ -309,6 +310,7 @@ function assembleComponents(
     callers: new Set(),
     openChanges: [],
     ...createDiskStatus(storage, scrubber),
+    probe: createServerProbe(options, host.host),
   };
   return {
     context,

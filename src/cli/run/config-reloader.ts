@@ -11,6 +11,7 @@ import type { EventLevel } from '../../common/events/messages.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
 import { type HostOverride, withOwnHost } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import { listRestartSettings } from '../../config/restart-settings.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 
 const proposalTimeoutMs = 5000;
@@ -39,25 +40,12 @@ function diffMembers(before: ServerList, after: ServerList): MemberChange[] {
   return [...putChanges, ...removedIds.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
 }
 
-/** Settings that a server reads only at startup. */
-const startupOnlyFields = [
-  'clusterName',
-  'dataDirectory',
-  'timing',
-  'limits',
-  'retention',
-  'workloads',
-  'allowedHosts',
-] as const;
-
 /** Returns a warning about changed settings that need a restart, or undefined if there are none. */
 function formatRestartWarning(
   before: LoadedConfiguration,
   after: LoadedConfiguration,
 ): string | undefined {
-  const fields = startupOnlyFields.filter(
-    field => JSON.stringify(before[field]) !== JSON.stringify(after[field]),
-  );
+  const fields = listRestartSettings(before, after);
   if (fields.length === 0) return undefined;
   const clusterNameWarning = fields.includes('clusterName')
     ? `; the server will then reject its data directory, which belongs to "${before.clusterName}"`

@@ -153,6 +153,7 @@ export const clientArgumentChecks = {
     options: optionsSchema({
       wantsQueues: z.boolean().optional(),
       tracedIndex: z.int().min(0).optional(),
+      wantsDiagnostics: z.boolean().optional(),
     }),
   }),
 };

@@ -2,6 +2,7 @@ import type { Config, GossipEntry } from '../../consensus/state/types.ts';
 import type { Caller__Output as Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { Counters__Output as Counters } from '../../transport/generated/gossipraft/Counters.ts';
 import type { Description__Output as Description } from '../../transport/generated/gossipraft/Description.ts';
+import type { Diagnostics__Output as Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
 import type { Figure__Output as Figure } from '../../transport/generated/gossipraft/Figure.ts';
 import type { Foreigner__Output as Foreigner } from '../../transport/generated/gossipraft/Foreigner.ts';
 import type { QueueActivity__Output as QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
@@ -52,6 +53,8 @@ export type ServerDescription = {
   readonly telemetry?: Telemetry | undefined;
   /** Why the server rejects reads and writes until an upgrade completes. */
   readonly upgradeOutage?: string | undefined;
+  /** Results of the server's probes. Set only with `wantsDiagnostics`. */
+  readonly diagnostics?: Diagnostics | undefined;
 };
 
 export const parseDescription = (description: Description): ServerDescription => ({
@@ -78,5 +81,6 @@ export const parseDescription = (description: Description): ServerDescription =>
   machineProblems: description.machineProblems,
   telemetry: description.telemetry ?? undefined,
   upgradeOutage: description.upgradeOutage,
+  diagnostics: description.diagnostics ?? undefined,
   staleJobTokens: description.staleJobTokens,
 });

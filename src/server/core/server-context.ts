@@ -5,6 +5,7 @@ import type { CreatedHost } from '../../host/create-host.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
+import type { Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
 import type { InjectedFaultCounts } from '../../transport/peer/fault-injection.ts';
 import type { Transport } from '../../transport/peer/transport.ts';
 import type { AccessControl } from '../access/access-control.ts';
@@ -48,6 +49,8 @@ export type ServerContext = CreatedHost & {
   readonly damagedFiles: () => readonly string[];
   /** True while the disk has no space for new writes. */
   readonly isDiskFull: () => boolean;
+  /** Probes the disk, the peer links and the configuration file. */
+  readonly probe: () => Promise<Diagnostics>;
 };
 
 const contextsByServer = new WeakMap<object, ServerContext>();

@@ -7,6 +7,7 @@ import type { DescribeServerReply } from '../../transport/generated/gossipraft/D
 import type { DescribeServerRequest__Output as DescribeServerRequest } from '../../transport/generated/gossipraft/DescribeServerRequest.ts';
 import type { Description } from '../../transport/generated/gossipraft/Description.ts';
 import type { Telemetry } from '../../transport/generated/gossipraft/Telemetry.ts';
+import type { Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
 import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { UnaryHandler } from './handlers.ts';
@@ -21,7 +22,7 @@ export const describeServer = (
   context: ServerContext,
 ): UnaryHandler<DescribeServerRequest, DescribeServerReply> => {
   const readBarrier = new ReadBarrier(context);
-  return ({ wantsQueues, isBrief, leadsWithinMs, tracedIndex }, reply) => {
+  return ({ wantsQueues, wantsDiagnostics, isBrief, leadsWithinMs, tracedIndex }, reply) => {
     if (isBrief) {
       whenLeading(context, leadsWithinMs, () => reply({ description: describeBriefly(context) }));
       return;
@@ -29,7 +30,13 @@ export const describeServer = (
     const description = describeFully(context, readBarrier.leaseRemainingMs());
     const telemetry = describeTelemetry(context, tracedIndex);
     const queues = wantsQueues ? describeQueues(context) : {};
-    reply({ description: { ...description, ...queues, telemetry } });
+    const send = (diagnostics: Diagnostics | null): void =>
+      reply({ description: { ...description, ...queues, telemetry, diagnostics } });
+    if (!wantsDiagnostics) return send(null);
+    context.probe().then(send, (error: unknown) => {
+      context.onRequestError(error);
+      send(null);
+    });
   };
 };
 

@@ -13,6 +13,7 @@ import type { BackupRange as _gossipraft_BackupRange, BackupRange__Output as _go
 import type { BackupReply as _gossipraft_BackupReply, BackupReply__Output as _gossipraft_BackupReply__Output } from './gossipraft/BackupReply.ts';
 import type { BackupRequest as _gossipraft_BackupRequest, BackupRequest__Output as _gossipraft_BackupRequest__Output } from './gossipraft/BackupRequest.ts';
 import type { BackupTotals as _gossipraft_BackupTotals, BackupTotals__Output as _gossipraft_BackupTotals__Output } from './gossipraft/BackupTotals.ts';
+import type { BrokenLink as _gossipraft_BrokenLink, BrokenLink__Output as _gossipraft_BrokenLink__Output } from './gossipraft/BrokenLink.ts';
 import type { Caller as _gossipraft_Caller, Caller__Output as _gossipraft_Caller__Output } from './gossipraft/Caller.ts';
 import type { CertificateSummary as _gossipraft_CertificateSummary, CertificateSummary__Output as _gossipraft_CertificateSummary__Output } from './gossipraft/CertificateSummary.ts';
 import type { ChangeMembersReply as _gossipraft_ChangeMembersReply, ChangeMembersReply__Output as _gossipraft_ChangeMembersReply__Output } from './gossipraft/ChangeMembersReply.ts';
@@ -24,7 +25,9 @@ import type { Counters as _gossipraft_Counters, Counters__Output as _gossipraft_
 import type { DescribeServerReply as _gossipraft_DescribeServerReply, DescribeServerReply__Output as _gossipraft_DescribeServerReply__Output } from './gossipraft/DescribeServerReply.ts';
 import type { DescribeServerRequest as _gossipraft_DescribeServerRequest, DescribeServerRequest__Output as _gossipraft_DescribeServerRequest__Output } from './gossipraft/DescribeServerRequest.ts';
 import type { Description as _gossipraft_Description, Description__Output as _gossipraft_Description__Output } from './gossipraft/Description.ts';
+import type { Diagnostics as _gossipraft_Diagnostics, Diagnostics__Output as _gossipraft_Diagnostics__Output } from './gossipraft/Diagnostics.ts';
 import type { DigestEntry as _gossipraft_DigestEntry, DigestEntry__Output as _gossipraft_DigestEntry__Output } from './gossipraft/DigestEntry.ts';
+import type { DiskProbe as _gossipraft_DiskProbe, DiskProbe__Output as _gossipraft_DiskProbe__Output } from './gossipraft/DiskProbe.ts';
 import type { Door as _gossipraft_Door, Door__Output as _gossipraft_Door__Output } from './gossipraft/Door.ts';
 import type { Durations as _gossipraft_Durations, Durations__Output as _gossipraft_Durations__Output } from './gossipraft/Durations.ts';
 import type { EntryTimes as _gossipraft_EntryTimes, EntryTimes__Output as _gossipraft_EntryTimes__Output } from './gossipraft/EntryTimes.ts';
@@ -57,6 +60,7 @@ import type { Refused as _gossipraft_Refused, Refused__Output as _gossipraft_Ref
 import type { Round as _gossipraft_Round, Round__Output as _gossipraft_Round__Output } from './gossipraft/Round.ts';
 import type { SecurityStatus as _gossipraft_SecurityStatus, SecurityStatus__Output as _gossipraft_SecurityStatus__Output } from './gossipraft/SecurityStatus.ts';
 import type { ServerView as _gossipraft_ServerView, ServerView__Output as _gossipraft_ServerView__Output } from './gossipraft/ServerView.ts';
+import type { SettingsProbe as _gossipraft_SettingsProbe, SettingsProbe__Output as _gossipraft_SettingsProbe__Output } from './gossipraft/SettingsProbe.ts';
 import type { Telemetry as _gossipraft_Telemetry, Telemetry__Output as _gossipraft_Telemetry__Output } from './gossipraft/Telemetry.ts';
 import type { Timing as _gossipraft_Timing, Timing__Output as _gossipraft_Timing__Output } from './gossipraft/Timing.ts';
 import type { TransferLeadershipReply as _gossipraft_TransferLeadershipReply, TransferLeadershipReply__Output as _gossipraft_TransferLeadershipReply__Output } from './gossipraft/TransferLeadershipReply.ts';
@@ -85,6 +89,7 @@ export interface ProtoGrpcType {
     BackupReply: MessageTypeDefinition<_gossipraft_BackupReply, _gossipraft_BackupReply__Output>
     BackupRequest: MessageTypeDefinition<_gossipraft_BackupRequest, _gossipraft_BackupRequest__Output>
     BackupTotals: MessageTypeDefinition<_gossipraft_BackupTotals, _gossipraft_BackupTotals__Output>
+    BrokenLink: MessageTypeDefinition<_gossipraft_BrokenLink, _gossipraft_BrokenLink__Output>
     Caller: MessageTypeDefinition<_gossipraft_Caller, _gossipraft_Caller__Output>
     CertificateSummary: MessageTypeDefinition<_gossipraft_CertificateSummary, _gossipraft_CertificateSummary__Output>
     ChangeMembersReply: MessageTypeDefinition<_gossipraft_ChangeMembersReply, _gossipraft_ChangeMembersReply__Output>
@@ -97,7 +102,9 @@ export interface ProtoGrpcType {
     DescribeServerReply: MessageTypeDefinition<_gossipraft_DescribeServerReply, _gossipraft_DescribeServerReply__Output>
     DescribeServerRequest: MessageTypeDefinition<_gossipraft_DescribeServerRequest, _gossipraft_DescribeServerRequest__Output>
     Description: MessageTypeDefinition<_gossipraft_Description, _gossipraft_Description__Output>
+    Diagnostics: MessageTypeDefinition<_gossipraft_Diagnostics, _gossipraft_Diagnostics__Output>
     DigestEntry: MessageTypeDefinition<_gossipraft_DigestEntry, _gossipraft_DigestEntry__Output>
+    DiskProbe: MessageTypeDefinition<_gossipraft_DiskProbe, _gossipraft_DiskProbe__Output>
     Door: MessageTypeDefinition<_gossipraft_Door, _gossipraft_Door__Output>
     Durations: MessageTypeDefinition<_gossipraft_Durations, _gossipraft_Durations__Output>
     EntryTimes: MessageTypeDefinition<_gossipraft_EntryTimes, _gossipraft_EntryTimes__Output>
@@ -132,6 +139,7 @@ export interface ProtoGrpcType {
     Round: MessageTypeDefinition<_gossipraft_Round, _gossipraft_Round__Output>
     SecurityStatus: MessageTypeDefinition<_gossipraft_SecurityStatus, _gossipraft_SecurityStatus__Output>
     ServerView: MessageTypeDefinition<_gossipraft_ServerView, _gossipraft_ServerView__Output>
+    SettingsProbe: MessageTypeDefinition<_gossipraft_SettingsProbe, _gossipraft_SettingsProbe__Output>
     Telemetry: MessageTypeDefinition<_gossipraft_Telemetry, _gossipraft_Telemetry__Output>
     Timing: MessageTypeDefinition<_gossipraft_Timing, _gossipraft_Timing__Output>
     TransferLeadershipReply: MessageTypeDefinition<_gossipraft_TransferLeadershipReply, _gossipraft_TransferLeadershipReply__Output>

@@ -1911,6 +1911,10 @@ export const schema: object = {
             "tracedIndex": {
               "type": "uint64",
               "id": 20
+            },
+            "wantsDiagnostics": {
+              "type": "bool",
+              "id": 10
             }
           }
         },
@@ -2070,6 +2074,94 @@ export const schema: object = {
             "telemetry": {
               "type": "Telemetry",
               "id": 80
+            },
+            "diagnostics": {
+              "type": "Diagnostics",
+              "id": 90
+            }
+          }
+        },
+        "Diagnostics": {
+          "fields": {
+            "receivedAtWallMs": {
+              "type": "double",
+              "id": 1
+            },
+            "tookMs": {
+              "type": "double",
+              "id": 2
+            },
+            "disk": {
+              "type": "DiskProbe",
+              "id": 3
+            },
+            "brokenLinks": {
+              "rule": "repeated",
+              "type": "BrokenLink",
+              "id": 4
+            },
+            "settings": {
+              "type": "SettingsProbe",
+              "id": 5
+            }
+          }
+        },
+        "DiskProbe": {
+          "fields": {
+            "syncMs": {
+              "type": "double",
+              "id": 1
+            },
+            "freeBytes": {
+              "type": "double",
+              "id": 2
+            },
+            "totalBytes": {
+              "type": "double",
+              "id": 3
+            },
+            "error": {
+              "type": "string",
+              "id": 4
+            }
+          }
+        },
+        "BrokenLink": {
+          "fields": {
+            "peer": {
+              "type": "string",
+              "id": 1
+            },
+            "address": {
+              "type": "string",
+              "id": 2
+            },
+            "tcp": {
+              "type": "string",
+              "id": 3
+            }
+          }
+        },
+        "SettingsProbe": {
+          "fields": {
+            "values": {
+              "keyType": "string",
+              "type": "string",
+              "id": 1
+            },
+            "listedServers": {
+              "rule": "repeated",
+              "type": "string",
+              "id": 2
+            },
+            "awaitingRestart": {
+              "rule": "repeated",
+              "type": "string",
+              "id": 3
+            },
+            "fileError": {
+              "type": "string",
+              "id": 4
             }
           }
         },

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { diagnosticsSchema } from '../../../api/cluster/diagnostics-body.ts';
 import { endpointsSchema } from '../../../api/cluster/endpoints-body.ts';
 import type { OperationGroup } from '../operation.ts';
 import { clusterStatus, fact, health, survives } from './cluster-status.ts';
@@ -21,6 +22,11 @@ export const cluster: OperationGroup = {
         details: 'Add recent leaders, and the links, totals and latencies of each member.',
       },
       responses: { 200: clusterStatus },
+    },
+    'GET /v1/diagnostics': {
+      id: 'getDiagnostics',
+      summary: 'Probe the cluster, and get each problem with its cause and remedy',
+      responses: { 200: diagnosticsSchema },
     },
     'GET /v1/endpoints': {
       id: 'getEndpoints',

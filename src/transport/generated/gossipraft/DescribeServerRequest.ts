@@ -7,6 +7,7 @@ export interface DescribeServerRequest {
   'wantsQueues'?: (boolean);
   'isBrief'?: (boolean);
   'leadsWithinMs'?: (number);
+  'wantsDiagnostics'?: (boolean);
   'token'?: (string);
   'clusterName'?: (string);
   'tracedIndex'?: (number | string | Long);
@@ -18,6 +19,7 @@ export interface DescribeServerRequest__Output {
   'wantsQueues': (boolean);
   'isBrief': (boolean);
   'leadsWithinMs': (number);
+  'wantsDiagnostics': (boolean);
   'token'?: (string);
   'clusterName': (string);
   'tracedIndex': (number);

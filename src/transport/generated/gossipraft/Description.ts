@@ -9,6 +9,7 @@ import type { Caller as _gossipraft_Caller, Caller__Output as _gossipraft_Caller
 import type { QueueActivity as _gossipraft_QueueActivity, QueueActivity__Output as _gossipraft_QueueActivity__Output } from '../gossipraft/QueueActivity.ts';
 import type { SecurityStatus as _gossipraft_SecurityStatus, SecurityStatus__Output as _gossipraft_SecurityStatus__Output } from '../gossipraft/SecurityStatus.ts';
 import type { Telemetry as _gossipraft_Telemetry, Telemetry__Output as _gossipraft_Telemetry__Output } from '../gossipraft/Telemetry.ts';
+import type { Diagnostics as _gossipraft_Diagnostics, Diagnostics__Output as _gossipraft_Diagnostics__Output } from '../gossipraft/Diagnostics.ts';
 import type { Long } from '@grpc/proto-loader';
 
 export interface Description {
@@ -37,6 +38,7 @@ export interface Description {
   'security'?: (_gossipraft_SecurityStatus | null);
   'machineProblems'?: (string)[];
   'telemetry'?: (_gossipraft_Telemetry | null);
+  'diagnostics'?: (_gossipraft_Diagnostics | null);
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
   '_upgradeOutage'?: "upgradeOutage";
@@ -68,6 +70,7 @@ export interface Description__Output {
   'security': (_gossipraft_SecurityStatus__Output | null);
   'machineProblems': (string)[];
   'telemetry': (_gossipraft_Telemetry__Output | null);
+  'diagnostics': (_gossipraft_Diagnostics__Output | null);
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
   '_upgradeOutage'?: "upgradeOutage";

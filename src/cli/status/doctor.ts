@@ -1,0 +1,88 @@
+import { type DiagnosticsBody, toDiagnosticsBody } from '../../api/cluster/diagnostics-body.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
+import { collectEvidence } from '../../client/cluster/diagnosis/collect-evidence.ts';
+import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { Gateway } from '../support/gateway.ts';
+import { print, printJson } from '../support/print.ts';
+import { colors, printTable } from '../support/table.ts';
+import { withClient } from '../support/with-client.ts';
+
+const statusStyles = {
+  ok: colors.green,
+  warning: colors.yellow,
+  error: colors.red,
+  skipped: colors.dim,
+};
+
+/** `gossip-raft doctor`: prints each check, then each problem with its remedy. */
+export async function runDoctor(options: ClientOptions): Promise<void> {
+  const report = await (options.url === undefined
+    ? diagnoseFromHere(options)
+    : askGateway(options.url, options));
+  if (!report.ok) process.exitCode = 1;
+  if (options.json === true) printJson(report);
+  else printReport(report);
+}
+
+const diagnoseFromHere = (options: ClientOptions): Promise<DiagnosticsBody> =>
+  withClient(options, async client => {
+    const { view, evidence } = await collectEvidence(client, 'this machine');
+    return toDiagnosticsBody(view, evidence);
+  });
+
+async function askGateway(url: string, options: ClientOptions): Promise<DiagnosticsBody> {
+  try {
+    return await new Gateway(url, options).getJson<DiagnosticsBody>('/v1/diagnostics', 'findings');
+  } catch (error) {
+    // A gateway of release 0.3.0 lacks the route.
+    if (error instanceof RequestProblem && error.code === 'notFound') {
+      return await diagnoseFromHere(options);
+    }
+    if (!(error instanceof ClusterError) || isAccessError(error)) throw error;
+    return reportGatewayFailure(error.message);
+  }
+}
+
+const reportGatewayFailure = (cause: string): DiagnosticsBody => ({
+  ok: false,
+  health: 'RED',
+  reason: cause,
+  checked_at: new Date().toISOString(),
+  findings: [
+    {
+      check: 'reachability',
+      code: 'gatewayFailed',
+      severity: 'error',
+      servers: [],
+      cause,
+      remedy:
+        'Check the URL, and that the gateway and the servers are running. With --config FILE ' +
+        'instead of --url, doctor checks the servers directly.',
+    },
+  ],
+  checks: [{ check: 'reachability', status: 'error', summary: 'no report from the gateway' }],
+  servers: [],
+});
+
+function printReport({ checks, findings, servers }: DiagnosticsBody): void {
+  const toLabel = (text: keyof typeof statusStyles) => ({
+    text,
+    style: statusStyles[text] ?? String,
+  });
+  printTable(checks.map(({ check, status, summary }) => [toLabel(status), check, summary]));
+  const oldServers = servers.filter(server => server.version && server.clock_offset_ms === null);
+  if (oldServers.length > 0) {
+    const names = oldServers.map(({ id }) => id).join(', ');
+    print(`\nToo old to report clock, disk and file checks: ${names}.`);
+  }
+  for (const { severity, cause, remedy } of findings) {
+    print('');
+    printTable([
+      [toLabel(severity), cause],
+      ['remedy ', remedy],
+    ]);
+  }
+  const count = findings.length;
+  print(`\n${count || 'No'} ${count === 1 ? 'problem' : 'problems'} found.`);
+}

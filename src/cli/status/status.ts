@@ -1,0 +1,78 @@
+import { toStatusBody } from '../../api/cluster/status-body.ts';
+import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
+import { formatHealth } from '../../client/cluster/health.ts';
+import { isAccessError } from '../../common/errors/cluster-error.ts';
+import { formatBytes } from '../../common/format-bytes.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { Gateway } from '../support/gateway.ts';
+import { print, printJson } from '../support/print.ts';
+import { type Cell, colors, printTable } from '../support/table.ts';
+import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+
+type Status = ReturnType<typeof toStatusBody>;
+type Member = Status['members'][number];
+
+const healthStyles = { GREEN: colors.green, YELLOW: colors.yellow, RED: colors.red };
+
+/** `gossip-raft status`: prints the cluster's health and one row per server. */
+export async function showStatus(options: ClientOptions): Promise<void> {
+  const status = await fetchStatus(options);
+  if (status.health === 'RED') process.exitCode = 1;
+  if (options.json === true) return printJson(status);
+  printSummary(status);
+  print('');
+  const header = ['SERVER', 'ADDRESS', 'ROLE', 'PULLS FROM', 'APPLIED', 'LAG', 'VERSION'];
+  printTable([
+    header.map(text => ({ text, style: colors.dim })),
+    ...status.members.map(member => toRow(member, status)),
+  ]);
+  if (status.health !== 'GREEN') print('\nRun "gossip-raft doctor" for causes and remedies.');
+}
+
+function fetchStatus(options: ClientOptions): Promise<Status> {
+  if (options.url !== undefined) {
+    return new Gateway(options.url, options).getJson<Status>('/v1/cluster', 'members');
+  }
+  return withClient(options, async (client, configuration) => {
+    const view = await fetchClusterView(client);
+    // The view shows servers that deny access as unreachable.
+    if (view.members.every(({ reachable }) => !reachable)) {
+      await client.authorize('monitor', commandTimeoutMs).catch((error: unknown) => {
+        if (isAccessError(error)) throw error;
+      });
+    }
+    return toStatusBody(view, configuration);
+  });
+}
+
+function printSummary(status: Status): void {
+  const { cluster, health, leader, term, commit_index: commitIndex, members, changes } = status;
+  const { memory_used_bytes: used, memory_quota_bytes: quota } =
+    members.find(({ id }) => id === leader) ?? {};
+  printTable([
+    ['cluster', cluster],
+    ['health', { text: formatHealth(status), style: healthStyles[health] ?? String }],
+    ['leader', `${leader ?? 'none'}, term ${term}, commit index ${commitIndex}`],
+    ...(quota ? [['memory', `${formatBytes(used ?? 0)} of ${formatBytes(quota)}`]] : []),
+    ...changes.map(change => ['pending', change]),
+  ]);
+}
+
+function toRow(member: Member, { commit_index: commitIndex }: Status): Cell[] {
+  const { id, address, reachable, applied_index: applied } = member;
+  return [
+    id,
+    address,
+    formatRole(member),
+    (reachable && member.sync_source) || '-',
+    applied === null ? '-' : String(applied),
+    applied === null ? '-' : String(Math.max(0, commitIndex - applied)),
+    member.version ?? '-',
+  ];
+}
+
+function formatRole({ reachable, role, standing, leaving }: Member): Cell {
+  if (!reachable) return { text: 'unreachable', style: colors.red };
+  const text = `${standing === 'voter' ? role : standing}${leaving ? ', leaving' : ''}`;
+  return role === 'leader' ? { text, style: colors.bold } : text;
+}

@@ -1,0 +1,24 @@
+import { stripVTControlCharacters } from 'node:util';
+import pc from 'picocolors';
+import { escapeControls } from '../../common/events/control-characters.ts';
+
+/** Colors for a terminal. picocolors alone would also color the pipes of a CI job. */
+export const colors = pc.createColors(pc.isColorSupported && process.stdout.isTTY === true);
+
+/** Text that may come from users, and the function that colors it after it is escaped. */
+export type Cell = string | { readonly text: string; readonly style: (text: string) => string };
+
+const render = (cell: Cell): string =>
+  typeof cell === 'string' ? escapeControls(cell) : cell.style(escapeControls(cell.text));
+const measure = (text: string): number => stripVTControlCharacters(text).length;
+
+/** Prints rows as aligned columns, with control characters escaped. */
+export function printTable(rows: readonly (readonly Cell[])[]): void {
+  const rendered = rows.map(row => row.map(render));
+  const getWidth = (column: number): number =>
+    Math.max(...rendered.map(row => measure(row[column] ?? '')));
+  for (const row of rendered) {
+    const cells = row.map((text, column) => text + ' '.repeat(getWidth(column) - measure(text)));
+    process.stdout.write(`${cells.join('  ').trimEnd()}\n`);
+  }
+}

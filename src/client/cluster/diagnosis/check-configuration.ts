@@ -1,0 +1,96 @@
+import type { ClusterView } from '../cluster-view.ts';
+import type { ServerEvidence } from './collect-evidence.ts';
+import {
+  type Check,
+  type Finding,
+  formatGroups,
+  groupServers,
+  listOutliers,
+  noDataResult,
+  warning,
+} from './finding.ts';
+
+/** Checks that the servers' settings agree with each other, with their files and the membership. */
+export const checkConfiguration: Check = (view, { servers }) => {
+  const settings = view.members
+    .filter(({ reachable }) => reachable)
+    .map(({ id, fact }) => {
+      const values: Readonly<Record<string, string>> = {
+        ...(fact && {
+          'timing.heartbeatMs': String(fact.timing.heartbeatIntervalMs),
+          'timing.electionMs': String(fact.timing.electionTimeoutMs),
+          'timing.leaseMs': String(fact.timing.leaseMs),
+        }),
+        ...servers.find(server => server.id === id)?.diagnostics?.settings?.values,
+      };
+      return { id, values };
+    });
+  if (settings.length === 0) return noDataResult();
+  const names = [...new Set(settings.flatMap(({ values }) => Object.keys(values)))].sort();
+  const drift = names.flatMap(name => {
+    const groups = groupServers(settings.map(({ id, values }) => [id, values[name]]));
+    if (groups.size < 2) return [];
+    const remedy = `Set ${name} to the same value everywhere, and restart the changed servers one at a time.`;
+    const cause = `${name} differs: ${formatGroups(groups)}`;
+    return [warning('settingsDiffer', listOutliers(groups), cause, remedy)];
+  });
+  return {
+    findings: [...drift, ...checkFiles(view, servers), ...checkForeignPeers(view)],
+    summary: `${names.length - drift.length} of ${names.length} shared settings agree`,
+  };
+};
+
+/** Servers often share a file, so identical problems are reported once. */
+function checkFiles(view: ClusterView, servers: readonly ServerEvidence[]): Finding[] {
+  type Settings = NonNullable<NonNullable<ServerEvidence['diagnostics']>['settings']>;
+  const group = (describe: (settings: Settings) => string) => [
+    ...groupServers(
+      servers.map(({ id, diagnostics }) => [
+        id,
+        (diagnostics?.settings && describe(diagnostics.settings)) || undefined,
+      ]),
+    ),
+  ];
+  const formatList = (ids: readonly string[]): string => ids.toSorted().join(', ');
+  const members = formatList(view.members.map(({ id }) => id));
+  const isMembershipStable = view.clusterId !== undefined && view.changes.length === 0;
+  return [
+    ...group(({ fileError }) => fileError).map(([message, ids]) =>
+      warning(
+        'configurationInvalid',
+        ids,
+        `the configuration file of ${formatList(ids)} is no longer valid: ${message}`,
+        'Correct the file. A server cannot restart with it.',
+      ),
+    ),
+    ...group(({ awaitingRestart }) => awaitingRestart.join(', ')).map(([fields, ids]) =>
+      warning(
+        'restartPending',
+        ids,
+        `the configuration file of ${formatList(ids)} has changes to ${fields} that are not in effect`,
+        `Restart ${formatList(ids)} one at a time, or undo the changes.`,
+      ),
+    ),
+    ...group(({ listedServers }) => formatList(listedServers))
+      .filter(([listed]) => isMembershipStable && listed !== members)
+      .map(([listed, ids]) =>
+        warning(
+          'serverListOutdated',
+          ids,
+          `the configuration file of ${formatList(ids)} lists ${listed}, but the members are ${members}`,
+          'Update "nodes" in the file. No restart is needed.',
+        ),
+      ),
+  ];
+}
+
+const checkForeignPeers = ({ foreigners }: ClusterView): Finding[] =>
+  foreigners.map(({ metBy, server, address, isAnswer, clusterId }) =>
+    warning(
+      'foreignCluster',
+      [metBy],
+      `${metBy} ${isAnswer ? 'connected to' : 'was contacted by'} ${server} of another cluster ` +
+        `(${clusterId}) at ${address}`,
+      `Correct the addresses in the configuration of ${isAnswer ? metBy : 'the other cluster'}.`,
+    ),
+  );

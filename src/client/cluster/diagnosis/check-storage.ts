@@ -1,0 +1,87 @@
+import { formatBytes } from '../../../common/format-bytes.ts';
+import { mebibyte } from '../../../common/types.ts';
+import type { DiskProbe__Output as DiskProbe } from '../../../transport/generated/gossipraft/DiskProbe.ts';
+import type { MemberView } from '../member-view.ts';
+import { readMemoryStatus } from '../memory-status.ts';
+import { type Check, error, type Finding, noDataResult, warning } from './finding.ts';
+
+const syncMaxMs = 100;
+/** Space is low when it is below both of these. */
+const freeMinFraction = 0.1;
+const freeMinBytes = 10 * 1024 * mebibyte;
+/** From this fraction of the memory quota on, ordinary writes no longer fit. */
+const quotaFullFraction = 0.98;
+
+/** Checks the sync time, free space and file integrity of each server's disk. */
+export const checkDisk: Check = ({ members }, { servers }) => {
+  const findDisk = (id: string) =>
+    servers.find(server => server.id === id)?.diagnostics?.disk ?? undefined;
+  const findings = members
+    .filter(({ reachable }) => reachable)
+    .flatMap(member => [
+      ...checkSync(member, findDisk(member.id)),
+      ...checkSpace(member, findDisk(member.id)),
+      ...checkFiles(member),
+    ]);
+  const disks = members.flatMap(({ id }) => findDisk(id) ?? []);
+  if (disks.length === 0) return noDataResult(findings);
+  const syncMs = Math.max(...disks.map(disk => disk.syncMs));
+  const freeBytes = Math.min(...disks.map(disk => disk.freeBytes));
+  return {
+    findings,
+    summary: `slowest sync ${syncMs.toFixed(1)} ms, least free space ${formatBytes(freeBytes)}`,
+  };
+};
+
+function checkSync({ id, fact, isDiskFull }: MemberView, disk: DiskProbe | undefined): Finding[] {
+  if (fact?.isDiskStalled === true) {
+    const remedy = `Check the disk and the kernel log of ${id}. The server resumes when the disk responds.`;
+    return [error('diskStalled', [id], `disk writes have stalled on ${id}`, remedy)];
+  }
+  if (disk?.error && !isDiskFull) {
+    const cause = `${id} cannot write to its data directory (${disk.error})`;
+    return [error('diskFailed', [id], cause, `Check the disk, mount and permissions on ${id}.`)];
+  }
+  if (disk === undefined || disk.syncMs <= syncMaxMs) return [];
+  const cause = `a disk sync takes ${Math.round(disk.syncMs)} ms on ${id}; expected at most ${syncMaxMs} ms`;
+  const remedy = `Move the data directory of ${id} to a local SSD, or stop other heavy use of its disk.`;
+  return [warning('diskSlow', [id], cause, remedy)];
+}
+
+function checkSpace({ id, isDiskFull }: MemberView, disk: DiskProbe | undefined): Finding[] {
+  const remedy = `Free space on ${id}, enlarge its disk, or limit the journal with "retention".`;
+  if (isDiskFull) {
+    const cause = `the disk of ${id} is full, so it rejects writes while it is the leader`;
+    return [error('diskFull', [id], cause, remedy)];
+  }
+  if (disk === undefined) return [];
+  const { freeBytes, totalBytes } = disk;
+  if (freeBytes >= Math.min(freeMinBytes, freeMinFraction * totalBytes)) return [];
+  const cause = `the disk of ${id} has only ${formatBytes(freeBytes)} of ${formatBytes(totalBytes)} free`;
+  return [warning('diskLow', [id], cause, remedy)];
+}
+
+function checkFiles({ id, damagedFiles }: MemberView): Finding[] {
+  const [firstFile] = damagedFiles;
+  if (firstFile === undefined) return [];
+  const others = damagedFiles.length > 1 ? ` and ${damagedFiles.length - 1} more` : '';
+  const remedy = `Check the disk. Archives and metadata are repaired from peers; for a log file, restart ${id}.`;
+  return [error('corruptFiles', [id], `${id} has corrupt files: ${firstFile}${others}`, remedy)];
+}
+
+/** Checks the replicated state against the memory quota. */
+export const checkQuota: Check = ({ members }) => {
+  const [memory] = members
+    .flatMap(({ figures }) => readMemoryStatus(figures) ?? [])
+    .sort((a, b) => b.usedBytes / b.quotaBytes - a.usedBytes / a.quotaBytes);
+  if (memory === undefined) return noDataResult();
+  const fraction = memory.usedBytes / memory.quotaBytes;
+  const summary = `${Math.floor(100 * fraction)} % of ${formatBytes(memory.quotaBytes)} used`;
+  if (!memory.isNearQuota) return { findings: [], summary };
+  const cause = `the memory quota is nearly exhausted (${summary}); writes that exceed it are rejected`;
+  const remedy =
+    'Delete keys or finished jobs, compact the history with "gossip-raft kv COMPACT", or raise ' +
+    'limits.memoryQuotaBytes on all servers.';
+  const report = fraction >= quotaFullFraction ? error : warning;
+  return { findings: [report('quotaLow', [], cause, remedy)], summary };
+};

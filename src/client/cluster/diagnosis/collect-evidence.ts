@@ -1,0 +1,79 @@
+import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
+import type { CertificateInfo } from '../../../security/certificates.ts';
+import type { Diagnostics__Output as Diagnostics } from '../../../transport/generated/gossipraft/Diagnostics.ts';
+import { type ProbeResult, probeTcp } from '../../../transport/grpc/tcp-probe.ts';
+import type { ClusterClient, ServerDescription } from '../../cluster-client.ts';
+import { unreachableError } from '../../connection/server-calls.ts';
+import type { ServerAddress } from '../../connection/server-connection.ts';
+import { type ClusterView, mergeViews } from '../cluster-view.ts';
+
+/** Leaves time for a server's own probes, which take up to 1.2 s. */
+const describeTimeoutMs = 2500;
+
+/** A server's wall clock minus the observer's, accurate to within `uncertaintyMs`. */
+export type ClockOffset = { readonly offsetMs: number; readonly uncertaintyMs: number };
+
+export type ServerEvidence = {
+  readonly id: string;
+  readonly description?: ServerDescription;
+  /** Undefined for a server of release 0.3.0. */
+  readonly diagnostics?: Diagnostics;
+  readonly clock?: ClockOffset;
+  /** Why the request failed, if more is known than that it did. */
+  readonly failure?: ClusterError;
+  /** Set if the request failed for no known reason. */
+  readonly tcp?: ProbeResult;
+};
+
+/** Measurements beyond those of a `ClusterView`. */
+export type Evidence = {
+  /** Names the process that made the measurements, such as `the gateway`. */
+  readonly observer: string;
+  readonly certificate?: CertificateInfo | undefined;
+  readonly servers: readonly ServerEvidence[];
+};
+
+/** Probes all servers in parallel. Needs no leader. Rejects only if the caller is denied access. */
+export async function collectEvidence(
+  client: ClusterClient,
+  observer: string,
+): Promise<{ readonly view: ClusterView; readonly evidence: Evidence }> {
+  // Connect first, so that the handshakes do not count as uncertainty of the clocks.
+  await client.fetchClusterId();
+  const probeAll = (servers: readonly ServerAddress[]) =>
+    Promise.all(servers.map(server => probeServer(client, server)));
+  const probed = await probeAll(client.servers);
+  // The responses can reveal more members.
+  probed.push(...(await probeAll(client.servers.filter(({ id }) => !hasId(probed, id)))));
+  const servers = probed.filter(({ id }) => hasId(client.servers, id));
+  const descriptions = servers.flatMap(({ description }) => description ?? []);
+  const denial = servers.find(({ failure }) => isAccessError(failure))?.failure;
+  if (denial !== undefined && descriptions.length === 0) throw denial;
+  const certificate = client.credentials?.current.tls?.own;
+  return {
+    view: mergeViews(client.servers, descriptions),
+    evidence: { observer, certificate, servers },
+  };
+}
+
+const hasId = (servers: readonly { readonly id: string }[], id: string): boolean =>
+  servers.some(server => server.id === id);
+
+async function probeServer(client: ClusterClient, server: ServerAddress): Promise<ServerEvidence> {
+  const { id } = server;
+  const sentAtWallMs = Date.now();
+  const sentAtMs = performance.now();
+  try {
+    const description = await client.describe(id, describeTimeoutMs, { wantsDiagnostics: true });
+    const { diagnostics } = description;
+    if (diagnostics === undefined) return { id, description };
+    // As in NTP: the request arrived at some point of the round trip, less the server's own time.
+    const uncertaintyMs = Math.max(0, performance.now() - sentAtMs - diagnostics.tookMs) / 2;
+    const offsetMs = diagnostics.receivedAtWallMs - (sentAtWallMs + uncertaintyMs);
+    return { id, description, diagnostics, clock: { offsetMs, uncertaintyMs } };
+  } catch (failure) {
+    if (!(failure instanceof ClusterError)) throw failure;
+    if (failure.message !== unreachableError(id).message) return { id, failure };
+    return { id, tcp: await probeTcp(server) };
+  }
+}

@@ -1,0 +1,76 @@
+import type { ClusterView } from '../cluster-view.ts';
+import type { Evidence } from './collect-evidence.ts';
+
+export const checkNames = [
+  'quorum',
+  'reachability',
+  'versions',
+  'clocks',
+  'disk',
+  'quota',
+  'certificates',
+  'configuration',
+] as const;
+export type CheckName = (typeof checkNames)[number];
+
+/** A problem and its remedy. */
+export type Finding = {
+  /** Stable identifier of the kind of problem, such as `clockSkew`. */
+  readonly code: string;
+  /** An error has cost availability or fault tolerance. A warning has not yet. */
+  readonly severity: 'error' | 'warning';
+  /** The affected servers. Empty if the problem concerns the whole cluster or the observer. */
+  readonly servers: readonly string[];
+  readonly cause: string;
+  readonly remedy: string;
+};
+
+export type CheckResult = {
+  readonly findings: readonly Finding[];
+  /** One line about what was measured. */
+  readonly summary: string;
+  /** True if there was nothing to check, or no server supplied the data. */
+  readonly isSkipped?: boolean;
+};
+
+export type Check = (view: ClusterView, evidence: Evidence) => CheckResult;
+
+const createFinding =
+  (severity: Finding['severity']) =>
+  (code: string, servers: readonly string[], cause: string, remedy: string): Finding => ({
+    code,
+    severity,
+    servers,
+    cause,
+    remedy,
+  });
+export const error = createFinding('error');
+export const warning = createFinding('warning');
+
+export const noDataResult = (findings: readonly Finding[] = []): CheckResult => ({
+  findings,
+  summary: 'no server reported this',
+  isSkipped: true,
+});
+
+/** Groups server names by value, leaving out undefined values. */
+export function groupServers(
+  pairs: readonly (readonly [server: string, value: string | undefined])[],
+): Map<string, string[]> {
+  const groups = new Map<string, string[]>();
+  for (const [server, value] of pairs) {
+    if (value !== undefined) groups.set(value, [...(groups.get(value) ?? []), server]);
+  }
+  return groups;
+}
+
+/** Formats groups as `a on n0, n1; b on n2`. */
+export const formatGroups = (groups: ReadonlyMap<string, readonly string[]>): string =>
+  [...groups].map(([value, servers]) => `${value} on ${servers.join(', ')}`).join('; ');
+
+/** Returns the servers outside the largest group. */
+export const listOutliers = (groups: ReadonlyMap<string, readonly string[]>): string[] =>
+  [...groups.values()]
+    .sort((a, b) => b.length - a.length)
+    .slice(1)
+    .flat();

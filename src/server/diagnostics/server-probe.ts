@@ -1,0 +1,37 @@
+import { join } from 'node:path';
+import type { HostContext } from '../../host/core/host-context.ts';
+import type { Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
+import type { ServerOptions } from '../core/server-options.ts';
+import { DiskProbe } from './disk-probe.ts';
+import { findBrokenLinks } from './link-probe.ts';
+import { createSettingsProbe } from './settings-probe.ts';
+
+const probeTimeoutMs = 1200;
+/** Callers share a result for this long, which bounds the load that monitoring can cause. */
+const cacheMs = 2000;
+
+/** Returns a function that probes this server's disk, peer links and configuration file. */
+export function createServerProbe(
+  { dataRoot, nodeId, configuration }: ServerOptions,
+  host: HostContext['host'],
+): () => Promise<Diagnostics> {
+  const diskProbe = new DiskProbe(join(dataRoot, nodeId));
+  const probeSettings = createSettingsProbe(configuration);
+  const probe = async (): Promise<Diagnostics> => {
+    const [disk, brokenLinks] = await Promise.all([
+      diskProbe.measure(probeTimeoutMs),
+      findBrokenLinks(host, probeTimeoutMs),
+    ]);
+    return { disk, brokenLinks, settings: probeSettings() };
+  };
+  let cached: { readonly result: Promise<Diagnostics>; readonly atMs: number } | undefined;
+  return async () => {
+    const receivedAtWallMs = Date.now();
+    const startedAtMs = performance.now();
+    if (cached === undefined || startedAtMs - cached.atMs > cacheMs) {
+      cached = { result: probe(), atMs: startedAtMs };
+    }
+    const result = await cached.result;
+    return { ...result, receivedAtWallMs, tookMs: performance.now() - startedAtMs };
+  };
+}

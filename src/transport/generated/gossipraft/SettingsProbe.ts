@@ -1,0 +1,16 @@
+// Original file: proto/client.proto
+
+
+export interface SettingsProbe {
+  'values'?: ({[key: string]: string});
+  'listedServers'?: (string)[];
+  'awaitingRestart'?: (string)[];
+  'fileError'?: (string);
+}
+
+export interface SettingsProbe__Output {
+  'values': ({[key: string]: string});
+  'listedServers': (string)[];
+  'awaitingRestart': (string)[];
+  'fileError': (string);
+}
