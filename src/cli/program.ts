@@ -5,7 +5,10 @@ import { supportedFeatureLevel } from '../machines/runtime/transaction.ts';
 import { addAuthCommands } from './auth/commands.ts';
 import { addBackupCommands } from './backup/commands.ts';
 import { addClusterCommands } from './cluster/commands.ts';
+import { addCompletionCommand } from './help/commands.ts';
+import { organizeHelp } from './help/topics.ts';
 import { addJobCommands } from './jobs/commands.ts';
+import { addJournalCommands } from './journal/commands.ts';
 import { addKvCommands } from './kv/commands.ts';
 import { addRunCommands } from './run/commands.ts';
 import { addSecurityCommands } from './security/commands.ts';
@@ -33,6 +36,7 @@ export function createProgram(): Command {
   addRunCommands(program);
   addStatusCommands(program);
   addKvCommands(program);
+  addJournalCommands(program);
   addJobCommands(program);
   addServiceCommands(program);
   addClusterCommands(program);
@@ -40,16 +44,18 @@ export function createProgram(): Command {
   addAuthCommands(program);
   addBackupCommands(program);
   addToolCommands(program);
+  addCompletionCommand(program);
   for (const command of program.commands) {
     if (clientCommands.includes(command.name())) addClusterOptions(command);
   }
+  organizeHelp(program);
   return program;
 }
 
 /** These commands, and all their subcommands, act on a running cluster on behalf of a user. */
 const clientCommands = [
   ...['kv', 'lock', 'lease', 'job', 'queue', 'schedule', 'worker', 'deploy', 'service', 'node'],
-  ...['status', 'doctor', 'leader', 'member', 'backup', 'restore'],
+  ...['status', 'doctor', 'put', 'log', 'leader', 'member', 'backup', 'restore'],
 ];
 
 /** Reformats a commander error as one line, like all other CLI errors. */

@@ -352,7 +352,11 @@ export class ClusterClient {
   async describe(
     server: string,
     timeoutMs: number,
-    options: { readonly wantsDiagnostics?: boolean; readonly wantsQueues?: boolean; readonly tracedIndex?: number } = {},
+    options: {
+      readonly wantsDiagnostics?: boolean;
+      readonly wantsQueues?: boolean;
+      readonly tracedIndex?: number;
+    } = {},
   ): Promise<ServerDescription> {
     this.#argumentChecks?.describe(server, timeoutMs, options);
     const { description } = await this.#selectedLink.calls.callServer(server, connection =>

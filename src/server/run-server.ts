@@ -263,8 +263,7 @@ function assembleComponents(
   const { configuration } = options;
   const { log, archive, loaded } = storage;
   const nodeId = options.nodeId as NodeId;
-  const missingCode = findMissingCode({ ...loaded.state, definitions: options.machines });
-  if (missingCode !== undefined) throw new StartupError(missingCode);
+  assertCodeIsLoaded(loaded, options);
   const replica = bootReplica(configuration, nodeId, storage);
   const raftView = view(replica);
   const textMirror = createTextMirror(options, storage, raftView, eventLog);
@@ -320,6 +319,11 @@ function assembleComponents(
     raftView,
     serviceReporter,
   };
+}
+
+function assertCodeIsLoaded({ state }: LoadedState, { machines }: ServerOptions): void {
+  const missingCode = findMissingCode({ ...state, definitions: machines });
+  if (missingCode !== undefined) throw new StartupError(missingCode);
 }
 
 const createProtectedServices = (

@@ -194,6 +194,9 @@ async function listKeyValues(keys: TextKeys, flags: Flags<typeof listFlags>): Pr
   return { text, body: { items: listedItems, count } };
 }
 
+export const listKvCommands = () =>
+  Object.entries(kvCommands).map(([name, { help }]) => ({ name, description: help }));
+
 const formatUsages = (): string =>
   Object.values(kvCommands)
     .map(({ usage, help }) => `  ${usage}\n      ${help}`)

@@ -21,7 +21,7 @@ export function exitWithError(error: unknown): never {
 }
 
 /** System errors count as expected, because their message names the call and the path. */
-const isExpectedError = (error: unknown): error is Error =>
+export const isExpectedError = (error: unknown): error is Error =>
   error instanceof StartupError ||
   error instanceof ClusterError ||
   error instanceof InvalidArgumentError ||

@@ -45,9 +45,13 @@ export class Gateway {
     }
   }
 
-  /** Returns a JSON object that has the member `field`, by which a gateway is recognized. */
   async getJson<Body extends object>(path: string, field: keyof Body): Promise<Body> {
-    const body = parseObject(await this.request(path));
+    return this.parse(await this.request(path), field);
+  }
+
+  /** Parses a response. Throws unless it has the member `field`, which shows that it is ours. */
+  parse<Body extends object>(text: string, field: keyof Body): Body {
+    const body = parseObject(text);
     if (body !== undefined && field in body) return body as Body;
     throw new StartupError(`${this.url} is not a Gossip-Raft gateway; check the URL`);
   }

@@ -9,17 +9,19 @@ import { commandTimeoutMs } from './with-client.ts';
 export async function submitOperation(
   client: ClusterClient,
   operation: Operation,
+  timeoutMs = commandTimeoutMs,
 ): Promise<TransactionResult> {
   const transaction = singleOperation(operation);
-  return (await client.transact(transaction, { timeoutMs: commandTimeoutMs })).result;
+  return (await client.transact(transaction, { timeoutMs })).result;
 }
 
 /** Runs one operation and returns its output. Throws RequestProblem if the transaction aborts. */
 export async function runOperation<Op extends Operation['op']>(
   client: ClusterClient,
   operation: Operation & { readonly op: Op },
+  timeoutMs = commandTimeoutMs,
 ) {
-  const result = await submitOperation(client, operation);
+  const result = await submitOperation(client, operation, timeoutMs);
   if (result.type === 'done') return expectResult(operation.op, result.answers[0]);
   throw abortProblem(result.reason);
 }

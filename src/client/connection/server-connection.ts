@@ -158,7 +158,13 @@ export class ServerConnection {
 
   describe(
     timeoutMs: number,
-    { wantsQueues = false, wantsDiagnostics = false, isBrief = false, leadsWithinMs = 0, tracedIndex = 0 } = {},
+    {
+      wantsQueues = false,
+      wantsDiagnostics = false,
+      isBrief = false,
+      leadsWithinMs = 0,
+      tracedIndex = 0,
+    } = {},
     token?: ForwardedToken,
   ): Promise<DescribeReply> {
     const request = {

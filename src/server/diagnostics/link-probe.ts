@@ -17,7 +17,11 @@ export async function findBrokenLinks(
 ): Promise<BrokenLink[]> {
   const deadlineMs = performance.now() + timeoutMs;
   const links = resolvePeerAddresses(host.view()).map(async peer => {
-    const isUp = (): boolean => host.view().describe(host.now()).links.some(link => link.peer === peer.id && link.isUp);
+    const isUp = (): boolean =>
+      host
+        .view()
+        .describeLinks(host.now())
+        .links.some(link => link.peer === peer.id && link.isUp);
     if (isUp()) return [];
     const tcp = await probeTcp(peer, timeoutMs);
     while (!isUp() && performance.now() < deadlineMs) await wait(pollIntervalMs);

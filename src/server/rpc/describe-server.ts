@@ -6,8 +6,8 @@ import { collectMachineMetrics, collectMemoryMetrics } from '../../machines/runt
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { DescribeServerRequest__Output as DescribeServerRequest } from '../../transport/generated/gossipraft/DescribeServerRequest.ts';
 import type { Description } from '../../transport/generated/gossipraft/Description.ts';
-import type { Telemetry } from '../../transport/generated/gossipraft/Telemetry.ts';
 import type { Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
+import type { Telemetry } from '../../transport/generated/gossipraft/Telemetry.ts';
 import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { UnaryHandler } from './handlers.ts';

@@ -26,7 +26,7 @@ export const checkConfiguration: Check = (view, { servers }) => {
       return { id, values };
     });
   if (settings.length === 0) return noDataResult();
-  const names = [...new Set(settings.flatMap(({ values }) => Object.keys(values)))].sort();
+  const names = [...new Set(settings.flatMap(({ values }) => Object.keys(values)))];
   const drift = names.flatMap(name => {
     const groups = groupServers(settings.map(({ id, values }) => [id, values[name]]));
     if (groups.size < 2) return [];
@@ -51,7 +51,8 @@ function checkFiles(view: ClusterView, servers: readonly ServerEvidence[]): Find
       ]),
     ),
   ];
-  const formatList = (ids: readonly string[]): string => ids.toSorted().join(', ');
+  const formatList = (ids: readonly string[]): string =>
+    ids.toSorted((a, b) => a.localeCompare(b)).join(', ');
   const members = formatList(view.members.map(({ id }) => id));
   const isMembershipStable = view.clusterId !== undefined && view.changes.length === 0;
   return [

@@ -23,9 +23,7 @@ export const checkReachability: Check = ({ members }, evidence) => {
   const links = evidence.servers.flatMap(server => listBrokenLinks(server, reachable));
   const linkCount = reachable.length * (reachable.length - 1);
   const linkSummary =
-    linkCount === 0 || evidence.servers.length === 0
-      ? ''
-      : `; ${linkCount - links.length} of ${linkCount} links between them work`;
+    linkCount === 0 ? '' : `; ${linkCount - links.length} of ${linkCount} links between them work`;
   return {
     findings: [
       ...unreachable.map(member => describeUnreachable(member, evidence)),

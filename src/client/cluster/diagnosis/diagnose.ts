@@ -52,10 +52,6 @@ export function diagnose(view: ClusterView, evidence: Evidence): Diagnosis {
   };
 }
 
-/** Lists the problems that a view shows without further probes, errors first. */
-export const listFindings = (view: ClusterView): Diagnosis['findings'] =>
-  diagnose(view, { observer: 'the gateway', servers: [] }).findings;
-
 const isError = ({ severity }: Finding): boolean => severity === 'error';
 
 function getStatus({ findings, isSkipped }: CheckResult): Diagnosis['checks'][number]['status'] {

@@ -1,0 +1,71 @@
+import { RequestProblem } from '../../api/core/problem.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { commandTimeoutMs } from '../support/with-client.ts';
+import type { Journal } from './journal.ts';
+import { InputError, type ObjectText } from './object-splitter.ts';
+
+/** Once an import is under way, it waits this long for a failover or a restart. */
+const outageTimeoutMs = 30_000;
+const limitCodes: readonly string[] = ['tooLarge', 'wrongShape'];
+
+/**
+ * Appends objects in order and counts them. One request is in flight at a time, so after a failure
+ * the stored objects are exactly a prefix of the input.
+ */
+export class JournalImport {
+  skipped = 0;
+  stored = 0;
+  /** The number of objects after the stored ones whose write has an unknown outcome. */
+  uncertain = 0;
+  firstSeq: number | undefined;
+  lastSeq: number | undefined;
+  readonly #journal: Pick<Journal, 'append'>;
+  readonly #skipCount: number;
+
+  constructor(journal: Pick<Journal, 'append'>, skipCount: number) {
+    this.#journal = journal;
+    this.#skipCount = skipCount;
+  }
+
+  async add(objects: readonly ObjectText[]): Promise<void> {
+    const skipCount = Math.min(objects.length, this.#skipCount - this.skipped);
+    this.skipped += skipCount;
+    await this.#append(objects.slice(skipCount));
+  }
+
+  async #append(objects: readonly ObjectText[]): Promise<void> {
+    const [firstObject] = objects;
+    if (firstObject === undefined) return;
+    const timeoutMs = this.stored === 0 ? commandTimeoutMs : outageTimeoutMs;
+    try {
+      const { first, last } = await this.#journal.append(
+        toArray(objects),
+        objects.length,
+        timeoutMs,
+      );
+      this.stored += objects.length;
+      this.firstSeq ??= first;
+      this.lastSeq = last;
+    } catch (error) {
+      if (error instanceof ClusterError && error.outcome === 'unknown') {
+        this.uncertain = objects.length;
+      }
+      if (!(error instanceof RequestProblem && limitCodes.includes(error.code))) throw error;
+      // Halve the request until it fits, or until the object that exceeds a limit is found.
+      if (objects.length === 1) {
+        throw new InputError(firstObject.line, `the object was rejected: ${error.message}`);
+      }
+      const half = Math.ceil(objects.length / 2);
+      await this.#append(objects.slice(0, half));
+      await this.#append(objects.slice(half));
+    }
+  }
+}
+
+const [openBracket, comma, closeBracket] = [Buffer.from('['), Buffer.from(','), Buffer.from(']')];
+
+const toArray = (objects: readonly ObjectText[]): Buffer =>
+  Buffer.concat([
+    ...objects.flatMap(({ bytes }, index) => [index === 0 ? openBracket : comma, bytes]),
+    closeBracket,
+  ]);

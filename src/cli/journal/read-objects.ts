@@ -1,0 +1,89 @@
+import { isUtf8 } from 'node:buffer';
+import { parseJsonBody } from '../../api/core/parse-json.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
+import { mebibyte } from '../../common/types.ts';
+import { readJsonDocument } from '../../config/json-document.ts';
+import { InputError, ObjectSplitter, type ObjectText } from './object-splitter.ts';
+
+/** The highest value that `limits.bodyMaxBytes` can have. */
+const objectMaxBytes = 16 * mebibyte;
+
+/**
+ * Yields the valid objects of each chunk of JSON or NDJSON. At invalid input, it first yields every
+ * object before it and then throws an InputError.
+ */
+export async function* readObjects(input: AsyncIterable<Buffer>): AsyncGenerator<ObjectText[]> {
+  const splitter = new ObjectSplitter(objectMaxBytes);
+  for await (const chunk of toUtf8(input, splitter)) yield* validateAll(splitter.push(chunk));
+  yield* validateAll(splitter.end());
+}
+
+function* validateAll(texts: Iterable<ObjectText>): Generator<ObjectText[]> {
+  const objects: ObjectText[] = [];
+  try {
+    for (const text of texts) objects.push(validate(text));
+  } catch (error) {
+    yield objects;
+    throw error;
+  }
+  yield objects;
+}
+
+/** Applies the rules of `POST /put_all`, which removes trailing commas. */
+function validate(object: ObjectText): ObjectText {
+  const { bytes, line } = object;
+  try {
+    const parsed = parseJsonBody(bytes);
+    return parsed.wasRepaired ? { bytes: Buffer.from(parsed.bytes), line } : object;
+  } catch (error) {
+    if (!(error instanceof RequestProblem)) throw error;
+    if (!isUtf8(bytes)) throw new InputError(line, 'the object is not UTF-8; save it as UTF-8');
+    const document = readJsonDocument(bytes.toString().trimEnd());
+    if (error.code !== 'badJson' || document.type !== 'notJson') {
+      throw new InputError(line, error.message.replace('the body', 'the object'));
+    }
+    const { position, problem, advice } = document;
+    const start = position.line === 1 ? '' : ` in the object that starts on line ${line}`;
+    throw new InputError(line + position.line - 1, `invalid JSON${start} (${problem}); ${advice}`);
+  }
+}
+
+const markMaxBytes = 3;
+
+/** Removes a byte order mark, and converts the UTF-16 that Windows PowerShell writes. */
+async function* toUtf8(
+  input: AsyncIterable<Buffer>,
+  position: { readonly line: number },
+): AsyncGenerator<Buffer> {
+  let head = Buffer.of();
+  let convert: Converter | undefined;
+  for await (const chunk of input) {
+    if (convert !== undefined) {
+      yield convert(chunk);
+      continue;
+    }
+    head = Buffer.concat([head, chunk]);
+    if (head.length < markMaxBytes) continue;
+    convert = selectConverter(head, position);
+    yield convert(head.toString('hex', 0, 3) === 'efbbbf' ? head.subarray(3) : head);
+  }
+  yield convert === undefined ? head : convert(undefined);
+}
+
+/** Converts a chunk. Undefined marks the end of the input. */
+type Converter = (chunk: Buffer | undefined) => Buffer;
+
+function selectConverter(head: Buffer, position: { readonly line: number }): Converter {
+  const mark = head.toString('hex', 0, 2);
+  if (mark === '1f8b') throw new InputError(1, 'the input is gzip; pipe it through gunzip');
+  const encoding = { fffe: 'utf-16le', feff: 'utf-16be' }[mark];
+  if (encoding === undefined) return chunk => chunk ?? Buffer.of();
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  return chunk => {
+    try {
+      return Buffer.from(decoder.decode(chunk, { stream: chunk !== undefined }));
+    } catch {
+      throw new InputError(position.line, 'invalid UTF-16 here or further on; save it as UTF-8');
+    }
+  };
+}
