@@ -49,6 +49,17 @@ for (const name of readdirSync(folder).filter(file => /\.js(?:\.map)?$/.test(fil
   if (metafile.outputs[`${folder}/${name}`] === undefined) rmSync(`${folder}/${name}`);
 }
 
+// A relay container sees a single file, so it cannot share chunks with the CLI.
+await build({
+  entryPoints: ['src/orchestrator/discovery/relay-main.ts'],
+  outfile: `${folder}/relay.js`,
+  bundle: true,
+  platform: 'node',
+  target: 'node20',
+  format: 'cjs',
+  logLevel: 'warning',
+});
+
 // A user's bundle does not contain the lease renewal thread's file, so the SDK carries a copy of
 // the thread as text. The copy reads no event streams, so it leaves out their parser.
 const withoutEventParser = {

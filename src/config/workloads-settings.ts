@@ -104,6 +104,11 @@ export const workloadsSchema = z.strictObject(
       })
       .default({}),
     /**
+     * TCP port on which the agent serves other servers and log readers. Further servers on the same
+     * machine use the next free ports. Defaults to any free port.
+     */
+    agentPort: portSchema.optional(),
+    /**
      * TCP port that accepts compose files. Further servers on the same machine use the next free
      * ports. Defaults to 9093.
      */

@@ -42,7 +42,7 @@ export const toDeploymentBody = (
 export const toPublishedPorts = ({ plan }: Deployment, nodes: readonly ServiceNode[]) =>
   plan.units
     .flatMap(({ unit }) => unit.publishes)
-    .map(({ host, port, service, target }) => {
+    .map(({ host, port, service, target, protocol }) => {
       const listeningNodes = nodes.filter(
         ({ isLost, standing }) => !isLost && standing?.listensOn.includes(port),
       );
@@ -50,6 +50,7 @@ export const toPublishedPorts = ({ plan }: Deployment, nodes: readonly ServiceNo
         listeningNodes.length > 0 ? '' : 'no node is listening on this port; it may be in use';
       return {
         ...{ host, port, service, target },
+        ...(protocol && { protocol }),
         nodes: listeningNodes.map(({ name }) => name),
         message,
       };

@@ -18,6 +18,7 @@ import {
 } from '../../orchestrator/daemon/select-drivers.ts';
 import { startProxy } from '../../orchestrator/daemon/start-proxy.ts';
 import { loadAgentState, replacePreviousAgent } from '../../orchestrator/daemon/state-files.ts';
+import { Discovery } from '../../orchestrator/discovery/discovery.ts';
 import { withUnitFiles } from '../../orchestrator/drivers/unit-files.ts';
 import { InstanceLogs } from '../../orchestrator/logs/instance-logs.ts';
 import type { Driver } from '../../orchestrator/spec/driver.ts';
@@ -77,15 +78,16 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   const logs = new InstanceLogs(directory);
   const deploymentExists = (deployment: string) => hasDeployment(client, deployment);
   const driverContext = { cluster: configuration.clusterName, node, folder: directory };
+  const discovery = new Discovery(driverContext, credentials, workloads.allow.externalNetworks);
   const drivers = withInstanceRecords(
-    createDrivers(workloads, driverContext, deploymentExists),
+    createDrivers(workloads, driverContext, deploymentExists, discovery),
     logs,
     directory,
   );
   const driverMonitor = new DriverMonitor(drivers, getEnabledDrivers(workloads));
   const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));
   const proxy = await startProxy(node, configuration, {
-    ...{ client, logs, credentials },
+    ...{ client, logs, credentials, discovery },
     isLocalInstance: address => agent.addresses.includes(address),
   });
   const backend = new ClusterAgentBackend(client, node, () => ({
@@ -121,7 +123,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     gateway?.close();
     await agent.close(ms => wait(ms));
     watch.close();
-    proxy.close();
+    await proxy.close();
     clearInterval(sweepTimer);
     driverMonitor.stop();
     loadSampler.stop();

@@ -15,7 +15,7 @@ import { needs } from '../contract/permission.ts';
 import type { Fleet } from './fleet.ts';
 import { isTerminating, messageMaxBytes } from './instance.ts';
 import { resetFailures } from './lifecycle.ts';
-import { requirePortsAvailable } from './published-ports.ts';
+import { getPortsLevel, requirePortsAvailable } from './published-ports.ts';
 import { type Deployment, type Plan, servicesSlot, sourceMaxBytes } from './state.ts';
 import {
   nodeNameCodec,
@@ -149,6 +149,7 @@ const isSamePlan = (plan: Plan, other: Plan): boolean =>
 
 export const deploy = operation({
   code: 1,
+  inputLevel: ({ units }) => getPortsLevel(units),
   input: deploymentSpecFields,
   output: { isChanged: flag, placed: placementsCodec },
   permission: needs.deployServices,

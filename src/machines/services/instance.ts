@@ -46,6 +46,12 @@ export type InstanceState = (typeof instanceStates)[number];
 
 /** A `host:port` address that is reachable from the node itself. */
 export const localAddressCodec = text({ min: 1, max: 300 });
+const udpSuffix = '/udp';
+/** Marks a local address as that of a UDP port, in Compose's notation. */
+export const formatUdpAddress = (address: string): string => `${address}${udpSuffix}`;
+/** Returns the `host:port` of a UDP address, or undefined for a TCP address. */
+export const parseUdpAddress = (address: string): string | undefined =>
+  address.endsWith(udpSuffix) ? address.slice(0, -udpSuffix.length) : undefined;
 /** The node-local address of a service's port while the instance runs. */
 export const addressCodec = fields({
   service: serviceNameCodec,

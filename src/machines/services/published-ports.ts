@@ -4,10 +4,16 @@ import { Aborted } from '../contract/draft.ts';
 import { query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import type { Fleet } from './fleet.ts';
-import { type Instance, localAddressCodec } from './instance.ts';
+import { type Instance, localAddressCodec, parseUdpAddress } from './instance.ts';
 import { agentEndpointCodec, publishedPortsMax } from './node.ts';
 import type { ServicesState } from './state.ts';
-import { nodeNameCodec, publishedPortCodec, serviceNameCodec, type Unit } from './unit.ts';
+import {
+  nodeNameCodec,
+  type PublishedPort,
+  publishedPortCodec,
+  serviceNameCodec,
+  type Unit,
+} from './unit.ts';
 
 /*
  * Published ports: every server listens on them and proxies connections to the service's instances.
@@ -21,11 +27,12 @@ export function requirePortsAvailable(fleet: Fleet, name: string, units: readonl
   const otherDeployments = fleet.deployments().filter(other => other.name !== name);
   const usedPorts = new Set(
     otherDeployments.flatMap(({ plan }) =>
-      plan.units.flatMap(({ unit }) => unit.publishes.map(getPort)),
+      plan.units.flatMap(({ unit }) => unit.publishes.map(formatPort)),
     ),
   );
-  for (const port of units.flatMap(({ publishes }) => publishes.map(getPort))) {
-    if (port < publishedPortMin) throw new Aborted(`lowPort ${port}`);
+  for (const published of units.flatMap(({ publishes }) => publishes)) {
+    const port = formatPort(published);
+    if (published.port < publishedPortMin) throw new Aborted(`lowPort ${port}`);
     // Ports conflict even on different addresses, because either may be a wildcard address.
     if (usedPorts.has(port)) throw new Aborted(`doublePort ${port}`);
     usedPorts.add(port);
@@ -33,7 +40,24 @@ export function requirePortsAvailable(fleet: Fleet, name: string, units: readonl
   if (usedPorts.size > publishedPortsMax) throw new Aborted('tooManyPorts');
 }
 
-const getPort = ({ port }: Unit['publishes'][number]): number => port;
+/** Identifies a published port. TCP and UDP ports with the same number do not conflict. */
+const formatPort = ({ port, protocol }: PublishedPort): string =>
+  protocol === undefined ? String(port) : `${port}/${protocol}`;
+
+const udpLevel = 7;
+/** Returns the feature level that the units' published ports need, or 0 if any level will do. */
+export const getPortsLevel = (units: readonly Unit[]): number =>
+  units.some(({ publishes }) => publishes.some(({ protocol }) => protocol === 'udp'))
+    ? udpLevel
+    : 0;
+
+/** The agent endpoints through which instances on other nodes are reached. */
+export const agentsCodec = list(fields({ node: nodeNameCodec, door: agentEndpointCodec }));
+
+export const listAgents = ({ nodes }: ServicesState): ValueOf<typeof agentsCodec> =>
+  Array.from(nodes.entries()).flatMap(([node, { standing: status }]) =>
+    status?.door === undefined ? [] : [{ node, door: status.door }],
+  );
 
 const routeCodec = fields({
   published: publishedPortCodec,
@@ -49,12 +73,12 @@ export const routesQuery = query({
   input: {},
   output: {
     routes: list(routeCodec),
-    /** The agent endpoints through which instances on other nodes are reached. */
-    doors: list(fields({ node: nodeNameCodec, door: agentEndpointCodec })),
+    doors: agentsCodec,
     changes: count(),
   },
   permission: needs.readServices,
-  execute: ({ deployments, instances, nodes, changes }: ServicesState) => {
+  execute: (servicesState: ServicesState) => {
+    const { deployments, instances, changes } = servicesState;
     const healthyInstances = Array.from(instances.entries(), ([, instance]) => instance).filter(
       ({ state }) => state === 'healthy',
     );
@@ -73,24 +97,18 @@ export const routesQuery = query({
         }
       }
     }
-    const endpoints = Array.from(nodes.entries(), ([node, { standing: nodeStatus }]) => ({
-      node,
-      door: nodeStatus?.door,
-    }));
-    return {
-      routes: publishedRoutes,
-      doors: endpoints.flatMap(({ node, door: endpoint }) =>
-        endpoint === undefined ? [] : [{ node, door: endpoint }],
-      ),
-      changes,
-    };
+    return { routes: publishedRoutes, doors: listAgents(servicesState), changes };
   },
 });
 
 const findTargets = (
-  { service, target }: PublishedRoute['published'],
+  { service, target, protocol }: PublishedRoute['published'],
   { id, node, addresses }: Instance,
 ): PublishedRoute['targets'] =>
   addresses
     .filter(entry => entry.service === service && entry.port === target)
-    .flatMap(({ address }) => (node === undefined ? [] : [{ instance: id, node, address }]));
+    .flatMap(entry => {
+      const udpAddress = parseUdpAddress(entry.address);
+      if (node === undefined || (udpAddress !== undefined) !== (protocol === 'udp')) return [];
+      return [{ instance: id, node, address: udpAddress ?? entry.address }];
+    });

@@ -4,6 +4,7 @@ import { query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { dryRunQuery } from './dry-run.ts';
 import { instanceCodec, mayBeRunning } from './instance.ts';
+import { networksQuery } from './networks.ts';
 import { nodeCodec, nodeStatusCodec } from './node.ts';
 import { routesQuery } from './published-ports.ts';
 import { decisionCodec, deploymentCodec, policyCodec, type ServicesState } from './state.ts';
@@ -143,5 +144,5 @@ export const serviceQueries = {
     plan: dryRunQuery,
     duties: assignmentsQuery,
   },
-  ...{ routes: routesQuery, ballot: refreshLoads },
+  ...{ routes: routesQuery, networks: networksQuery, ballot: refreshLoads },
 };

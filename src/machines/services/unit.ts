@@ -1,4 +1,9 @@
-import type { ValueOf } from '../../common/codec/codec.ts';
+import {
+  type Codec,
+  requireEncodable,
+  type ValueOf,
+  type ValuesOf,
+} from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
@@ -6,6 +11,7 @@ import {
   fields,
   flag,
   list,
+  optional,
   text,
 } from '../../common/codec/codecs.ts';
 
@@ -35,16 +41,40 @@ export type Constraint = ValueOf<typeof constraintCodec>;
 /** CPU (in thousandths of a core) and memory to reserve. 0 means no reservation. */
 export const resourcesCodec = fields({ cpuMille: count(), memoryMib: count() });
 
-/** A port that every server listens on and proxies to the service's instances. */
-export const publishedPortCodec = fields({
+const portMax = 65_535;
+const publishedPortFields = {
   /** The address that the servers bind to. */
   host: serviceNameCodec,
   port: count({ min: 1, max: 65_535 }),
   service: serviceNameCodec,
   /** The service's own port. */
   target: count({ min: 1, max: 65_535 }),
+};
+/** A port that every server listens on and proxies to the service's instances. */
+export type PublishedPort = ValuesOf<typeof publishedPortFields> & {
+  /** Absent for TCP. UDP needs feature level 7. */
+  readonly protocol?: 'udp' | undefined;
+};
+const storedPortCodec = fields({
+  ...publishedPortFields,
+  port: count({ min: 1, max: 2 * portMax }),
 });
-export type PublishedPort = ValueOf<typeof publishedPortCodec>;
+/** Stores a UDP port as its number plus 65,535, so that TCP ports keep their encoding. */
+export const publishedPortCodec: Codec<PublishedPort> = {
+  layout: {
+    type: 'object',
+    fields: { ...publishedPortFields, protocol: optional(enumeration('udp')) },
+  },
+  write: (writer, value) => {
+    const { port, protocol } = value;
+    requireEncodable(port >= 1 && port <= portMax, 'integer out of range');
+    storedPortCodec.write(writer, protocol === 'udp' ? { ...value, port: port + portMax } : value);
+  },
+  read: reader => {
+    const value = storedPortCodec.read(reader);
+    return value.port > portMax ? { ...value, port: value.port - portMax, protocol: 'udp' } : value;
+  },
+};
 
 /** One or more services that are always scheduled together on one node, like a Kubernetes pod. */
 export const unitCodec = fields({

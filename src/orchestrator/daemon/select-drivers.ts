@@ -2,6 +2,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { NodeStatus } from '../../machines/services/node.ts';
+import type { Discovery } from '../discovery/discovery.ts';
 import type { ResourceOwner } from '../drivers/container/container-labels.ts';
 import { DockerDriver } from '../drivers/container/docker-driver.ts';
 import { KubernetesDriver } from '../drivers/container/kubernetes-driver.ts';
@@ -23,12 +24,16 @@ export function createDrivers(
   { drivers: enabledDrivers, allow }: Workloads,
   owner: ResourceOwner,
   deploymentExists: (deployment: string) => Promise<boolean>,
+  discovery: Discovery,
 ): ReadonlyMap<DriverName, Driver> {
   const { folder, node } = owner;
   const { commands, images } = allow;
   const drivers = new Map<DriverName, Driver>([
     ['process', new ProcessDriver({ folder, node, commands })],
-    ['docker', new DockerDriver({ home: owner, allow, hasDeployment: deploymentExists })],
+    [
+      'docker',
+      new DockerDriver({ home: owner, allow, hasDeployment: deploymentExists, discovery }),
+    ],
   ]);
   if (enabledDrivers?.includes('kubernetes') === true) {
     drivers.set('kubernetes', new KubernetesDriver({ home: owner, images }));

@@ -1,32 +1,38 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { canonicalHost, resolveLocalhost } from '../../common/addresses.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { NodeStatus } from '../../machines/services/node.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import type { Discovery } from '../discovery/discovery.ts';
 import type { AgentSecurity } from '../proxy/agent-guard.ts';
 import { AgentServer, type AgentServerOptions } from '../proxy/agent-server.ts';
+import type { ProxyTarget } from '../proxy/dial.ts';
+import type { Route } from '../proxy/port-forwarders.ts';
 import { PublishedPorts } from '../proxy/published-ports.ts';
-import { RouteFollower } from './route-follower.ts';
+import { TableFollower } from './table-follower.ts';
 
 type ServiceProxy = {
   status(): Pick<NodeStatus, 'door' | 'listensOn'>;
   /** Reloads the routing table until its version (a count of changes) reaches `changes`. */
   wake(changes: number): void;
-  close(): void;
+  close(): Promise<void>;
 };
 
 type ProxyOptions = Pick<AgentServerOptions, 'logs' | 'isLocalInstance'> & {
   readonly client: ClusterClient;
   readonly credentials: CredentialStore;
+  readonly discovery: Discovery;
 };
 
 const authCheckTimeoutMs = 5000;
+const unprivilegedPortMin = 1024;
 
 /** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
 export async function startProxy(
   node: string,
   { nodes, workloads, localServer }: LoadedConfiguration,
-  { client, credentials, ...options }: ProxyOptions,
+  { client, credentials, discovery, ...options }: ProxyOptions,
 ): Promise<ServiceProxy> {
   const allowedHosts = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
   // Never bind a server's port, even if it is free: that server may be restarting.
@@ -34,28 +40,63 @@ export async function startProxy(
   const bindAddress = localServer?.bind;
   if (bindAddress?.port !== undefined) serverPorts.add(bindAddress.port);
   const ports = new PublishedPorts(
-    ({ host, port }) => allowedHosts.includes(canonicalHost(host)) && !serverPorts.has(port),
+    ({ host, port }) =>
+      allowedHosts.includes(canonicalHost(host)) &&
+      !serverPorts.has(port) &&
+      (port >= unprivilegedPortMin || workloads?.allow.lowPorts === true),
   );
-  const routeFollower = new RouteFollower(client, node, ports);
+  const followers = [
+    new TableFollower(client, node, {
+      ...{ name: 'services.routes' as const, input: {}, startsCurrent: false },
+      apply: table => ports.setRoutes(toProxyRoutes(table, node, credentials)),
+    }),
+    new TableFollower(client, node, {
+      ...{ name: 'services.networks' as const, input: { node }, startsCurrent: true },
+      apply: table => discovery.update(table),
+    }),
+  ];
   const { host: configuredHost = 'localhost' } = nodes[node] ?? {};
   const host = resolveLocalhost(configuredHost);
   const bindHost = resolveLocalhost(bindAddress?.host ?? host);
   const security = createAgentSecurity(client, credentials);
-  const server = await AgentServer.start({ ...options, host, bindHost, security }).catch(
-    (error: Error) => {
-      process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
-      return undefined;
-    },
-  );
+  const server = await AgentServer.start({
+    ...{ ...options, host, bindHost, security, port: workloads?.agentPort },
+    findTunnel: (target, protocol) => discovery.findTunnel(target, protocol),
+  }).catch((error: Error) => {
+    process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
+    return undefined;
+  });
   return {
     status: () => ({ door: server?.endpoint, listensOn: ports.listensOn }),
-    wake: changes => routeFollower.wake(changes),
-    close: () => {
-      routeFollower.close();
+    wake: changes => {
+      for (const follower of followers) follower.wake(changes);
+    },
+    close: async () => {
+      for (const follower of followers) follower.close();
       ports.close();
       server?.close();
+      await discovery.close();
     },
   };
+}
+
+function toProxyRoutes(
+  { routes, doors: agents }: QueryResult<'services.routes'>,
+  localNode: string,
+  credentials: CredentialStore,
+): Route<ProxyTarget>[] {
+  const agentsByNode = new Map(agents.map(({ node, door: agent }) => [node, agent]));
+  return routes.map(({ published: { host, port, protocol }, targets }) => ({
+    place: { host, port },
+    protocol,
+    targets: targets.flatMap(({ node, address }): ProxyTarget | ProxyTarget[] => {
+      if (node === localNode) return { address, door: undefined };
+      const agent = agentsByNode.get(node);
+      // Skip instances on a remote node that has no agent to tunnel through. Their addresses are
+      // local to that node and would reach an unrelated process here.
+      return agent === undefined ? [] : { address, door: { ...agent, node, credentials } };
+    }),
+  }));
 }
 
 const createAgentSecurity = (

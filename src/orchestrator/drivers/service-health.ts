@@ -1,3 +1,4 @@
+import { parseUdpAddress } from '../../machines/services/instance.ts';
 import type { ServiceSpec } from '../spec/unit-spec.ts';
 import { probeAny } from './tcp-check.ts';
 
@@ -92,7 +93,7 @@ export function createDefaultHealth(
   const startedAtMs = now();
   const uptimeProbe = async (): Promise<string> =>
     now() - startedAtMs >= minUptimeMs ? '' : 'the service has only just started';
-  const tcpAddresses = addresses.filter(({ address }) => !address.endsWith('/udp'));
+  const tcpAddresses = addresses.filter(({ address }) => parseUdpAddress(address) === undefined);
   const probe = tcpAddresses.length === 0 ? uptimeProbe : () => probeAny(tcpAddresses, holdMs);
   return new ServiceHealth(defaultHealthPolicy, probe, now);
 }

@@ -1,27 +1,43 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import { type AddressInfo, createServer as createListener, type Socket } from 'node:net';
-import { Readable } from 'node:stream';
+import {
+  type AddressInfo,
+  createServer as createListener,
+  type Server,
+  type Socket,
+} from 'node:net';
+import { type Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { encodeAddress } from '../../common/addresses.ts';
+import { formatUdpAddress } from '../../machines/services/instance.ts';
 import type { AgentEndpoint } from '../../machines/services/node.ts';
 import type { InstanceLogs } from '../logs/instance-logs.ts';
 import { streamLogs } from '../logs/stream-logs.ts';
 import { AgentGuard, type AgentSecurity } from './agent-guard.ts';
-import { dial, refusalHeader, unshiftHead } from './dial.ts';
+import { dial, dialUdp, protocolHeader, refusalHeader, unshiftHead } from './dial.ts';
 import { pipeSockets } from './pipe-sockets.ts';
+import type { Protocol } from './port-forwarders.ts';
 
 export type AgentServerOptions = {
   readonly host: string;
   /** Address to listen on, if it differs from the advertised `host`. */
   readonly bindHost?: string;
+  /** The first port to try. Defaults to any free port. */
+  readonly port?: number | undefined;
   readonly security: AgentSecurity;
   readonly logs: InstanceLogs;
   /** Returns true if a local instance listens on the address. Tunnels may go nowhere else. */
   readonly isLocalInstance: (address: string) => boolean;
+  /** Resolves the tunnel targets of service discovery. */
+  readonly findTunnel?: (target: string, protocol: Protocol) => OpenTunnel | undefined;
 };
 
-const connectionsMax = 2000;
+/** Connects to the far end of a tunnel. */
+export type OpenTunnel = () => Promise<Duplex>;
+
+const connectionsMax = 10_000;
+/** How many ports to try, so that several servers on one machine can share a configuration. */
+const portAttemptsMax = 10;
 /** Response header with the number of matching instances that have logs on this node. */
 export const instanceCountHeader = 'x-instances';
 
@@ -39,13 +55,8 @@ export class AgentServer {
   }
 
   /** Rejects if the server cannot listen on `host`. */
-  static async start({
-    host,
-    bindHost = host,
-    security,
-    logs,
-    isLocalInstance,
-  }: AgentServerOptions): Promise<AgentServer> {
+  static async start(options: AgentServerOptions): Promise<AgentServer> {
+    const { host, bindHost = host, security, logs } = options;
     const server = createServer();
     const guard = new AgentGuard(security, socket => server.emit('connection', socket));
     const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
@@ -59,15 +70,10 @@ export class AgentServer {
     });
     server.on('connect', (request: IncomingMessage, socket: Socket, head: Buffer) => {
       socket.on('error', () => undefined);
-      const address = request.url ?? '';
-      const refusalReason =
-        guard.checkTunnel(request) ?? (isLocalInstance(address) ? undefined : 'no such instance');
-      if (refusalReason === undefined) {
-        serveTunnel(unshiftHead(socket, head), address).catch(() => socket.destroy());
-      } else
-        socket
-          .end(`HTTP/1.1 403 Forbidden\r\n${refusalHeader}: ${refusalReason}\r\n\r\n`)
-          .destroySoon();
+      const tunnel = guard.checkTunnel(request) ?? resolveTunnel(request, options);
+      if (typeof tunnel === 'string')
+        socket.end(`HTTP/1.1 403 Forbidden\r\n${refusalHeader}: ${tunnel}\r\n\r\n`).destroySoon();
+      else serveTunnel(unshiftHead(socket, head), tunnel).catch(() => socket.destroy());
     });
     // An HTTP server enforces its header and request timeouts only after this event.
     server.emit('listening');
@@ -78,7 +84,7 @@ export class AgentServer {
     const close = (): void => {
       for (const resource of [listener, guard, server]) resource.close();
     };
-    await once(listener.listen(0, bindHost), 'listening').catch(error => {
+    await listen(listener, bindHost, options.port ?? 0).catch(error => {
       close();
       throw error;
     });
@@ -92,8 +98,33 @@ export class AgentServer {
   }
 }
 
-async function serveTunnel(socket: Socket, address: string): Promise<void> {
-  const instanceSocket = await dial({ address, door: undefined });
+async function listen(listener: Server, host: string, firstPort: number): Promise<void> {
+  for (let attempt = 1; ; attempt += 1) {
+    try {
+      await once(listener.listen(firstPort + attempt - 1, host), 'listening');
+      return;
+    } catch (error) {
+      const isInUse = (error as NodeJS.ErrnoException).code === 'EADDRINUSE';
+      if (!isInUse || firstPort === 0 || attempt === portAttemptsMax) throw error;
+    }
+  }
+}
+
+/** Returns the function that opens the requested tunnel, or the reason to refuse it. */
+function resolveTunnel(
+  { url: address = '', headers }: IncomingMessage,
+  { isLocalInstance, findTunnel }: AgentServerOptions,
+): OpenTunnel | string {
+  const protocol = headers[protocolHeader] === 'udp' ? 'udp' : 'tcp';
+  const target = { address, door: undefined };
+  if (protocol === 'tcp' && isLocalInstance(address)) return () => dial(target);
+  if (protocol === 'udp' && isLocalInstance(formatUdpAddress(address)))
+    return () => dialUdp(target);
+  return findTunnel?.(address, protocol) ?? 'no such instance';
+}
+
+async function serveTunnel(socket: Socket, open: OpenTunnel): Promise<void> {
+  const instanceSocket = await open();
   // The guard may have closed the connection meanwhile.
   if (socket.destroyed) instanceSocket.destroy();
   socket.write('HTTP/1.1 200 OK\r\n\r\n');

@@ -1,4 +1,5 @@
-import type { Socket } from 'node:net';
+import { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
 
 /** Idle timeout for flushing buffered data to one socket after the other has closed. */
 const flushTimeoutMs = 30_000;
@@ -7,9 +8,17 @@ const keepAliveDelayMs = 60_000;
 
 /**
  * Pipes two sockets to each other, with half-close support. Data already read from a socket that
- * closes is still delivered to the other.
+ * closes is still delivered to the other. If `second` is not a socket, both close together.
  */
-export function pipeSockets(first: Socket, second: Socket): void {
+export function pipeSockets(first: Socket, second: Duplex): void {
+  if (!(second instanceof Socket)) {
+    first.setKeepAlive(true, keepAliveDelayMs);
+    first.once('end', () => first.destroy()).once('close', () => second.destroy());
+    second.on('error', () => undefined).once('close', () => first.destroy());
+    if (first.destroyed) second.destroy();
+    else first.pipe(second).pipe(first);
+    return;
+  }
   for (const [from, to] of [
     [first, second],
     [second, first],

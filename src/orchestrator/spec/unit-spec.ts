@@ -15,6 +15,9 @@ const millisecondsSchema = z
   .min(0)
   .max(24 * 60 * 60 * 1000);
 const stringListSchema = z.array(z.string());
+const aliasSchema = z.string().regex(/^[!-~]{1,253}$/, {
+  error: 'expected a host name of at most 253 ASCII characters, without spaces',
+});
 
 const healthSchema = z.strictObject({
   /** The program and its arguments. Exit code 0 means healthy. */
@@ -66,7 +69,7 @@ export const serviceSpecSchema = z.strictObject({
   mounts: z.array(mountSchema).default([]),
   networks: stringListSchema.default([]),
   /** Further DNS names of the service, by network. */
-  aliases: z.record(z.string(), stringListSchema).optional(),
+  aliases: z.record(z.string(), z.array(aliasSchema)).optional(),
   /** Secrets and configs: allowed host files, mounted read-only. */
   files: z.array(z.strictObject({ source: nameSchema, target: nameSchema })).default([]),
   labels: z.record(z.string(), z.string()).default({}),
@@ -109,6 +112,6 @@ export const unitSpecSchema = z.strictObject({
   /** The networks without a route to the outside. */
   internalNetworks: stringListSchema.optional(),
   /** The engine's name for each network that exists independently of the deployment. */
-  externalNetworks: z.record(z.string(), nameSchema).optional(),
+  externalNetworks: z.record(z.string(), nameSchema.max(253)).optional(),
 });
 export type UnitSpec = z.output<typeof unitSpecSchema>;

@@ -130,7 +130,7 @@ export const permissionTable = {
     row('services.plan services.ballot', admins, ['services:deploy']),
     row('custom.read', readers, ['machines:read:app-']),
     row('custom.status', readers, ['machines:read']),
-    row('services.duties', servers),
+    row('services.duties services.networks', servers),
   ],
   watches: [
     row('auth', everyone),

@@ -46,7 +46,7 @@ export async function startContainer(
   const container = await createContainer(buildCheckedRequest(service, context, engine), engine);
   await seedVolumes(container, service);
   for (const network of networks.slice(1)) {
-    const EndpointConfig = { Aliases: [service.name] };
+    const EndpointConfig = { Aliases: resources.getAliases(service, network) };
     await engine.api.getNetwork(network).connect({ Container: container.id, EndpointConfig });
   }
   signal.throwIfAborted();
@@ -86,7 +86,7 @@ export function buildCheckedRequest(
     hasDefaultCapabilities: allow.defaultCapabilities === true,
   });
   if (isPodman) assertPlainMountPaths(request);
-  return request;
+  return resources.addNetworking(service, request);
 }
 
 /** Podman turns a mount into `source=…,dst=…`, so a comma in a path could name another source. */

@@ -18,6 +18,7 @@ import { buildCheckedRequest, type ContainerAllowList, startContainer } from './
 import { ContainerUnit, waitForDependencies } from './container-unit.ts';
 import { applyImageSettings, ensureImage } from './images.ts';
 import { removeInlineFiles } from './inline-files.ts';
+import type { NetworkProvider } from './network-provider.ts';
 import { ServiceContainer } from './service-container.ts';
 import { UnitResources } from './unit-resources.ts';
 
@@ -26,6 +27,8 @@ export type ContainerOptions = {
   readonly allow: ContainerAllowList;
   /** Checks whether the deployment exists. Rejects if the cluster cannot be queried. */
   readonly hasDeployment: (name: string) => Promise<boolean>;
+  /** Provides deployment-wide networks. Without it, each instance has its own. */
+  readonly discovery?: NetworkProvider;
 };
 
 type MonitoredService = {
@@ -50,6 +53,7 @@ export class EngineDriver implements Driver {
   constructor(engine: ContainerEngine, options: ContainerOptions) {
     this.#engine = engine;
     this.#options = options;
+    options.discovery?.attach(engine);
     setInterval(() => this.#removeVolumes(), volumeCleanupIntervalMs).unref();
   }
 
@@ -84,7 +88,7 @@ export class EngineDriver implements Driver {
     const engine = this.#engine;
     const unit = unitSpecSchema.parse(JSON.parse(spec.content));
     assertAllowed({ driver: 'docker', spec: unit }, allow);
-    const resources = new UnitResources(owner, spec, unit);
+    const resources = new UnitResources(owner, spec, unit, this.#options.discovery);
     const context = {
       engine,
       home: owner,
@@ -115,6 +119,7 @@ export class EngineDriver implements Driver {
         };
         startedContainers.push(await this.#monitor(spec, monitoredService));
       }
+      if (unit.sharesNetworks === true) await this.#options.discovery?.announce();
       return this.#createUnit(spec, startedContainers);
     } catch (error) {
       await removeAll(engine, buildRunLabels(owner, spec));

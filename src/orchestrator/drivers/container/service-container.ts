@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Container, ContainerInspectInfo } from 'dockerode';
+import { formatUdpAddress } from '../../../machines/services/instance.ts';
 import { appendLines } from '../../logs/line-writer.ts';
 import type { RunningInstance } from '../../spec/driver.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
@@ -152,14 +153,23 @@ export class ServiceContainer {
   }
 }
 
-const resolveAddresses = (
-  { name, ports }: ServiceSpec,
+function resolveAddresses(
+  { name, ports, udpPorts = [] }: ServiceSpec,
   { NetworkSettings: { Ports, Networks } }: ContainerInspectInfo,
-): RunningInstance['addresses'] =>
-  ports.map(port => {
-    const [binding] = Ports[`${port}/tcp`] ?? [];
+): RunningInstance['addresses'] {
+  const resolve = (port: number, protocol: string): string => {
+    const [binding] = Ports[`${port}/${protocol}`] ?? [];
     const containerIp = Object.values(Networks)[0]?.IPAddress;
-    const address =
-      binding === undefined ? `${containerIp}:${port}` : `${binding.HostIp}:${binding.HostPort}`;
-    return { service: name, port, address };
-  });
+    return binding === undefined
+      ? `${containerIp}:${port}`
+      : `${binding.HostIp}:${binding.HostPort}`;
+  };
+  return [
+    ...ports.map(port => ({ service: name, port, address: resolve(port, 'tcp') })),
+    ...udpPorts.map(port => ({
+      service: name,
+      port,
+      address: formatUdpAddress(resolve(port, 'udp')),
+    })),
+  ];
+}

@@ -1,25 +1,22 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Endpoint } from '../../common/addresses.ts';
-import { describeTlsError } from '../../security/tls-errors.ts';
-import { dial, type ProxyTarget } from './dial.ts';
 import { pipeSockets } from './pipe-sockets.ts';
+import { RoundRobin } from './round-robin.ts';
 
 const connectionsMax = 2000;
 /** How long an inbound connection waits for an instance to accept it. */
 const connectTimeoutMs = 5000;
 const retryDelayMs = 50;
-const warningIntervalMs = 60_000;
 
-/** Listens on one published port and proxies each connection to a healthy instance. */
-export class PublishedPort {
+/** Listens on one TCP port and forwards each connection to an instance. */
+export class TcpForwarder<Target> {
   readonly #listenAddress: Endpoint;
-  #targets: readonly ProxyTarget[] = [];
-  #nextTargetIndex = 0;
-  #nextWarningAtMs = 0;
+  readonly #targets: RoundRobin<Target, Socket>;
   #server: Server | undefined;
 
-  constructor(listenAddress: Endpoint) {
+  constructor(listenAddress: Endpoint, dial: (target: Target) => Promise<Socket>) {
+    this.#targets = new RoundRobin(dial);
     this.#listenAddress = listenAddress;
   }
 
@@ -47,8 +44,8 @@ export class PublishedPort {
   }
 
   /** Sets the targets for new connections. Existing connections are unaffected. */
-  setTargets(targets: readonly ProxyTarget[]): void {
-    this.#targets = targets;
+  setTargets(targets: readonly Target[]): void {
+    this.#targets.targets = targets;
   }
 
   close(): void {
@@ -59,41 +56,14 @@ export class PublishedPort {
   async #serve(inboundSocket: Socket): Promise<void> {
     const deadlineMs = performance.now() + connectTimeoutMs;
     while (!inboundSocket.destroyed && performance.now() < deadlineMs) {
-      const outboundSocket = await this.#dialAny();
-      if (outboundSocket !== undefined) {
-        pipeSockets(inboundSocket, outboundSocket);
+      const outbound = await this.#targets.dialAny();
+      if (outbound !== undefined) {
+        pipeSockets(inboundSocket, outbound.stream);
         return;
       }
       // The targets may be stale, so wait briefly for a route update.
       await wait(retryDelayMs);
     }
     inboundSocket.resetAndDestroy();
-  }
-
-  /** Connects to the targets in round-robin order, skipping those that fail. */
-  async #dialAny(): Promise<Socket | undefined> {
-    const targets = this.#targets;
-    const firstTargetIndex = this.#nextTargetIndex;
-    this.#nextTargetIndex += 1;
-    for (let index = 0; index < targets.length; index += 1) {
-      const target = targets[(firstTargetIndex + index) % targets.length];
-      const socket =
-        target && (await dial(target).catch(error => this.#warnAboutTlsError(target, error)));
-      if (socket !== undefined) return socket;
-    }
-    return undefined;
-  }
-
-  /**
-   * Logs certificate problems, which an operator must fix. Other connection failures are normal
-   * while instances move between nodes.
-   */
-  #warnAboutTlsError({ door: agent }: ProxyTarget, error: unknown): undefined {
-    const reason = describeTlsError(error);
-    if (reason === undefined || performance.now() < this.#nextWarningAtMs) return;
-    this.#nextWarningAtMs = performance.now() + warningIntervalMs;
-    process.stderr.write(
-      `port ${this.#listenAddress.port} cannot reach ${agent?.node}: ${reason}\n`,
-    );
   }
 }

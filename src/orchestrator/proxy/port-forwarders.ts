@@ -1,0 +1,75 @@
+import type { Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import type { Endpoint } from '../../common/addresses.ts';
+import { TcpForwarder } from './tcp-forwarder.ts';
+import { UdpForwarder } from './udp-forwarder.ts';
+
+export type Protocol = 'tcp' | 'udp';
+
+/** A listen address and the instances that serve it. */
+export type Route<Target> = {
+  readonly place: Endpoint;
+  /** Defaults to TCP. */
+  readonly protocol?: Protocol | undefined;
+  readonly targets: readonly Target[];
+};
+
+export type Dialer<Target> = {
+  readonly tcp: (target: Target) => Promise<Socket>;
+  /** Opens a datagram stream. */
+  readonly udp: (target: Target) => Promise<Duplex>;
+};
+
+const bindRetryMs = 200;
+
+/** Listens on the ports of a routing table. A port that is in use is bound once it becomes free. */
+export class PortForwarders<Target extends { readonly address: string }> {
+  readonly #dialer: Dialer<Target>;
+  readonly #entries = new Map<
+    string,
+    { readonly port: number; readonly forwarder: TcpForwarder<Target> | UdpForwarder<Target> }
+  >();
+  readonly #retryTimer: NodeJS.Timeout;
+
+  constructor(dialer: Dialer<Target>) {
+    this.#dialer = dialer;
+    this.#retryTimer = setInterval(() => this.#listen(), bindRetryMs);
+  }
+
+  get listensOn(): number[] {
+    const entries = [...this.#entries.values()].filter(({ forwarder }) => forwarder.isListening);
+    return entries.map(({ port }) => port);
+  }
+
+  /** Replaces the routing table. Established TCP connections are unaffected. */
+  setRoutes(routes: readonly Route<Target>[]): void {
+    const desiredRoutes = new Map(routes.map(route => [getRouteKey(route), route]));
+    for (const [key, { forwarder }] of this.#entries) {
+      if (desiredRoutes.has(key)) continue;
+      forwarder.close();
+      this.#entries.delete(key);
+    }
+    for (const [key, { place: endpoint, protocol, targets }] of desiredRoutes) {
+      const forwarder =
+        this.#entries.get(key)?.forwarder ??
+        (protocol === 'udp'
+          ? new UdpForwarder(endpoint, this.#dialer.udp)
+          : new TcpForwarder(endpoint, this.#dialer.tcp));
+      forwarder.setTargets(targets);
+      this.#entries.set(key, { port: endpoint.port, forwarder });
+    }
+    this.#listen();
+  }
+
+  close(): void {
+    clearInterval(this.#retryTimer);
+    this.setRoutes([]);
+  }
+
+  #listen(): void {
+    for (const { forwarder } of this.#entries.values()) forwarder.listen();
+  }
+}
+
+const getRouteKey = ({ place: { host, port }, protocol = 'tcp' }: Route<unknown>): string =>
+  `${host}:${port}/${protocol}`;

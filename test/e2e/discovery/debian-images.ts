@@ -1,0 +1,64 @@
+import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import type { Podman } from '../../fixtures/podman.ts';
+import { createDirectory, run } from '../deployment/support.ts';
+
+/* Builds images from the installed Debian packages. None of them declares a port. */
+
+/** Redis picks its mode by the program's name, so `redis-tools` also contains the server. */
+const programs = {
+  busybox: 'busybox',
+  nginx: 'nginx',
+  'redis-cli': 'redis-cli',
+  'redis-server': 'redis-check-rdb',
+};
+export const requiredPrograms = Object.values(programs);
+const applets = ['sh', 'cat', 'hostname', 'httpd', 'nc', 'nslookup', 'sleep', 'timeout', 'wget'];
+
+/** Appends the query string, if there is one, to a Redis list. Responds with its host and the list. */
+const notesProgram = `#!/bin/sh
+[ -z "$QUERY_STRING" ] || redis-cli -h "$DB_HOST" rpush notes "$QUERY_STRING" > /dev/null || exit
+notes=$(redis-cli -h "$DB_HOST" lrange notes 0 -1) || exit
+printf 'Content-Type: text/plain\\r\\n\\r\\n%s\\n%s' "$(hostname)" "$notes"
+`;
+const files = {
+  'etc/passwd': 'root:x:0:0::/:/bin/sh\nwww-data:x:33:33::/:/bin/sh\n',
+  'etc/group': 'root:x:0:\nwww-data:x:33:\n',
+  'var/lib/nginx/.keep': '',
+  'var/log/nginx/.keep': '',
+  'www/cgi-bin/notes': notesProgram,
+};
+const instructionsByImage = {
+  busybox: ['STOPSIGNAL SIGKILL'],
+  nginx: ['CMD ["nginx", "-g", "daemon off;"]', 'STOPSIGNAL SIGQUIT'],
+  notes: ['CMD ["httpd", "-f", "-p", "80", "-h", "/www"]', 'STOPSIGNAL SIGKILL'],
+  redis: ['CMD ["redis-server"]', 'WORKDIR /data', 'VOLUME /data'],
+};
+export const imageNames = Object.keys(instructionsByImage).map(name => `localhost/${name}`);
+
+/** Packs the programs and their libraries, and returns a function that loads the images. */
+export async function packImages(): Promise<(podman: Podman) => Promise<void>> {
+  const root = createDirectory();
+  const createParent = (path: string): string => {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    return join(root, path);
+  };
+  for (const [name, program] of Object.entries(programs)) {
+    const path = await run('sh', '-c', 'command -v "$0"', program);
+    copyFileSync(path, createParent(`bin/${name}`));
+    const libraries = await run('sh', '-c', 'ldd "$0" || true', path);
+    for (const library of libraries.match(/\/\S+/g) ?? [])
+      copyFileSync(library, createParent(library));
+  }
+  for (const applet of applets) symlinkSync('busybox', join(root, 'bin', applet));
+  for (const [path, content] of Object.entries(files))
+    writeFileSync(createParent(path), content, { mode: 0o755 });
+  const archive = `${root}.tar`;
+  await run('tar', '--create', '--mode=a+rX', '--file', archive, '--directory', root, '.');
+  return async podman => {
+    for (const [name, instructions] of Object.entries(instructionsByImage)) {
+      const changes = ['ENV PATH=/bin', ...instructions].map(change => `--change=${change}`);
+      await podman.run('import', '--quiet', ...changes, archive, `localhost/${name}`);
+    }
+  };
+}
