@@ -1,64 +1,105 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import { BadDeployment } from '../../orchestrator/compose/bad-deployment.ts';
 import {
+  type DeploymentRules,
   type ParsedDeployment,
   readDeployment,
 } from '../../orchestrator/compose/read-deployment.ts';
+import { downgradeUnits } from '../../orchestrator/compose/translate/old-servers.ts';
 import { composeNameSchema } from '../../orchestrator/spec/field-rules.ts';
 import { RequestProblem } from '../core/problem.ts';
 import { type ValidationErrorFormat, validateInput } from '../core/validate.ts';
 
-export type DeploymentContext = {
+type Cluster = {
   /** The target cluster. Services may not publish its servers' ports. */
   readonly client: Pick<ClusterClient, 'servers'>;
   /** The restrictions on workloads. If undefined, only the servers enforce them. */
   readonly workloads: Pick<Workloads, 'allow' | 'gatewayPort'> | undefined;
-  /**
-   * Derives the deployment name if the Compose file has no `name`. If this returns undefined, the
-   * file is rejected.
-   */
-  readonly nameOf: (units: readonly Unit[]) => string | undefined;
+};
+export type DeploymentContext = Cluster & {
+  /** The name that the sender asks for. */
+  readonly name?: string | undefined;
+  /** Names a deployment that has no other name. Without this, such a deployment is rejected. */
+  readonly deriveName?: (units: readonly Unit[]) => string;
   /** The sender's identity, which is recorded with the deployment. */
   readonly by: string;
 };
-type SubmittedDeployment = {
-  readonly desired: QueryFields<'services.plan'>;
-  /** Warnings about ignored parts of the document. */
+export type DesiredDeployment = QueryFields<'services.plan'>;
+export type DeploymentRequest = Pick<ParsedDeployment, 'runsOnOldServers'> & {
+  readonly desired: DesiredDeployment;
   readonly warnings: readonly string[];
 };
 
 const codes = { unreadable: 'badJson', tooLarge: 'tooLarge', wrong: 'wrongShape' } as const;
+const fixHint = 'Fix the Compose file; docs/reference/compose.md lists every key.';
 
-/** Parses a Compose file into the input of `services.deploy`. Throws a RequestProblem. */
-export function parseDeploymentRequest(
-  text: Uint8Array,
-  { client, workloads, nameOf, by }: DeploymentContext,
-): SubmittedDeployment {
+export function getDeploymentRules({ client, workloads }: Cluster): DeploymentRules {
   const { allow, gatewayPort = 0 } = workloads ?? {};
   // Servers on the same machine listen on consecutive ports, starting at `gatewayPort`.
-  const takenPorts = new Set(
-    client.servers.flatMap(({ port }, index) => [port, gatewayPort + index]),
-  );
-  const rules = { takenPorts, allow, addresses: allow?.addresses ?? [] };
-  const { source, units, warnings, ...document } = read(text, rules);
-  const name = validateInput(composeNameSchema, document.name ?? nameOf(units), nameErrorFormat);
-  return { desired: { name, source, units, by }, warnings };
+  const ports = client.servers.flatMap(({ port }, index) => [port, gatewayPort + index]);
+  return { takenPorts: new Set(ports), allow };
+}
+
+/**
+ * Parses a Compose file into the input of `services.deploy`. The file gets no access to the files
+ * and variables of this process. Throws a RequestProblem.
+ */
+export function parseDeploymentRequest(
+  document: Uint8Array,
+  context: DeploymentContext,
+): DeploymentRequest {
+  try {
+    const input = { from: document, name: context.name };
+    const deployment = readDeployment(input, getDeploymentRules(context));
+    const warnings = deployment.warnings.map(({ message }) => message);
+    return { ...toDeploymentRequest(deployment, context), warnings };
+  } catch (error) {
+    if (!(error instanceof BadDeployment)) throw error;
+    throw new RequestProblem(codes[error.kind], error.message, fixHint);
+  }
 }
 
 const nameErrorFormat: ValidationErrorFormat = {
   ...{ code: 'wrongShape', noun: 'name' },
   describePath: () => 'the name of the deployment',
-  hint: 'Begin the document with a line such as "name: shop".',
+  hint: 'Begin the document with a line such as "name: shop", or pass the parameter "name".',
 };
 
-function read(...[text, rules]: Parameters<typeof readDeployment>): ParsedDeployment {
+/** Throws a RequestProblem if the deployment has no name. */
+export function toDeploymentRequest(
+  { name: givenName, source, units, runsOnOldServers }: ParsedDeployment,
+  { deriveName, by }: Pick<DeploymentContext, 'deriveName' | 'by'>,
+): DeploymentRequest {
+  const name = validateInput(composeNameSchema, givenName ?? deriveName?.(units), nameErrorFormat);
+  return { desired: { name, source, units, by }, warnings: [], runsOnOldServers };
+}
+
+const downgradeWarning =
+  'settings that are new since 0.3.0 are ignored, because some servers do not support them; deploy again after the upgrade';
+
+/**
+ * Calls `send` with the deployment. If servers that still run 0.3.0 refuse a file that they used to
+ * accept, calls it again without the settings that they ignored.
+ */
+export async function submitDeployment<Result>(
+  { desired, warnings, runsOnOldServers }: DeploymentRequest,
+  send: (desired: DesiredDeployment) => Promise<Result>,
+): Promise<{ readonly result: Result; readonly warnings: readonly string[] }> {
   try {
-    return readDeployment(text, rules);
+    return { result: await send(desired), warnings };
   } catch (error) {
-    if (!(error instanceof BadDeployment)) throw error;
-    throw new RequestProblem(codes[error.kind], error.message, error.hint);
+    const units = runsOnOldServers && isTooNew(error) && downgradeUnits(desired.units);
+    if (!units) throw error;
+    return { result: await send({ ...desired, units }), warnings: [...warnings, downgradeWarning] };
   }
 }
+
+/** An upgraded leader refuses by feature level, and an old leader by its schema. */
+const isTooNew = (error: unknown): boolean =>
+  error instanceof ClusterError &&
+  error.outcome === 'rejected' &&
+  (error.code === 'level' || error.message.includes('Unrecognized key'));

@@ -1,5 +1,5 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
+import { parseDeploymentRequest, submitDeployment } from '../../api/services/parse-deployment.ts';
 import {
   collectLoadReports,
   formatPlacement,
@@ -62,10 +62,14 @@ type DeployContext = DocumentSender & {
 
 async function deploy(text: Uint8Array, sender: DeployContext): Promise<readonly string[]> {
   const { client, workloads } = sender;
-  const { desired, warnings } = parseDeploymentRequest(text, { ...sender, nameOf: deriveName });
+  const request = parseDeploymentRequest(text, { ...sender, deriveName });
+  const { desired } = request;
   if (sender.wentIdle) await assertNoServiceRemoved(client, desired);
   await collectLoadReports(client, workloads, commandTimeoutMs);
-  const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
+  const { result, warnings } = await submitDeployment(request, deployment =>
+    runOperation(client, { op: 'services.deploy', ...deployment }),
+  );
+  const { placed, isChanged } = result;
   const services = listPlacedServices(desired.units, placed);
   const unplacedServices = desired.units
     .flatMap(unit => unit.services)

@@ -1,19 +1,10 @@
 import type { Command } from 'commander';
 import { configOption, integerParser } from '../support/options.ts';
+import { addDeployCommand } from './deploy-command.ts';
 
 /** Registers `deploy`, `service` and `node`. */
 export function addServiceCommands(program: Command): void {
-  program
-    .command('deploy')
-    .description('deploy the services of a compose file and print their placement')
-    .argument('<file>', 'compose file in YAML or JSON')
-    .option('--name <name>', 'deployment name if the file sets none (default: the file name)')
-    .option('--plan', 'print the planned changes without applying them')
-    .addOption(configOption())
-    .action(async (file: string, options) => {
-      const { deploy } = await import('./services.ts');
-      await deploy(file, options);
-    });
+  addDeployCommand(program);
   const service = program.command('service').description('inspect and manage deployed services');
   addInspectCommands(service);
   addUpdateCommands(service);

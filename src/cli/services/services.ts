@@ -1,35 +1,23 @@
 import { userInfo } from 'node:os';
-import { parse } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { toPublishedPorts } from '../../api/services/deployment-body.ts';
-import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
-import {
-  collectLoadReports,
-  formatPlacement,
-  listPlacedServices,
-} from '../../api/services/placed-services.ts';
-import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { toEventMessage } from '../../common/events/messages.ts';
-import { planDeployment } from '../../gateway/services/plan-deployment.ts';
-import type { QueryFields } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
 import { print, printRow } from '../support/print.ts';
-import { readBytes } from '../support/read-text.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
 type ConfigOptions = { readonly config: string };
-type DesiredDeployment = QueryFields<'services.plan'>;
 const leaseReadOptions = { consistency: 'lease' } as const;
 
 /** Returns the user name that is recorded as the author of a change. */
-function getUserName(): string {
+export function getUserName(): string {
   try {
     return userInfo().username;
   } catch {
@@ -41,43 +29,6 @@ function getUserName(): string {
 function toInstanceColumns({ id, unit, node, state, message }: Instance): string[] {
   const [summary] = decodeUtf8(message).split(/\r?\n/);
   return [unit, id, node ?? '-', state, ...(summary ? [summary] : [])];
-}
-
-type DeployOptions = ConfigOptions & { readonly plan?: boolean; readonly name?: string };
-
-/** `gossip-raft deploy FILE`: deploys the file and prints the placement. `--plan` is a dry run. */
-export async function deploy(file: string, options: DeployOptions): Promise<void> {
-  const text = readBytes(file);
-  const getDefaultName = (): string => options.name ?? parse(file).name;
-  await withClient(options, async (client, { workloads }) => {
-    const deploymentContext = { client, workloads, nameOf: getDefaultName, by: getUserName() };
-    const { desired, warnings } = parseDeploymentRequest(text, deploymentContext);
-    for (const warning of warnings) process.stderr.write(`${warning}\n`);
-    await collectLoadReports(client, workloads, commandTimeoutMs);
-    if (options.plan === true) await printPlan(client, desired);
-    else await applyDeployment(client, desired);
-  });
-}
-
-async function printPlan(client: ClusterClient, desired: DesiredDeployment): Promise<void> {
-  const deploymentPlan = await planDeployment(client, desired, commandTimeoutMs);
-  for (const { unit, from = '-', to = 'nowhere', why, scores } of deploymentPlan.decisions) {
-    const scoreList = scores
-      .map(candidate => `${candidate.node} ${candidate.score ?? candidate.why}`)
-      .join(', ');
-    printRow(unit, `${from} -> ${to}`, why, `(${scoreList})`);
-  }
-  for (const { unit, node = '-' } of deploymentPlan.ends) printRow(unit, `${node} -> ends`);
-  if (!deploymentPlan.isWhole) print('(further changes omitted)');
-  if (!deploymentPlan.isChanged) print('nothing would change');
-}
-
-async function applyDeployment(client: ClusterClient, desired: DesiredDeployment): Promise<void> {
-  const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
-  for (const placement of listPlacedServices(desired.units, placed)) {
-    printRow(placement.service, placement.instance, formatPlacement(placement));
-  }
-  if (!isChanged) print('nothing has changed');
 }
 
 export const listServices = (options: ConfigOptions): Promise<void> =>

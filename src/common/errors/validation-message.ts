@@ -16,9 +16,9 @@ export type MessageOptions = {
   readonly noun: string;
 };
 
-export type ValidationResult<Value> =
-  | { readonly type: 'right'; readonly value: Value }
-  | { readonly type: 'wrong'; readonly path: FieldPath; readonly problem: string };
+type ValidValue<Value> = { readonly type: 'right'; readonly value: Value };
+type Issue = { readonly type: 'wrong'; readonly path: FieldPath; readonly problem: string };
+export type ValidationResult<Value> = ValidValue<Value> | Issue;
 
 /** Validates `value`. Returns the parsed value, or the path and message of one issue. */
 export function validateValue<Schema extends z.ZodType>(
@@ -33,6 +33,26 @@ export function validateValue<Schema extends z.ZodType>(
   const { issues } = result.error;
   // Report a misspelled field first, because it usually explains a missing one.
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0];
+  return describeIssue(issue, value, describePath);
+}
+
+/** Like `validateValue`, but returns every issue. */
+export function validateFully<Schema extends z.ZodType>(
+  schema: Schema,
+  value: unknown,
+  { describePath, noun }: MessageOptions,
+): ValidValue<z.output<Schema>> | { readonly type: 'wrong'; readonly issues: readonly Issue[] } {
+  const result = schema.safeParse(value, { error: issue => describeExpected(issue, noun) });
+  if (result.success) return { type: 'right', value: result.data };
+  const issues = result.error.issues.map(issue => describeIssue(issue, value, describePath));
+  return { type: 'wrong', issues };
+}
+
+function describeIssue(
+  issue: z.core.$ZodIssue | undefined,
+  value: unknown,
+  describePath: MessageOptions['describePath'],
+): Issue {
   const { path, found: currentValue } = findValueAt(value, issue?.path ?? []);
   const location = describePath(path.join('.'));
   const message = issue?.message ?? 'which is invalid';

@@ -6,7 +6,6 @@ import {
   toDecisionBody,
   toDeploymentBody,
   toPublishedPorts,
-  toStoppedInstanceBody,
 } from '../../api/services/deployment-body.ts';
 import {
   deploymentName,
@@ -14,14 +13,14 @@ import {
   replicas,
   serviceName,
 } from '../../api/services/deployment-fields.ts';
-import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
+import { parseDeploymentRequest, submitDeployment } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation, transact } from '../http/transact.ts';
 import { composeBody } from './compose-body.ts';
-import { planDeployment } from './plan-deployment.ts';
+import { planDeployment, toPlanBody } from './plan-deployment.ts';
 
 const deploymentsPath = '/v1/deployments';
 const deploymentPath = `${deploymentsPath}/:name`;
@@ -41,24 +40,19 @@ const deployRoute = route({
   retryHint,
   async handle(ctx, context, { query: { plan, name }, body, ...options }) {
     const { client, workloads } = context;
-    const deploymentContext = { client, workloads, nameOf: () => name, by: ctx.ip };
-    const { desired, warnings } = parseDeploymentRequest(body, deploymentContext);
+    const request = parseDeploymentRequest(body, { client, workloads, name, by: ctx.ip });
     await collectLoadReports(client, workloads, options.deadlineMs);
     if (plan) {
-      const deploymentPlan = await planDeployment(client, desired, options.deadlineMs);
-      const { isChanged: changes, isWhole: whole } = deploymentPlan;
-      const decisions = deploymentPlan.decisions.map(toDecisionBody);
-      ctx.body = {
-        changes,
-        decisions,
-        ends: deploymentPlan.ends.map(toStoppedInstanceBody),
-        whole,
-        warnings,
-      };
+      const { result, warnings } = await submitDeployment(request, desired =>
+        planDeployment(client, desired, options.deadlineMs),
+      );
+      ctx.body = { ...toPlanBody(result), warnings };
       return;
     }
-    const operation = { op: 'services.deploy', ...desired } as const;
-    const { answer, leader } = await runOperation(ctx, context, operation, options);
+    const { result, warnings } = await submitDeployment(request, desired =>
+      runOperation(ctx, context, { op: 'services.deploy', ...desired }, options),
+    );
+    const [{ desired }, { answer, leader }] = [request, result];
     const instances = listPlacedServices(desired.units, answer.placed);
     ctx.body = { name: desired.name, changed: answer.isChanged, instances, warnings, leader };
   },

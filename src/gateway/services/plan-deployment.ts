@@ -1,4 +1,5 @@
 import { abortProblem } from '../../api/abort-problem.ts';
+import { toDecisionBody, toStoppedInstanceBody } from '../../api/services/deployment-body.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
@@ -17,3 +18,10 @@ export async function planDeployment(
     throw isAborted ? abortProblem(error.message) : error;
   }
 }
+
+export const toPlanBody = (plan: QueryResult<'services.plan'>) => ({
+  changes: plan.isChanged,
+  decisions: plan.decisions.map(toDecisionBody),
+  ends: plan.ends.map(toStoppedInstanceBody),
+  whole: plan.isWhole,
+});

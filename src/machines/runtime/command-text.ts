@@ -1,6 +1,7 @@
 import { quoteToken } from '../../common/tokenize.ts';
 import { isAuthOperation } from '../auth/state.ts';
 import { listExecutedWrites } from '../etcd/replay.ts';
+import { redactSpec } from '../services/redact.ts';
 import type { Command } from './command.ts';
 import type { Operation } from './registry.ts';
 import type { Result } from './result.ts';
@@ -44,7 +45,8 @@ export function formatTransaction(transaction: Transaction, result?: Result): st
   const [operation] = success;
   const isSingleOperation = compare.length === 0 && success.length === 1 && operation !== undefined;
   if (isSingleOperation) return formatOperation(withoutComparisons(operation, result));
-  const logged = tookFailureBranch(result) ? { ...transaction, succeeded: false } : transaction;
+  const shown = { compare, success: success.map(redact), failure: failure.map(redact) };
+  const logged = tookFailureBranch(result) ? { ...shown, succeeded: false } : shown;
   return `TXN ${quoteToken(stringifyTransaction(logged))}`;
 }
 
@@ -54,6 +56,9 @@ function withoutComparisons(operation: Operation, result: Result | undefined): O
   if (outcome?.op !== 'etcd.txn') return operation;
   return { ...operation, steps: listExecutedWrites(operation.steps, outcome.branches) };
 }
+
+const redact = (operation: Operation): Operation =>
+  operation.op === 'services.deploy' ? { ...operation, ...redactSpec(operation) } : operation;
 
 const tookFailureBranch = (result: Result | undefined): boolean =>
   result?.type === 'remembered'

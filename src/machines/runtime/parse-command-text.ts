@@ -90,6 +90,8 @@ function stripEphemeral({ compare, success, failure }: Transaction): Transaction
   const isReplayable = (operation: Operation): boolean =>
     !operation.op.startsWith('jobs.') &&
     !ephemeralOperations.has(operation.op) &&
+    // The log leaves out the content of a deployment, because it holds secrets.
+    !(operation.op === 'services.deploy' && operation.units.some(unit => unit.content === '')) &&
     !(operation.op === 'keys.put' && operation.lease !== undefined);
   return {
     compare: compare.filter(({ on }) => !ephemeralConditions.has(on) && !on.startsWith('jobs.')),

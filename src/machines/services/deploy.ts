@@ -16,6 +16,7 @@ import type { Fleet } from './fleet.ts';
 import { isTerminating, messageMaxBytes } from './instance.ts';
 import { resetFailures } from './lifecycle.ts';
 import { getPortsLevel, requirePortsAvailable } from './published-ports.ts';
+import { getSpecLevel } from './spec-level.ts';
 import { type Deployment, type Plan, servicesSlot, sourceMaxBytes } from './state.ts';
 import {
   nodeNameCodec,
@@ -149,7 +150,7 @@ const isSamePlan = (plan: Plan, other: Plan): boolean =>
 
 export const deploy = operation({
   code: 1,
-  inputLevel: ({ units }) => getPortsLevel(units),
+  inputLevel: ({ units }) => Math.max(getPortsLevel(units), getSpecLevel(units)),
   input: deploymentSpecFields,
   output: { isChanged: flag, placed: placementsCodec },
   permission: needs.deployServices,

@@ -7,6 +7,7 @@ import { instanceCodec, mayBeRunning } from './instance.ts';
 import { networksQuery } from './networks.ts';
 import { nodeCodec, nodeStatusCodec } from './node.ts';
 import { routesQuery } from './published-ports.ts';
+import { redactDeployment } from './redact.ts';
 import { decisionCodec, deploymentCodec, policyCodec, type ServicesState } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 
@@ -21,7 +22,7 @@ const listDeployments = query({
     const pageDeployments = [];
     for (const [name, deployment] of deployments.entries(start)) {
       if (pageDeployments.length === limit) return { deployments: pageDeployments, next: name };
-      pageDeployments.push(deployment);
+      pageDeployments.push(redactDeployment(deployment));
     }
     return { deployments: pageDeployments, next: undefined };
   },
@@ -31,10 +32,13 @@ const getDeploymentQuery = query({
   input: { name: serviceNameCodec },
   output: { found: optional(deploymentCodec), instances: list(instanceCodec) },
   permission: needs.readServices,
-  execute: ({ deployments, instances }: ServicesState, { name }) => ({
-    found: deployments.get(name),
-    instances: listValues(instances).filter(({ deployment }) => deployment === name),
-  }),
+  execute: ({ deployments, instances }: ServicesState, { name }) => {
+    const found = deployments.get(name);
+    return {
+      found: found && redactDeployment(found),
+      instances: listValues(instances).filter(({ deployment }) => deployment === name),
+    };
+  },
 });
 
 /** Lists all instances, or those on one node. */

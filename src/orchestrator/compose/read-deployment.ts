@@ -1,100 +1,93 @@
 import { type ByteString, toByteString } from '../../common/codec/byte-string.ts';
-import { validateValue } from '../../common/errors/validation-message.ts';
-import { sourceMaxBytes } from '../../machines/services/state.ts';
 import type { Unit } from '../../machines/services/unit.ts';
-import { type AllowList, checkAllowed } from './allowed.ts';
-import { BadDeployment } from './bad-deployment.ts';
-import { type ParsedDocument, readDocument } from './document.ts';
-import { type ComposeDocument, composeDocumentSchema } from './document-keys.ts';
-import { collectWarnings } from './keys.ts';
-import { checkProcesses } from './processes.ts';
-import { checkPorts, type PortRules } from './published.ts';
-import { checkReferences, type Reject } from './references.ts';
-import { createTooLargeError, toUnits } from './units.ts';
+import type { AllowList, Requirement } from '../spec/requirements.ts';
+import { BadDeployment, type Diagnostic } from './bad-deployment.ts';
+import { Diagnostics } from './diagnostics.ts';
+import { toComposeFile } from './project/find-files.ts';
+import { type ProjectInput, readProject } from './project/read-project.ts';
+import { parseYaml } from './syntax/parse-yaml.ts';
+import { checkAllowed } from './translate/allow-list.ts';
+import { checkPortConflicts } from './translate/ports.ts';
+import { translateProject } from './translate/units.ts';
 
-export type ParsedDeployment = {
-  /** The file's top-level `name`, if it has one. */
-  readonly name: string | undefined;
-  readonly source: ByteString;
-  readonly units: readonly Unit[];
-  /** One message for each key that has no effect. */
-  readonly warnings: readonly string[];
-};
-
-const composeFixHint = 'Fix the compose file; docs/reference/compose.md lists every key.';
-const warningsMax = 100;
-
-export type DeploymentRules = PortRules & {
-  /** If undefined, the allow list is checked only by the servers. */
+export type DeploymentRules = {
+  /** Ports used by the cluster itself. */
+  readonly takenPorts: ReadonlySet<number>;
+  /** If undefined, only the servers check the allow list. */
   readonly allow: AllowList | undefined;
 };
 
-/** Parses and validates a compose file in YAML or JSON. Throws a BadDeployment if it is invalid. */
-export function readDeployment(source: Uint8Array, rules: DeploymentRules): ParsedDeployment {
-  if (source.length > sourceMaxBytes) throw createTooLargeError('the document', sourceMaxBytes);
-  const parsedDocument = readDocument(decodeUtf8(source));
-  const document = validateDocument(parsedDocument);
-  const reject: Reject = (path, problem) => {
-    const message = `"${path.join('.')}" ${problem}`;
-    throw new BadDeployment('wrong', `${parsedDocument.locate(path)}${message}`, composeFixHint);
-  };
-  checkReferences(document, reject);
-  checkPorts(document, rules, reject);
-  if (document.ServiceType === 'Process') checkProcesses(document, reject);
-  else if (document.ServiceType !== 'Mock') checkImages(document, reject);
-  if (rules.allow !== undefined) checkAllowed(document, rules.allow, reject);
-  return {
-    name: document.name,
-    source: toByteString(source),
-    units: toUnits(document, reject),
-    warnings: [...collectWarnings(document), ...collectSplitWarnings(document)].slice(
-      0,
-      warningsMax,
-    ),
-  };
-}
+export type ParsedDeployment = {
+  /** Undefined if a document that was sent over the network has no name. */
+  readonly name: string | undefined;
+  readonly source: ByteString;
+  readonly units: readonly Unit[];
+  /** The entries of `workloads.allow` that the units need. */
+  readonly requirements: readonly Requirement[];
+  /** Whether the deployment may be downgraded for servers that still run 0.3.0. */
+  readonly runsOnOldServers: boolean;
+};
 
-function decodeUtf8(source: Uint8Array): string {
+export type DeploymentReport = {
+  /** Incomplete if there is a failure, and undefined if reading had to stop. */
+  readonly deployment: ParsedDeployment | undefined;
+  /** All errors, if there are any. */
+  readonly failure: BadDeployment | undefined;
+  /** Everything that has no effect, or another effect than in Docker Compose. */
+  readonly warnings: readonly Diagnostic[];
+};
+
+/** Reads a Compose project and collects all of its problems. */
+export function inspectDeployment(input: ProjectInput, rules: DeploymentRules): DeploymentReport {
+  const diagnostics = new Diagnostics();
   try {
-    return new TextDecoder('utf-8', { fatal: true }).decode(source);
-  } catch {
-    throw new BadDeployment('unreadable', 'the document is not valid UTF-8', 'Save it as UTF-8.');
+    const deployment = translate(input, rules, diagnostics);
+    const failure = diagnostics.errors.length > 0 ? diagnostics.toException() : undefined;
+    return { deployment, failure, warnings: diagnostics.warnings };
+  } catch (error) {
+    if (!(error instanceof BadDeployment)) throw error;
+    const failure = diagnostics.toException(error);
+    return { deployment: undefined, failure, warnings: diagnostics.warnings };
   }
 }
 
-function validateDocument({ value, locate }: ParsedDocument): ComposeDocument {
-  const validation = validateValue(composeDocumentSchema, value, {
-    describePath: path => (path === '' ? 'the document' : `"${path}"`),
-    noun: 'key',
-  });
-  if (validation.type === 'right') return validation.value;
-  throw new BadDeployment(
-    'wrong',
-    `${locate(validation.path)}${validation.problem}`,
-    composeFixHint,
+/** Reads a Compose project. Throws a BadDeployment with all errors if it cannot be deployed. */
+export function readDeployment(
+  input: ProjectInput,
+  rules: DeploymentRules,
+): ParsedDeployment & Pick<DeploymentReport, 'warnings'> {
+  const { deployment, failure, warnings } = inspectDeployment(input, rules);
+  if (failure !== undefined || deployment === undefined) throw failure;
+  return { ...deployment, warnings };
+}
+
+function translate(
+  input: ProjectInput,
+  { allow, takenPorts }: DeploymentRules,
+  diagnostics: Diagnostics,
+): ParsedDeployment {
+  const project = readProject(input, diagnostics);
+  const translatedUnits = translateProject(project, allow);
+  const units = translatedUnits.map(({ unit }) => unit);
+  const requirements = translatedUnits.flatMap(unit => unit.requirements);
+  checkPortConflicts(
+    project,
+    units.flatMap(({ publishes }) => publishes),
+    takenPorts,
   );
+  if (allow !== undefined) checkAllowed(project, requirements, allow);
+  const {
+    name,
+    source,
+    dialect: { runsOnOldServers },
+  } = project;
+  return { name, source: toByteString(source), units, requirements, runsOnOldServers };
 }
-
-function checkImages({ services }: ComposeDocument, reject: Reject): void {
-  const serviceWithoutImage = Object.entries(services).find(([, { image }]) => image === undefined);
-  if (serviceWithoutImage)
-    reject(['services', serviceWithoutImage[0], 'image'], 'is missing, expected an image');
-}
-
-/** Warns that `x-split` disables `depends_on`, since a service cannot wait for another server. */
-const collectSplitWarnings = (document: ComposeDocument): readonly string[] =>
-  document['x-split'] === undefined
-    ? []
-    : Object.entries(document.services).flatMap(([name, service]) =>
-        Object.keys(service.depends_on).length === 0
-          ? []
-          : `"services.${name}.depends_on" is ignored: x-split places each service independently`,
-      );
 
 /** Whether the bytes are valid YAML or JSON. This does not rule out a truncated YAML file. */
-export function isParsableDocument(source: Uint8Array): boolean {
+export function isParsableDocument(bytes: Uint8Array): boolean {
   try {
-    readDocument(decodeUtf8(source));
+    parseYaml(toComposeFile(bytes, { name: undefined, folder: '/' }).source);
     return true;
   } catch (error) {
     if (error instanceof BadDeployment) return false;

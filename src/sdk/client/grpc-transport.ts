@@ -16,7 +16,7 @@ import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
 import { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import { deploymentName, replicas, serviceName } from '../../api/services/deployment-fields.ts';
-import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
+import { parseDeploymentRequest, submitDeployment } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
 import { parseTransaction } from '../../api/txn/parse.ts';
 import { toTransactionBody } from '../../api/txn/response.ts';
@@ -145,11 +145,14 @@ export class GrpcTransport implements Transport {
 
   async deploy(request: DeployRequest, attempt: Attempt): Promise<DeployBody> {
     const client = this.#cluster;
-    const sender = { client, workloads: undefined, nameOf: () => request.name, by: hostname() };
-    const { desired, warnings } = parseDeploymentRequest(Buffer.from(request.document), sender);
+    const sender = { client, workloads: undefined, name: request.name, by: hostname() };
+    const parsed = parseDeploymentRequest(Buffer.from(request.document), sender);
     // The client does not know the placement mode, and fresh reports suit every mode.
     await collectLoadReports(client, { placement: 'ballot' }, attempt.timeoutMs);
-    const answer = await this.#run({ op: 'services.deploy', ...desired }, attempt, request);
+    const { result: answer, warnings } = await submitDeployment(parsed, desired =>
+      this.#run({ op: 'services.deploy', ...desired }, attempt, request),
+    );
+    const { desired } = parsed;
     const instances = listPlacedServices(desired.units, answer.placed);
     return { name: desired.name, changed: answer.isChanged, instances, warnings };
   }

@@ -10,7 +10,7 @@ import type { Session } from './session.ts';
 import type { DeploymentBody, DeploymentChange } from './transport.ts';
 
 export type DeployOptions = WriteOptions & {
-  /** The name of the deployment, if the Compose file has no `name`. */
+  /** The name of the deployment. In a file with `ServiceType`, the file's own `name` wins. */
   readonly name?: string | undefined;
 };
 

@@ -14,9 +14,9 @@ import { badDocuments } from '../../orchestrator/compose/bad-documents.ts';
 const host = '127.0.0.1';
 const validFile = 'name: shop\nServiceType: Process\nservices:\n  web: {command: node}\n';
 const sender = {
-  client: { servers: [] },
+  client: { servers: [{ id: 'n0', host, port: 17_051 }] },
   workloads: undefined,
-  nameOf: () => 'nameless',
+  deriveName: () => 'nameless',
   by: 'test',
 };
 

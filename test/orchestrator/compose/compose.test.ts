@@ -9,11 +9,12 @@ import { unitSpecSchema } from '../../../src/orchestrator/spec/unit-spec.ts';
 import { badDocuments } from './bad-documents.ts';
 import { serviceKeysTable, topKeysTable } from './key-table.ts';
 
-const rules = { takenPorts: new Set([17_051]), addresses: ['10.0.0.1'], allow: undefined };
+const rules = { takenPorts: new Set([17_051]), allow: undefined };
 const read = (text: string) => {
-  const { units, ...others } = readDeployment(Buffer.from(text), rules);
+  const { units, ...others } = readDeployment({ from: Buffer.from(text) }, rules);
   return {
     ...others,
+    warnings: others.warnings.map(({ message }) => message),
     units: units.map(unit => {
       encode(unitCodec, unit);
       return { ...unit, content: unitSpecSchema.parse(JSON.parse(decodeUtf8(unit.content))) };
@@ -127,8 +128,8 @@ services:
 `);
   t.is(name, 'shop');
   t.deepEqual(warnings, [
-    '"services.web.container_name" is ignored: instance names are generated',
     '"version" is ignored: the Compose format is no longer versioned',
+    '"services.web.container_name" is ignored: it applies only to containers',
   ]);
   t.is(units.length, 1);
   t.like(units[0], { driver: 'process', replicas: 3, mayOverlap: true, restart: 'always' });

@@ -1,6 +1,10 @@
 import type { z } from 'zod';
-import { composeDocumentSchema } from '../../../src/orchestrator/compose/document-keys.ts';
-import { getKeySupport, type KeySupport } from '../../../src/orchestrator/compose/keys.ts';
+import { composeDocumentSchema } from '../../../src/orchestrator/compose/keys/document-keys.ts';
+import {
+  defaultNote,
+  getKeySupport,
+  type KeySupport,
+} from '../../../src/orchestrator/compose/keys/support.ts';
 
 /* Generates the key tables of docs/reference/compose.md from the schemas. */
 
@@ -37,9 +41,11 @@ function collectRows(keys: Readonly<Record<string, z.ZodType>>, path = ''): Row[
     const support = getKeySupport(schema);
     if (support === undefined)
       throw new Error(`${path}${name} is not marked as supported, ignored or refused`);
-    const inner = collectRows(getKeys(schema), `${path}${name}.`);
-    const isCoveredByChildren = support.note === 'as in compose' && inner.length > 0;
-    return isCoveredByChildren ? inner : [{ key: path + name, support }, ...inner];
+    const inner = collectRows(getKeys(schema), `${path}${name}.`).filter(
+      // The parent's row covers keys that need no comment of their own.
+      row => row.support.note !== defaultNote,
+    );
+    return [{ key: path + name, support }, ...inner];
   });
 }
 

@@ -1,0 +1,34 @@
+import { type Command, Option } from 'commander';
+import { configOption } from '../support/options.ts';
+
+const collect = (value: string, values: readonly string[] = []): string[] => [...values, value];
+
+export function addDeployCommand(program: Command): void {
+  program
+    .command('deploy')
+    .description('deploy the services of a Compose project and print their placement')
+    .argument('[files...]', 'Compose files to merge, or their folder (default: the current folder)')
+    .option('-f, --file <file>', 'another way to name a Compose file; can be repeated', collect)
+    .option('--name <name>', 'deployment name (default: from the file or its folder)')
+    .option('--profile <name>', 'also deploy the services of a profile; can be repeated', collect)
+    .option(
+      '--env-file <file>',
+      'read variables from this file instead of .env; can be repeated',
+      collect,
+    )
+    .option(
+      '--project-directory <folder>',
+      'base of relative paths (default: folder of the first file)',
+    )
+    .option('--plan', 'print the planned changes without applying them')
+    .addOption(
+      new Option(
+        '--check',
+        'validate without a cluster, and print what the servers must allow',
+      ).conflicts('plan'),
+    )
+    .addOption(configOption())
+    .action(async (files: string[], options) =>
+      (await import('./deploy.ts')).deploy(files, options),
+    );
+}

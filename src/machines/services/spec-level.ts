@@ -1,0 +1,41 @@
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { type Unit, volumesFeatureLevel } from './unit.ts';
+
+/* An agent below feature level 7 fails to start a unit whose specification has any other key. */
+
+const oldUnitKeys: readonly string[] = ['services', 'volumes', 'networks'];
+const oldServiceKeys: readonly string[] = [
+  ...['name', 'image', 'entrypoint', 'command', 'environment', 'ports', 'after', 'health'],
+  ...['stopGraceMs', 'stopSignal', 'user', 'workingFolder', 'isReadOnly', 'hasInit'],
+  ...['memoryFolders', 'mounts', 'networks', 'files', 'labels', 'cpuMille', 'memoryMib'],
+];
+const oldMountKeys: readonly string[] = ['kind', 'source', 'target', 'isReadOnly'];
+
+type Json = Readonly<Record<string, unknown>>;
+
+const listObjects = (value: unknown): readonly Json[] =>
+  Array.isArray(value) ? value.filter(item => typeof item === 'object' && item !== null) : [];
+
+const hasOtherKey = (objects: readonly Json[], keys: readonly string[]): boolean =>
+  objects.some(object => Object.keys(object).some(key => !keys.includes(key)));
+
+function parseContent({ content }: Unit): unknown {
+  try {
+    return JSON.parse(decodeUtf8(content));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns the feature level that all agents need in order to read the units' specifications. */
+export function getSpecLevel(units: readonly Unit[]): number {
+  const specs = listObjects(units.map(parseContent)).filter(spec => 'services' in spec);
+  const services = specs.flatMap(spec => listObjects(spec['services']));
+  const mounts = services.flatMap(service => listObjects(service['mounts']));
+  const isNew =
+    hasOtherKey(specs, oldUnitKeys) ||
+    hasOtherKey(services, oldServiceKeys) ||
+    hasOtherKey(mounts, oldMountKeys) ||
+    mounts.some(mount => mount['kind'] === 'external');
+  return isNew ? volumesFeatureLevel : 0;
+}

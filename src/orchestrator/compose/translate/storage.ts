@@ -1,0 +1,293 @@
+import { createHash } from 'node:crypto';
+import { join, posix, relative, resolve } from 'node:path';
+import type { InlineFile } from '../../spec/container-settings.ts';
+import { absolutePathSchema } from '../../spec/field-rules.ts';
+import type { ServiceSpec } from '../../spec/unit-spec.ts';
+import type { ComposeService } from '../keys/service-keys.ts';
+import type { Project } from '../project/read-project.ts';
+import { noWorkspaceReason } from '../project/workspace.ts';
+import type { KeyPath } from '../syntax/tree.ts';
+import { getReferencedService, getService } from './dependencies.ts';
+import { type FolderEntry, type LocalContent, LocalFiles } from './local-files.ts';
+import { getDefinition, getExternalName } from './networks.ts';
+
+type FileDefinition = Project['document']['configs'][string];
+type Mount = ComposeService['volumes'][number];
+/** A mount, the service that declares it, and its location. */
+type DeclaredMount = Mount & { readonly owner: string; readonly path: KeyPath };
+
+/** The volumes, host paths and travelling files of one service. */
+export type ServiceStorage = {
+  readonly mounts: ServiceSpec['mounts'];
+  readonly files: ServiceSpec['files'];
+  readonly inlineFiles: InlineFile[];
+};
+
+const isRelative = (path = '/'): boolean => !/^[/~]|^(?:[A-Za-z]:)?\\/.test(path);
+const defaultFolders = { secrets: '/run/secrets', configs: '/' };
+const sourceKeys = {
+  secrets: '"file" and "environment"',
+  configs: '"file", "environment" and "content"',
+};
+
+/** Derives a readable volume name that is the same on every deployment and every machine. */
+function deriveVolumeName(prefix: string, identity: string): string {
+  const words =
+    identity
+      .match(/[A-Za-z0-9]+/g)
+      ?.join('-')
+      .slice(-24) ?? 'root';
+  return `${prefix}-${words}-${createHash('sha256').update(identity).digest('hex').slice(0, 8)}`;
+}
+
+/** Decides what each mount, secret and config of a project becomes on the servers. */
+export class StorageTranslator {
+  /** Anonymous volumes that no other service uses. Each replica has its own. */
+  readonly privateVolumes = new Set<string>();
+  readonly #project: Project;
+  readonly #localFiles: LocalFiles | undefined;
+  /** The local paths that some service mounts for writing. */
+  readonly #writablePaths: ReadonlySet<string>;
+
+  constructor(project: Project) {
+    this.#project = project;
+    this.#localFiles = project.workspace && new LocalFiles(project.workspace);
+    const writableBinds = Object.keys(project.document.services)
+      .flatMap(name => this.#listOwnMounts(name))
+      .filter(mount => mount.type === 'bind' && !mount.read_only && isRelative(mount.source));
+    this.#writablePaths = new Set(
+      writableBinds.map(({ source = '', path }) => this.#resolveLocalPath(source, path)),
+    );
+  }
+
+  translate(name: string, service: ComposeService): ServiceStorage {
+    const storage: ServiceStorage = { mounts: [], files: [], inlineFiles: [] };
+    for (const mount of this.#listMounts(name, new Set())) {
+      if (mount.type === 'volume') this.#addVolume(storage, mount);
+      else if (mount.type === 'bind' && isRelative(mount.source))
+        this.#addLocalBind(storage, name, mount);
+      else if (mount.type === 'bind') {
+        const source = this.#resolveServerPath(mount.source ?? '', mount.path);
+        if (source !== undefined) storage.mounts.push(toSpecMount('folder', source, mount));
+      }
+    }
+    for (const key of ['secrets', 'configs'] as const)
+      for (const reference of service[key]) this.#addFile(storage, name, key, reference);
+    return storage;
+  }
+
+  #listOwnMounts(name: string): DeclaredMount[] {
+    return (getService(this.#project, name)?.volumes ?? []).map((mount, index) => {
+      const path = ['services', name, 'volumes', index];
+      const device = mount.type === 'volume' && this.#findLocalDevice(mount.source ?? '', path);
+      return { ...mount, ...(device && { type: 'bind', source: device }), owner: name, path };
+    });
+  }
+
+  /** For a named volume that only binds a relative folder, returns that folder as seen from `path`. */
+  #findLocalDevice(volume: string, path: KeyPath): string | undefined {
+    const { driver = 'local', driver_opts: options = {} } =
+      getDefinition(this.#project.document.volumes, volume) ?? {};
+    const { device, o: flags = '' } = options;
+    const isLocalBind =
+      driver === 'local' && flags.split(',').includes('bind') && isRelative(device);
+    if (!isLocalBind) return undefined;
+    const localPath = this.#resolveLocalPath(device ?? '', ['volumes', volume, 'driver_opts']);
+    return `./${relative(this.#resolveLocalPath('.', path), localPath)}`;
+  }
+
+  /** Lists a service's mounts, including those that it takes over with `volumes_from`. */
+  #listMounts(name: string, visited: Set<string>): DeclaredMount[] {
+    if (visited.has(name)) return [];
+    visited.add(name);
+    const inherited = (getService(this.#project, name)?.volumes_from ?? []).flatMap(item => {
+      const problem = 'shares only the mounts in this file, not the volumes of the image';
+      this.#project.report.warn(['services', name, 'volumes_from'], problem);
+      return this.#listMounts(getReferencedService(item), visited).map(mount => ({
+        ...mount,
+        read_only: mount.read_only || item.endsWith(':ro'),
+      }));
+    });
+    const mounts = [...inherited, ...this.#listOwnMounts(name)];
+    return [...new Map(mounts.map(mount => [mount.target, mount])).values()];
+  }
+
+  #addVolume({ mounts }: ServiceStorage, mount: DeclaredMount): void {
+    const { document, report } = this.#project;
+    const { source, owner, target, path } = mount;
+    if (source === undefined) {
+      const volume = deriveVolumeName('anonymous', `${owner}:${target}`);
+      const isLent = Object.values(document.services).some(({ volumes_from: items }) =>
+        items.map(getReferencedService).includes(owner),
+      );
+      if (!isLent) this.privateVolumes.add(volume);
+      mounts.push(toSpecMount('volume', volume, mount));
+      return;
+    }
+    const definition = getDefinition(document.volumes, source);
+    if (definition === undefined) {
+      report.error(
+        path,
+        `refers to ${JSON.stringify(source)}, which is not in the top-level volumes`,
+      );
+      return;
+    }
+    const externalName = getExternalName(source, definition);
+    if (externalName === undefined && definition.name !== undefined)
+      report.warn(
+        ['volumes', source, 'name'],
+        'is ignored: volume names are generated per deployment',
+      );
+    mounts.push(toSpecMount(externalName ? 'external' : 'volume', externalName ?? source, mount));
+  }
+
+  /** A file or a read-only folder travels. A folder that a service writes to becomes a volume. */
+  #addLocalBind(storage: ServiceStorage, service: string, mount: DeclaredMount): void {
+    const { source = '', target, path, read_only: isReadOnly } = mount;
+    const warn = (problem: string): void =>
+      this.#project.report.warn(path, `mounts ${source}${problem}`);
+    const content = this.#readLocal(service, source, path);
+    if (content === undefined) return;
+    if (content.kind === 'file') {
+      const { data, mode } = content;
+      storage.inlineFiles.push({ target, data, mode, ...(!isReadOnly && { isWritable: true }) });
+      if (!isReadOnly)
+        warn(' as a copy: changes are lost when the instance ends; add ":ro" if it has none');
+      return;
+    }
+    const entries = content.kind === 'folder' ? content.entries : [];
+    const localPath = this.#resolveLocalPath(source, path);
+    const writablePaths = [...this.#writablePaths];
+    if (
+      writablePaths.some(
+        other => localPath.startsWith(`${other}/`) || other.startsWith(`${localPath}/`),
+      )
+    )
+      warn(' separately from an overlapping mount: neither sees what is written to the other');
+    if (!this.#writablePaths.has(localPath)) {
+      storage.inlineFiles.push({ target, entries });
+      if (content.kind === 'missing') warn(', which does not exist, as an empty folder');
+      return;
+    }
+    const volume = deriveVolumeName('bind', relative(this.#project.folder, localPath));
+    const volumeMount = toSpecMount('volume', volume, { ...mount, bind: undefined });
+    // As with a bind mount, the user's files hide those of the image.
+    storage.mounts.push({ ...volumeMount, ...(entries.length > 0 && { isNoCopy: true }) });
+    if (isReadOnly) {
+      warn(' as a volume on the servers, because another mount writes to it');
+      return;
+    }
+    if (entries.length === 0) {
+      warn(
+        `, which ${content.kind === 'missing' ? 'does not exist' : 'is empty'}, as a volume on the servers`,
+      );
+      return;
+    }
+    storage.inlineFiles.push({ target, entries, isSeed: true });
+    warn(
+      ' as a volume on the servers, in which your files are overwritten whenever you deploy changes to them; add ":ro" if the service only reads',
+    );
+  }
+
+  #addFile(
+    storage: ServiceStorage,
+    service: string,
+    key: 'secrets' | 'configs',
+    { source, target: givenTarget = source, mode }: ComposeService['secrets'][number],
+  ): void {
+    const { document, report } = this.#project;
+    const definition = getDefinition<FileDefinition>(document[key], source);
+    if (definition === undefined) {
+      const problem = `refers to ${JSON.stringify(source)}, which is not in the top-level ${key}`;
+      report.error(['services', service, key], problem);
+      return;
+    }
+    const target = posix.resolve(defaultFolders[key], givenTarget);
+    const { file, environment, content } = definition;
+    const path = [key, source];
+    if ([file, environment, content].filter(value => value !== undefined).length !== 1) {
+      if (!report.hasInvalidKey(path))
+        report.error(path, `needs exactly one of ${sourceKeys[key]}`);
+    } else if (isRelative(file) || file === undefined) {
+      const inline = this.#readInline(service, definition, path, mode);
+      const secrecy = key === 'secrets' && { isSecret: true };
+      if (inline !== undefined) storage.inlineFiles.push({ target, ...inline, ...secrecy });
+    } else {
+      const serverPath = this.#resolveServerPath(file, [...path, 'file']);
+      storage.files.push(...(serverPath === undefined ? [] : [{ source: serverPath, target }]));
+      const problem = `has a mode that is ignored: ${file} keeps its own`;
+      if (mode !== undefined) report.warn(['services', service, key], problem);
+    }
+  }
+
+  /** Reads the content of a secret or config. Reports an error and returns undefined on failure. */
+  #readInline(
+    service: string,
+    { file, environment = '', content }: FileDefinition,
+    path: KeyPath,
+    mode: number | undefined,
+  ): { data: string; mode: number } | { entries: FolderEntry[] } | undefined {
+    const { variables, report } = this.#project;
+    if (file === undefined) {
+      const text =
+        content ?? variables.require(environment, report.locate([...path, 'environment']));
+      return { data: Buffer.from(text).toString('base64'), mode: mode ?? 0o444 };
+    }
+    const local = this.#readLocal(service, file, [...path, 'file']);
+    if (local?.kind === 'file') return { data: local.data, mode: mode ?? local.mode & 0o555 };
+    if (local?.kind === 'folder') return { entries: local.entries };
+    if (local !== undefined) report.error([...path, 'file'], `is ${file}, which does not exist`);
+    return undefined;
+  }
+
+  #resolveLocalPath(source: string, path: KeyPath): string {
+    return resolve(this.#project.report.locate(path).source.folder, source);
+  }
+
+  /** Reports an error and returns undefined on failure. */
+  #readLocal(service: string, source: string, path: KeyPath): LocalContent | undefined {
+    const { report } = this.#project;
+    const content = this.#localFiles?.read(service, this.#resolveLocalPath(source, path));
+    if (content === undefined) report.error(path, `refers to ${source}, but ${noWorkspaceReason}`);
+    else if (content.kind !== 'failed') return content;
+    else
+      report.error(
+        path,
+        `refers to ${source}, which ${content.problem}`,
+        content.isTooLarge ? 'tooLarge' : 'wrong',
+      );
+    return undefined;
+  }
+
+  /** Expands `~`. Reports an error and returns undefined unless the result is an absolute path. */
+  #resolveServerPath(source: string, path: KeyPath): string | undefined {
+    const { workspace, report, folder } = this.#project;
+    const serverPath =
+      workspace !== undefined && source.startsWith('~')
+        ? join(workspace.homeFolder, source.slice(1))
+        : source;
+    const rule = absolutePathSchema.safeParse(serverPath).error?.issues[0]?.message;
+    // Usually the result of `${PWD}/data`.
+    if (workspace !== undefined && folder !== '/' && `${serverPath}/`.startsWith(`${folder}/`))
+      report.warn(
+        path,
+        `refers to ${serverPath} on the servers; write a relative path to send yours`,
+      );
+    if (rule === undefined) return serverPath;
+    report.error(path, `refers to ${source}, ${rule}: the path is resolved on the servers`);
+    return undefined;
+  }
+}
+
+function toSpecMount(
+  kind: ServiceSpec['mounts'][number]['kind'],
+  source: string,
+  { target, read_only: isReadOnly, volume, bind }: Mount,
+): ServiceSpec['mounts'][number] {
+  const propagation = kind === 'folder' ? bind?.propagation : undefined;
+  return {
+    ...{ kind, source, target, isReadOnly },
+    ...(volume?.nocopy && kind !== 'folder' && { isNoCopy: true }),
+    ...(propagation && { propagation }),
+  };
+}
