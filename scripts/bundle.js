@@ -4,6 +4,7 @@
  */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
+import { assetsModule, embedConsole } from './bundle-console.js';
 import './bundle-grpc.js';
 
 const folder = 'dist';
@@ -35,7 +36,7 @@ const { metafile } = await build({
   packages: 'external',
   // Node.js loads the external packages, so the default `module` condition must not apply.
   conditions: [],
-  plugins: [importGrpc],
+  plugins: [embedConsole, importGrpc],
   platform: 'node',
   target: 'node20',
   format: 'esm',
@@ -43,6 +44,8 @@ const { metafile } = await build({
   metafile: true,
   logLevel: 'warning',
 });
+
+writeFileSync(`${folder}/src/gateway/console/assets.js`, assetsModule);
 
 // Chunk names contain a content hash, so chunks from earlier builds must be deleted.
 for (const name of readdirSync(folder).filter(file => /\.js(?:\.map)?$/.test(file))) {

@@ -1,6 +1,8 @@
 import type { RequestListener } from 'node:http';
 import Router from '@koa/router';
 import Koa from 'koa';
+import { createFaultRoutes, type FaultInjector } from './console/fault-routes.ts';
+import { createPageRoutes } from './console/page-routes.ts';
 import { identifyCaller } from './http/access.ts';
 import type { GatewayContext } from './http/context.ts';
 import { createFastPath } from './http/fast-path.ts';
@@ -17,10 +19,13 @@ export const routes: readonly Route[] = [...Object.values(listed), createOpenApi
   .flat()
   .sort((a, b) => getWildcardRank(a) - getWildcardRank(b));
 
-/** Creates the request listener, which tries the fast path and falls back to Koa. */
-export function createApp(context: GatewayContext): RequestListener {
+/**
+ * Creates the request listener, which tries the fast path and falls back to Koa. The routes that
+ * inject faults exist only if `faults` is given.
+ */
+export function createApp(context: GatewayContext, faults?: FaultInjector): RequestListener {
   const tryFastPath = createFastPath(routes, context);
-  const koaListener = createKoaApp(context);
+  const koaListener = createKoaApp(context, faults);
   return (request, response) => {
     request.url = stripOrigin(request.url);
     if (!tryFastPath(request, response)) koaListener(request, response);
@@ -35,11 +40,14 @@ function stripOrigin(url = '/'): string {
 }
 
 /** Creates the Koa listener. It serves every route, including those on the fast path. */
-export function createKoaApp(context: GatewayContext): RequestListener {
+export function createKoaApp(context: GatewayContext, faults?: FaultInjector): RequestListener {
   const app = new Koa();
   // In strict mode, `/v1/kv/` (an empty key) does not match `/v1/kv` (all keys).
   const router = new Router({ strict: true });
   addRoutes(router, routes, context);
+  if (faults !== undefined) addRoutes(router, createFaultRoutes(faults), context);
+  const apiLayers = [...router.stack];
+  addRoutes(router, createPageRoutes({ hasFaults: faults !== undefined }), context);
   const routerMiddleware = router.routes();
   app.use((ctx, next) =>
     serveRequest(ctx as never, context, {
@@ -49,7 +57,7 @@ export function createKoaApp(context: GatewayContext): RequestListener {
   );
   app.use(ctx => {
     identifyCaller(ctx as never, context);
-    rejectUnmatched(ctx, router.stack);
+    rejectUnmatched(ctx, apiLayers);
   });
   // Koa would otherwise log socket errors caused by clients.
   app.silent = true;

@@ -23,6 +23,7 @@ import { monitorExpiry } from '../security/expiry.ts';
 import type { ExpectedIdentity } from '../security/identity.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import { createApp } from './app.ts';
+import type { FaultInjector } from './console/fault-routes.ts';
 import type { GatewayContext } from './http/context.ts';
 import { ConcurrencyLimiter } from './http/guards/concurrency-limiter.ts';
 import {
@@ -104,7 +105,15 @@ const drainTimeoutMs = 2000;
 const defaultStreamsMax = 10_000;
 
 /** Starts the HTTP gateway. Throws a StartupError if it cannot listen. */
-export async function runGateway(options: GatewayOptions): Promise<RunningGateway> {
+export function runGateway(options: GatewayOptions): Promise<RunningGateway> {
+  return runGatewayWithFaults(options, undefined);
+}
+
+/** Like `runGateway`, with routes that inject faults. The package does not export it. */
+export async function runGatewayWithFaults(
+  options: GatewayOptions,
+  faults: FaultInjector | undefined,
+): Promise<RunningGateway> {
   assertArgument('runGateway', 'options', gatewayOptionsSchema, options);
   const { configuration, port = 0, host: givenHost = '0.0.0.0' } = options;
   const host = parseHost(givenHost) ?? givenHost;
@@ -120,7 +129,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   const getScheme = (): Scheme => (context.securityMode === undefined ? 'http' : 'https');
   syncSecurityMode();
   credentials.onChange(syncSecurityMode);
-  const requestListener = createApp(context);
+  const requestListener = createApp(context, faults);
   const connectionsMax = limits.httpConnectionsMax;
   const server = createHttpServer(
     requestListener,

@@ -59,6 +59,7 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
 /** The modules that each module of `src` may import. Every module may also import `common`. */
 export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   ...libraries,
+  console: {},
   cli: { values: Object.keys(libraries) },
   testing: { values: [...Object.keys(libraries), 'cli'] },
   'index.ts': { values: Object.keys(libraries) },

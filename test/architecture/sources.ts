@@ -6,7 +6,7 @@ export type Source = { readonly path: string; readonly text: string };
 /** Reads all TypeScript files below a directory, except generated ones. */
 export const readSources = (directory: string): Source[] =>
   readdirSync(directory, { recursive: true, encoding: 'utf8' })
-    .filter(path => path.endsWith('.ts') && !path.includes('generated'))
+    .filter(path => /\.tsx?$/.test(path) && !path.includes('generated'))
     .map(path => ({
       path: join(directory, path),
       text: readFileSync(join(directory, path), 'utf8'),

@@ -57,6 +57,7 @@ export const requestProblems = {
   notGranted: { status: 409, title: 'Role or grant not held' },
   lastAdmin: { status: 409, title: 'Last admin' },
   authLimit: { status: 409, title: 'Too many users, roles, grants or tokens' },
+  lastServer: { status: 409, title: 'Last running server' },
   tooManyConnections: { status: 503, title: 'Too many connections' },
   tooLarge: { status: 413, title: 'Body too large' },
   wrongContentType: { status: 415, title: 'Wrong content type' },

@@ -6,7 +6,8 @@ import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster
 import { formatHealth } from '../../client/cluster/health.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
-import { type RunningGateway, runGateway } from '../../gateway/run-gateway.ts';
+import type { FaultInjector } from '../../gateway/console/fault-routes.ts';
+import { type GatewayOptions, type RunningGateway, runGatewayWithFaults } from '../../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { formatCurlFlags, prepareSecureConfiguration } from '../security/local-cluster.ts';
 import { exitWithError } from '../support/fail.ts';
@@ -14,6 +15,7 @@ import { loadMachines } from '../support/load-machines.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { ensureConfiguration } from './ensure-configuration.ts';
+import { LocalFaults } from './local-faults.ts';
 import { reconcileAsServer } from './local-membership.ts';
 import { LocalServers } from './local-servers.ts';
 
@@ -47,7 +49,6 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   await loadMachines(options.machine);
   const configuration = await prepareConfiguration(options, text => log.log('info', text));
   for (const warning of configuration.warnings) log.log('warn', warning);
-  const gateway = await startGateway(configuration, options, log);
   let isStopping = false;
   const stop = async (): Promise<void> => {
     isStopping = true;
@@ -68,6 +69,8 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
       stop().then(() => process.exit(1), exitWithError);
     },
   });
+  const faults = new LocalFaults(servers, message => log.log('info', message));
+  const gateway = await startGateway(configuration, options, log, faults);
   servers.setDesired(Object.keys(configuration.nodes));
   let hasFileChanged = false;
   // Start the servers that are added to the configuration file. The running servers propose the
@@ -112,18 +115,20 @@ async function startGateway(
   configuration: LoadedConfiguration,
   options: DevOptions,
   log: EventLog,
+  faults: FaultInjector,
 ): Promise<RunningGateway> {
   const preferredPort = options.port;
   const port = options.isPortGiven ? preferredPort : await nextFreePort(host, preferredPort);
   if (port !== preferredPort)
     log.log('warn', `port ${preferredPort} is in use; serving HTTP on ${port}`);
-  return runGateway({
+  const gatewayOptions: GatewayOptions = {
     configuration,
     host,
     port,
     onWarning: message => log.log('warn', message),
     onError: (request, error) => log.log('error', `request ${request}: ${error.stack}`),
-  });
+  };
+  return runGatewayWithFaults(gatewayOptions, faults);
 }
 
 async function waitForLeader(
@@ -180,6 +185,7 @@ function printWelcome(
       : [`  etcd   ${formatEtcdEndpoints(etcd, Object.keys(nodes).length)}`]),
     `  data   ${dataDir === undefined ? dataRoot : resolve(dataDir)}`,
     '',
+    `  open   ${pc.cyan(`${url}/ui`)}    the web console`,
     `  try    ${curlCommand} ${url}/put_all -H 'content-type: application/json' -d '[{"hello":"world"}]'`,
     '  stop   Ctrl-C',
     '',

@@ -19,6 +19,16 @@ export function readFaultOptions(environment: NodeJS.ProcessEnv): InjectedFaults
   return faults.hasBadLinks || faults.hasMoreElections ? faults : undefined;
 }
 
+/** Adds the link cuts that `dev` requests over IPC. A server without a parent has none. */
+export function withLinkCuts(
+  faults: InjectedFaults | undefined,
+  cutPeers: ReadonlySet<string>,
+): InjectedFaults | undefined {
+  if (!process.connected) return faults;
+  const isCut = (peer: string): boolean => cutPeers.has(peer);
+  return { hasBadLinks: false, hasMoreElections: false, ...faults, isCut };
+}
+
 /** Describes the enabled faults for a startup warning, in case they were left on by accident. */
 export const describeFaults = ({ hasBadLinks, hasMoreElections }: InjectedFaults): string =>
   [

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { EventLevel } from '../../common/events/messages.ts';
+import type { ProcessAction, ProcessState } from '../../gateway/console/fault-routes.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { mainPath, nodeFlags } from '../node-command.ts';
 import type { ParentMessage, ServerMessage } from '../support/parent-ipc.ts';
@@ -36,6 +37,11 @@ type LocalServer = {
   isRemoved: boolean;
   /** The server was added back to the configuration before its old process exited. */
   isRelisted: boolean;
+  isPaused: boolean;
+  /** Set while the process is being killed on request: whether to start it again. */
+  afterExit: 'start' | 'stayStopped' | undefined;
+  /** The peers to which the server must not send messages, also after a restart. */
+  cutPeers: readonly string[];
   restart: NodeJS.Timeout | undefined;
   crashTimesMs: number[];
 };
@@ -73,13 +79,43 @@ export class LocalServers {
     }
   }
 
+  listProcesses(): { readonly id: string; readonly state: ProcessState }[] {
+    return [...this.#servers].map(([id, server]) => ({ id, state: getProcessState(server) }));
+  }
+
+  /** Kills, pauses, resumes or restarts a server. A killed server stays down until restarted. */
+  control(name: string, action: ProcessAction): void {
+    const server = this.#servers.get(name);
+    if (server === undefined || this.#isStopping) return;
+    if (action === 'pause' || action === 'resume') {
+      setPaused(server, action === 'pause');
+      return;
+    }
+    clearTimeout(server.restart);
+    server.restart = undefined;
+    if (server.child !== undefined) {
+      server.afterExit = action === 'kill' ? 'stayStopped' : 'start';
+      server.child.kill('SIGKILL');
+    } else if (action === 'restart') this.#start(name, server);
+  }
+
+  setCutPeers(name: string, peers: readonly string[]): void {
+    const server = this.#servers.get(name);
+    if (server === undefined) return;
+    server.cutPeers = peers;
+    sendCutPeers(server);
+  }
+
   /**
    * Stops all servers. They are notified first, so that none reports a peer's exit as a failure or
    * transfers leadership to a peer that is also stopping.
    */
   async stop(): Promise<void> {
     this.#isStopping = true;
-    for (const { restart } of this.#servers.values()) clearTimeout(restart);
+    for (const server of this.#servers.values()) {
+      clearTimeout(server.restart);
+      setPaused(server, false);
+    }
     const children = [...this.#servers.values()].flatMap(({ child }) => child ?? []);
     await Promise.all(children.map(announceShutdown));
     await Promise.all(children.map(stopChild));
@@ -100,6 +136,7 @@ export class LocalServers {
     });
     server.child = child;
     this.#servers.set(name, server);
+    if (server.cutPeers.length > 0) sendCutPeers(server);
     child.on('message', ({ type }: ServerMessage) => {
       if (type === 'listening') server.isServing = true;
       if (type === 'removed') server.isRemoved = true;
@@ -134,13 +171,18 @@ export class LocalServers {
     signal: NodeJS.Signals | null,
   ): void {
     const hadStarted = server.isServing || signal !== null;
+    const { afterExit } = server;
     server.child = undefined;
     server.isServing = false;
+    server.isPaused = false;
+    server.afterExit = undefined;
     if (this.#isStopping) return;
     if (server.isRemoved) {
       this.#servers.delete(name);
       if (server.isRelisted) this.#start(name, createServerState());
-    } else if (code === 0) this.#log('warn', `${name} was stopped`, 'not restarting it');
+    } else if (afterExit === 'start') this.#start(name, server);
+    else if (afterExit !== undefined) this.#log('warn', `${name} was killed`, 'not restarting it');
+    else if (code === 0) this.#log('warn', `${name} was stopped`, 'not restarting it');
     else if (!hadStarted) this.#log('error', `${name} could not start`, 'see its output above');
     else this.#scheduleRestart(name, server, describeExit(name, code, signal));
     this.#notifyIfAllExited();
@@ -179,9 +221,31 @@ const createServerState = (): LocalServer => ({
   isServing: false,
   isRemoved: false,
   isRelisted: false,
+  isPaused: false,
+  afterExit: undefined,
+  cutPeers: [],
   restart: undefined,
   crashTimesMs: [],
 });
+
+function getProcessState({ child, isServing, isPaused, afterExit }: LocalServer): ProcessState {
+  if (child === undefined || afterExit === 'stayStopped') return 'stopped';
+  if (afterExit === 'start') return 'starting';
+  if (isPaused) return 'paused';
+  return isServing ? 'running' : 'starting';
+}
+
+function setPaused(server: LocalServer, isPaused: boolean): void {
+  if (server.child === undefined || server.isPaused === isPaused) return;
+  server.child.kill(isPaused ? 'SIGSTOP' : 'SIGCONT');
+  server.isPaused = isPaused;
+}
+
+function sendCutPeers({ child, cutPeers }: LocalServer): void {
+  const message: ParentMessage = { type: 'cutPeers', peers: cutPeers };
+  // Sending fails only if the process has exited, and its successor gets the list when it starts.
+  if (child?.connected) child.send(message, () => undefined);
+}
 
 const describeExit = (name: string, code: number | null, signal: NodeJS.Signals | null): string =>
   signal === null ? `${name} exited (exit code ${code})` : `${name} was killed (${signal})`;

@@ -8,11 +8,11 @@ import type { LogFormat } from '../../logging/event-log.ts';
 import { type RunningServer, runServer } from '../../server/run-server.ts';
 import { exitWithError } from '../support/fail.ts';
 import { loadMachines } from '../support/load-machines.ts';
-import { notifyParent, onClusterShutdown } from '../support/parent-ipc.ts';
+import { notifyParent, onClusterShutdown, trackCutPeers } from '../support/parent-ipc.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
 import { ConfigReloader } from './config-reloader.ts';
-import { describeFaults, readFaultOptions } from './fault-options.ts';
+import { describeFaults, readFaultOptions, withLinkCuts } from './fault-options.ts';
 import type { HttpFlags } from './start-gateway.ts';
 
 function throwMissingName({ nodes }: LoadedConfiguration): never {
@@ -73,6 +73,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   const machines = await loadMachines(options.machine);
+  const cutPeers = new Set<string>();
   const serverPromise = runServer({
     nodeId,
     configuration: { ...configuration, nodes },
@@ -82,7 +83,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     hasTextRecords: options.textRecords === true,
     hasDatabase: options.sqlite === true,
     machines,
-    troubles: faults,
+    troubles: withLinkCuts(faults, cutPeers),
     // The disk may have failed, so exit without writing or acknowledging anything more.
     onFatal: () => process.exit(1),
     onRemoved: () => {
@@ -111,6 +112,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   );
   const reloader = new ConfigReloader(configuration, server, ownHost);
   onClusterShutdown(server.silence);
+  trackCutPeers(cutPeers);
   stopOnSignal(() => {
     reloader.stop();
     return stop();

@@ -1,7 +1,10 @@
 /* IPC messages between `gossip-raft dev` and the server processes it starts. */
 
-/** Announces that all local servers are about to stop. The server replies `readyToStop`. */
-export type ParentMessage = { readonly type: 'clusterShutdown' };
+export type ParentMessage =
+  /** Announces that all local servers are about to stop. The server replies `readyToStop`. */
+  | { readonly type: 'clusterShutdown' }
+  /** Replaces the list of peers to which the server must not send messages. */
+  | { readonly type: 'cutPeers'; readonly peers: readonly string[] };
 export type ServerMessage = {
   readonly type:
     | 'listening'
@@ -15,6 +18,15 @@ export type ServerMessage = {
 export function notifyParent(type: ServerMessage['type']): void {
   const message: ServerMessage = { type };
   if (process.connected) process.send?.(message);
+}
+
+/** Keeps `peers` equal to the peers whose links the parent has cut. */
+export function trackCutPeers(peers: Set<string>): void {
+  process.on('message', (message: ParentMessage | null) => {
+    if (message?.type !== 'cutPeers') return;
+    peers.clear();
+    for (const peer of message.peers) peers.add(peer);
+  });
 }
 
 /** Calls `prepare` when the parent announces a cluster shutdown or disconnects. */

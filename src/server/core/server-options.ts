@@ -65,6 +65,7 @@ const serverOptionsSchema = optionsSchema({
   troubles: optionsSchema({
     hasBadLinks: optionalFlagSchema,
     hasMoreElections: optionalFlagSchema,
+    isCut: functionSchema.optional(),
   }).optional(),
   onFatal: functionSchema.optional(),
   onRemoved: functionSchema.optional(),

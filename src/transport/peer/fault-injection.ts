@@ -7,6 +7,8 @@ export type InjectedFaults = {
   readonly hasBadLinks: boolean;
   /** Periodically drops all of the leader's messages for long enough to cause an election. */
   readonly hasMoreElections: boolean;
+  /** Drops all messages to the peers for which it returns true. Default: none. */
+  readonly isCut?: (peer: string) => boolean;
 };
 
 /** The numbers of messages dropped and delayed by fault injection. */
@@ -22,7 +24,7 @@ const silentElectionTimeouts = 3;
 /** Wraps a transport to drop and delay messages, both of which the Transport contract allows. */
 export function withFaultInjection(
   transport: Transport,
-  { hasBadLinks, hasMoreElections }: InjectedFaults,
+  { hasBadLinks, hasMoreElections, isCut }: InjectedFaults,
   leader: { readonly leads: () => boolean; readonly electionTimeoutMs: () => number },
 ): { readonly transport: Transport; readonly counts: InjectedFaultCounts } {
   const counts: InjectedFaultCounts = { dropped: 0, delayed: 0 };
@@ -37,7 +39,7 @@ export function withFaultInjection(
   };
   const send = (message: Message): void => {
     const randomFraction = hasBadLinks ? Math.random() : 1;
-    if (isSilenced() || randomFraction < lossRate) {
+    if (isSilenced() || isCut?.(message.envelope.to) || randomFraction < lossRate) {
       counts.dropped += 1;
     } else if (randomFraction < lossRate + delayRate) {
       counts.delayed += 1;

@@ -14,6 +14,7 @@ import { isAllowedHost } from './host-check.ts';
 
 /** Paths that expose no stored values and can be read from any origin. */
 const publicPaths: ReadonlySet<string> = new Set(['/livez', '/readyz', '/metrics']);
+const consolePaths: ReadonlySet<string> = new Set(['/ui', '/ui/']);
 /** Sec-Fetch-Site values of requests that are same-origin or not initiated by a page. */
 const trustedFetchSites: ReadonlySet<string> = new Set(['', 'same-origin', 'none']);
 const csrfHeader = 'X-Gossip-Raft';
@@ -39,6 +40,8 @@ export function checkHostAndOrigin(ctx: Exchange, allowedHosts: readonly string[
   // Probes and metrics scrapers use whichever name service discovery gave them.
   if (isPublicRead) return;
   if (allowedHosts !== 'any') requireAllowedHost(ctx, allowedHosts);
+  // Other sites may link to the console. Its page holds no data and cannot be framed.
+  if (ctx.method === 'GET' && consolePaths.has(ctx.path)) return;
   requireSameOrigin(ctx);
 }
 

@@ -1,0 +1,95 @@
+import { signOut, token } from '../state/session.ts';
+import { Store } from '../state/store.ts';
+
+/** An error response of the gateway, or the lack of a response (code `disconnected`). */
+export class ApiError extends Error {
+  readonly code: string;
+  readonly hint: string;
+
+  constructor(code: string, detail: string, hint = '') {
+    super(detail);
+    this.code = code;
+    this.hint = hint;
+  }
+}
+
+export const toApiError = (error: unknown): ApiError =>
+  error instanceof ApiError ? error : new ApiError('internal', String(error));
+
+/** False if the latest request got no response from the gateway. */
+export const isConnected = new Store(true);
+
+/** Longer than the gateway's default deadline, so that its own error normally arrives first. */
+const responseTimeoutMs = 10_000;
+
+type RequestOptions = {
+  readonly method?: string;
+  readonly body?: object | undefined;
+  readonly accept?: string;
+  readonly lastEventId?: string | undefined;
+  /** Replaces the default timeout. */
+  readonly signal?: AbortSignal;
+};
+
+/** Sends a request with the caller's token. `path` is relative, such as `v1/cluster`. */
+export async function send(path: string, options: RequestOptions = {}): Promise<Response> {
+  const { method = 'GET', body, accept = 'application/json', lastEventId, signal } = options;
+  const sentToken = token.value;
+  const headers = {
+    Accept: accept,
+    'X-Gossip-Raft': '1',
+    ...(body === undefined ? {} : { 'Content-Type': 'application/json' }),
+    ...(lastEventId === undefined ? {} : { 'Last-Event-ID': lastEventId }),
+    ...(sentToken === undefined ? {} : { Authorization: `Bearer ${sentToken}` }),
+  };
+  const response = await fetch(path, {
+    method,
+    headers,
+    cache: 'no-store',
+    body: body === undefined ? null : JSON.stringify(body),
+    signal: signal ?? AbortSignal.timeout(responseTimeoutMs),
+  }).catch(() => {
+    if (!signal?.aborted) isConnected.set(false);
+    const hint = method === 'GET' ? '' : 'The change may still take effect.';
+    throw new ApiError('disconnected', 'the gateway does not respond', hint);
+  });
+  const error = response.ok ? undefined : await readProblem(response);
+  isConnected.set(error?.code !== 'disconnected');
+  if (error === undefined) return response;
+  if (response.status === 401 && token.value === sentToken) signOut(error.message);
+  throw error;
+}
+
+async function readProblem(response: Response): Promise<ApiError> {
+  const problem: Partial<Record<'code' | 'detail' | 'hint', string>> | null = await response
+    .json()
+    .catch(() => null);
+  // A response without a code comes from a proxy in front of the gateway.
+  if (problem?.code === undefined) {
+    return new ApiError('disconnected', `a proxy responded with status ${response.status}`);
+  }
+  return new ApiError(problem.code, problem.detail ?? problem.code, problem.hint);
+}
+
+export const get = async <Body>(path: string): Promise<Body> =>
+  parseJson(await (await send(path)).text());
+
+export const call = async <Body>(method: string, path: string, body?: object): Promise<Body> =>
+  parseJson(await (await send(path, { method, body })).text());
+
+/** A template tag that percent-encodes the values in a path. */
+export const encodePath = (parts: TemplateStringsArray, ...values: (string | number)[]): string =>
+  String.raw({ raw: parts }, ...values.map(encodeURIComponent));
+
+const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
+
+/**
+ * Parses JSON. If the browser supports it, a number that a double would change, such as a 64-bit ID
+ * in a payload, becomes an object that `JSON.stringify` prints as the original text.
+ */
+export const parseJson = <Value>(text: string): Value =>
+  JSON.parse(text, (_, value: unknown, context?: { readonly source?: string }) =>
+    typeof value === 'number' && context?.source !== undefined && context.source !== `${value}`
+      ? (rawJSON?.(context.source) ?? value)
+      : value,
+  );

@@ -1,0 +1,112 @@
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { isVisible } from '../state/environment.ts';
+import { useStore } from '../state/store.ts';
+import { ApiError, parseJson, send, toApiError } from './http.ts';
+
+/** `data` is left unparsed, because a busy stream drops most events before they are shown. */
+export type FeedEvent = { readonly number: number; readonly name: string; readonly data: string };
+
+export type Feed = {
+  /** The latest events, oldest first. */
+  readonly events: readonly FeedEvent[];
+  readonly status: 'connecting' | 'live' | 'paused';
+  readonly error?: ApiError | undefined;
+};
+
+const eventsMax = 200;
+/** Limits the memory of a feed of large values. The latest event is always kept. */
+const charactersMax = 4_000_000;
+const renderIntervalMs = 250;
+const reconnectDelayMs = 2000;
+const controlEvents = new Set(['start', 'progress']);
+
+/**
+ * Follows an event stream. It uses `fetch`, because `EventSource` cannot send a token. A page must
+ * open at most one feed, to leave connections for its other requests.
+ */
+export function useFeed(path: string | undefined, isPaused: boolean): Feed {
+  const follower = useRef<Follower | undefined>(undefined);
+  if (follower.current?.path !== path) {
+    follower.current = path === undefined ? undefined : new Follower(path);
+  }
+  const { current } = follower;
+  const isActive = useStore(isVisible) && !isPaused;
+  const [, setShown] = useState<Feed>();
+  useEffect(() => {
+    if (current === undefined || !isActive) return;
+    const controller = new AbortController();
+    void current.follow(controller.signal);
+    const timer = setInterval(() => setShown(current.feed), renderIntervalMs);
+    return () => {
+      controller.abort();
+      clearInterval(timer);
+    };
+  }, [current, isActive]);
+  const feed = current?.feed ?? { events: [], status: 'connecting' };
+  return isPaused ? { events: feed.events, status: 'paused' } : feed;
+}
+
+/** Keeps the latest events of a stream, and resumes it after an interruption. */
+class Follower {
+  readonly path: string;
+  feed: Feed = { events: [], status: 'connecting' };
+  #lastEventId: string | undefined;
+  #eventCount = 0;
+
+  constructor(path: string) {
+    this.path = path;
+  }
+
+  async follow(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const error = await this.#read(signal).then(() => undefined, toApiError);
+      if (signal.aborted) return;
+      // The position no longer exists, so continue without it.
+      if (error?.code === 'compacted' || error?.code === 'future') this.#lastEventId = undefined;
+      this.feed = { ...this.feed, status: 'connecting', error };
+      await new Promise(resolve => setTimeout(resolve, reconnectDelayMs));
+    }
+  }
+
+  async #read(signal: AbortSignal): Promise<void> {
+    const lastEventId = this.#lastEventId;
+    const { body } = await send(this.path, { accept: 'text/event-stream', lastEventId, signal });
+    if (body === null) return;
+    // A stream that cannot resume starts over, and may repeat events.
+    this.feed = { events: lastEventId === undefined ? [] : this.feed.events, status: 'live' };
+    const messages: EventSourceMessage[] = [];
+    const parser = createParser({ onEvent: message => messages.push(message) });
+    const reader = body.pipeThrough(new TextDecoderStream()).getReader();
+    for (;;) {
+      const { value } = await reader.read().catch(() => ({ value: undefined }));
+      if (value === undefined) return;
+      parser.feed(value);
+      this.#append(messages.splice(0));
+    }
+  }
+
+  #append(messages: readonly EventSourceMessage[]): void {
+    const events = [...this.feed.events];
+    for (const { id, event: name = '', data } of messages) {
+      this.#lastEventId = id ?? this.#lastEventId;
+      if (name === 'end' || controlEvents.has(name)) continue;
+      this.#eventCount += 1;
+      events.push({ number: this.#eventCount, name, data });
+    }
+    this.feed = { events: keepLatest(events), status: 'live' };
+    const end = messages.find(({ event }) => event === 'end');
+    if (end === undefined) return;
+    const { code, detail } = parseJson<{ code: string; detail: string }>(end.data);
+    throw new ApiError(code, detail);
+  }
+}
+
+function keepLatest(events: readonly FeedEvent[]): FeedEvent[] {
+  const latest = events.slice(-eventsMax);
+  let characters = latest.reduce((sum, { data }) => sum + data.length, 0);
+  while (characters > charactersMax && latest.length > 1) {
+    characters -= latest.shift()?.data.length ?? 0;
+  }
+  return latest;
+}

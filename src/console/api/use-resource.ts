@@ -1,0 +1,58 @@
+import { useEffect, useRef, useState } from 'preact/hooks';
+import { isVisible } from '../state/environment.ts';
+import { Store, useStore } from '../state/store.ts';
+import { type ApiError, get, toApiError } from './http.ts';
+
+/** After a failed refresh, `data` keeps the last response. Both are undefined while loading. */
+export type Resource<Data> = { readonly data?: Data | undefined; readonly error?: ApiError };
+
+type Options<Data> = {
+  /** The pause between requests. Defaults to 2 s. With `Infinity`, only failures are repeated. */
+  readonly intervalMs?: number;
+  /** Replaces the GET request. It must depend only on the path. */
+  readonly load?: (path: string) => Promise<Data>;
+};
+
+const defaultIntervalMs = 2000;
+const refreshCount = new Store(0);
+
+/** Reloads all visible resources at once, to show the effect of a change. */
+export const refreshResources = (): void => refreshCount.set(refreshCount.value + 1);
+
+/** Polls a path, one request at a time. Loads nothing while `path` is undefined. */
+export function useResource<Data>(
+  path: string | undefined,
+  { intervalMs = defaultIntervalMs, load = get }: Options<Data> = {},
+): Resource<Data> {
+  const [state, setState] = useState<Resource<Data> & { readonly path?: string }>({});
+  const isActive = useStore(isVisible);
+  const refreshes = useStore(refreshCount);
+  const isPolled = Number.isFinite(intervalMs);
+  const trigger = isPolled ? refreshes : 0;
+  const loadRef = useRef(load);
+  loadRef.current = load;
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a change of `trigger` restarts the poll
+  useEffect(() => {
+    if (path === undefined || !isActive) return;
+    let timer: number | undefined;
+    let isCancelled = false;
+    const finish = (result: Resource<Data>): void => {
+      if (isCancelled) return;
+      setState(last => ({ path, data: last.path === path ? last.data : undefined, ...result }));
+      if (isPolled) timer = setTimeout(poll, intervalMs);
+      else if (result.error !== undefined) timer = setTimeout(poll, defaultIntervalMs);
+    };
+    const poll = (): void => {
+      loadRef.current(path).then(
+        data => finish({ data }),
+        error => finish({ error: toApiError(error) }),
+      );
+    };
+    poll();
+    return () => {
+      isCancelled = true;
+      clearTimeout(timer);
+    };
+  }, [path, intervalMs, isPolled, isActive, trigger]);
+  return state.path === path ? state : {};
+}

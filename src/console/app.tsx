@@ -1,0 +1,121 @@
+import type { ComponentType } from 'preact';
+import { useEffect, useErrorBoundary, useRef } from 'preact/hooks';
+import { isConnected } from './api/http.ts';
+import { type ClusterHistory, useCluster } from './api/use-cluster.ts';
+import { type Resource, useResource } from './api/use-resource.ts';
+import { Header, sections } from './header.tsx';
+import { ClusterPage } from './pages/cluster/cluster-page.tsx';
+import { JournalPage } from './pages/data/journal-page.tsx';
+import { KeysPage } from './pages/data/keys-page.tsx';
+import { LeasesPage } from './pages/data/leases-page.tsx';
+import { LocksPage } from './pages/data/locks-page.tsx';
+import { QueuesPage } from './pages/queues/queues-page.tsx';
+import { SchedulesPage } from './pages/queues/schedules-page.tsx';
+import { WorkersPage } from './pages/queues/workers-page.tsx';
+import { DeploymentsPage } from './pages/services/deployments-page.tsx';
+import { NodesPage } from './pages/services/nodes-page.tsx';
+import { PlacementsPage } from './pages/services/placements.tsx';
+import { SignInPage } from './pages/sign-in-page.tsx';
+import { securityMode } from './state/environment.ts';
+import { linkTo, useLocation } from './state/location.ts';
+import { type Identity, identity, signInReason, token } from './state/session.ts';
+import { useStore } from './state/store.ts';
+import { DialogHost } from './ui/dialog.tsx';
+import { Empty, ErrorNotice, Loaded } from './ui/states.tsx';
+import { Toasts } from './ui/toasts.tsx';
+
+type PageProps = { readonly history: Resource<ClusterHistory> };
+
+const pagesByPath: ReadonlyMap<string, ComponentType<PageProps>> = new Map([
+  ['/cluster', ClusterPage],
+  ['/data', KeysPage],
+  ['/data/leases', LeasesPage],
+  ['/data/locks', LocksPage],
+  ['/data/journal', JournalPage],
+  ['/queues', QueuesPage],
+  ['/queues/schedules', SchedulesPage],
+  ['/queues/workers', WorkersPage],
+  ['/services', DeploymentsPage],
+  ['/services/nodes', NodesPage],
+  ['/services/placements', PlacementsPage],
+]);
+
+const identityIntervalMs = 15_000;
+
+export function App() {
+  const currentToken = useStore(token);
+  const reason = useStore(signInReason);
+  if (reason !== undefined || (securityMode === 'require' && currentToken === undefined)) {
+    return <SignInPage reason={reason ?? ''} />;
+  }
+  return currentToken === undefined ? <Console /> : <SignedIn key={currentToken} />;
+}
+
+/**
+ * Shows the console once the token's grants are known. Only the leader reports them, so without one
+ * the console opens anyway: that is when an operator needs it most.
+ */
+function SignedIn() {
+  const { data, error } = useResource<Identity>('v1/auth/whoami', { intervalMs: identityIntervalMs });
+  useEffect(() => identity.set(data), [data]);
+  if (useStore(identity) !== undefined || error !== undefined) return <Console />;
+  return (
+    <main>
+      <Loaded resource={{}}>{() => null}</Loaded>
+    </main>
+  );
+}
+
+function Console() {
+  const history = useCluster();
+  const { path } = useLocation();
+  const isOnline = useStore(isConnected);
+  const main = useRef<HTMLElement>(null);
+  const section = sections.find(candidate => path.startsWith(candidate.path));
+  const title = section?.label ?? 'Not found';
+  const clusterName = history.data?.cluster.cluster ?? 'Gossip-Raft';
+  useEffect(() => {
+    document.title = `${title} · ${clusterName}`;
+  }, [title, clusterName]);
+  return (
+    <>
+      <Header section={section} history={history} onSkip={() => main.current?.focus()} />
+      <main ref={main} tabIndex={-1} class={isOnline ? '' : 'offline'}>
+        {!isOnline && (
+          <p class="notice warn banner" role="alert">
+            <strong>Disconnected from the gateway.</strong> The data below is out of date. Retrying…
+          </p>
+        )}
+        <div class={section?.tabs.length === 0 ? 'offscreen' : 'page-head'}>
+          <h1>{title}</h1>
+          {section !== undefined && section.tabs.length > 0 && (
+            <nav class="tabs" aria-label={title}>
+              {section.tabs.map(tab => (
+                <a key={tab.path} href={linkTo(tab.path)} aria-current={tab.path === path && 'page'}>
+                  {tab.label}
+                </a>
+              ))}
+            </nav>
+          )}
+        </div>
+        <Page key={path} path={path} history={history} />
+      </main>
+      <DialogHost />
+      <Toasts />
+    </>
+  );
+}
+
+function Page({ path, history }: PageProps & { readonly path: string }) {
+  const [failure] = useErrorBoundary(reportError);
+  const Content = pagesByPath.get(path);
+  if (failure !== undefined) {
+    return <ErrorNotice error={{ message: `this page failed: ${failure}`, hint: 'Reload it.' }} />;
+  }
+  if (Content !== undefined) return <Content history={history} />;
+  return (
+    <Empty title="There is no such page">
+      <a href={linkTo('/cluster')}>Show the cluster</a>
+    </Empty>
+  );
+}

@@ -1,0 +1,90 @@
+import type { ClusterHistory } from './api/use-cluster.ts';
+import type { Resource } from './api/use-resource.ts';
+import { healthStyles } from './pages/cluster/health.tsx';
+import { securityMode } from './state/environment.ts';
+import { linkTo } from './state/location.ts';
+import { identity, signInReason, signOut, token } from './state/session.ts';
+import { useStore } from './state/store.ts';
+import { ThemeButton } from './ui/theme-button.tsx';
+
+type Tab = { readonly path: string; readonly label: string };
+type Section = Tab & { readonly tabs: readonly Tab[] };
+
+/** Defines a section. Its first tab has the section's path, and the others lie below it. */
+const defineSection = (label: string, ...tabLabels: string[]): Section => {
+  const path = `/${label.toLowerCase()}`;
+  const tabs = tabLabels.map((tab, index) => ({
+    label: tab,
+    path: index === 0 ? path : `${path}/${tab.toLowerCase()}`,
+  }));
+  return { path, label, tabs };
+};
+
+export const sections: readonly Section[] = [
+  defineSection('Cluster'),
+  defineSection('Data', 'Keys', 'Leases', 'Locks', 'Journal'),
+  defineSection('Queues', 'Jobs', 'Schedules', 'Workers'),
+  defineSection('Services', 'Deployments', 'Nodes', 'Placements'),
+];
+
+export const Header = (props: {
+  readonly section: Section | undefined;
+  readonly history: Resource<ClusterHistory>;
+  readonly onSkip: () => void;
+}) => (
+  <header class="top">
+    <button type="button" class="skip" onClick={props.onSkip}>
+      Skip to content
+    </button>
+    <span class="brand">
+      <img src="ui/icon.svg" alt="" width="26" height="26" />
+      <span>Gossip-Raft</span>
+    </span>
+    <nav aria-label="Main">
+      {sections.map(section => (
+        <a key={section.path} href={linkTo(section.path)} aria-current={section === props.section && 'page'}>
+          {section.label}
+        </a>
+      ))}
+    </nav>
+    <div class="actions">
+      <HealthLink history={props.history} />
+      <Account />
+      <ThemeButton />
+    </div>
+  </header>
+);
+
+function HealthLink({ history: { data, error } }: { readonly history: Resource<ClusterHistory> }) {
+  if (data === undefined) return null;
+  const { tone, label } =
+    error === undefined ? healthStyles[data.cluster.health] : { tone: 'neutral', label: 'Unknown' };
+  return (
+    <a class="health-link" href={linkTo('/cluster')}>
+      <bdi class="optional">{data.cluster.cluster}</bdi>
+      <span class={`badge ${tone}`}>{label}</span>
+    </a>
+  );
+}
+
+function Account() {
+  const user = useStore(identity);
+  if (useStore(token) !== undefined) {
+    return (
+      <>
+        <bdi class="optional" title={`Roles: ${user?.roles.join(', ') ?? 'unknown'}`}>
+          {user?.user}
+        </bdi>
+        <button type="button" onClick={() => signOut(undefined)}>
+          Sign out
+        </button>
+      </>
+    );
+  }
+  if (securityMode === 'off') return null;
+  return (
+    <button type="button" onClick={() => signInReason.set('')}>
+      Sign in
+    </button>
+  );
+}

@@ -1,0 +1,49 @@
+/** A key in a response. Bytes that are not UTF-8 arrive as base64. */
+export type KeyItem = {
+  readonly key?: string;
+  readonly key_base64?: string;
+  readonly value?: string;
+  readonly value_base64?: string;
+  readonly type?: string;
+  readonly version: number;
+  readonly create_revision: number;
+  readonly mod_revision: number;
+  readonly lease?: number;
+  readonly ttl_ms?: number;
+};
+
+export type KeyPage = {
+  readonly keys: readonly KeyItem[];
+  readonly count?: number;
+  readonly oldest_revision: number;
+  readonly cursor: string | null;
+};
+
+export const formatKey = ({ key, key_base64 }: Pick<KeyItem, 'key' | 'key_base64'>): string =>
+  key ?? `${key_base64} (base64)`;
+
+export const formatValue = ({ value, value_base64 }: KeyItem): string =>
+  value ?? `${value_base64} (base64)`;
+
+const codePointMax = 0x10_ffff;
+const lastBeforeSurrogates = 0xd7ff;
+const firstAfterSurrogates = 0xe000;
+
+/** Returns the first string after all that start with `prefix`, in UTF-8 order; '' if none. */
+export function getPrefixEnd(prefix: string): string {
+  const codePoints = Array.from(prefix, character => character.codePointAt(0) ?? 0);
+  while (codePoints.at(-1) === codePointMax) codePoints.pop();
+  const last = codePoints.pop();
+  if (last === undefined) return '';
+  const next = last === lastBeforeSurrogates ? firstAfterSurrogates : last + 1;
+  return String.fromCodePoint(...codePoints, next);
+}
+
+/**
+ * Returns the line ending to restore after editing, because a text area turns each one into LF.
+ * Returns undefined if the value has lone CRs or mixed endings, which editing would change.
+ */
+export function detectLineEnding(value: string): '\n' | '\r\n' | undefined {
+  if (!value.includes('\r')) return '\n';
+  return /[\r\n]/.test(value.replaceAll('\r\n', '')) ? undefined : '\r\n';
+}

@@ -1,0 +1,130 @@
+import { useEffect, useState } from 'preact/hooks';
+import { call, encodePath } from '../../api/http.ts';
+import type { Faults, Link } from '../../model/cluster-types.ts';
+import { includesLink, listLinks } from '../../model/topology.ts';
+import { useAccess } from '../../state/session.ts';
+import { Action } from '../../ui/action.tsx';
+import { Icon, type IconName } from '../../ui/icon.tsx';
+
+export const faultsPath = 'v1/dev/faults';
+const needs = ['cluster:admin'] as const;
+
+const control = (server: string, action: string): Promise<unknown> =>
+  call('POST', faultsPath + encodePath`/servers/${server}/${action}`);
+
+const setCut = ([from, to]: Link, isCut: boolean): Promise<unknown> =>
+  call(isCut ? 'PUT' : 'DELETE', faultsPath + encodePath`/cuts/${from}/${to}`);
+
+type Props = { readonly faults: Faults };
+
+/** Buttons that kill, pause and restart a server. They need no confirmation, as no data is lost. */
+export function ProcessControls({ server, faults }: Props & { readonly server: string }) {
+  const state = faults.servers.find(({ id }) => id === server)?.state;
+  if (state === undefined) return null;
+  const isLast = !faults.servers.some(other => other.id !== server && other.state === 'running');
+  const lastObstacle = isLast ? 'One server must keep running' : undefined;
+  const obstacle = state === 'stopped' ? 'The server is stopped' : lastObstacle;
+  const button = (label: string, icon: IconName, reason?: string) => (
+    <Action
+      class="quiet"
+      isIconOnly
+      {...{ label, icon, needs }}
+      subject={server}
+      obstacle={reason}
+      run={() => control(server, label.toLowerCase())}
+    />
+  );
+  return (
+    <span class="process-controls">
+      {button('Kill', 'power', obstacle)}
+      {state === 'paused' ? button('Resume', 'play') : button('Pause', 'pause', obstacle)}
+      {button('Restart', 'restart')}
+    </span>
+  );
+}
+
+/** A button on a link of the replication tree that cuts or heals it. */
+export function LinkControl({ link, faults }: Props & { readonly link: Link }) {
+  const isCut = includesLink(faults.cuts, link);
+  return (
+    <Action
+      class={`link-mark ${isCut ? 'bad' : ''}`}
+      isIconOnly
+      icon={isCut ? 'close' : 'cut'}
+      label={isCut ? 'Heal' : 'Cut'}
+      subject={`the link between ${link.toSorted().join(' and ')}`}
+      needs={needs}
+      run={() => setCut(link, !isCut)}
+    />
+  );
+}
+
+export function FaultBar({ faults }: Props) {
+  const downServers = faults.servers.filter(({ state }) => state === 'paused' || state === 'stopped');
+  const healAll = async (): Promise<void> => {
+    for (const link of faults.cuts) await setCut(link, false);
+    for (const { id, state } of downServers) await control(id, state === 'paused' ? 'resume' : 'restart');
+  };
+  return (
+    <fieldset class="fault-bar">
+      <legend>Inject faults</legend>
+      <div class="actions">
+        {listLinks(faults.servers.map(({ id }) => id)).map(link => {
+          const isCut = includesLink(faults.cuts, link);
+          return (
+            <Action
+              key={link.join()}
+              class={isCut ? 'pressed bad' : ''}
+              label={`${isCut ? 'Heal' : 'Cut'} ${link.join('–')}`}
+              needs={needs}
+              run={() => setCut(link, !isCut)}
+            />
+          );
+        })}
+        <Action
+          label="Heal all"
+          needs={needs}
+          obstacle={faults.cuts.length + downServers.length === 0 ? 'There are no faults' : undefined}
+          run={healAll}
+        />
+      </div>
+      <TrafficButton />
+    </fieldset>
+  );
+}
+
+const trafficKey = 'console/test-writes';
+const trafficPauseMs = 40;
+const trafficTtlSeconds = 10;
+
+/** Writes one expiring key repeatedly, so that there is something to replicate. */
+function TrafficButton() {
+  const [isOn, setOn] = useState(false);
+  useEffect(() => {
+    let isCancelled = !isOn;
+    const write = async (): Promise<void> => {
+      while (!isCancelled) {
+        // Writes are expected to fail during a fault, which the throughput chart shows.
+        await call('PUT', `v1/kv/${trafficKey}?ttl=${trafficTtlSeconds}`, { at: new Date() }).catch(() => undefined);
+        await new Promise(resolve => setTimeout(resolve, trafficPauseMs));
+      }
+    };
+    void write();
+    return () => {
+      isCancelled = true;
+    };
+  }, [isOn]);
+  return (
+    <button
+      type="button"
+      class={isOn ? 'pressed accent' : ''}
+      aria-pressed={isOn}
+      title={`Writes the key ${trafficKey} while this page is open`}
+      disabled={!useAccess().can('keys:write', trafficKey)}
+      onClick={() => setOn(!isOn)}
+    >
+      <Icon name={isOn ? 'pause' : 'play'} />
+      Test writes
+    </button>
+  );
+}

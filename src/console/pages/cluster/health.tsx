@@ -1,0 +1,83 @@
+import { useResource } from '../../api/use-resource.ts';
+import type { Cluster, Diagnostics } from '../../model/cluster-types.ts';
+import { capitalize, formatBytes, formatCount, none, pluralize } from '../../model/format.ts';
+import { getLag } from '../../model/topology.ts';
+import { Icon } from '../../ui/icon.tsx';
+import { Stat } from '../../ui/layout.tsx';
+import { Badge, Meter } from '../../ui/values.tsx';
+
+export const healthStyles = {
+  GREEN: { label: 'Healthy', tone: 'good', icon: 'check' },
+  YELLOW: { label: 'Degraded', tone: 'warn', icon: 'warning' },
+  RED: { label: 'Unavailable', tone: 'bad', icon: 'close' },
+} as const;
+
+const diagnosticsIntervalMs = 5000;
+
+type Props = { readonly cluster: Cluster };
+
+export function HealthSummary({ cluster }: Props) {
+  const { label, tone, icon } = healthStyles[cluster.health];
+  return (
+    <section class={`panel health ${tone}`} aria-label="Health">
+      <div class="health-summary" role="status">
+        <span class="health-icon">
+          <Icon name={icon} />
+        </span>
+        <h2>{label}</h2>
+        <p>{cluster.health === 'GREEN' ? capitalize(cluster.reason) : cluster.reason}</p>
+      </div>
+      {/* The key discards the findings of an earlier state, and loads new ones at once. */}
+      <Findings key={cluster.reason} cluster={cluster} />
+    </section>
+  );
+}
+
+function Findings({ cluster }: Props) {
+  const { data } = useResource<Diagnostics>('v1/diagnostics', { intervalMs: diagnosticsIntervalMs });
+  const findings = data?.findings ?? [];
+  if (findings.length + cluster.changes.length === 0) return null;
+  return (
+    <ul class="findings" aria-label="Causes and remedies">
+      {findings.map(({ severity, cause, remedy }) => (
+        <li key={cause}>
+          <Badge tone={severity === 'error' ? 'bad' : 'warn'}>{severity}</Badge>
+          <p>
+            <strong>{cause}.</strong> {remedy}
+          </p>
+        </li>
+      ))}
+      {cluster.changes.map(change => (
+        <li key={change}>
+          <Badge tone="accent">change</Badge>
+          <p>{change}</p>
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+export function ClusterStats({ cluster }: Props) {
+  const { members, leader, survives } = cluster;
+  const reachable = members.filter(member => member.reachable);
+  const lagMax = Math.max(0, ...reachable.map(member => getLag(member, cluster) ?? 0));
+  const reporter = reachable.find(({ id }) => id === leader) ?? reachable[0];
+  const { memory_used_bytes: usedBytes, memory_quota_bytes: quotaBytes } = reporter ?? {};
+  const quotaNote = quotaBytes ? `of ${formatBytes(quotaBytes)}` : 'used';
+  return (
+    <dl class="stats">
+      <Stat label="Leader" note={`Term ${formatCount(cluster.term)}`}>
+        {leader ?? 'None'}
+      </Stat>
+      <Stat label="Servers up" note={`${pluralize(survives, 'more failure')} tolerated`}>
+        {reachable.length} of {members.length}
+      </Stat>
+      <Stat label="Commit index" note={`Largest lag: ${pluralize(lagMax, 'entry', 'entries')}`}>
+        {formatCount(cluster.commit_index)}
+      </Stat>
+      <Stat label="Memory quota" note={`${formatBytes(usedBytes)} ${quotaNote}`}>
+        {quotaBytes ? <Meter fraction={(usedBytes ?? 0) / quotaBytes} /> : none}
+      </Stat>
+    </dl>
+  );
+}

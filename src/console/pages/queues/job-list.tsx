@@ -1,0 +1,59 @@
+import { get } from '../../api/http.ts';
+import { useResource } from '../../api/use-resource.ts';
+import { formatBytes, none } from '../../model/format.ts';
+import type { JobSummary } from '../../model/job-types.ts';
+import { type Query, withQuery } from '../../state/location.ts';
+import { Empty, Loaded } from '../../ui/states.tsx';
+import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
+import { Name, Time } from '../../ui/values.tsx';
+import { JobActions } from './job-actions.tsx';
+import { JobLink } from './links.tsx';
+
+type JobPage = { readonly jobs: readonly JobSummary[]; readonly cursor: string | null };
+
+export const formatAttempts = ({ attempt, max_attempts: max }: JobSummary): string =>
+  max === null ? `${attempt}` : `${attempt} of ${max}`;
+
+const columns: Column<JobSummary>[] = [
+  { title: 'Job', kind: 'text', cell: JobLink },
+  { title: 'Type', kind: 'text', cell: ({ type }) => <Name text={type} /> },
+  { title: 'Worker', isOptional: true, cell: ({ worker }) => (worker === null ? none : <Name text={worker} />) },
+  { title: 'Priority', kind: 'number', isOptional: true, cell: ({ priority }) => priority },
+  { title: 'Attempts', kind: 'number', isOptional: true, cell: formatAttempts },
+  { title: 'Payload', kind: 'number', isOptional: true, cell: job => formatBytes(job.payload_bytes) },
+  { title: 'Changed', kind: 'number', isOptional: true, cell: job => <Time at={job.changed_at} /> },
+  { title: 'Actions', kind: 'actions', cell: job => <JobActions job={job} /> },
+];
+
+/** The API bounds the jobs that it scans for one page, so a page before the last can be empty. */
+const emptyPagesSkippedMax = 10;
+
+export function JobList({ filter, emptyTitle }: { readonly filter: Query; readonly emptyTitle: string }) {
+  const pages = usePages<string>();
+  const getPath = (cursor: string | undefined): string => withQuery('v1/jobs', { ...filter, limit: pageSize, cursor });
+  const load = async (path: string): Promise<JobPage> => {
+    let found = await get<JobPage>(path);
+    for (let count = 0; count < emptyPagesSkippedMax; count += 1) {
+      if (found.jobs.length > 0 || found.cursor === null) break;
+      found = await get(getPath(found.cursor));
+    }
+    return found;
+  };
+  const page = useResource(getPath(pages.start), { load });
+  return (
+    <>
+      <Loaded resource={page}>
+        {({ jobs, cursor }) => (
+          <Table
+            label="Jobs"
+            columns={columns}
+            rows={jobs}
+            getKey={({ id }) => id}
+            empty={<Empty title={cursor === null ? emptyTitle : 'No jobs on this page'} />}
+          />
+        )}
+      </Loaded>
+      <Pager pages={pages} next={page.data?.cursor} />
+    </>
+  );
+}

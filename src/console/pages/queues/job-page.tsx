@@ -1,0 +1,123 @@
+import { encodePath } from '../../api/http.ts';
+import { useResource } from '../../api/use-resource.ts';
+import { formatClock, formatDuration, none, pluralize } from '../../model/format.ts';
+import type { Job, JobLog } from '../../model/job-types.ts';
+import { linkTo } from '../../state/location.ts';
+import { Facts, ItemHeader, Panel, Scroller } from '../../ui/layout.tsx';
+import { Empty, Loaded } from '../../ui/states.tsx';
+import { type Column, pageSize, Table } from '../../ui/table.tsx';
+import { Code, Name, StateBadge, Time } from '../../ui/values.tsx';
+import { JobActions } from './job-actions.tsx';
+import { formatAttempts } from './job-list.tsx';
+import { JobLink } from './links.tsx';
+
+const attemptColumns: Column<Job['attempts'][number]>[] = [
+  { title: 'Started', cell: attempt => <Time at={attempt.started_at} /> },
+  {
+    title: 'Duration',
+    kind: 'number',
+    isOptional: true,
+    cell: attempt => formatDuration(Date.parse(attempt.ended_at) - Date.parse(attempt.started_at)),
+  },
+  { title: 'Worker', isOptional: true, cell: ({ worker }) => <Name text={worker} /> },
+  { title: 'Outcome', cell: ({ end }) => <StateBadge state={end} /> },
+  { title: 'Error', kind: 'text', cell: ({ error }) => <bdi class="name">{error ?? none}</bdi> },
+];
+
+export function JobPage({ id }: { readonly id: string }) {
+  const path = encodePath`v1/jobs/${id}`;
+  const resource = useResource<Job>(path);
+  const job = resource.data;
+  const queueCrumbs = job === undefined ? [] : [{ label: job.queue, href: linkTo('/queues', { queue: job.queue }) }];
+  return (
+    <>
+      <ItemHeader crumbs={[{ label: 'All queues', href: linkTo('/queues') }, ...queueCrumbs]} name={id} status={job && <StateBadge state={job.state} />}>
+        {job !== undefined && <JobActions job={job} />}
+      </ItemHeader>
+      <Loaded resource={resource}>
+        {details => (
+          <>
+            <Summary job={details} />
+            <Panel title="Attempts" note="The last 20 that have ended, newest first">
+              <Table
+                label="Attempts"
+                columns={attemptColumns}
+                rows={details.attempts.toReversed()}
+                getKey={({ token }) => token}
+                empty={<Empty title="No attempt has ended yet" />}
+              />
+            </Panel>
+            <Log path={`${path}/logs`} />
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Summary({ job }: { readonly job: Job }) {
+  const documents = Object.entries({ Payload: job.payload, Progress: job.progress, Result: job.result });
+  const parents = job.after.slice(0, pageSize).map(({ id }) => <JobLink key={id} id={id} />);
+  const omittedCount = job.after.length - parents.length;
+  return (
+    <div class="columns">
+      <Panel title="Details">
+        <Facts
+          items={{
+            Type: <Name text={job.type} />,
+            Priority: job.priority,
+            Attempts: formatAttempts(job),
+            Worker: job.worker === null ? undefined : <Name text={job.worker} />,
+            Added: <Time at={job.added_at} />,
+            Changed: <Time at={job.changed_at} />,
+            'Due in': job.due_in_ms === null ? undefined : formatDuration(job.due_in_ms),
+            'Runs after':
+              parents.length === 0 ? undefined : (
+                <span class="links">
+                  {parents} {omittedCount > 0 && `and ${omittedCount} more`}
+                </span>
+              ),
+          }}
+        />
+      </Panel>
+      <div class="stack">
+        {documents
+          .filter(([, value]) => value !== undefined)
+          .map(([title, value]) => (
+            <Panel key={title} title={title}>
+              <Code label={`${title} as JSON`} text={JSON.stringify(value, null, 2)} />
+            </Panel>
+          ))}
+      </div>
+    </div>
+  );
+}
+
+function Log({ path }: { readonly path: string }) {
+  const log = useResource<JobLog>(path);
+  const dropped = log.data?.dropped ?? 0;
+  return (
+    <Panel title="Log" note={dropped === 0 ? undefined : `${pluralize(dropped, 'older line')} dropped`}>
+      <Loaded resource={log}>
+        {({ lines }) =>
+          lines.length === 0 ? (
+            <Empty title="The job has logged nothing" />
+          ) : (
+            <Scroller label="Log lines" class="feed">
+              <ol>
+                {lines.map(({ at, attempt, text }, index) => (
+                  <li key={dropped + index}>
+                    <span class="muted">
+                      {formatClock(at)} #{attempt}
+                    </span>
+                    <bdi>{text}</bdi>
+                  </li>
+                ))}
+              </ol>
+            </Scroller>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,97 @@
+import { useEffect, useState } from 'preact/hooks';
+import { call, encodePath } from '../../api/http.ts';
+import { useResource } from '../../api/use-resource.ts';
+import { formatCount, formatDuration, formatRate } from '../../model/format.ts';
+import { type JobState, jobStates, type Queue } from '../../model/job-types.ts';
+import { historyMs } from '../../model/samples.ts';
+import { linkTo, useLocation } from '../../state/location.ts';
+import { useAccess } from '../../state/session.ts';
+import { Action } from '../../ui/action.tsx';
+import { Chart } from '../../ui/chart.tsx';
+import { Facts, ItemHeader, Panel } from '../../ui/layout.tsx';
+import { Forbidden, Loaded } from '../../ui/states.tsx';
+import { Count, StateBadge, Time } from '../../ui/values.tsx';
+import { BulkActions } from './job-actions.tsx';
+import { JobList } from './job-list.tsx';
+
+type RateSample = { readonly atMs: number; readonly rates: Queue['per_second'] };
+
+const rateSeries = [
+  { label: 'Added', getValue: ({ rates }: RateSample) => rates.added.last_second },
+  { label: 'Done', getValue: ({ rates }: RateSample) => rates.done.last_second },
+];
+
+export function QueuePage({ name }: { readonly name: string }) {
+  const path = encodePath`v1/queues/${name}`;
+  const resource = useResource<Queue>(path, { intervalMs: 1000 });
+  const isPaused = resource.data?.paused;
+  return (
+    <>
+      <ItemHeader crumbs={[{ label: 'All queues', href: linkTo('/queues') }]} name={name} status={isPaused && <StateBadge state="paused" />}>
+        {isPaused !== undefined && (
+          <Action
+            label={isPaused ? 'Resume queue' : 'Pause queue'}
+            icon={isPaused ? 'play' : 'pause'}
+            needs={['queues:manage', name]}
+            run={() => call('PATCH', path, { paused: !isPaused })}
+          />
+        )}
+      </ItemHeader>
+      <Loaded resource={resource}>
+        {queue => (
+          <>
+            <Activity queue={queue} />
+            <Jobs queue={queue} />
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Activity({ queue }: { readonly queue: Queue }) {
+  const { per_second: rates, rate: limit } = queue;
+  const [samples, setSamples] = useState<readonly RateSample[]>([]);
+  useEffect(() => {
+    const nowMs = Date.now();
+    setSamples(earlier => [...earlier.filter(({ atMs }) => nowMs - atMs < historyMs), { atMs: nowMs, rates }]);
+  }, [rates]);
+  return (
+    <div class="columns wide-first">
+      <Panel title="Rates" note="Jobs per second">
+        <Chart label="Jobs added and done per second" points={samples} series={rateSeries} format={formatRate} />
+      </Panel>
+      <Panel title="Status">
+        <Facts
+          items={{
+            'Added, last minute': `${formatRate(rates.added.last_minute)}/s`,
+            'Done, last minute': `${formatRate(rates.done.last_minute)}/s`,
+            'Oldest ready job': <Time at={queue.oldest_ready_at} />,
+            'Waiting workers': formatCount(queue.waiting_workers),
+            Concurrency: queue.concurrency === null ? 'Unlimited' : formatCount(queue.concurrency),
+            'Rate limit': limit === null ? 'None' : `${formatCount(limit.count)} per ${formatDuration(limit.per_ms)}`,
+          }}
+        />
+      </Panel>
+    </div>
+  );
+}
+
+function Jobs({ queue: { queue, jobs } }: { readonly queue: Queue }) {
+  const [firstState] = useState<JobState>(jobStates.find(state => jobs[state] > 0) ?? 'ready');
+  const chosenState = useLocation().param('state');
+  const state = jobStates.find(candidate => candidate === chosenState) ?? firstState;
+  if (!useAccess().can('queues:read', queue)) return <Forbidden permission="queues:read" />;
+  return (
+    <Panel title="Jobs" actions={<BulkActions {...{ queue, state }} count={jobs[state]} />}>
+      <nav class="state-tabs" aria-label="Job states">
+        {jobStates.map(name => (
+          <a key={name} href={linkTo('/queues', { queue, state: name })} aria-current={name === state}>
+            <span>{name}</span> <Count value={jobs[name]} />
+          </a>
+        ))}
+      </nav>
+      <JobList key={state} filter={{ queue, state }} emptyTitle={`No ${state} jobs`} />
+    </Panel>
+  );
+}

@@ -1,0 +1,96 @@
+import { useResource } from '../../api/use-resource.ts';
+import { formatRate } from '../../model/format.ts';
+import type { JobState, Queue } from '../../model/job-types.ts';
+import { navigate, useLocation, withQuery } from '../../state/location.ts';
+import { useAccess } from '../../state/session.ts';
+import { Lookup } from '../../ui/forms.tsx';
+import { Panel } from '../../ui/layout.tsx';
+import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
+import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
+import { Count, StateBadge, Time } from '../../ui/values.tsx';
+import { JobPage } from './job-page.tsx';
+import { QueueLink } from './links.tsx';
+import { QueuePage } from './queue-page.tsx';
+
+type QueueList = { readonly queues: readonly Queue[]; readonly next: string | null };
+
+const countColumn = (title: string, states: readonly JobState[], isOptional: boolean): Column<Queue> => ({
+  title,
+  kind: 'number',
+  isOptional,
+  cell: ({ jobs }) => <Count value={states.reduce((sum, state) => sum + jobs[state], 0)} />,
+});
+
+const rateColumn = (title: string, event: keyof Queue['per_second']): Column<Queue> => ({
+  title,
+  kind: 'number',
+  isOptional: true,
+  cell: queue => formatRate(queue.per_second[event].last_second),
+});
+
+const columns: Column<Queue>[] = [
+  {
+    title: 'Queue',
+    kind: 'text',
+    cell: ({ queue, paused }) => (
+      <>
+        <QueueLink queue={queue} /> {paused && <StateBadge state="paused" />}
+      </>
+    ),
+  },
+  countColumn('Ready', ['ready'], false),
+  countColumn('Claimed', ['claimed'], false),
+  countColumn('Waiting', ['scheduled', 'blocked', 'failed'], true),
+  countColumn('Done', ['done'], true),
+  countColumn('Dead', ['dead'], false),
+  rateColumn('Added/s', 'added'),
+  rateColumn('Done/s', 'done'),
+  { title: 'Oldest ready', kind: 'number', isOptional: true, cell: queue => <Time at={queue.oldest_ready_at} /> },
+];
+
+export function QueuesPage() {
+  const { param } = useLocation();
+  const [queue, job] = [param('queue'), param('job')];
+  if (job !== undefined) return <JobPage key={job} id={job} />;
+  return queue === undefined ? <Queues /> : <QueuePage key={queue} name={queue} />;
+}
+
+function Queues() {
+  const access = useAccess();
+  const prefixes = access.prefixes('queues:read');
+  const canList = access.can('queues:read') || access.can('cluster:monitor');
+  const pages = usePages<string>();
+  const path = withQuery('v1/queues', { start: pages.start, limit: pageSize });
+  const page = useResource<QueueList>(canList ? path : undefined);
+  if (!canList && prefixes.length === 0) return <Forbidden permission="queues:read" />;
+  const lookups = (
+    <>
+      <Lookup label="Queue name" button="Open queue" onSubmit={queue => navigate('/queues', { queue })} />
+      <Lookup label="Job ID" button="Open job" onSubmit={job => navigate('/queues', { job })} />
+    </>
+  );
+  const empty = (
+    <Empty title="No queues">
+      A queue appears with its first job. Add one with <code>gossip-raft job add</code>.
+    </Empty>
+  );
+  return (
+    <Panel title="Queues" note="Waiting jobs are scheduled, blocked by a parent, or due for a retry." actions={lookups}>
+      {canList ? (
+        <Loaded resource={page}>
+          {({ queues }) => <Table label="Queues" columns={columns} rows={queues} getKey={({ queue }) => queue} empty={empty} />}
+        </Loaded>
+      ) : (
+        <Empty title="Open a queue by name">
+          <span class="links">
+            Your token can read queues that start with
+            {prefixes.map(prefix => (
+              <QueueLink key={prefix} queue={prefix} />
+            ))}
+          </span>
+        </Empty>
+      )}
+      <Pager pages={pages} next={page.data?.next} />
+    </Panel>
+  );
+}

@@ -1,0 +1,60 @@
+import { useResource } from '../../api/use-resource.ts';
+import { none } from '../../model/format.ts';
+import type { Worker } from '../../model/job-types.ts';
+import { linkTo, useLocation, withQuery } from '../../state/location.ts';
+import { useAccess } from '../../state/session.ts';
+import { Panel } from '../../ui/layout.tsx';
+import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
+import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
+import { Count, Name, StateBadge } from '../../ui/values.tsx';
+import { JobList } from './job-list.tsx';
+import { QueueLink } from './links.tsx';
+
+type WorkerPage = { readonly workers: readonly Worker[]; readonly next: string | null };
+
+const showQueues = ({ queues }: Worker) => (
+  <span class="links">{queues.length === 0 ? none : queues.map(queue => <QueueLink key={queue} queue={queue} />)}</span>
+);
+
+export function WorkersPage() {
+  const access = useAccess();
+  const canReadJobs = access.can('queues:read');
+  const canList = canReadJobs || access.can('cluster:monitor');
+  const selected = useLocation().param('worker');
+  const pages = usePages<string>();
+  const path = withQuery('v1/workers', { idle: true, start: pages.start, limit: pageSize });
+  const page = useResource<WorkerPage>(canList ? path : undefined);
+  if (!canList) return <Forbidden permission="queues:read" />;
+  const columns: Column<Worker>[] = [
+    {
+      title: 'Worker',
+      kind: 'text',
+      cell: ({ worker }) => <Name text={worker} href={canReadJobs ? linkTo('/queues/workers', { worker }) : undefined} />,
+    },
+    { title: 'State', cell: ({ jobs }) => <StateBadge state={jobs > 0 ? 'busy' : 'idle'} /> },
+    { title: 'Waits for', kind: 'text', isOptional: true, cell: showQueues },
+    { title: 'Jobs', kind: 'number', cell: ({ jobs }) => <Count value={jobs} /> },
+  ];
+  const empty = (
+    <Empty title="No workers">
+      Start one with <code>gossip-raft worker</code> or the SDK.
+    </Empty>
+  );
+  return (
+    <>
+      {selected !== undefined && (
+        <Panel title={<>Jobs of <Name text={selected} /></>}>
+          <JobList key={selected} filter={{ worker: selected, state: 'claimed' }} emptyTitle="It holds no jobs" />
+        </Panel>
+      )}
+      <Panel title="Workers" note="Those that hold jobs or wait for one">
+        <Loaded resource={page}>
+          {({ workers }) => (
+            <Table label="Workers" columns={columns} rows={workers} getKey={({ worker }) => worker} isSelected={({ worker }) => worker === selected} empty={empty} />
+          )}
+        </Loaded>
+        <Pager pages={pages} next={page.data?.next} />
+      </Panel>
+    </>
+  );
+}

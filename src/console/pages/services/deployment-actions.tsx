@@ -1,0 +1,89 @@
+import { call, encodePath } from '../../api/http.ts';
+import { useResource } from '../../api/use-resource.ts';
+import type { Deployment, Instance, Service, ServiceNode } from '../../model/service-types.ts';
+import { navigate } from '../../state/location.ts';
+import { Action } from '../../ui/action.tsx';
+import { Field } from '../../ui/forms.tsx';
+
+type Props = { readonly deployment: Deployment };
+
+const needs = ['services:deploy'] as const;
+const getPath = ({ name }: Deployment): string => encodePath`v1/deployments/${name}`;
+
+export function DeploymentActions({ deployment }: Props) {
+  const { name } = deployment;
+  const path = getPath(deployment);
+  return (
+    <>
+      <Action
+        label="Restart"
+        needs={needs}
+        dialog={{ title: `Restart ${name}?`, body: 'Its instances are replaced one at a time.' }}
+        run={() => call('POST', `${path}/restart`)}
+        done="The restart has begun."
+      />
+      <Action
+        label="Roll back"
+        needs={needs}
+        obstacle={deployment.can_roll_back ? undefined : 'There is no earlier version'}
+        dialog={{ title: `Roll back ${name}?`, body: 'Its last change is undone.' }}
+        run={() => call('POST', `${path}/rollback`)}
+        done="The rollback has begun."
+      />
+      <Action
+        label="Remove"
+        isDestructive
+        needs={needs}
+        dialog={{ title: `Remove ${name}?`, body: 'All its instances stop. This cannot be undone.' }}
+        run={() => call('DELETE', path).then(() => navigate('/services'))}
+        done="The deployment was removed."
+      />
+    </>
+  );
+}
+
+export const ScaleAction = ({ deployment, service }: Props & { readonly service: Service }) => (
+  <Action
+    label="Scale"
+    subject={service.name}
+    needs={needs}
+    dialog={{
+      title: `Scale ${service.name}`,
+      body: (
+        <Field label="Replicas">
+          <input name="replicas" type="number" min="0" required defaultValue={`${service.replicas}`} />
+        </Field>
+      ),
+    }}
+    run={field => call('PATCH', getPath(deployment), { services: { [service.name]: { replicas: Number(field('replicas')) } } })}
+    done="The service is being scaled."
+  />
+);
+
+export const MoveAction = ({ deployment, instance }: Props & { readonly instance: Instance }) => (
+  <Action
+    label="Move"
+    subject={instance.id}
+    needs={needs}
+    obstacle={instance.node === null ? 'The instance has no node yet' : undefined}
+    dialog={{ title: `Move ${instance.id}`, body: <TargetField from={instance.node} /> }}
+    run={field => call('POST', `${getPath(deployment)}/migrate`, { instance: instance.id, to: field('to') || undefined })}
+    done="The move has begun."
+  />
+);
+
+function TargetField({ from }: { readonly from: string | null }) {
+  const nodes = useResource<{ readonly nodes: readonly ServiceNode[] }>('v1/nodes').data?.nodes ?? [];
+  return (
+    <Field label="Target node">
+      <select name="to">
+        <option value="">The best available node</option>
+        {nodes
+          .filter(({ name, state }) => name !== from && state === 'open')
+          .map(({ name }) => (
+            <option key={name}>{name}</option>
+          ))}
+      </select>
+    </Field>
+  );
+}

@@ -1,0 +1,76 @@
+import { call, encodePath } from '../../api/http.ts';
+import { useResource } from '../../api/use-resource.ts';
+import { none } from '../../model/format.ts';
+import type { ServiceNode } from '../../model/service-types.ts';
+import { useAccess } from '../../state/session.ts';
+import { Action } from '../../ui/action.tsx';
+import { Panel } from '../../ui/layout.tsx';
+import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
+import { type Column, Table } from '../../ui/table.tsx';
+import { Count, Meter, Name, StateBadge } from '../../ui/values.tsx';
+
+function NodeActions({ name, state }: ServiceNode) {
+  if (state === 'without services') return null;
+  const common = { subject: name, needs: ['cluster:admin'] } as const;
+  const post = (action: string) => () => call('POST', encodePath`v1/nodes/${name}/${action}`);
+  const isClosed = state === 'cordoned' || state === 'draining';
+  return (
+    <>
+      <Action {...common} label={isClosed ? 'Uncordon' : 'Cordon'} run={post(isClosed ? 'uncordon' : 'cordon')} />
+      <Action
+        {...common}
+        label="Drain"
+        isDestructive
+        obstacle={state === 'draining' ? 'It is already draining' : undefined}
+        dialog={{ title: `Drain ${name}?`, body: 'Its instances move to other nodes, and it gets no new ones until you uncordon it.' }}
+        run={post('drain')}
+        done="The drain has begun."
+      />
+    </>
+  );
+}
+
+const showDrivers = ({ drivers }: ServiceNode) => (
+  <span class="links">
+    {Object.entries(drivers).map(([driver, { usable, note }]) => (
+      <span key={driver} class={usable ? '' : 'muted'} title={note}>
+        {usable ? driver : `no ${driver}`}
+      </span>
+    ))}
+  </span>
+);
+
+const formatLabels = ({ labels }: ServiceNode): string =>
+  Object.entries(labels)
+    .map(label => label.join('='))
+    .join(', ') || none;
+
+const columns: Column<ServiceNode>[] = [
+  { title: 'Node', cell: ({ name }) => <strong>{name}</strong> },
+  { title: 'State', cell: ({ state }) => <StateBadge state={state} /> },
+  { title: 'CPU', cell: ({ cpu }) => <Meter fraction={cpu} /> },
+  { title: 'Memory', isOptional: true, cell: ({ memory }) => <Meter fraction={memory} /> },
+  { title: 'Load level', kind: 'number', isOptional: true, cell: ({ level }) => level ?? none },
+  { title: 'Instances', kind: 'number', isOptional: true, cell: ({ instances }) => <Count value={instances.length} /> },
+  { title: 'Drivers', isOptional: true, cell: showDrivers },
+  { title: 'Labels', kind: 'text', isOptional: true, cell: node => <Name text={formatLabels(node)} /> },
+  { title: 'Actions', kind: 'actions', cell: NodeActions },
+];
+
+export function NodesPage() {
+  const canRead = useAccess().can('services:read');
+  const resource = useResource<{ readonly nodes: readonly ServiceNode[] }>(canRead ? 'v1/nodes' : undefined);
+  if (!canRead) return <Forbidden permission="services:read" />;
+  const empty = (
+    <Empty title="No server runs services">
+      Start the servers with <code>--workloads</code>, or add <code>workloads</code> to the configuration.
+    </Empty>
+  );
+  return (
+    <Panel title="Nodes" note="The load that each server last reported">
+      <Loaded resource={resource}>
+        {({ nodes }) => <Table label="Nodes" columns={columns} rows={nodes} getKey={({ name }) => name} empty={empty} />}
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,64 @@
+import type { ComponentChildren } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type FeedEvent, useFeed } from '../api/use-feed.ts';
+import { Icon } from './icon.tsx';
+import { Panel, Scroller } from './layout.tsx';
+import { ErrorNotice } from './states.tsx';
+import { StateBadge } from './values.tsx';
+
+type FeedPanelProps = {
+  readonly title: string;
+  readonly note: ComponentChildren;
+  readonly path: string | undefined;
+  readonly renderEvent: (event: FeedEvent) => ComponentChildren;
+  readonly empty: ComponentChildren;
+  readonly actions?: ComponentChildren;
+};
+
+/** Shows the latest events of a stream, and scrolls with them unless the user has scrolled up. */
+export function FeedPanel({ title, note, path, renderEvent, empty, actions }: FeedPanelProps) {
+  const [isPaused, setPaused] = useState(false);
+  const { events, status, error } = useFeed(path, isPaused);
+  const controls = (
+    <>
+      {path !== undefined && <StateBadge state={status} />}
+      {actions}
+      <button type="button" disabled={path === undefined} onClick={() => setPaused(!isPaused)}>
+        <Icon name={isPaused ? 'play' : 'pause'} />
+        {isPaused ? 'Resume' : 'Pause'}
+      </button>
+    </>
+  );
+  return (
+    <Panel title={title} note={note} actions={controls}>
+      {error !== undefined && error.code !== 'disconnected' && <ErrorNotice error={error} />}
+      {events.length === 0 ? empty : <Lines label={title} events={events} render={renderEvent} />}
+    </Panel>
+  );
+}
+
+const bottomTolerancePx = 24;
+
+function Lines(props: {
+  readonly label: string;
+  readonly events: readonly FeedEvent[];
+  readonly render: FeedPanelProps['renderEvent'];
+}) {
+  const list = useRef<HTMLOListElement>(null);
+  // Parse and render each event once, however often the page updates.
+  const lines = useRef(new WeakMap<FeedEvent, ComponentChildren>()).current;
+  for (const event of props.events.filter(candidate => !lines.has(candidate))) {
+    lines.set(event, <li key={event.number}>{props.render(event)}</li>);
+  }
+  const box = list.current?.parentElement;
+  const isAtBottom = !box || box.scrollHeight - box.scrollTop - box.clientHeight < bottomTolerancePx;
+  useLayoutEffect(() => {
+    const scroller = list.current?.parentElement;
+    if (isAtBottom && scroller) scroller.scrollTop = scroller.scrollHeight;
+  });
+  return (
+    <Scroller label={`${props.label} events`} class="feed">
+      <ol ref={list}>{props.events.map(event => lines.get(event))}</ol>
+    </Scroller>
+  );
+}

@@ -1,0 +1,52 @@
+import type { ComponentChildren } from 'preact';
+import type { ApiError } from '../api/http.ts';
+import type { Resource } from '../api/use-resource.ts';
+import { capitalize } from '../model/format.ts';
+import type { Permission } from '../model/grants.ts';
+
+export const Empty = (props: { readonly title: string; readonly children?: ComponentChildren }) => (
+  <div class="empty">
+    <strong>{props.title}</strong>
+    {props.children !== undefined && <p>{props.children}</p>}
+  </div>
+);
+
+export const Forbidden = ({ permission }: { readonly permission: Permission }) => (
+  <div class="panel">
+    <Empty title="Your token does not allow this page">
+      It needs the grant <code>{permission}</code>.
+    </Empty>
+  </div>
+);
+
+export const ErrorNotice = ({ error }: { readonly error: Pick<ApiError, 'message' | 'hint'> }) => (
+  <p class="notice bad" role="alert">
+    <strong>{capitalize(error.message)}.</strong> {error.hint}
+  </p>
+);
+
+/** Renders a resource's data, or its loading or error state. Stale data stays visible. */
+export function Loaded<Data>(props: {
+  readonly resource: Resource<Data>;
+  readonly children: (data: Data) => ComponentChildren;
+}) {
+  const { data, error } = props.resource;
+  if (error?.code.endsWith('NotFound')) return <Empty title={capitalize(error.message)} />;
+  if (data === undefined) {
+    if (error !== undefined) return <ErrorNotice error={error} />;
+    return (
+      <div class="loading" role="status" aria-label="Loading">
+        <span />
+        <span />
+        <span />
+      </div>
+    );
+  }
+  return (
+    <>
+      {/* The page has one banner for a lost connection. */}
+      {error !== undefined && error.code !== 'disconnected' && <ErrorNotice error={error} />}
+      {props.children(data)}
+    </>
+  );
+}

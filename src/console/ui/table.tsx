@@ -1,0 +1,92 @@
+import type { ComponentChildren } from 'preact';
+import { useState } from 'preact/hooks';
+import { Scroller } from './layout.tsx';
+
+export const pageSize = 50;
+
+export type Column<Row> = {
+  readonly title: string;
+  readonly cell: (row: Row) => ComponentChildren;
+  /** `number` and `actions` align to the right, and `text` wraps. */
+  readonly kind?: 'number' | 'actions' | 'text';
+  /** Whether to leave the column out on a phone. */
+  readonly isOptional?: boolean;
+};
+
+export function Table<Row>(props: {
+  readonly label: string;
+  readonly columns: readonly Column<Row>[];
+  readonly rows: readonly Row[];
+  readonly getKey: (row: Row) => string | number;
+  readonly isSelected?: (row: Row) => boolean;
+  readonly empty?: ComponentChildren;
+}) {
+  const { label, columns, rows, getKey, isSelected, empty } = props;
+  if (rows.length === 0) return <>{empty}</>;
+  const getClass = ({ kind = 'plain', isOptional }: Column<Row>): string =>
+    `cell-${kind}${isOptional ? ' optional' : ''}`;
+  return (
+    <Scroller label={`${label} table`}>
+      <table class="table" aria-label={label}>
+        <thead>
+          <tr>
+            {columns.map(column => (
+              <th key={column.title} scope="col" class={getClass(column)}>
+                <span class={column.kind === 'actions' ? 'offscreen' : ''}>{column.title}</span>
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map(row => (
+            <tr key={getKey(row)} aria-current={isSelected?.(row) || undefined}>
+              {columns.map(column => (
+                <td key={column.title} class={getClass(column)}>
+                  {column.cell(row)}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </Scroller>
+  );
+}
+
+export type Pages<Start> = {
+  /** Where the current page starts. Undefined on the first page. */
+  readonly start: Start | undefined;
+  readonly number: number;
+  forward(start: Start): void;
+  back(): void;
+};
+
+/** Remembers where each visited page starts, because the API pages only forwards. */
+export function usePages<Start>(): Pages<Start> {
+  const [starts, setStarts] = useState<readonly Start[]>([]);
+  return {
+    start: starts.at(-1),
+    number: starts.length + 1,
+    forward: start => setStarts([...starts, start]),
+    back: () => setStarts(starts.slice(0, -1)),
+  };
+}
+
+export function Pager<Start>(props: {
+  readonly pages: Pages<Start>;
+  readonly next: Start | null | undefined;
+}) {
+  const { pages, next = null } = props;
+  if (pages.number === 1 && next === null) return null;
+  return (
+    <div class="pager">
+      <span class="muted">Page {pages.number}</span>
+      <button type="button" disabled={pages.number === 1} onClick={pages.back}>
+        Previous
+      </button>
+      <button type="button" disabled={next === null} onClick={() => next !== null && pages.forward(next)}>
+        Next
+      </button>
+    </div>
+  );
+}
