@@ -56,7 +56,9 @@ export function App() {
  * the console opens anyway: that is when an operator needs it most.
  */
 function SignedIn() {
-  const { data, error } = useResource<Identity>('v1/auth/whoami', { intervalMs: identityIntervalMs });
+  const { data, error } = useResource<Identity>('v1/auth/whoami', {
+    intervalMs: identityIntervalMs,
+  });
   useEffect(() => identity.set(data), [data]);
   if (useStore(identity) !== undefined || error !== undefined) return <Console />;
   return (
@@ -91,7 +93,11 @@ function Console() {
           {section !== undefined && section.tabs.length > 0 && (
             <nav class="tabs" aria-label={title}>
               {section.tabs.map(tab => (
-                <a key={tab.path} href={linkTo(tab.path)} aria-current={tab.path === path && 'page'}>
+                <a
+                  key={tab.path}
+                  href={linkTo(tab.path)}
+                  aria-current={tab.path === path && 'page'}
+                >
                   {tab.label}
                 </a>
               ))}

@@ -40,14 +40,18 @@ export const Header = (props: {
       <img src="ui/icon.svg" alt="" width="26" height="26" />
       <span>Gossip-Raft</span>
     </span>
-    <nav aria-label="Main">
+    <nav class="sections" aria-label="Main">
       {sections.map(section => (
-        <a key={section.path} href={linkTo(section.path)} aria-current={section === props.section && 'page'}>
+        <a
+          key={section.path} class="section-link"
+          href={linkTo(section.path)}
+          aria-current={section === props.section && 'page'}
+        >
           {section.label}
         </a>
       ))}
     </nav>
-    <div class="actions">
+    <div class="actions account">
       <HealthLink history={props.history} />
       <Account />
       <ThemeButton />

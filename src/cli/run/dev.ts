@@ -7,7 +7,11 @@ import { formatHealth } from '../../client/cluster/health.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 import type { FaultInjector } from '../../gateway/console/fault-routes.ts';
-import { type GatewayOptions, type RunningGateway, runGatewayWithFaults } from '../../gateway/run-gateway.ts';
+import {
+  type GatewayOptions,
+  type RunningGateway,
+  runGatewayWithFaults,
+} from '../../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { formatCurlFlags, prepareSecureConfiguration } from '../security/local-cluster.ts';
 import { exitWithError } from '../support/fail.ts';

@@ -31,7 +31,6 @@ export function useResource<Data>(
   const trigger = isPolled ? refreshes : 0;
   const loadRef = useRef(load);
   loadRef.current = load;
-  // biome-ignore lint/correctness/useExhaustiveDependencies: a change of `trigger` restarts the poll
   useEffect(() => {
     if (path === undefined || !isActive) return;
     let timer: number | undefined;

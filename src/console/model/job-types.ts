@@ -57,7 +57,11 @@ export type Job = JobSummary & {
 };
 
 export type JobLog = {
-  readonly lines: readonly { readonly at: string; readonly attempt: number; readonly text: string }[];
+  readonly lines: readonly {
+    readonly at: string;
+    readonly attempt: number;
+    readonly text: string;
+  }[];
   readonly dropped: number;
 };
 

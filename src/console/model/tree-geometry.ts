@@ -33,7 +33,9 @@ export function layOutTree(nodes: readonly Node[], width: number): TreeGeometry 
   const depth = Math.max(0, ...nodes.map(node => node.depth));
   const columnCount = Math.max(2, depth + 1);
   const widthNeeded = columnCount * (cardWidthMin + columnGapMin) - columnGapMin + margin;
-  return width >= widthNeeded ? layOutColumns(nodes, width, depth) : layOutList(nodes, width, depth);
+  return width >= widthNeeded
+    ? layOutColumns(nodes, width, depth)
+    : layOutList(nodes, width, depth);
 }
 
 function layOutColumns(nodes: readonly Node[], width: number, depth: number): TreeGeometry {
@@ -42,7 +44,8 @@ function layOutColumns(nodes: readonly Node[], width: number, depth: number): Tr
   const freeWidth = usableWidth - (depth + 1) * cardWidth;
   const gap = Math.min(columnGapMax, freeWidth / Math.max(1, depth));
   const left = Math.min(freeWidth - depth * gap, (freeWidth + margin - depth * gap) / 2);
-  const treeHeight = Math.max(0, ...nodes.map(({ row }) => row)) * (cardHeight + rowGap) + cardHeight;
+  const treeHeight =
+    Math.max(0, ...nodes.map(({ row }) => row)) * (cardHeight + rowGap) + cardHeight;
   const height = Math.max(heightMin, treeHeight + 2 * margin);
   const getCorner = (node: Node): Point => ({
     x: left + node.depth * (cardWidth + gap),
@@ -103,5 +106,8 @@ function createCurve(start: Point, first: Point, second: Point, end: Point): Cur
   const getMiddle = (axis: keyof Point): number =>
     (start[axis] + 3 * first[axis] + 3 * second[axis] + end[axis]) / 8;
   const rest = [first, second, end].map(({ x, y }) => `${x},${y}`).join(' ');
-  return { path: `M${start.x},${start.y}C${rest}`, label: { x: getMiddle('x'), y: getMiddle('y') } };
+  return {
+    path: `M${start.x},${start.y}C${rest}`,
+    label: { x: getMiddle('x'), y: getMiddle('y') },
+  };
 }

@@ -94,8 +94,19 @@ function createOptions(
     scales: { y: { range: (_, __, max) => [0, max > 0 ? 1.15 * max : 1] } },
     series: [{}, ...lines],
     axes: [
-      { ...axis, size: 26, space: 90, grid: { show: false }, values: (_, ticks) => ticks.map(formatClock) },
-      { ...axis, size: 58, grid: { stroke: getColor('line'), width: 1 }, values: (_, ticks) => ticks.map(format) },
+      {
+        ...axis,
+        size: 26,
+        space: 90,
+        grid: { show: false },
+        values: (_, ticks) => ticks.map(formatClock),
+      },
+      {
+        ...axis,
+        size: 58,
+        grid: { stroke: getColor('line'), width: 1 },
+        values: (_, ticks) => ticks.map(format),
+      },
     ],
     hooks: { setCursor: [({ cursor, data }) => onPoint(data[0][cursor.idx ?? -1])] },
   };

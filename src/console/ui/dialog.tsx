@@ -51,7 +51,11 @@ function Dialog({ request }: { readonly request: DialogRequest }) {
           <button type="button" onClick={close}>
             Close
           </button>
-          <button type="submit" class={request.isDestructive ? 'danger' : 'primary'} aria-busy={isBusy}>
+          <button
+            type="submit"
+            class={request.isDestructive ? 'danger' : 'primary'}
+            aria-busy={isBusy}
+          >
             {request.submitLabel}
           </button>
         </div>

@@ -51,7 +51,8 @@ function Lines(props: {
     lines.set(event, <li key={event.number}>{props.render(event)}</li>);
   }
   const box = list.current?.parentElement;
-  const isAtBottom = !box || box.scrollHeight - box.scrollTop - box.clientHeight < bottomTolerancePx;
+  const isAtBottom =
+    !box || box.scrollHeight - box.scrollTop - box.clientHeight < bottomTolerancePx;
   useLayoutEffect(() => {
     const scroller = list.current?.parentElement;
     if (isAtBottom && scroller) scroller.scrollTop = scroller.scrollHeight;

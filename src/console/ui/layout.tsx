@@ -36,7 +36,7 @@ export const ItemHeader = (
   },
 ) => (
   <div class="item-head">
-    <nav aria-label="Breadcrumb">
+    <nav class="crumbs" aria-label="Breadcrumb">
       {props.crumbs.map(({ label, href }) => (
         <a key={href} href={href}>
           <bdi>{label}</bdi>
@@ -52,7 +52,11 @@ export const ItemHeader = (
 );
 
 /** Labelled values. Those that are undefined are left out. */
-export const Facts = ({ items }: { readonly items: Readonly<Record<string, ComponentChildren>> }) => (
+export const Facts = ({
+  items,
+}: {
+  readonly items: Readonly<Record<string, ComponentChildren>>;
+}) => (
   <dl class="facts">
     {Object.entries(items)
       .filter(([, value]) => value !== undefined)
@@ -66,7 +70,9 @@ export const Facts = ({ items }: { readonly items: Readonly<Record<string, Compo
 );
 
 /** A headline figure, for use in a `dl` of class `stats`. */
-export const Stat = (props: Parent & { readonly label: string; readonly note: ComponentChildren }) => (
+export const Stat = (
+  props: Parent & { readonly label: string; readonly note: ComponentChildren },
+) => (
   <div>
     <dt>{props.label}</dt>
     <dd class="stat-value">{props.children}</dd>

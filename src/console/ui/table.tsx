@@ -23,8 +23,8 @@ export function Table<Row>(props: {
 }) {
   const { label, columns, rows, getKey, isSelected, empty } = props;
   if (rows.length === 0) return <>{empty}</>;
-  const getClass = ({ kind = 'plain', isOptional }: Column<Row>): string =>
-    `cell-${kind}${isOptional ? ' optional' : ''}`;
+  const getClass = ({ kind, isOptional }: Column<Row>): string =>
+    `cell-${kind ?? 'plain'}${isOptional ? ' optional' : ''}`;
   return (
     <Scroller label={`${label} table`}>
       <table class="table" aria-label={label}>
@@ -84,7 +84,11 @@ export function Pager<Start>(props: {
       <button type="button" disabled={pages.number === 1} onClick={pages.back}>
         Previous
       </button>
-      <button type="button" disabled={next === null} onClick={() => next !== null && pages.forward(next)}>
+      <button
+        type="button"
+        disabled={next === null}
+        onClick={() => next !== null && pages.forward(next)}
+      >
         Next
       </button>
     </div>

@@ -22,7 +22,13 @@ export function ThemeButton() {
   const next = themes[themes.indexOf(current) + 1] ?? themes[0];
   const label = `Theme: ${current.name}. Switch to ${next.name}`;
   return (
-    <button type="button" class="quiet" title={label} aria-label={label} onClick={() => theme.set(next.name)}>
+    <button
+      type="button"
+      class="quiet"
+      title={label}
+      aria-label={label}
+      onClick={() => theme.set(next.name)}
+    >
       <Icon name={current.icon} />
     </button>
   );

@@ -10,7 +10,9 @@ export function useWidth(): readonly [RefObject<HTMLDivElement | null>, number] 
     if (element === null) return;
     setWidth(element.clientWidth);
     // Changing the layout inside the observer's callback would make it report a loop.
-    const observer = new ResizeObserver(() => requestAnimationFrame(() => setWidth(element.clientWidth)));
+    const observer = new ResizeObserver(() =>
+      requestAnimationFrame(() => setWidth(element.clientWidth)),
+    );
     observer.observe(element);
     return () => observer.disconnect();
   }, []);

@@ -28,7 +28,13 @@ export function StateBadge({ state }: { readonly state: string }) {
 const nameLengthMax = 300;
 
 /** Shows a user's text on one line, isolated so that its direction cannot affect its neighbours. */
-export function Name({ text, href }: { readonly text: string; readonly href?: string | undefined }) {
+export function Name({
+  text,
+  href,
+}: {
+  readonly text: string;
+  readonly href?: string | undefined;
+}) {
   const name = <bdi class="name">{truncate(text, nameLengthMax)}</bdi>;
   return href === undefined ? name : <a href={href}>{name}</a>;
 }

@@ -76,7 +76,8 @@ function requireLink(injector: FaultInjector, [from, to]: Link): void {
 
 /** Without a running server, nothing could check the token of the request that undoes the fault. */
 function requireAnotherRunning(injector: FaultInjector, server: string): void {
-  if (injector.listProcesses().some(({ id, state }) => id !== server && state === 'running')) return;
+  if (injector.listProcesses().some(({ id, state }) => id !== server && state === 'running'))
+    return;
   const detail = `no server other than ${server} is running`;
   throw new RequestProblem('lastServer', detail, 'Start or resume another server first.');
 }

@@ -36,8 +36,15 @@ function Overview({ cluster, samples }: ClusterHistory) {
     <>
       <HealthSummary cluster={cluster} />
       <div class="columns wide-first">
-        <Panel title="Replication" note="Each follower pulls entries from the source that it chose.">
-          <ReplicationTree cluster={cluster} faults={faults} isBusy={!!samples.at(-1)?.writesPerSecond} />
+        <Panel
+          title="Replication"
+          note="Each follower pulls entries from the source that it chose."
+        >
+          <ReplicationTree
+            cluster={cluster}
+            faults={faults}
+            isBusy={!!samples.at(-1)?.writesPerSecond}
+          />
           {faults !== undefined && <FaultBar faults={faults} />}
         </Panel>
         <Panel title="Gossip" note="The age of each server's latest news of every other server.">
@@ -47,10 +54,20 @@ function Overview({ cluster, samples }: ClusterHistory) {
       <ClusterStats cluster={cluster} />
       <div class="columns thirds">
         <Panel title="Throughput" note="Operations per second">
-          <Chart label="Writes and reads per second" points={samples} series={throughputSeries} format={formatRate} />
+          <Chart
+            label="Writes and reads per second"
+            points={samples}
+            series={throughputSeries}
+            format={formatRate}
+          />
         </Panel>
         <Panel title="Latency" note="Of the writes in each second">
-          <Chart label="Commit and disk sync latency" points={samples} series={latencySeries} format={formatDuration} />
+          <Chart
+            label="Commit and disk sync latency"
+            points={samples}
+            series={latencySeries}
+            format={formatDuration}
+          />
         </Panel>
         <Panel title="Leaders" note="The leader of each term, and the cluster's health">
           <LeaderTimeline cluster={cluster} samples={samples} />

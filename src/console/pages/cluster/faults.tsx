@@ -60,10 +60,13 @@ export function LinkControl({ link, faults }: Props & { readonly link: Link }) {
 }
 
 export function FaultBar({ faults }: Props) {
-  const downServers = faults.servers.filter(({ state }) => state === 'paused' || state === 'stopped');
+  const downServers = faults.servers.filter(
+    ({ state }) => state === 'paused' || state === 'stopped',
+  );
   const healAll = async (): Promise<void> => {
     for (const link of faults.cuts) await setCut(link, false);
-    for (const { id, state } of downServers) await control(id, state === 'paused' ? 'resume' : 'restart');
+    for (const { id, state } of downServers)
+      await control(id, state === 'paused' ? 'resume' : 'restart');
   };
   return (
     <fieldset class="fault-bar">
@@ -84,7 +87,9 @@ export function FaultBar({ faults }: Props) {
         <Action
           label="Heal all"
           needs={needs}
-          obstacle={faults.cuts.length + downServers.length === 0 ? 'There are no faults' : undefined}
+          obstacle={
+            faults.cuts.length + downServers.length === 0 ? 'There are no faults' : undefined
+          }
           run={healAll}
         />
       </div>
@@ -105,7 +110,9 @@ function TrafficButton() {
     const write = async (): Promise<void> => {
       while (!isCancelled) {
         // Writes are expected to fail during a fault, which the throughput chart shows.
-        await call('PUT', `v1/kv/${trafficKey}?ttl=${trafficTtlSeconds}`, { at: new Date() }).catch(() => undefined);
+        await call('PUT', `v1/kv/${trafficKey}?ttl=${trafficTtlSeconds}`, { at: new Date() }).catch(
+          () => undefined,
+        );
         await new Promise(resolve => setTimeout(resolve, trafficPauseMs));
       }
     };

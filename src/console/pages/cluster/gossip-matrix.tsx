@@ -32,7 +32,9 @@ export function GossipMatrix({ cluster }: { readonly cluster: Cluster }) {
                     {observer.reachable ? 'Not reported by this version' : 'No response'}
                   </td>
                 ) : (
-                  members.map(({ id }) => <AgeCell key={id} {...{ observer, staleMs }} subject={id} />)
+                  members.map(({ id }) => (
+                    <AgeCell key={id} {...{ observer, staleMs }} subject={id} />
+                  ))
                 )}
               </tr>
             ))}
@@ -54,7 +56,11 @@ export function GossipMatrix({ cluster }: { readonly cluster: Cluster }) {
   );
 }
 
-function AgeCell(props: { readonly observer: Member; readonly subject: string; readonly staleMs: number }) {
+function AgeCell(props: {
+  readonly observer: Member;
+  readonly subject: string;
+  readonly staleMs: number;
+}) {
   const { observer, subject, staleMs } = props;
   if (observer.id === subject) return <td class="self" aria-label="itself" />;
   const news = observer.gossip?.find(({ server }) => server === subject);
@@ -63,7 +69,10 @@ function AgeCell(props: { readonly observer: Member; readonly subject: string; r
   const [tone, label] = news.age_ms > staleMs ? ['bad', 'stale'] : liveStyle;
   const roundTrip = label === 'direct' ? news.round_trip_ms : null;
   return (
-    <td class={tone} title={roundTrip === null ? undefined : `Round trip: ${formatDuration(roundTrip)}`}>
+    <td
+      class={tone}
+      title={roundTrip === null ? undefined : `Round trip: ${formatDuration(roundTrip)}`}
+    >
       <strong>{formatDuration(news.age_ms)}</strong>
       <small>
         {label === 'relayed' && <Icon name="relay" />} {label}

@@ -34,7 +34,9 @@ export function HealthSummary({ cluster }: Props) {
 }
 
 function Findings({ cluster }: Props) {
-  const { data } = useResource<Diagnostics>('v1/diagnostics', { intervalMs: diagnosticsIntervalMs });
+  const { data } = useResource<Diagnostics>('v1/diagnostics', {
+    intervalMs: diagnosticsIntervalMs,
+  });
   const findings = data?.findings ?? [];
   if (findings.length + cluster.changes.length === 0) return null;
   return (

@@ -45,7 +45,12 @@ export function LeaderTimeline({ cluster, samples }: Omit<ClusterHistory, 'atMs'
               {terms
                 .filter(({ leader, toMs }) => leader === id && toMs > startMs)
                 .map(({ term, since, toMs }) => (
-                  <span key={term} class="accent" title={`Term ${term}`} style={place(Date.parse(since), toMs)} />
+                  <span
+                    key={term}
+                    class="accent"
+                    title={`Term ${term}`}
+                    style={place(Date.parse(since), toMs)}
+                  />
                 ))}
             </span>
           </div>
@@ -54,7 +59,12 @@ export function LeaderTimeline({ cluster, samples }: Omit<ClusterHistory, 'atMs'
           <span class="muted">Health</span>
           <span class="lane">
             {listHealthPeriods(samples).map(({ health, fromMs, toMs }) => (
-              <span key={toMs} class={healthStyles[health].tone} title={healthStyles[health].label} style={place(fromMs, toMs)} />
+              <span
+                key={toMs}
+                class={healthStyles[health].tone}
+                title={healthStyles[health].label}
+                style={place(fromMs, toMs)}
+              />
             ))}
           </span>
         </div>

@@ -1,6 +1,12 @@
 import type { Cluster, Faults, Link, Member } from '../../model/cluster-types.ts';
 import { formatCount } from '../../model/format.ts';
-import { buildForest, explainSource, getLag, includesLink, listBrokenLinks } from '../../model/topology.ts';
+import {
+  buildForest,
+  explainSource,
+  getLag,
+  includesLink,
+  listBrokenLinks,
+} from '../../model/topology.ts';
 import { type Curve, cardHeight, layOutTree, type Point } from '../../model/tree-geometry.ts';
 import { Icon } from '../../ui/icon.tsx';
 import { useWidth } from '../../ui/use-width.ts';
@@ -19,7 +25,10 @@ export function ReplicationTree({ cluster, faults, isBusy }: Props & { readonly 
   const { corners, cardWidth, height, connect, bypass } = layOutTree(nodes, width);
   const getCorner = (id: string): Point => corners.get(id) ?? { x: 0, y: 0 };
   const cuts = faults?.cuts.filter(link => link.every(id => corners.has(id))) ?? [];
-  const brokenLinks = [...cuts, ...listBrokenLinks(cluster).filter(link => !includesLink(cuts, link))];
+  const brokenLinks = [
+    ...cuts,
+    ...listBrokenLinks(cluster).filter(link => !includesLink(cuts, link)),
+  ];
   const pulls = nodes.flatMap(({ member, parent }): Edge[] => {
     if (parent === undefined) return [];
     const link = [parent, member.id] as const;
@@ -30,7 +39,9 @@ export function ReplicationTree({ cluster, faults, isBusy }: Props & { readonly 
   const pullLinks = pulls.map(({ link }) => link);
   const bypasses = brokenLinks
     .filter(link => !includesLink(pullLinks, link))
-    .map((link): Edge => ({ ...bypass(getCorner(link[0]), getCorner(link[1])), link, kind: 'broken' }));
+    .map(
+      (link): Edge => ({ ...bypass(getCorner(link[0]), getCorner(link[1])), link, kind: 'broken' }),
+    );
   const edges = [...bypasses, ...pulls];
   return (
     <div class="tree-frame">
@@ -44,14 +55,22 @@ export function ReplicationTree({ cluster, faults, isBusy }: Props & { readonly 
                 <li
                   key={member.id}
                   aria-label={member.id}
-                  style={{ transform: translate(getCorner(member.id)), width: `${cardWidth}px`, height: `${cardHeight}px` }}
+                  style={{
+                    transform: translate(getCorner(member.id)),
+                    width: `${cardWidth}px`,
+                    height: `${cardHeight}px`,
+                  }}
                 >
                   <ServerCard {...{ member, cluster, faults }} />
                 </li>
               ))}
             </ul>
             {edges.map(edge => (
-              <span key={edge.link.toSorted().join()} class="tree-mark" style={{ transform: translate(edge.label) }}>
+              <span
+                key={edge.link.toSorted().join()}
+                class="tree-mark"
+                style={{ transform: translate(edge.label) }}
+              >
                 <EdgeMark edge={edge} faults={faults} />
               </span>
             ))}
@@ -65,7 +84,17 @@ export function ReplicationTree({ cluster, faults, isBusy }: Props & { readonly 
 const Edges = ({ edges }: { readonly edges: readonly Edge[] }) => (
   <svg aria-hidden="true">
     {['direct', 'detour'].map(kind => (
-      <marker key={kind} id={`arrow-${kind}`} class={kind} viewBox="0 0 8 8" refX="6" refY="4" markerWidth="5" markerHeight="5" orient="auto">
+      <marker
+        key={kind}
+        id={`arrow-${kind}`}
+        class={kind}
+        viewBox="0 0 8 8"
+        refX="6"
+        refY="4"
+        markerWidth="5"
+        markerHeight="5"
+        orient="auto"
+      >
         <path d="M0 0 8 4 0 8z" />
       </marker>
     ))}
@@ -78,7 +107,10 @@ const Edges = ({ edges }: { readonly edges: readonly Edge[] }) => (
   </svg>
 );
 
-function EdgeMark({ edge: { link, kind }, faults }: Pick<Props, 'faults'> & { readonly edge: Edge }) {
+function EdgeMark({
+  edge: { link, kind },
+  faults,
+}: Pick<Props, 'faults'> & { readonly edge: Edge }) {
   if (faults !== undefined && (kind !== 'broken' || includesLink(faults.cuts, link))) {
     return <LinkControl link={link} faults={faults} />;
   }
@@ -100,12 +132,18 @@ function ServerCard({ member, cluster, faults }: Props & { readonly member: Memb
     <div class={`server-card ${isDown ? 'bad down' : role.tone}`}>
       <div class="server-card-row">
         <strong title={member.address}>{member.id}</strong>
-        {state === 'running' ? <Badge tone={role.tone}>{role.label}</Badge> : <Badge tone="bad">{state}</Badge>}
+        {state === 'running' ? (
+          <Badge tone={role.tone}>{role.label}</Badge>
+        ) : (
+          <Badge tone="bad">{state}</Badge>
+        )}
       </div>
       <p>{explainSource(member, cluster)}</p>
       <div class="server-card-row">
         <span class="muted">
-          {member.id === cluster.leader ? `Term ${formatCount(cluster.term)}` : `Lag ${formatCount(lag)}`}
+          {member.id === cluster.leader
+            ? `Term ${formatCount(cluster.term)}`
+            : `Lag ${formatCount(lag)}`}
         </span>
         {faults !== undefined && <ProcessControls server={member.id} faults={faults} />}
       </div>

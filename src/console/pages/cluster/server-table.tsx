@@ -18,11 +18,30 @@ export function ServerTable({ cluster }: { readonly cluster: Cluster }) {
     { title: 'Address', isOptional: true, cell: ({ address }) => <Name text={address} /> },
     { title: 'Zone', isOptional: true, cell: ({ zone }) => zone ?? none },
     { title: 'Version', isOptional: true, cell: ({ version }) => version ?? none },
-    { title: 'Sync source', isOptional: true, cell: member => (member.reachable && member.sync_source) || none },
-    { title: 'On disk', kind: 'number', isOptional: true, cell: ({ durable }) => formatCount(durable?.index) },
-    { title: 'Applied', kind: 'number', isOptional: true, cell: member => formatCount(member.applied_index) },
+    {
+      title: 'Sync source',
+      isOptional: true,
+      cell: member => (member.reachable && member.sync_source) || none,
+    },
+    {
+      title: 'On disk',
+      kind: 'number',
+      isOptional: true,
+      cell: ({ durable }) => formatCount(durable?.index),
+    },
+    {
+      title: 'Applied',
+      kind: 'number',
+      isOptional: true,
+      cell: member => formatCount(member.applied_index),
+    },
     { title: 'Lag', kind: 'number', cell: member => <Count value={getLag(member, cluster)} /> },
-    { title: 'Memory', kind: 'number', isOptional: true, cell: member => formatBytes(member.memory_used_bytes) },
+    {
+      title: 'Memory',
+      kind: 'number',
+      isOptional: true,
+      cell: member => formatBytes(member.memory_used_bytes),
+    },
     {
       title: 'Actions',
       kind: 'actions',
@@ -37,8 +56,13 @@ const TransferAction = ({ member: { id, standing, following } }: { readonly memb
     label="Make leader"
     subject={id}
     needs={['cluster:admin']}
-    obstacle={standing === 'voter' && following ? undefined : 'It is not a voter that follows the leader'}
-    dialog={{ title: `Transfer leadership to ${id}?`, body: 'Writes wait briefly during the transfer.' }}
+    obstacle={
+      standing === 'voter' && following ? undefined : 'It is not a voter that follows the leader'
+    }
+    dialog={{
+      title: `Transfer leadership to ${id}?`,
+      body: 'Writes wait briefly during the transfer.',
+    }}
     run={() => call('POST', 'v1/leader/transfer', { to: id })}
     done={`${id} is the leader.`}
   />

@@ -7,7 +7,8 @@ import { Name } from '../../ui/values.tsx';
 
 const retryableStates: readonly JobState[] = ['dead', 'cancelled', 'expired'];
 const delayedStates: readonly JobState[] = ['scheduled', 'failed'];
-const isUnfinished = (state: JobState): boolean => state !== 'done' && !retryableStates.includes(state);
+const isUnfinished = (state: JobState): boolean =>
+  state !== 'done' && !retryableStates.includes(state);
 
 /** The actions that a job's state allows. */
 export function JobActions({ job: { id, queue, state } }: { readonly job: JobSummary }) {
@@ -15,16 +16,27 @@ export function JobActions({ job: { id, queue, state } }: { readonly job: JobSum
   const common = { subject: `job ${id}`, needs: ['queues:manage', queue] } as const;
   const warning = (
     <p>
-      Job <Name text={id} /> will not run again unless you retry it. A worker that is running it is told to stop.
+      Job <Name text={id} /> will not run again unless you retry it. A worker that is running it is
+      told to stop.
     </p>
   );
   return (
     <>
       {retryableStates.includes(state) && (
-        <Action {...common} label="Retry" run={() => call('POST', `${path}/retry`)} done="The job was requeued." />
+        <Action
+          {...common}
+          label="Retry"
+          run={() => call('POST', `${path}/retry`)}
+          done="The job was requeued."
+        />
       )}
       {delayedStates.includes(state) && (
-        <Action {...common} label="Promote" run={() => call('POST', `${path}/promote`)} done="The job is ready." />
+        <Action
+          {...common}
+          label="Promote"
+          run={() => call('POST', `${path}/promote`)}
+          done="The job is ready."
+        />
       )}
       {isUnfinished(state) && (
         <Action
@@ -43,7 +55,11 @@ export function JobActions({ job: { id, queue, state } }: { readonly job: JobSum
 /** A bulk action stops when its client disconnects, and a million jobs take longer than usual. */
 const bulkTimeoutMs = 600_000;
 
-export function BulkActions(props: { readonly queue: string; readonly state: JobState; readonly count: number }) {
+export function BulkActions(props: {
+  readonly queue: string;
+  readonly state: JobState;
+  readonly count: number;
+}) {
   const { queue, state, count } = props;
   if (count === 0 || state === 'done') return null;
   const [action, label, outcome] = isUnfinished(state)
@@ -51,7 +67,11 @@ export function BulkActions(props: { readonly queue: string; readonly state: Job
     : ['retry', 'Retry all', 'Requeued'];
   const run = async (): Promise<void> => {
     const signal = AbortSignal.timeout(bulkTimeoutMs);
-    const response = await send('v1/jobs/bulk', { method: 'POST', body: { action, queue, state }, signal });
+    const response = await send('v1/jobs/bulk', {
+      method: 'POST',
+      body: { action, queue, state },
+      signal,
+    });
     const result: { readonly count: number } = await response.json();
     showToast('good', `${outcome} ${pluralize(result.count, 'job')}.`);
   };

@@ -17,10 +17,19 @@ export const formatAttempts = ({ attempt, max_attempts: max }: JobSummary): stri
 const columns: Column<JobSummary>[] = [
   { title: 'Job', kind: 'text', cell: JobLink },
   { title: 'Type', kind: 'text', cell: ({ type }) => <Name text={type} /> },
-  { title: 'Worker', isOptional: true, cell: ({ worker }) => (worker === null ? none : <Name text={worker} />) },
+  {
+    title: 'Worker',
+    isOptional: true,
+    cell: ({ worker }) => (worker === null ? none : <Name text={worker} />),
+  },
   { title: 'Priority', kind: 'number', isOptional: true, cell: ({ priority }) => priority },
   { title: 'Attempts', kind: 'number', isOptional: true, cell: formatAttempts },
-  { title: 'Payload', kind: 'number', isOptional: true, cell: job => formatBytes(job.payload_bytes) },
+  {
+    title: 'Payload',
+    kind: 'number',
+    isOptional: true,
+    cell: job => formatBytes(job.payload_bytes),
+  },
   { title: 'Changed', kind: 'number', isOptional: true, cell: job => <Time at={job.changed_at} /> },
   { title: 'Actions', kind: 'actions', cell: job => <JobActions job={job} /> },
 ];
@@ -28,9 +37,16 @@ const columns: Column<JobSummary>[] = [
 /** The API bounds the jobs that it scans for one page, so a page before the last can be empty. */
 const emptyPagesSkippedMax = 10;
 
-export function JobList({ filter, emptyTitle }: { readonly filter: Query; readonly emptyTitle: string }) {
+export function JobList({
+  filter,
+  emptyTitle,
+}: {
+  readonly filter: Query;
+  readonly emptyTitle: string;
+}) {
   const pages = usePages<string>();
-  const getPath = (cursor: string | undefined): string => withQuery('v1/jobs', { ...filter, limit: pageSize, cursor });
+  const getPath = (cursor: string | undefined): string =>
+    withQuery('v1/jobs', { ...filter, limit: pageSize, cursor });
   const load = async (path: string): Promise<JobPage> => {
     let found = await get<JobPage>(path);
     for (let count = 0; count < emptyPagesSkippedMax; count += 1) {

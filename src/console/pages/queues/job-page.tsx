@@ -28,10 +28,15 @@ export function JobPage({ id }: { readonly id: string }) {
   const path = encodePath`v1/jobs/${id}`;
   const resource = useResource<Job>(path);
   const job = resource.data;
-  const queueCrumbs = job === undefined ? [] : [{ label: job.queue, href: linkTo('/queues', { queue: job.queue }) }];
+  const queueCrumbs =
+    job === undefined ? [] : [{ label: job.queue, href: linkTo('/queues', { queue: job.queue }) }];
   return (
     <>
-      <ItemHeader crumbs={[{ label: 'All queues', href: linkTo('/queues') }, ...queueCrumbs]} name={id} status={job && <StateBadge state={job.state} />}>
+      <ItemHeader
+        crumbs={[{ label: 'All queues', href: linkTo('/queues') }, ...queueCrumbs]}
+        name={id}
+        status={job && <StateBadge state={job.state} />}
+      >
         {job !== undefined && <JobActions job={job} />}
       </ItemHeader>
       <Loaded resource={resource}>
@@ -56,7 +61,11 @@ export function JobPage({ id }: { readonly id: string }) {
 }
 
 function Summary({ job }: { readonly job: Job }) {
-  const documents = Object.entries({ Payload: job.payload, Progress: job.progress, Result: job.result });
+  const documents = Object.entries({
+    Payload: job.payload,
+    Progress: job.progress,
+    Result: job.result,
+  });
   const parents = job.after.slice(0, pageSize).map(({ id }) => <JobLink key={id} id={id} />);
   const omittedCount = job.after.length - parents.length;
   return (
@@ -97,7 +106,10 @@ function Log({ path }: { readonly path: string }) {
   const log = useResource<JobLog>(path);
   const dropped = log.data?.dropped ?? 0;
   return (
-    <Panel title="Log" note={dropped === 0 ? undefined : `${pluralize(dropped, 'older line')} dropped`}>
+    <Panel
+      title="Log"
+      note={dropped === 0 ? undefined : `${pluralize(dropped, 'older line')} dropped`}
+    >
       <Loaded resource={log}>
         {({ lines }) =>
           lines.length === 0 ? (

@@ -27,7 +27,11 @@ export function QueuePage({ name }: { readonly name: string }) {
   const isPaused = resource.data?.paused;
   return (
     <>
-      <ItemHeader crumbs={[{ label: 'All queues', href: linkTo('/queues') }]} name={name} status={isPaused && <StateBadge state="paused" />}>
+      <ItemHeader
+        crumbs={[{ label: 'All queues', href: linkTo('/queues') }]}
+        name={name}
+        status={isPaused && <StateBadge state="paused" />}
+      >
         {isPaused !== undefined && (
           <Action
             label={isPaused ? 'Resume queue' : 'Pause queue'}
@@ -54,12 +58,20 @@ function Activity({ queue }: { readonly queue: Queue }) {
   const [samples, setSamples] = useState<readonly RateSample[]>([]);
   useEffect(() => {
     const nowMs = Date.now();
-    setSamples(earlier => [...earlier.filter(({ atMs }) => nowMs - atMs < historyMs), { atMs: nowMs, rates }]);
+    setSamples(earlier => [
+      ...earlier.filter(({ atMs }) => nowMs - atMs < historyMs),
+      { atMs: nowMs, rates },
+    ]);
   }, [rates]);
   return (
     <div class="columns wide-first">
       <Panel title="Rates" note="Jobs per second">
-        <Chart label="Jobs added and done per second" points={samples} series={rateSeries} format={formatRate} />
+        <Chart
+          label="Jobs added and done per second"
+          points={samples}
+          series={rateSeries}
+          format={formatRate}
+        />
       </Panel>
       <Panel title="Status">
         <Facts
@@ -69,7 +81,10 @@ function Activity({ queue }: { readonly queue: Queue }) {
             'Oldest ready job': <Time at={queue.oldest_ready_at} />,
             'Waiting workers': formatCount(queue.waiting_workers),
             Concurrency: queue.concurrency === null ? 'Unlimited' : formatCount(queue.concurrency),
-            'Rate limit': limit === null ? 'None' : `${formatCount(limit.count)} per ${formatDuration(limit.per_ms)}`,
+            'Rate limit':
+              limit === null
+                ? 'None'
+                : `${formatCount(limit.count)} per ${formatDuration(limit.per_ms)}`,
           }}
         />
       </Panel>
@@ -86,7 +101,11 @@ function Jobs({ queue: { queue, jobs } }: { readonly queue: Queue }) {
     <Panel title="Jobs" actions={<BulkActions {...{ queue, state }} count={jobs[state]} />}>
       <nav class="state-tabs" aria-label="Job states">
         {jobStates.map(name => (
-          <a key={name} href={linkTo('/queues', { queue, state: name })} aria-current={name === state}>
+          <a
+            key={name}
+            href={linkTo('/queues', { queue, state: name })}
+            aria-current={name === state}
+          >
             <span>{name}</span> <Count value={jobs[name]} />
           </a>
         ))}

@@ -14,7 +14,11 @@ import { QueuePage } from './queue-page.tsx';
 
 type QueueList = { readonly queues: readonly Queue[]; readonly next: string | null };
 
-const countColumn = (title: string, states: readonly JobState[], isOptional: boolean): Column<Queue> => ({
+const countColumn = (
+  title: string,
+  states: readonly JobState[],
+  isOptional: boolean,
+): Column<Queue> => ({
   title,
   kind: 'number',
   isOptional,
@@ -45,7 +49,12 @@ const columns: Column<Queue>[] = [
   countColumn('Dead', ['dead'], false),
   rateColumn('Added/s', 'added'),
   rateColumn('Done/s', 'done'),
-  { title: 'Oldest ready', kind: 'number', isOptional: true, cell: queue => <Time at={queue.oldest_ready_at} /> },
+  {
+    title: 'Oldest ready',
+    kind: 'number',
+    isOptional: true,
+    cell: queue => <Time at={queue.oldest_ready_at} />,
+  },
 ];
 
 export function QueuesPage() {
@@ -65,7 +74,11 @@ function Queues() {
   if (!canList && prefixes.length === 0) return <Forbidden permission="queues:read" />;
   const lookups = (
     <>
-      <Lookup label="Queue name" button="Open queue" onSubmit={queue => navigate('/queues', { queue })} />
+      <Lookup
+        label="Queue name"
+        button="Open queue"
+        onSubmit={queue => navigate('/queues', { queue })}
+      />
       <Lookup label="Job ID" button="Open job" onSubmit={job => navigate('/queues', { job })} />
     </>
   );
@@ -75,10 +88,22 @@ function Queues() {
     </Empty>
   );
   return (
-    <Panel title="Queues" note="Waiting jobs are scheduled, blocked by a parent, or due for a retry." actions={lookups}>
+    <Panel
+      title="Queues"
+      note="Waiting jobs are scheduled, blocked by a parent, or due for a retry."
+      actions={lookups}
+    >
       {canList ? (
         <Loaded resource={page}>
-          {({ queues }) => <Table label="Queues" columns={columns} rows={queues} getKey={({ queue }) => queue} empty={empty} />}
+          {({ queues }) => (
+            <Table
+              label="Queues"
+              columns={columns}
+              rows={queues}
+              getKey={({ queue }) => queue}
+              empty={empty}
+            />
+          )}
         </Loaded>
       ) : (
         <Empty title="Open a queue by name">

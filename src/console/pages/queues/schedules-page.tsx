@@ -61,7 +61,14 @@ export function SchedulesPage() {
   const [prefix] = useAccess().prefixes('queues:read');
   const queue = useLocation().param('queue') ?? (prefix || undefined);
   if (prefix === undefined) return <Forbidden permission="queues:read" />;
-  const filter = <Lookup label="Queue name" button="Filter" value={queue} onSubmit={name => navigate('/queues/schedules', { queue: name })} />;
+  const filter = (
+    <Lookup
+      label="Queue name"
+      button="Filter"
+      value={queue}
+      onSubmit={name => navigate('/queues/schedules', { queue: name })}
+    />
+  );
   return (
     <Panel title="Schedules" note="Each adds a job at fixed times." actions={filter}>
       <ScheduleList key={queue} queue={queue} />
@@ -71,7 +78,9 @@ export function SchedulesPage() {
 
 function ScheduleList({ queue }: { readonly queue: string | undefined }) {
   const pages = usePages<string>();
-  const page = useResource<SchedulePage>(withQuery('v1/schedules', { queue, start: pages.start, limit: pageSize }));
+  const page = useResource<SchedulePage>(
+    withQuery('v1/schedules', { queue, start: pages.start, limit: pageSize }),
+  );
   const empty = (
     <Empty title="No schedules">
       Create one with <code>gossip-raft schedule</code>.
@@ -80,7 +89,15 @@ function ScheduleList({ queue }: { readonly queue: string | undefined }) {
   return (
     <>
       <Loaded resource={page}>
-        {({ schedules }) => <Table label="Schedules" columns={columns} rows={schedules} getKey={({ id }) => id} empty={empty} />}
+        {({ schedules }) => (
+          <Table
+            label="Schedules"
+            columns={columns}
+            rows={schedules}
+            getKey={({ id }) => id}
+            empty={empty}
+          />
+        )}
       </Loaded>
       <Pager pages={pages} next={page.data?.next} />
     </>

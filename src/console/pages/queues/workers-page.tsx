@@ -13,7 +13,9 @@ import { QueueLink } from './links.tsx';
 type WorkerPage = { readonly workers: readonly Worker[]; readonly next: string | null };
 
 const showQueues = ({ queues }: Worker) => (
-  <span class="links">{queues.length === 0 ? none : queues.map(queue => <QueueLink key={queue} queue={queue} />)}</span>
+  <span class="links">
+    {queues.length === 0 ? none : queues.map(queue => <QueueLink key={queue} queue={queue} />)}
+  </span>
 );
 
 export function WorkersPage() {
@@ -29,7 +31,12 @@ export function WorkersPage() {
     {
       title: 'Worker',
       kind: 'text',
-      cell: ({ worker }) => <Name text={worker} href={canReadJobs ? linkTo('/queues/workers', { worker }) : undefined} />,
+      cell: ({ worker }) => (
+        <Name
+          text={worker}
+          href={canReadJobs ? linkTo('/queues/workers', { worker }) : undefined}
+        />
+      ),
     },
     { title: 'State', cell: ({ jobs }) => <StateBadge state={jobs > 0 ? 'busy' : 'idle'} /> },
     { title: 'Waits for', kind: 'text', isOptional: true, cell: showQueues },
@@ -43,14 +50,31 @@ export function WorkersPage() {
   return (
     <>
       {selected !== undefined && (
-        <Panel title={<>Jobs of <Name text={selected} /></>}>
-          <JobList key={selected} filter={{ worker: selected, state: 'claimed' }} emptyTitle="It holds no jobs" />
+        <Panel
+          title={
+            <>
+              Jobs of <Name text={selected} />
+            </>
+          }
+        >
+          <JobList
+            key={selected}
+            filter={{ worker: selected, state: 'claimed' }}
+            emptyTitle="It holds no jobs"
+          />
         </Panel>
       )}
       <Panel title="Workers" note="Those that hold jobs or wait for one">
         <Loaded resource={page}>
           {({ workers }) => (
-            <Table label="Workers" columns={columns} rows={workers} getKey={({ worker }) => worker} isSelected={({ worker }) => worker === selected} empty={empty} />
+            <Table
+              label="Workers"
+              columns={columns}
+              rows={workers}
+              getKey={({ worker }) => worker}
+              isSelected={({ worker }) => worker === selected}
+              empty={empty}
+            />
           )}
         </Loaded>
         <Pager pages={pages} next={page.data?.next} />

@@ -34,7 +34,10 @@ export function DeploymentActions({ deployment }: Props) {
         label="Remove"
         isDestructive
         needs={needs}
-        dialog={{ title: `Remove ${name}?`, body: 'All its instances stop. This cannot be undone.' }}
+        dialog={{
+          title: `Remove ${name}?`,
+          body: 'All its instances stop. This cannot be undone.',
+        }}
         run={() => call('DELETE', path).then(() => navigate('/services'))}
         done="The deployment was removed."
       />
@@ -51,11 +54,21 @@ export const ScaleAction = ({ deployment, service }: Props & { readonly service:
       title: `Scale ${service.name}`,
       body: (
         <Field label="Replicas">
-          <input name="replicas" type="number" min="0" required defaultValue={`${service.replicas}`} />
+          <input
+            name="replicas"
+            type="number"
+            min="0"
+            required
+            defaultValue={`${service.replicas}`}
+          />
         </Field>
       ),
     }}
-    run={field => call('PATCH', getPath(deployment), { services: { [service.name]: { replicas: Number(field('replicas')) } } })}
+    run={field =>
+      call('PATCH', getPath(deployment), {
+        services: { [service.name]: { replicas: Number(field('replicas')) } },
+      })
+    }
     done="The service is being scaled."
   />
 );
@@ -67,13 +80,19 @@ export const MoveAction = ({ deployment, instance }: Props & { readonly instance
     needs={needs}
     obstacle={instance.node === null ? 'The instance has no node yet' : undefined}
     dialog={{ title: `Move ${instance.id}`, body: <TargetField from={instance.node} /> }}
-    run={field => call('POST', `${getPath(deployment)}/migrate`, { instance: instance.id, to: field('to') || undefined })}
+    run={field =>
+      call('POST', `${getPath(deployment)}/migrate`, {
+        instance: instance.id,
+        to: field('to') || undefined,
+      })
+    }
     done="The move has begun."
   />
 );
 
 function TargetField({ from }: { readonly from: string | null }) {
-  const nodes = useResource<{ readonly nodes: readonly ServiceNode[] }>('v1/nodes').data?.nodes ?? [];
+  const nodes =
+    useResource<{ readonly nodes: readonly ServiceNode[] }>('v1/nodes').data?.nodes ?? [];
   return (
     <Field label="Target node">
       <select name="to">

@@ -51,14 +51,43 @@ function ServicePanel({ deployment, service }: Props & { readonly service: Servi
     { title: 'Instance', cell: ({ id }) => <Name text={id} /> },
     { title: 'State', cell: ({ state }) => <StateBadge state={state} /> },
     { title: 'Node', cell: ({ node }) => node ?? none },
-    { title: 'Addresses', isOptional: true, cell: ({ addresses }) => <Name text={addresses.map(({ address }) => address).join(' ') || none} /> },
-    { title: 'Message', kind: 'text', isOptional: true, cell: ({ message }) => <bdi>{message || none}</bdi> },
-    { title: 'Restarts', kind: 'number', isOptional: true, cell: ({ restarts }) => <Count value={restarts} /> },
-    { title: 'Changed', kind: 'number', isOptional: true, cell: instance => <Time at={instance.changed_at} /> },
-    { title: 'Actions', kind: 'actions', cell: instance => <MoveAction {...{ deployment, instance }} /> },
+    {
+      title: 'Addresses',
+      isOptional: true,
+      cell: ({ addresses }) => (
+        <Name text={addresses.map(({ address }) => address).join(' ') || none} />
+      ),
+    },
+    {
+      title: 'Message',
+      kind: 'text',
+      isOptional: true,
+      cell: ({ message }) => <bdi>{message || none}</bdi>,
+    },
+    {
+      title: 'Restarts',
+      kind: 'number',
+      isOptional: true,
+      cell: ({ restarts }) => <Count value={restarts} />,
+    },
+    {
+      title: 'Changed',
+      kind: 'number',
+      isOptional: true,
+      cell: instance => <Time at={instance.changed_at} />,
+    },
+    {
+      title: 'Actions',
+      kind: 'actions',
+      cell: instance => <MoveAction {...{ deployment, instance }} />,
+    },
   ];
   return (
-    <Panel title={name} note={[`${healthyCount} of ${replicas} healthy`, ...ports].join(', ')} actions={<ScaleAction {...{ deployment, service }} />}>
+    <Panel
+      title={name}
+      note={[`${healthyCount} of ${replicas} healthy`, ...ports].join(', ')}
+      actions={<ScaleAction {...{ deployment, service }} />}
+    >
       <Table
         label={`Instances of ${name}`}
         columns={columns}
@@ -79,12 +108,19 @@ function Logs({ deployment: { name, services } }: Props) {
     .filter(candidate => service === '' || candidate.name === service)
     .flatMap(({ instances }) => instances)
     .filter(({ state }) => state !== 'pending' && state !== 'starting');
-  const path = withQuery(encodePath`v1/deployments/${name}/logs`, { service: service || undefined, follow: true });
+  const path = withQuery(encodePath`v1/deployments/${name}/logs`, {
+    service: service || undefined,
+    follow: true,
+  });
   // A stream covers the instances that existed when it opened. The fragment, which is not sent,
   // makes the feed reconnect when they change.
   const fragment = started.map(({ id, node }) => `${id}@${node}`).join();
   const filter = (
-    <select aria-label="Service" value={service} onChange={event => setService(event.currentTarget.value)}>
+    <select
+      aria-label="Service"
+      value={service}
+      onChange={event => setService(event.currentTarget.value)}
+    >
       <option value="">All services</option>
       {services.map(candidate => (
         <option key={candidate.name}>{candidate.name}</option>

@@ -8,10 +8,16 @@ import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.ts
 import { Name, Time } from '../../ui/values.tsx';
 import { DeploymentPage } from './deployment-page.tsx';
 
-type DeploymentList = { readonly deployments: readonly DeploymentSummary[]; readonly next: string | null };
+type DeploymentList = {
+  readonly deployments: readonly DeploymentSummary[];
+  readonly next: string | null;
+};
 
 const columns: Column<DeploymentSummary>[] = [
-  { title: 'Deployment', cell: ({ name }) => <Name text={name} href={linkTo('/services', { name })} /> },
+  {
+    title: 'Deployment',
+    cell: ({ name }) => <Name text={name} href={linkTo('/services', { name })} />,
+  },
   { title: 'Services', kind: 'text', cell: ({ services }) => <Name text={services.join(', ')} /> },
   { title: 'Changed by', isOptional: true, cell: ({ by }) => <Name text={by} /> },
   { title: 'Changed', kind: 'number', cell: deployment => <Time at={deployment.changed_at} /> },
@@ -25,16 +31,27 @@ export function DeploymentsPage() {
 
 function Deployments() {
   const pages = usePages<string>();
-  const page = useResource<DeploymentList>(withQuery('v1/deployments', { start: pages.start, limit: pageSize }));
+  const page = useResource<DeploymentList>(
+    withQuery('v1/deployments', { start: pages.start, limit: pageSize }),
+  );
   const empty = (
     <Empty title="No deployments">
-      Start the servers with <code>--workloads</code>, then run <code>gossip-raft deploy FILE</code>.
+      Start the servers with <code>--workloads</code>, then run <code>gossip-raft deploy FILE</code>
+      .
     </Empty>
   );
   return (
     <Panel title="Deployments" note="Each runs the services of one Compose file.">
       <Loaded resource={page}>
-        {({ deployments }) => <Table label="Deployments" columns={columns} rows={deployments} getKey={({ name }) => name} empty={empty} />}
+        {({ deployments }) => (
+          <Table
+            label="Deployments"
+            columns={columns}
+            rows={deployments}
+            getKey={({ name }) => name}
+            empty={empty}
+          />
+        )}
       </Loaded>
       <Pager pages={pages} next={page.data?.next} />
     </Panel>

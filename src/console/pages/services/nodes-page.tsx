@@ -16,13 +16,20 @@ function NodeActions({ name, state }: ServiceNode) {
   const isClosed = state === 'cordoned' || state === 'draining';
   return (
     <>
-      <Action {...common} label={isClosed ? 'Uncordon' : 'Cordon'} run={post(isClosed ? 'uncordon' : 'cordon')} />
+      <Action
+        {...common}
+        label={isClosed ? 'Uncordon' : 'Cordon'}
+        run={post(isClosed ? 'uncordon' : 'cordon')}
+      />
       <Action
         {...common}
         label="Drain"
         isDestructive
         obstacle={state === 'draining' ? 'It is already draining' : undefined}
-        dialog={{ title: `Drain ${name}?`, body: 'Its instances move to other nodes, and it gets no new ones until you uncordon it.' }}
+        dialog={{
+          title: `Drain ${name}?`,
+          body: 'Its instances move to other nodes, and it gets no new ones until you uncordon it.',
+        }}
         run={post('drain')}
         done="The drain has begun."
       />
@@ -51,25 +58,46 @@ const columns: Column<ServiceNode>[] = [
   { title: 'CPU', cell: ({ cpu }) => <Meter fraction={cpu} /> },
   { title: 'Memory', isOptional: true, cell: ({ memory }) => <Meter fraction={memory} /> },
   { title: 'Load level', kind: 'number', isOptional: true, cell: ({ level }) => level ?? none },
-  { title: 'Instances', kind: 'number', isOptional: true, cell: ({ instances }) => <Count value={instances.length} /> },
+  {
+    title: 'Instances',
+    kind: 'number',
+    isOptional: true,
+    cell: ({ instances }) => <Count value={instances.length} />,
+  },
   { title: 'Drivers', isOptional: true, cell: showDrivers },
-  { title: 'Labels', kind: 'text', isOptional: true, cell: node => <Name text={formatLabels(node)} /> },
+  {
+    title: 'Labels',
+    kind: 'text',
+    isOptional: true,
+    cell: node => <Name text={formatLabels(node)} />,
+  },
   { title: 'Actions', kind: 'actions', cell: NodeActions },
 ];
 
 export function NodesPage() {
   const canRead = useAccess().can('services:read');
-  const resource = useResource<{ readonly nodes: readonly ServiceNode[] }>(canRead ? 'v1/nodes' : undefined);
+  const resource = useResource<{ readonly nodes: readonly ServiceNode[] }>(
+    canRead ? 'v1/nodes' : undefined,
+  );
   if (!canRead) return <Forbidden permission="services:read" />;
   const empty = (
     <Empty title="No server runs services">
-      Start the servers with <code>--workloads</code>, or add <code>workloads</code> to the configuration.
+      Start the servers with <code>--workloads</code>, or add <code>workloads</code> to the
+      configuration.
     </Empty>
   );
   return (
     <Panel title="Nodes" note="The load that each server last reported">
       <Loaded resource={resource}>
-        {({ nodes }) => <Table label="Nodes" columns={columns} rows={nodes} getKey={({ name }) => name} empty={empty} />}
+        {({ nodes }) => (
+          <Table
+            label="Nodes"
+            columns={columns}
+            rows={nodes}
+            getKey={({ name }) => name}
+            empty={empty}
+          />
+        )}
       </Loaded>
     </Panel>
   );

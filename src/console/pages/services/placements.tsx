@@ -18,7 +18,8 @@ function showReason({ why, scores }: Placement) {
       <ul class="scores">
         {scores.map(({ node, score, why: explanation }) => (
           <li key={node}>
-            <strong>{node}</strong> {score === null ? 'excluded' : `score ${score}`} <span class="muted">{explanation}</span>
+            <strong>{node}</strong> {score === null ? 'excluded' : `score ${score}`}{' '}
+            <span class="muted">{explanation}</span>
           </li>
         ))}
       </ul>
@@ -30,7 +31,9 @@ const columns: Column<Placement>[] = [
   { title: 'When', isOptional: true, cell: ({ at }) => <Time at={at} /> },
   {
     title: 'Instance',
-    cell: ({ deployment, instance }) => <Name text={instance} href={linkTo('/services', { name: deployment })} />,
+    cell: ({ deployment, instance }) => (
+      <Name text={instance} href={linkTo('/services', { name: deployment })} />
+    ),
   },
   { title: 'Node', cell: ({ from, to }) => `${from === null ? '' : `${from} → `}${to ?? 'none'}` },
   { title: 'Reason', kind: 'text', cell: showReason },
@@ -42,7 +45,11 @@ export const PlacementTable = ({ placements }: { readonly placements: readonly P
     columns={columns}
     rows={placements}
     getKey={({ number }) => number}
-    empty={<Empty title="No placements">The scheduler records why it starts or moves each instance.</Empty>}
+    empty={
+      <Empty title="No placements">
+        The scheduler records why it starts or moves each instance.
+      </Empty>
+    }
   />
 );
 
@@ -53,11 +60,18 @@ export function PlacementsPage() {
   const end = start + pageSize;
   // The API has no cursor here, so load all pages up to this one, and one more decision.
   const path = `v1/placements?limit=${Math.min(placementsMax, end + 1)}`;
-  const resource = useResource<{ readonly placements: readonly Placement[] }>(canRead ? path : undefined);
+  const resource = useResource<{ readonly placements: readonly Placement[] }>(
+    canRead ? path : undefined,
+  );
   if (!canRead) return <Forbidden permission="services:read" />;
   return (
-    <Panel title="Placements" note="The scheduler's decisions, newest first. Open one to compare the nodes.">
-      <Loaded resource={resource}>{({ placements }) => <PlacementTable placements={placements.slice(start, end)} />}</Loaded>
+    <Panel
+      title="Placements"
+      note="The scheduler's decisions, newest first. Open one to compare the nodes."
+    >
+      <Loaded resource={resource}>
+        {({ placements }) => <PlacementTable placements={placements.slice(start, end)} />}
+      </Loaded>
       <Pager pages={pages} next={resource.data?.placements[end] === undefined ? null : end} />
     </Panel>
   );

@@ -1,0 +1,92 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { consoleSuite } from './console-suite.ts';
+import type { ConsoleTab } from './console-tab.ts';
+
+const { consoleTest, getRunning } = consoleSuite(1, '--secure');
+
+const readAdminToken = (): string =>
+  readFileSync(join(getRunning().cluster.folder, 'secure/admin.token'), 'utf8');
+
+/** Sends a request from outside the page. */
+function send({ page }: ConsoleTab, token: string, request: string, data?: object) {
+  const [method = '', path = ''] = request.split(' ');
+  const headers = { authorization: `Bearer ${token.trim()}` };
+  return page.request.fetch(new URL(path, getRunning().url).href, { method, headers, data });
+}
+
+async function createToken(tab: ConsoleTab, name: string, grants: readonly string[]) {
+  await send(tab, readAdminToken(), `PUT /v1/auth/roles/${name}`, { grants });
+  await send(tab, readAdminToken(), 'POST /v1/auth/users', { name, roles: [name] });
+  const response = await send(tab, readAdminToken(), 'POST /v1/auth/tokens', { user: name });
+  return (await response.json()) as { readonly id: string; readonly token: string };
+}
+
+consoleTest('the console asks for a token, rejects a wrong one and forgets it on sign-out', async (tab, t) => {
+  tab.expectFailedRequests(/401.*whoami/);
+  await tab.lookUp('Token', 'tökén');
+  await tab.see('This is not a token');
+  await tab.lookUp('Token', 'wrong');
+  await tab.page.getByRole('alert').filter({ hasNotText: 'ASCII' }).waitFor();
+  await tab.review('sign-in');
+  await tab.lookUp('Token', ` ${readAdminToken()}`);
+  await tab.see('Accepts writes');
+  await tab.page.reload();
+  await tab.see('Accepts writes');
+  t.true(await tab.button('Restart n0').isEnabled());
+  await tab.button('Sign out').click();
+  await tab.see('Sign in to Gossip-Raft');
+  t.is(await tab.page.evaluate('sessionStorage.length + localStorage.length'), 0);
+});
+
+consoleTest('a restricted token gets only its keys and queues, without one refused request', async (tab, t) => {
+  const grants = ['keys:read:shop/', 'keys:write:shop/cart/', 'queues:submit:mail', 'locks:read:shop'];
+  const { id, token } = await createToken(tab, 'shop', grants);
+  const admin = (request: string, body?: object) => send(tab, readAdminToken(), request, body);
+  for (const key of ['shop/price', 'secret']) await admin(`PUT /v1/kv/${key}`, { key });
+  await admin('POST /v1/jobs', { id: 'hello', queue: 'mail', payload: 1 });
+  await tab.lookUp('Token', token);
+  await tab.see('It needs the grant cluster:monitor');
+  await tab.follow('Data', 'shop/price');
+  await tab.page.getByLabel('Current value').waitFor();
+  t.true(await tab.button('Edit').isDisabled());
+  t.true(await tab.button('Delete').isDisabled());
+  t.is(await tab.row('Keys', 'secret').count(), 0);
+  await tab.see('live', tab.panel('Changes'));
+  await tab.review('restricted');
+  await tab.confirm('New key', 'Create', { Key: 'shop/cart/1', Value: 'apples' });
+  await tab.see('apples', tab.panel('Changes'));
+  const messages = {
+    Leases: 'It needs the grant keys:read',
+    Locks: 'Open a lock by name',
+    Journal: 'It needs the grant journal:read',
+    Services: 'It needs the grant services:read',
+    Queues: 'Open a queue by name',
+    Schedules: 'No schedules',
+    Workers: 'It needs the grant queues:read',
+  };
+  for (const [link, message] of Object.entries(messages)) {
+    await tab.follow(link);
+    await tab.see(message);
+  }
+  await tab.follow('Jobs', 'mail');
+  t.true(await tab.button('Cancel job hello').isDisabled());
+  t.deepEqual(tab.problems, []);
+
+  tab.expectFailedRequests(/401/);
+  await admin(`DELETE /v1/auth/tokens/${id}`);
+  await tab.see('Sign in to Gossip-Raft');
+});
+
+consoleTest('a monitor sees the cluster but cannot inject faults', async (tab, t) => {
+  const { token } = await createToken(tab, 'watcher', ['cluster:monitor']);
+  await tab.lookUp('Token', token);
+  t.true(await tab.button('Restart n0').isDisabled());
+  t.true(await tab.button('Test writes').isDisabled());
+  t.is((await send(tab, token, 'POST /v1/dev/faults/servers/n0/restart')).status(), 403);
+  t.is((await send(tab, '', 'GET /v1/dev/faults')).status(), 401);
+  await tab.follow('Queues', 'mail');
+  await tab.see('It needs the grant queues:read');
+  await tab.follow('Workers');
+  await tab.see('No workers');
+});
