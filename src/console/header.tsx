@@ -43,7 +43,8 @@ export const Header = (props: {
     <nav class="sections" aria-label="Main">
       {sections.map(section => (
         <a
-          key={section.path} class="section-link"
+          key={section.path}
+          class="section-link"
           href={linkTo(section.path)}
           aria-current={section === props.section && 'page'}
         >

@@ -22,7 +22,9 @@ test('the replication tree shows every server once and without overlap, even if 
     const nodes = buildForest(members, 'n0');
     t.is(nodes[0]?.member.id, 'n0');
     t.is(nodes.length, members.length);
-    t.true(nodes.every(({ member, parent }) => parent === undefined || parent === member.sync_source));
+    t.true(
+      nodes.every(({ member, parent }) => parent === undefined || parent === member.sync_source),
+    );
     const { corners, cardWidth, height } = layOutTree(nodes, width);
     t.is(corners.size, members.length);
     for (const corner of corners.values()) {
@@ -43,13 +45,21 @@ test('the end of a prefix bounds exactly the keys with that prefix, in UTF-8 ord
   const property = fc.property(text, text, (prefix, key) => {
     const end = getPrefixEnd(prefix);
     t.true(end.isWellFormed());
-    t.is(compare(key, prefix) >= 0 && (end === '' || compare(key, end) < 0), key.startsWith(prefix));
+    t.is(
+      compare(key, prefix) >= 0 && (end === '' || compare(key, end) < 0),
+      key.startsWith(prefix),
+    );
   });
   fc.assert(property, seeded);
 });
 
 test('only values with uniform line endings can be edited', t => {
-  t.deepEqual(['a\nb', 'a\r\nb\r\n', 'a\r\nb\n', 'a\rb'].map(detectLineEnding), ['\n', '\r\n', undefined, undefined]);
+  t.deepEqual(['a\nb', 'a\r\nb\r\n', 'a\r\nb\n', 'a\rb'].map(detectLineEnding), [
+    '\n',
+    '\r\n',
+    undefined,
+    undefined,
+  ]);
 });
 
 test('grants apply to their prefix, and imply read except on keys and the journal', t => {
@@ -65,13 +75,18 @@ test('grants apply to their prefix, and imply read except on keys and the journa
 
 test('a quantile is interpolated within its bucket, and capped at the last bound', t => {
   const histogram = { bounds_ms: [1, 2, 4], counts: [0, 2, 6, 2] };
-  t.deepEqual([0.1, 0.5, 0.99].map(quantile => estimateQuantile(histogram, quantile)), [1.5, 3, 4]);
+  t.deepEqual(
+    [0.1, 0.5, 0.99].map(quantile => estimateQuantile(histogram, quantile)),
+    [1.5, 3, 4],
+  );
   t.is(estimateQuantile({ bounds_ms: [1], counts: [0, 0] }, 0.5), null);
 });
 
 test('a sample counts writes once, sums reads, and ignores restarts and long gaps', t => {
   const observe = (atMs: number, ...totals: readonly (readonly [number, number])[]) => {
-    const members = totals.map(([writes, reads], index) => ({ id: `n${index}`, totals: { writes, reads } }) as Member);
+    const members = totals.map(
+      ([writes, reads], index) => ({ id: `n${index}`, totals: { writes, reads } }) as Member,
+    );
     return { atMs, cluster: { leader: 'n0', members: members as readonly Member[] } as Cluster };
   };
   const before = observe(0, [100, 10], [0, 10], [100, 10]);
@@ -84,7 +99,16 @@ test('a sample counts writes once, sums reads, and ignores restarts and long gap
 });
 
 test('durations, sizes and times use the largest fitting unit', t => {
-  t.deepEqual([0, 0.254, 42.4, 1500, 90_000].map(formatDuration), ['0 ms', '0.25 ms', '42 ms', '1.5 s', '1.5 min']);
+  t.deepEqual([0, 0.254, 42.4, 1500, 90_000].map(formatDuration), [
+    '0 ms',
+    '0.25 ms',
+    '42 ms',
+    '1.5 s',
+    '1.5 min',
+  ]);
   t.deepEqual([0, 999, 1536, 2 ** 30].map(formatBytes), ['0 B', '999 B', '1.5 KiB', '1 GiB']);
-  t.deepEqual([-5500, 300, 7_200_000].map(ms => formatRelativeTime(ms, 0)), ['5 s ago', 'now', 'in 2 h']);
+  t.deepEqual(
+    [-5500, 300, 7_200_000].map(ms => formatRelativeTime(ms, 0)),
+    ['5 s ago', 'now', 'in 2 h'],
+  );
 });

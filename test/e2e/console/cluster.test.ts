@@ -19,22 +19,29 @@ async function getRoles(tab: ConsoleTab) {
   return { leader, first, second };
 }
 
-const nameLink = (...ids: string[]): string => `the link between ${ids.sort().join(' and ')}`;
+const nameLink = (...ids: string[]): string => `the link between ${ids.sort((a, b) => a.localeCompare(b)).join(' and ')}`;
 
-consoleTest('the cluster page shows the tree, gossip ages, throughput and latency', async (tab, t) => {
-  const { leader, first } = await getRoles(tab);
-  await tab.see('Accepts writes', card(tab, leader));
-  await tab.see(/Pulls from n\d/, card(tab, first));
-  await tab.panel('Gossip').getByRole('cell', { name: /\d+ ms direct/ }).nth(5).waitFor();
-  await tab.see(new RegExp(`${leader} won term \\d+`), tab.panel('Leaders'));
-  await tab.button('Test writes').click();
-  await tab.see(/Writes [1-9]/, tab.panel('Throughput'));
-  await tab.see(/Commit p99 [\d.]+ m?s/, tab.panel('Latency'));
-  await tab.see(/Disk sync p99 [\d.]+ m?s/, tab.panel('Latency'));
-  await tab.review('cluster');
-  await tab.button('Test writes').click();
-  t.regex(await tab.page.title(), /^Cluster · /);
-});
+consoleTest(
+  'the cluster page shows the tree, gossip ages, throughput and latency',
+  async (tab, t) => {
+    const { leader, first } = await getRoles(tab);
+    await tab.see('Accepts writes', card(tab, leader));
+    await tab.see(/Pulls from n\d/, card(tab, first));
+    await tab
+      .panel('Gossip')
+      .getByRole('cell', { name: /\d+ ms direct/ })
+      .nth(5)
+      .waitFor();
+    await tab.see(new RegExp(`${leader} won term \\d+`), tab.panel('Leaders'));
+    await tab.button('Test writes').click();
+    await tab.see(/Writes [1-9]/, tab.panel('Throughput'));
+    await tab.see(/Commit p99 [\d.]+ m?s/, tab.panel('Latency'));
+    await tab.see(/Disk sync p99 [\d.]+ m?s/, tab.panel('Latency'));
+    await tab.review('cluster');
+    await tab.button('Test writes').click();
+    t.regex(await tab.page.title(), /^Cluster · /);
+  },
+);
 
 consoleTest('a follower pulls from a peer while its link to the leader is cut', async (tab, t) => {
   const { leader, first, second } = await getRoles(tab);
@@ -61,34 +68,39 @@ consoleTest('a follower pulls from a peer while its link to the leader is cut', 
   t.is(await getLeader(), leader);
 });
 
-consoleTest('killing the leader elects another, and the health panel gives a remedy', async (tab, t) => {
-  const { leader, first, second } = await getRoles(tab);
-  const pid = getRunning().cluster.serverPid(leader);
-  await tab.button(`Kill ${leader}`).click();
-  await tab.see('stopped', card(tab, leader));
-  await waitForHealth(tab, 'Degraded');
-  t.throws(() => process.kill(pid, 0), { code: 'ESRCH' });
-  const successor = `${await getLeader()}`;
-  t.true([first, second].includes(successor));
-  await tab.see('Accepts writes', card(tab, successor));
-  await tab.see(new RegExp(`${successor} won term`), tab.panel('Leaders'));
-  await tab.see(new RegExp(`Start ${leader}`), tab.panel('Health'));
-  await tab.row('Gossip ages', `at ${successor}`).getByText('stale').waitFor();
-  await tab.review('cluster-killed');
+consoleTest(
+  'killing the leader elects another, and the health panel gives a remedy',
+  async (tab, t) => {
+    const { leader, first, second } = await getRoles(tab);
+    const pid = getRunning().cluster.serverPid(leader);
+    await tab.button(`Kill ${leader}`).click();
+    await tab.see('stopped', card(tab, leader));
+    await waitForHealth(tab, 'Degraded');
+    t.throws(() => process.kill(pid, 0), { code: 'ESRCH' });
+    const successor = `${await getLeader()}`;
+    t.true([first, second].includes(successor));
+    await tab.see('Accepts writes', card(tab, successor));
+    await tab.see(new RegExp(`${successor} won term`), tab.panel('Leaders'));
+    await tab.see(new RegExp(`Start ${leader}`), tab.panel('Health'));
+    await tab.row('Gossip ages', `at ${successor}`).getByText('stale').waitFor();
+    await tab.review('cluster-killed');
 
-  await tab.button(`Pause ${first}`).click();
-  await waitForHealth(tab, 'Unavailable');
-  t.true(await tab.button(`Kill ${second}`).isDisabled());
-  await t.throwsAsync(api(`POST /v1/dev/faults/servers/${second}/kill`), { message: /lastServer/ });
-  await tab.review('cluster-unavailable');
-  await tab.button(`Resume ${first}`).click();
-  await waitForHealth(tab, 'Degraded');
-  await tab.button(`Cut ${[leader, first].sort().join('–')}`).click();
-  await tab.button(`Heal ${[leader, first].sort().join('–')}`).waitFor();
-  await tab.button('Heal all').click();
-  await waitForHealth(tab, 'Healthy');
-  t.like(await api('GET /v1/dev/faults'), { cuts: [] });
-});
+    await tab.button(`Pause ${first}`).click();
+    await waitForHealth(tab, 'Unavailable');
+    t.true(await tab.button(`Kill ${second}`).isDisabled());
+    await t.throwsAsync(api(`POST /v1/dev/faults/servers/${second}/kill`), {
+      message: /lastServer/,
+    });
+    await tab.review('cluster-unavailable');
+    await tab.button(`Resume ${first}`).click();
+    await waitForHealth(tab, 'Degraded');
+    await tab.button(`Cut ${[leader, first].sort().join('–')}`).click();
+    await tab.button(`Heal ${[leader, first].sort().join('–')}`).waitFor();
+    await tab.button('Heal all').click();
+    await waitForHealth(tab, 'Healthy');
+    t.like(await api('GET /v1/dev/faults'), { cuts: [] });
+  },
+);
 
 consoleTest('leadership can be transferred with the keyboard alone', async (tab, t) => {
   const { first } = await getRoles(tab);
@@ -113,16 +125,20 @@ consoleTest('leadership can be transferred with the keyboard alone', async (tab,
   await tab.see('Accepts writes', card(tab, first));
 });
 
-consoleTest('the chosen theme survives a reload, and an unknown page links back', async (tab, t) => {
-  const getBackground = () => tab.page.evaluate('getComputedStyle(document.body).backgroundColor');
-  const light = await getBackground();
-  await tab.button(/Switch to light/).click();
-  await tab.button(/Switch to dark/).click();
-  await tab.page.goto(`${getRunning().url}/#/nowhere`);
-  await tab.follow('Show the cluster');
-  await waitForHealth(tab, 'Healthy');
-  t.not(await getBackground(), light);
-});
+consoleTest(
+  'the chosen theme survives a reload, and an unknown page links back',
+  async (tab, t) => {
+    const getBackground = () =>
+      tab.page.evaluate('getComputedStyle(document.body).backgroundColor');
+    const light = await getBackground();
+    await tab.button(/Switch to light/).click();
+    await tab.button(/Switch to dark/).click();
+    await tab.page.goto(`${getRunning().url}/#/nowhere`);
+    await tab.follow('Show the cluster');
+    await waitForHealth(tab, 'Healthy');
+    t.not(await getBackground(), light);
+  },
+);
 
 consoleTest('the console reports a lost gateway, and dev stops a paused server', async (tab, t) => {
   const { first } = await getRoles(tab);

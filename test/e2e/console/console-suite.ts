@@ -34,14 +34,17 @@ export function consoleSuite(count: number, ...flags: readonly string[]) {
         const tab = await ConsoleTab.open(getRunning().browser, getRunning().url);
         t.teardown(() => tab.page.close());
         await run(tab, t).catch(async error => {
-          t.log(await tab.page.locator('body').innerText(), tab.problems);
+          t.log(await tab.page.locator('body').ariaSnapshot(), tab.problems);
           throw error;
         });
         t.deepEqual(tab.problems, []);
       });
     },
     /** Sends a request, such as `GET /livez`, that must succeed. A string is sent as it is. */
-    async api<Body = Record<string, unknown>>(request: string, content?: object | string): Promise<Body> {
+    async api<Body = Record<string, unknown>>(
+      request: string,
+      content?: object | string,
+    ): Promise<Body> {
       const [method = '', path = ''] = request.split(' ');
       const body = typeof content === 'object' ? JSON.stringify(content) : (content ?? null);
       const headers = { 'content-type': 'application/json', 'x-deadline-ms': '30000' };

@@ -1,5 +1,5 @@
-import { addDataTests } from './data-cases.ts';
 import { consoleSuite } from './console-suite.ts';
+import { addDataTests } from './data-cases.ts';
 import { addQueueTests } from './queue-cases.ts';
 import { addServiceTests } from './service-cases.ts';
 

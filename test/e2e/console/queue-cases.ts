@@ -7,61 +7,73 @@ export function addQueueTests({ consoleTest, api }: ConsoleSuite): void {
   const claim = (worker: string, queue: string, waitMs = 0) =>
     api<Claimed>('POST /v1/jobs/claim', { worker, queues: [queue], waitMs, leaseMs: 600_000 });
 
-  consoleTest('a dead job shows its payload, attempts and log, and can be retried and cancelled', async (tab, t) => {
-    const payload = `{"to":"${markup}","account":12345678901234567890}`;
-    await api('POST /v1/jobs', `{"id":"welcome-1","queue":"mail","type":"welcome","payload":${payload}}`);
-    const { token } = (await claim('mailer-1', 'mail')).jobs[0] ?? {};
-    await api('POST /v1/jobs/welcome-1/logs', { token, lines: ['connecting', `log ${markup}`] });
-    await api('POST /v1/jobs/welcome-1/fail', { token, error: `550 ${markup}`, retry: false });
-    await tab.follow('Queues', 'mail', 'welcome-1');
-    await tab.see(`"to": "${markup}"`, tab.panel('Payload'));
-    await tab.see('"account": 12345678901234567890', tab.panel('Payload'));
-    await tab.row('Attempts', `550 ${markup}`).waitFor();
-    await tab.see(`log ${markup}`, tab.panel('Log'));
-    await tab.review('job');
-    await tab.button('Retry job welcome-1').click();
-    await tab.see('The job was requeued');
-    t.like(await api('GET /v1/jobs/welcome-1'), { state: 'ready' });
-    await tab.button('Dismiss').click();
-    await tab.confirm('Cancel job welcome-1', 'Cancel job');
-    t.like(await api('GET /v1/jobs/welcome-1'), { state: 'cancelled' });
-    tab.expectFailedRequests(/404.*\/v1\/jobs\/missing/);
-    await tab.follow('All queues');
-    await tab.lookUp('Job ID', 'missing');
-    await tab.see(/no job.*missing/i);
-  });
+  consoleTest(
+    'a dead job shows its payload, attempts and log, and can be retried and cancelled',
+    async (tab, t) => {
+      const payload = `{"to":"${markup}","account":12345678901234567890}`;
+      await api(
+        'POST /v1/jobs',
+        `{"id":"welcome-1","queue":"mail","type":"welcome","payload":${payload}}`,
+      );
+      const { token } = (await claim('mailer-1', 'mail')).jobs[0] ?? {};
+      await api('POST /v1/jobs/welcome-1/logs', { token, lines: ['connecting', `log ${markup}`] });
+      await api('POST /v1/jobs/welcome-1/fail', { token, error: `550 ${markup}`, retry: false });
+      await tab.follow('Queues', 'mail', 'welcome-1');
+      await tab.see(`"to": "${markup}"`, tab.panel('Payload'));
+      await tab.see('"account": 12345678901234567890', tab.panel('Payload'));
+      await tab.row('Attempts', `550 ${markup}`).waitFor();
+      await tab.see(`log ${markup}`, tab.panel('Log'));
+      await tab.review('job');
+      await tab.button('Retry job welcome-1').click();
+      await tab.see('The job was requeued');
+      t.like(await api('GET /v1/jobs/welcome-1'), { state: 'ready' });
+      await tab.button('Dismiss').click();
+      await tab.confirm('Cancel job welcome-1', 'Cancel job');
+      t.like(await api('GET /v1/jobs/welcome-1'), { state: 'cancelled' });
+      tab.expectFailedRequests(/404.*\/v1\/jobs\/missing/);
+      await tab.follow('All queues');
+      await tab.lookUp('Job ID', 'missing');
+      await tab.see(/no job.*missing/i);
+    },
+  );
 
-  consoleTest('queues and jobs are paged, and a queue can be paused and changed in bulk', async (tab, t) => {
-    const job = { queue: 'images', type: 'resize', payload: { width: 640 } };
-    await api('POST /v1/jobs', [
-      ...Array.from({ length: 60 }, (_, index) => ({ ...job, id: `image-${index}` })),
-      { ...job, id: 'later', delayMs: 3_600_000 },
-      ...Array.from({ length: 55 }, (_, index) => ({ queue: `tenant-${100 + index}`, payload: 1 })),
-    ]);
-    await tab.follow('Queues');
-    await tab.row('Queues', /^images\s*60/).waitFor();
-    await tab.button('Next').click();
-    await tab.row('Queues', 'tenant-154').waitFor();
-    await tab.review('queues');
-    await tab.lookUp('Queue name', 'images');
-    await tab.row('Jobs', 'image-49').waitFor();
-    await tab.button('Next').click();
-    await tab.row('Jobs', 'image-59').waitFor();
-    await tab.button('Pause queue').click();
-    await tab.button('Resume queue').waitFor();
-    t.like(await api('GET /v1/queues/images'), { paused: true });
-    await tab.review('queue');
-    await tab.button('Resume queue').click();
-    await tab.follow('scheduled 1');
-    await tab.button('Promote job later').click();
-    await tab.follow('ready 61');
-    await tab.see('Page 1');
-    await tab.confirm('Cancel all');
-    await tab.follow('cancelled 61');
-    await tab.confirm('Retry all');
-    await tab.see('Requeued 61 jobs');
-    t.like(await api('GET /v1/queues/images'), { paused: false, jobs: { ready: 61 } });
-  });
+  consoleTest(
+    'queues and jobs are paged, and a queue can be paused and changed in bulk',
+    async (tab, t) => {
+      const job = { queue: 'images', type: 'resize', payload: { width: 640 } };
+      await api('POST /v1/jobs', [
+        ...Array.from({ length: 60 }, (_, index) => ({ ...job, id: `image-${index}` })),
+        { ...job, id: 'later', delayMs: 3_600_000 },
+        ...Array.from({ length: 55 }, (_, index) => ({
+          queue: `tenant-${100 + index}`,
+          payload: 1,
+        })),
+      ]);
+      await tab.follow('Queues');
+      await tab.row('Queues', /^images\s*60/).waitFor();
+      await tab.button('Next').click();
+      await tab.row('Queues', 'tenant-154').waitFor();
+      await tab.review('queues');
+      await tab.lookUp('Queue name', 'images');
+      await tab.row('Jobs', 'image-49').waitFor();
+      await tab.button('Next').click();
+      await tab.row('Jobs', 'image-59').waitFor();
+      await tab.button('Pause queue').click();
+      await tab.button('Resume queue').waitFor();
+      t.like(await api('GET /v1/queues/images'), { paused: true });
+      await tab.review('queue');
+      await tab.button('Resume queue').click();
+      await tab.follow('scheduled 1');
+      await tab.button('Promote job later').click();
+      await tab.follow('ready 61');
+      await tab.see('Page 1');
+      await tab.confirm('Cancel all');
+      await tab.follow('cancelled 61');
+      await tab.confirm('Retry all');
+      await tab.see('Requeued 61 jobs');
+      t.like(await api('GET /v1/queues/images'), { paused: false, jobs: { ready: 61 } });
+    },
+  );
 
   consoleTest('busy and idle workers are listed, and a schedule can be removed', async (tab, t) => {
     await api('POST /v1/jobs', { id: 'report-1', queue: 'reports', payload: 1 });

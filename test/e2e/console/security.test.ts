@@ -22,61 +22,72 @@ async function createToken(tab: ConsoleTab, name: string, grants: readonly strin
   return (await response.json()) as { readonly id: string; readonly token: string };
 }
 
-consoleTest('the console asks for a token, rejects a wrong one and forgets it on sign-out', async (tab, t) => {
-  tab.expectFailedRequests(/401.*whoami/);
-  await tab.lookUp('Token', 'tökén');
-  await tab.see('This is not a token');
-  await tab.lookUp('Token', 'wrong');
-  await tab.page.getByRole('alert').filter({ hasNotText: 'ASCII' }).waitFor();
-  await tab.review('sign-in');
-  await tab.lookUp('Token', ` ${readAdminToken()}`);
-  await tab.see('Accepts writes');
-  await tab.page.reload();
-  await tab.see('Accepts writes');
-  t.true(await tab.button('Restart n0').isEnabled());
-  await tab.button('Sign out').click();
-  await tab.see('Sign in to Gossip-Raft');
-  t.is(await tab.page.evaluate('sessionStorage.length + localStorage.length'), 0);
-});
+consoleTest(
+  'the console asks for a token, rejects a wrong one and forgets it on sign-out',
+  async (tab, t) => {
+    tab.expectFailedRequests(/401.*whoami/);
+    await tab.lookUp('Token', 'tökén');
+    await tab.see('This is not a token');
+    await tab.lookUp('Token', 'wrong');
+    await tab.page.getByRole('alert').filter({ hasNotText: 'ASCII' }).waitFor();
+    await tab.review('sign-in');
+    await tab.lookUp('Token', ` ${readAdminToken()}`);
+    await tab.see('Accepts writes');
+    await tab.page.reload();
+    await tab.see('Accepts writes');
+    t.true(await tab.button('Restart n0').isEnabled());
+    await tab.button('Sign out').click();
+    await tab.see('Sign in to Gossip-Raft');
+    t.is(await tab.page.evaluate('sessionStorage.length + localStorage.length'), 0);
+  },
+);
 
-consoleTest('a restricted token gets only its keys and queues, without one refused request', async (tab, t) => {
-  const grants = ['keys:read:shop/', 'keys:write:shop/cart/', 'queues:submit:mail', 'locks:read:shop'];
-  const { id, token } = await createToken(tab, 'shop', grants);
-  const admin = (request: string, body?: object) => send(tab, readAdminToken(), request, body);
-  for (const key of ['shop/price', 'secret']) await admin(`PUT /v1/kv/${key}`, { key });
-  await admin('POST /v1/jobs', { id: 'hello', queue: 'mail', payload: 1 });
-  await tab.lookUp('Token', token);
-  await tab.see('It needs the grant cluster:monitor');
-  await tab.follow('Data', 'shop/price');
-  await tab.page.getByLabel('Current value').waitFor();
-  t.true(await tab.button('Edit').isDisabled());
-  t.true(await tab.button('Delete').isDisabled());
-  t.is(await tab.row('Keys', 'secret').count(), 0);
-  await tab.see('live', tab.panel('Changes'));
-  await tab.review('restricted');
-  await tab.confirm('New key', 'Create', { Key: 'shop/cart/1', Value: 'apples' });
-  await tab.see('apples', tab.panel('Changes'));
-  const messages = {
-    Leases: 'It needs the grant keys:read',
-    Locks: 'Open a lock by name',
-    Journal: 'It needs the grant journal:read',
-    Services: 'It needs the grant services:read',
-    Queues: 'Open a queue by name',
-    Schedules: 'No schedules',
-    Workers: 'It needs the grant queues:read',
-  };
-  for (const [link, message] of Object.entries(messages)) {
-    await tab.follow(link);
-    await tab.see(message);
-  }
-  await tab.follow('Jobs', 'mail');
-  t.true(await tab.button('Cancel job hello').isDisabled());
-  t.deepEqual(tab.problems, []);
+consoleTest(
+  'a restricted token gets only its keys and queues, without one refused request',
+  async (tab, t) => {
+    const grants = [
+      'keys:read:shop/',
+      'keys:write:shop/cart/',
+      'queues:submit:mail',
+      'locks:read:shop',
+    ];
+    const { id, token } = await createToken(tab, 'shop', grants);
+    const admin = (request: string, body?: object) => send(tab, readAdminToken(), request, body);
+    for (const key of ['shop/price', 'secret']) await admin(`PUT /v1/kv/${key}`, { key });
+    await admin('POST /v1/jobs', { id: 'hello', queue: 'mail', payload: 1 });
+    await tab.lookUp('Token', token);
+    await tab.see('It needs the grant cluster:monitor');
+    await tab.follow('Data', 'shop/price');
+    await tab.page.getByLabel('Current value').waitFor();
+    t.true(await tab.button('Edit').isDisabled());
+    t.true(await tab.button('Delete').isDisabled());
+    t.is(await tab.row('Keys', 'secret').count(), 0);
+    await tab.see('live', tab.panel('Changes'));
+    await tab.review('restricted');
+    await tab.confirm('New key', 'Create', { Key: 'shop/cart/1', Value: 'apples' });
+    await tab.see('apples', tab.panel('Changes'));
+    const messages = {
+      Leases: 'It needs the grant keys:read',
+      Locks: 'Open a lock by name',
+      Journal: 'It needs the grant journal:read',
+      Services: 'It needs the grant services:read',
+      Queues: 'Open a queue by name',
+      Schedules: 'No schedules',
+      Workers: 'It needs the grant queues:read',
+    };
+    for (const [link, message] of Object.entries(messages)) {
+      await tab.follow(link);
+      await tab.see(message);
+    }
+    await tab.follow('Jobs', 'mail');
+    t.true(await tab.button('Cancel job hello').isDisabled());
+    t.deepEqual(tab.problems, []);
 
-  tab.expectFailedRequests(/401/);
-  await admin(`DELETE /v1/auth/tokens/${id}`);
-  await tab.see('Sign in to Gossip-Raft');
-});
+    tab.expectFailedRequests(/401/);
+    await admin(`DELETE /v1/auth/tokens/${id}`);
+    await tab.see('Sign in to Gossip-Raft');
+  },
+);
 
 consoleTest('a monitor sees the cluster but cannot inject faults', async (tab, t) => {
   const { token } = await createToken(tab, 'watcher', ['cluster:monitor']);

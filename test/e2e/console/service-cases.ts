@@ -17,56 +17,63 @@ export function addServiceTests({ consoleTest, api }: ConsoleSuite): void {
     until(
       `${count} healthy instances`,
       async () => {
-        const instances = (await api<Deployment>('GET /v1/deployments/shop')).services[0]?.instances;
+        const instances = (await api<Deployment>('GET /v1/deployments/shop')).services[0]
+          ?.instances;
         const isSettled = instances?.every(one => one.state === 'healthy' && accept(one));
         return instances?.length === count && isSettled === true && instances;
       },
       90_000,
     );
 
-  consoleTest('a service shows its logs and placement, and can be moved, drained and scaled', async (tab, t) => {
-    await tab.follow('Services', 'Nodes');
-    await tab.row('Nodes', /open.*(?<!no )process/).nth(2).waitFor();
-    await api('POST /v1/deployments', composeFile);
-    await tab.follow('Deployments');
-    await tab.row('Deployments', 'web').waitFor();
-    await tab.review('deployments');
-    await tab.follow('shop');
-    await tab.see(`started ${markup}`, tab.panel('Logs'));
-    await tab.page.getByRole('combobox', { name: 'Service' }).selectOption('web');
-    await tab.see(`started ${markup}`, tab.panel('Logs'));
+  consoleTest(
+    'a service shows its logs and placement, and can be moved, drained and scaled',
+    async (tab, t) => {
+      await tab.follow('Services', 'Nodes');
+      await tab
+        .row('Nodes', /open.*(?<!no )process/)
+        .nth(2)
+        .waitFor();
+      await api('POST /v1/deployments', composeFile);
+      await tab.follow('Deployments');
+      await tab.row('Deployments', 'web').waitFor();
+      await tab.review('deployments');
+      await tab.follow('shop');
+      await tab.see(`started ${markup}`, tab.panel('Logs'));
+      await tab.page.getByRole('combobox', { name: 'Service' }).selectOption('web');
+      await tab.see(`started ${markup}`, tab.panel('Logs'));
 
-    const [first] = await waitForInstances(1);
-    const target = first?.node === 'n0' ? 'n1' : 'n0';
-    await tab.button(`Move ${first?.id}`).click();
-    await tab.dialog.getByRole('combobox').selectOption(target);
-    await tab.submit('Move');
-    await waitForInstances(1, ({ node }) => node === target);
-    await tab.confirm('Scale web', 'Scale', { Replicas: '2' });
-    await tab.see('2 of 2 healthy');
-    await tab.review('deployment');
+      const [first] = await waitForInstances(1);
+      const target = first?.node === 'n0' ? 'n1' : 'n0';
+      await tab.button(`Move ${first?.id}`).click();
+      await tab.dialog.getByRole('combobox').selectOption(target);
+      await tab.submit('Move');
+      await waitForInstances(1, ({ node }) => node === target);
+      await tab.confirm('Scale web', 'Scale', { Replicas: '2' });
+      await tab.see('2 of 2 healthy');
+      await tab.review('deployment');
 
-    await tab.follow('Nodes');
-    await tab.confirm(`Drain ${target}`, 'Drain');
-    await tab.row('Nodes', new RegExp(`${target}.*draining`)).waitFor();
-    await tab.button('Cordon n2').click();
-    await tab.row('Nodes', /n2.*cordoned/).waitFor();
-    await tab.review('nodes');
-    await tab.button('Uncordon n2').click();
-    const drained = await waitForInstances(2, ({ node }) => node !== target);
-    await tab.follow('Placements');
-    await tab.row('Placements', `${target} → `).first().locator('summary').click();
-    await tab.row('Placements', `${target} → `).getByText('excluded').first().waitFor();
-    await tab.review('placements');
+      await tab.follow('Nodes');
+      await tab.confirm(`Drain ${target}`, 'Drain');
+      await tab.row('Nodes', new RegExp(`${target}.*draining`)).waitFor();
+      await tab.button('Cordon n2').click();
+      await tab.row('Nodes', /n2.*cordoned/).waitFor();
+      await tab.review('nodes');
+      await tab.button('Uncordon n2').click();
+      const drained = await waitForInstances(2, ({ node }) => node !== target);
+      await tab.follow('Placements');
+      await tab.row('Placements', `${target} → `).first().locator('summary').click();
+      await tab.row('Placements', `${target} → `).getByText('excluded').first().waitFor();
+      await tab.review('placements');
 
-    await tab.follow('Deployments', 'shop');
-    await tab.confirm('Roll back');
-    await waitForInstances(1);
-    await tab.confirm('Restart');
-    await waitForInstances(1, ({ id }) => drained.every(old => old.id !== id));
-    tab.expectFailedRequests(/404.*\/v1\/deployments\/shop/);
-    await tab.confirm('Remove');
-    await tab.see('No deployments');
-    t.like(await api('GET /v1/deployments'), { deployments: [] });
-  });
+      await tab.follow('Deployments', 'shop');
+      await tab.confirm('Roll back');
+      await waitForInstances(1);
+      await tab.confirm('Restart');
+      await waitForInstances(1, ({ id }) => drained.every(old => old.id !== id));
+      tab.expectFailedRequests(/404.*\/v1\/deployments\/shop/);
+      await tab.confirm('Remove');
+      await tab.see('No deployments');
+      t.like(await api('GET /v1/deployments'), { deployments: [] });
+    },
+  );
 }

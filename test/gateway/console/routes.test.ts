@@ -41,7 +41,10 @@ test('the gateway serves the console without a cluster, with a strict CSP and re
   t.is(names.length, 3);
   for (const name of names) {
     const fetchWith = (headers: Record<string, string>) => fetch(`${url}/${name}`, { headers });
-    for (const [accepted, encoding] of [['br, gzip', 'gzip'], ['gzip;q=0', null]] as const) {
+    for (const [accepted, encoding] of [
+      ['br, gzip', 'gzip'],
+      ['gzip;q=0', null],
+    ] as const) {
       const response = await fetchWith({ 'accept-encoding': accepted });
       t.is(response.headers.get('content-encoding'), encoding);
       t.true((await response.text()) === assets[name], name);
