@@ -17,7 +17,14 @@ export function navigate(path: string, query?: Query): void {
 }
 
 const hash = new Store(location.hash);
-addEventListener('hashchange', () => hash.set(location.hash));
+addEventListener('hashchange', () => {
+  hash.set(location.hash);
+  // Show the new view from its top, unless it opened beside the list in which the user clicked.
+  requestAnimationFrame(() => {
+    const selection = document.querySelector('.has-selection > :last-child');
+    if (selection === null || getComputedStyle(selection).position !== 'sticky') scrollTo(0, 0);
+  });
+});
 
 export function useLocation(): {
   readonly path: string;

@@ -1,4 +1,6 @@
 import type { ComponentChildren } from 'preact';
+import { linkTo, navigate } from '../state/location.ts';
+import { Name } from './values.tsx';
 
 /** Labels the control that it contains. */
 export const Field = (props: { readonly label: string; readonly children: ComponentChildren }) => (
@@ -35,5 +37,28 @@ export function Lookup(props: {
       />
       <button type="submit">{props.button}</button>
     </form>
+  );
+}
+
+/** Filters the list at `path` by prefix, and offers the prefixes to which the token is limited. */
+export function PrefixFilter(props: {
+  readonly label: string;
+  readonly path: string;
+  readonly prefix: string | undefined;
+  readonly readablePrefixes: readonly string[];
+}) {
+  const { label, path, readablePrefixes } = props;
+  return (
+    <div class="toolbar">
+      <Lookup label={label} button="Filter" value={props.prefix} onSubmit={prefix => navigate(path, { prefix })} />
+      {!readablePrefixes.includes('') && (
+        <p class="muted links">
+          Your token can read
+          {readablePrefixes.map(prefix => (
+            <Name key={prefix} text={prefix} href={linkTo(path, { prefix })} />
+          ))}
+        </p>
+      )}
+    </div>
   );
 }

@@ -78,15 +78,16 @@ export function Pager<Start>(props: {
 }) {
   const { pages, next = null } = props;
   if (pages.number === 1 && next === null) return null;
+  // A button with the attribute `disabled` would lose the focus while the next page loads.
   return (
     <div class="pager">
       <span class="muted">Page {pages.number}</span>
-      <button type="button" disabled={pages.number === 1} onClick={pages.back}>
+      <button type="button" aria-disabled={pages.number === 1} onClick={pages.back}>
         Previous
       </button>
       <button
         type="button"
-        disabled={next === null}
+        aria-disabled={next === null}
         onClick={() => next !== null && pages.forward(next)}
       >
         Next

@@ -37,7 +37,7 @@ export function consoleSuite(count: number, ...flags: readonly string[]) {
           t.log(await tab.page.locator('body').ariaSnapshot(), tab.problems);
           throw error;
         });
-        t.deepEqual(tab.problems, []);
+        t.deepEqual([...new Set(tab.problems)], []);
       });
     },
     /** Sends a request, such as `GET /livez`, that must succeed. A string is sent as it is. */

@@ -54,7 +54,8 @@ export function addQueueTests({ consoleTest, api }: ConsoleSuite): void {
       await tab.button('Next').click();
       await tab.row('Queues', 'tenant-154').waitFor();
       await tab.review('queues');
-      await tab.lookUp('Queue name', 'images');
+      await tab.lookUp('Queue prefix', 'ima');
+      await tab.follow('images');
       await tab.row('Jobs', 'image-49').waitFor();
       await tab.button('Next').click();
       await tab.row('Jobs', 'image-59').waitFor();

@@ -71,7 +71,7 @@ consoleTest(
       Locks: 'Open a lock by name',
       Journal: 'It needs the grant journal:read',
       Services: 'It needs the grant services:read',
-      Queues: 'Open a queue by name',
+      Queues: 'Your token can read',
       Schedules: 'No schedules',
       Workers: 'It needs the grant queues:read',
     };

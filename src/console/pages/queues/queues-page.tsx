@@ -3,7 +3,7 @@ import { formatRate } from '../../model/format.ts';
 import type { JobState, Queue } from '../../model/job-types.ts';
 import { navigate, useLocation, withQuery } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
-import { Lookup } from '../../ui/forms.tsx';
+import { Lookup, PrefixFilter } from '../../ui/forms.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
@@ -59,63 +59,39 @@ const columns: Column<Queue>[] = [
 
 export function QueuesPage() {
   const { param } = useLocation();
-  const [queue, job] = [param('queue'), param('job')];
-  if (job !== undefined) return <JobPage key={job} id={job} />;
-  return queue === undefined ? <Queues /> : <QueuePage key={queue} name={queue} />;
-}
-
-function Queues() {
   const access = useAccess();
-  const prefixes = access.prefixes('queues:read');
-  const canList = access.can('queues:read') || access.can('cluster:monitor');
-  const pages = usePages<string>();
-  const path = withQuery('v1/queues', { start: pages.start, limit: pageSize });
-  const page = useResource<QueueList>(canList ? path : undefined);
-  if (!canList && prefixes.length === 0) return <Forbidden permission="queues:read" />;
-  const lookups = (
-    <>
-      <Lookup
-        label="Queue name"
-        button="Open queue"
-        onSubmit={queue => navigate('/queues', { queue })}
-      />
-      <Lookup label="Job ID" button="Open job" onSubmit={job => navigate('/queues', { job })} />
-    </>
-  );
-  const empty = (
-    <Empty title="No queues">
-      A queue appears with its first job. Add one with <code>gossip-raft job add</code>.
-    </Empty>
-  );
+  const [queue, job] = [param('queue'), param('job')];
+  const prefixes = access.can('cluster:monitor') ? [''] : access.prefixes('queues:read');
+  if (prefixes.length === 0) return <Forbidden permission="queues:read" />;
+  if (job !== undefined) return <JobPage key={job} id={job} />;
+  if (queue !== undefined) return <QueuePage key={queue} name={queue} />;
+  const prefix = param('prefix') ?? (prefixes[0] || undefined);
   return (
     <Panel
       title="Queues"
       note="Waiting jobs are scheduled, blocked by a parent, or due for a retry."
-      actions={lookups}
+      actions={<Lookup label="Job ID" button="Open" onSubmit={id => navigate('/queues', { job: id })} />}
     >
-      {canList ? (
-        <Loaded resource={page}>
-          {({ queues }) => (
-            <Table
-              label="Queues"
-              columns={columns}
-              rows={queues}
-              getKey={({ queue }) => queue}
-              empty={empty}
-            />
-          )}
-        </Loaded>
-      ) : (
-        <Empty title="Open a queue by name">
-          <span class="links">
-            Your token can read queues that start with
-            {prefixes.map(prefix => (
-              <QueueLink key={prefix} queue={prefix} />
-            ))}
-          </span>
-        </Empty>
-      )}
-      <Pager pages={pages} next={page.data?.next} />
+      <PrefixFilter label="Queue prefix" path="/queues" prefix={prefix} readablePrefixes={prefixes} />
+      <Queues key={prefix} prefix={prefix} />
     </Panel>
+  );
+}
+
+function Queues({ prefix }: { readonly prefix: string | undefined }) {
+  const pages = usePages<string>();
+  const page = useResource<QueueList>(withQuery('v1/queues', { prefix, start: pages.start, limit: pageSize }));
+  const empty = (
+    <Empty title={prefix === undefined ? 'No queues' : 'No queues with this prefix'}>
+      A queue appears with its first job. Add one with <code>gossip-raft job add</code>.
+    </Empty>
+  );
+  return (
+    <>
+      <Loaded resource={page}>
+        {({ queues }) => <Table label="Queues" columns={columns} rows={queues} getKey={({ queue }) => queue} empty={empty} />}
+      </Loaded>
+      <Pager pages={pages} next={page.data?.next} />
+    </>
   );
 }
