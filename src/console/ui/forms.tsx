@@ -50,7 +50,12 @@ export function PrefixFilter(props: {
   const { label, path, readablePrefixes } = props;
   return (
     <div class="toolbar">
-      <Lookup label={label} button="Filter" value={props.prefix} onSubmit={prefix => navigate(path, { prefix })} />
+      <Lookup
+        label={label}
+        button="Filter"
+        value={props.prefix}
+        onSubmit={prefix => navigate(path, { prefix })}
+      />
       {!readablePrefixes.includes('') && (
         <p class="muted links">
           Your token can read

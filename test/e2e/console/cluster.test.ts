@@ -19,7 +19,8 @@ async function getRoles(tab: ConsoleTab) {
   return { leader, first, second };
 }
 
-const nameLink = (...ids: string[]): string => `the link between ${ids.sort((a, b) => a.localeCompare(b)).join(' and ')}`;
+const nameLink = (...ids: string[]): string =>
+  `the link between ${ids.sort((a, b) => a.localeCompare(b)).join(' and ')}`;
 
 consoleTest(
   'the cluster page shows the tree, gossip ages, throughput and latency',

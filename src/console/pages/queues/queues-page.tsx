@@ -70,9 +70,16 @@ export function QueuesPage() {
     <Panel
       title="Queues"
       note="Waiting jobs are scheduled, blocked by a parent, or due for a retry."
-      actions={<Lookup label="Job ID" button="Open" onSubmit={id => navigate('/queues', { job: id })} />}
+      actions={
+        <Lookup label="Job ID" button="Open" onSubmit={id => navigate('/queues', { job: id })} />
+      }
     >
-      <PrefixFilter label="Queue prefix" path="/queues" prefix={prefix} readablePrefixes={prefixes} />
+      <PrefixFilter
+        label="Queue prefix"
+        path="/queues"
+        prefix={prefix}
+        readablePrefixes={prefixes}
+      />
       <Queues key={prefix} prefix={prefix} />
     </Panel>
   );
@@ -80,7 +87,9 @@ export function QueuesPage() {
 
 function Queues({ prefix }: { readonly prefix: string | undefined }) {
   const pages = usePages<string>();
-  const page = useResource<QueueList>(withQuery('v1/queues', { prefix, start: pages.start, limit: pageSize }));
+  const page = useResource<QueueList>(
+    withQuery('v1/queues', { prefix, start: pages.start, limit: pageSize }),
+  );
   const empty = (
     <Empty title={prefix === undefined ? 'No queues' : 'No queues with this prefix'}>
       A queue appears with its first job. Add one with <code>gossip-raft job add</code>.
@@ -89,7 +98,15 @@ function Queues({ prefix }: { readonly prefix: string | undefined }) {
   return (
     <>
       <Loaded resource={page}>
-        {({ queues }) => <Table label="Queues" columns={columns} rows={queues} getKey={({ queue }) => queue} empty={empty} />}
+        {({ queues }) => (
+          <Table
+            label="Queues"
+            columns={columns}
+            rows={queues}
+            getKey={({ queue }) => queue}
+            empty={empty}
+          />
+        )}
       </Loaded>
       <Pager pages={pages} next={page.data?.next} />
     </>
