@@ -67,7 +67,7 @@ export const getLag = ({ applied_index: applied }: Member, cluster: Cluster): nu
 export function explainSource(member: Member, { leader }: Cluster): string {
   const { reachable, role, sync_source: source, sync_reason: reason } = member;
   if (!reachable) return 'Does not respond to the gateway';
-  if (member.id === leader) return 'Accepts writes and commits them';
+  if (member.id === leader) return 'Accepts and commits writes';
   if (role === 'leader') return 'Has not learned of the new term';
   if (source === null) return 'Has no server to pull from';
   switch (reason) {

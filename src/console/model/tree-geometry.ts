@@ -19,7 +19,7 @@ type Node = TreeNode<{ readonly id: string }>;
 
 export const cardHeight = 104;
 const cardWidthMin = 184;
-const cardWidthMax = 224;
+const cardWidthMax = 216;
 const columnGapMin = 64;
 const columnGapMax = 150;
 const rowGap = 24;
@@ -42,7 +42,8 @@ function layOutColumns(nodes: readonly Node[], width: number, depth: number): Tr
   const usableWidth = width - margin;
   const cardWidth = Math.min(cardWidthMax, (usableWidth - depth * columnGapMin) / (depth + 1));
   const freeWidth = usableWidth - (depth + 1) * cardWidth;
-  const gap = Math.min(columnGapMax, freeWidth / Math.max(1, depth));
+  const centredGap = (freeWidth - margin) / Math.max(1, depth);
+  const gap = Math.min(columnGapMax, Math.max(columnGapMin, centredGap));
   const left = Math.min(freeWidth - depth * gap, (freeWidth + margin - depth * gap) / 2);
   const treeHeight =
     Math.max(0, ...nodes.map(({ row }) => row)) * (cardHeight + rowGap) + cardHeight;

@@ -26,7 +26,7 @@ consoleTest(
   'the cluster page shows the tree, gossip ages, throughput and latency',
   async (tab, t) => {
     const { leader, first } = await getRoles(tab);
-    await tab.see('Accepts writes', card(tab, leader));
+    await tab.see('Accepts and commits', card(tab, leader));
     await tab.see(/Pulls from n\d/, card(tab, first));
     await tab
       .panel('Gossip')
@@ -80,7 +80,7 @@ consoleTest(
     t.throws(() => process.kill(pid, 0), { code: 'ESRCH' });
     const successor = `${await getLeader()}`;
     t.true([first, second].includes(successor));
-    await tab.see('Accepts writes', card(tab, successor));
+    await tab.see('Accepts and commits', card(tab, successor));
     await tab.see(new RegExp(`${successor} won term`), tab.panel('Leaders'));
     await tab.see(new RegExp(`Start ${leader}`), tab.panel('Health'));
     await tab.row('Gossip ages', `at ${successor}`).getByText('stale').waitFor();
@@ -123,7 +123,7 @@ consoleTest('leadership can be transferred with the keyboard alone', async (tab,
   await keyboard.press('Enter');
   await tab.dialog.waitFor();
   for (const key of ['Tab', 'Enter']) await keyboard.press(key);
-  await tab.see('Accepts writes', card(tab, first));
+  await tab.see('Accepts and commits', card(tab, first));
 });
 
 consoleTest(

@@ -34,7 +34,7 @@ export function consoleSuite(count: number, ...flags: readonly string[]) {
         const tab = await ConsoleTab.open(getRunning().browser, getRunning().url);
         t.teardown(() => tab.page.close());
         await run(tab, t).catch(async error => {
-          t.log(await tab.page.locator('body').ariaSnapshot(), tab.problems);
+          t.log(await tab.page.locator('main').textContent(), new Set(tab.problems));
           throw error;
         });
         t.deepEqual([...new Set(tab.problems)], []);

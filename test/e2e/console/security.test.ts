@@ -32,9 +32,9 @@ consoleTest(
     await tab.page.getByRole('alert').filter({ hasNotText: 'ASCII' }).waitFor();
     await tab.review('sign-in');
     await tab.lookUp('Token', ` ${readAdminToken()}`);
-    await tab.see('Accepts writes');
+    await tab.see('Accepts and commits');
     await tab.page.reload();
-    await tab.see('Accepts writes');
+    await tab.see('Accepts and commits');
     t.true(await tab.button('Restart n0').isEnabled());
     await tab.button('Sign out').click();
     await tab.see('Sign in to Gossip-Raft');

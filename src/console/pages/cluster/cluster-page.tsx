@@ -47,7 +47,7 @@ function Overview({ cluster, samples }: ClusterHistory) {
           />
           {faults !== undefined && <FaultBar faults={faults} />}
         </Panel>
-        <Panel title="Gossip" note="The age of each server's latest news of every other server.">
+        <Panel title="Gossip" note="The age of each server's latest fact about each peer.">
           <GossipMatrix cluster={cluster} />
         </Panel>
       </div>

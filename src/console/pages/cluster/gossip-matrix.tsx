@@ -63,21 +63,21 @@ function AgeCell(props: {
 }) {
   const { observer, subject, staleMs } = props;
   if (observer.id === subject) return <td class="self" aria-label="itself" />;
-  const news = observer.gossip?.find(({ server }) => server === subject);
-  if (news === undefined) return <td class="unknown">{none}</td>;
-  const liveStyle = news.direct ? ['good', 'direct'] : ['warn', 'relayed'];
-  const [tone, label] = news.age_ms > staleMs ? ['bad', 'stale'] : liveStyle;
-  const roundTrip = label === 'direct' ? news.round_trip_ms : null;
+  const fact = observer.gossip?.find(({ server }) => server === subject);
+  if (fact === undefined) return <td class="unknown">{none}</td>;
+  const liveStyle = fact.direct ? ['good', 'direct'] : ['warn', 'relayed'];
+  const [tone, label] = fact.age_ms > staleMs ? ['bad', 'stale'] : liveStyle;
+  const roundTrip = label === 'direct' ? fact.round_trip_ms : null;
   return (
     <td
       class={tone}
       title={roundTrip === null ? undefined : `Round trip: ${formatDuration(roundTrip)}`}
     >
-      <strong>{formatDuration(news.age_ms)}</strong>
+      <strong>{formatDuration(fact.age_ms)}</strong>
       <small>
         {label === 'relayed' && <Icon name="relay" />} {label}
       </small>
-      <span class="age-bar" style={{ width: `${100 * Math.min(1, news.age_ms / staleMs)}%` }} />
+      <span class="age-bar" style={{ width: `${100 * Math.min(1, fact.age_ms / staleMs)}%` }} />
     </td>
   );
 }

@@ -59,8 +59,13 @@ function Findings({ cluster }: Props) {
   );
 }
 
+function describeTolerance({ health, survives }: Cluster): string {
+  if (health === 'RED') return 'Writes are unavailable';
+  return survives === 0 ? 'Tolerates no failure' : `Tolerates ${pluralize(survives, 'failure')}`;
+}
+
 export function ClusterStats({ cluster }: Props) {
-  const { members, leader, survives } = cluster;
+  const { members, leader } = cluster;
   const reachable = members.filter(member => member.reachable);
   const lagMax = Math.max(0, ...reachable.map(member => getLag(member, cluster) ?? 0));
   const reporter = reachable.find(({ id }) => id === leader) ?? reachable[0];
@@ -71,7 +76,7 @@ export function ClusterStats({ cluster }: Props) {
       <Stat label="Leader" note={`Term ${formatCount(cluster.term)}`}>
         {leader ?? 'None'}
       </Stat>
-      <Stat label="Servers up" note={`${pluralize(survives, 'more failure')} tolerated`}>
+      <Stat label="Servers up" note={describeTolerance(cluster)}>
         {reachable.length} of {members.length}
       </Stat>
       <Stat label="Commit index" note={`Largest lag: ${pluralize(lagMax, 'entry', 'entries')}`}>
