@@ -1,5 +1,5 @@
 import type { ComponentChildren } from 'preact';
-import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { type FeedEvent, useFeed } from '../api/use-feed.ts';
 import { Icon } from './icon.tsx';
 import { Panel, Scroller } from './layout.tsx';
@@ -37,29 +37,19 @@ export function FeedPanel({ title, note, path, renderEvent, empty, actions }: Fe
   );
 }
 
-const bottomTolerancePx = 24;
-
 function Lines(props: {
   readonly label: string;
   readonly events: readonly FeedEvent[];
   readonly render: FeedPanelProps['renderEvent'];
 }) {
-  const list = useRef<HTMLOListElement>(null);
   // Parse and render each event once, however often the page updates.
   const lines = useRef(new WeakMap<FeedEvent, ComponentChildren>()).current;
   for (const event of props.events.filter(candidate => !lines.has(candidate))) {
     lines.set(event, <li key={event.number}>{props.render(event)}</li>);
   }
-  const box = list.current?.parentElement;
-  const isAtBottom =
-    !box || box.scrollHeight - box.scrollTop - box.clientHeight < bottomTolerancePx;
-  useLayoutEffect(() => {
-    const scroller = list.current?.parentElement;
-    if (isAtBottom && scroller) scroller.scrollTop = scroller.scrollHeight;
-  });
   return (
     <Scroller label={`${props.label} events`} class="feed">
-      <ol ref={list}>{props.events.map(event => lines.get(event))}</ol>
+      <ol>{props.events.map(event => lines.get(event))}</ol>
     </Scroller>
   );
 }

@@ -38,7 +38,7 @@ function Overview({ cluster, samples }: ClusterHistory) {
       <div class="columns wide-first">
         <Panel
           title="Replication"
-          note="Each follower pulls entries from the source that it chose."
+          note="Each follower chooses a source and pulls from it."
         >
           <ReplicationTree
             cluster={cluster}

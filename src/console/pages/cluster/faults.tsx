@@ -71,7 +71,6 @@ export function FaultBar({ faults }: Props) {
   return (
     <fieldset class="fault-bar">
       <legend>Inject faults</legend>
-      <div class="actions">
         {listLinks(faults.servers.map(({ id }) => id)).map(link => {
           const isCut = includesLink(faults.cuts, link);
           return (
@@ -92,7 +91,6 @@ export function FaultBar({ faults }: Props) {
           }
           run={healAll}
         />
-      </div>
       <TrafficButton />
     </fieldset>
   );

@@ -77,7 +77,7 @@ function AgeCell(props: {
       <small>
         {label === 'relayed' && <Icon name="relay" />} {label}
       </small>
-      <span class="age-bar" style={{ width: `${100 * Math.min(1, fact.age_ms / staleMs)}%` }} />
+      <span class="age-bar" style={{ '--age': `${100 * Math.min(1, fact.age_ms / staleMs)}%` }} />
     </td>
   );
 }

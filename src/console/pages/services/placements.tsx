@@ -19,7 +19,7 @@ function showReason({ why, scores }: Placement) {
         {scores.map(({ node, score, why: explanation }) => (
           <li key={node}>
             <strong>{node}</strong> {score === null ? 'excluded' : `score ${score}`}{' '}
-            <span class="muted">{explanation}</span>
+            <span class="muted">({explanation})</span>
           </li>
         ))}
       </ul>
