@@ -19,8 +19,9 @@ async function getRoles(tab: ConsoleTab) {
   return { leader, first, second };
 }
 
+const sortIds = (...ids: string[]): string[] => ids.sort((a, b) => a.localeCompare(b));
 const nameLink = (...ids: string[]): string =>
-  `the link between ${ids.sort((a, b) => a.localeCompare(b)).join(' and ')}`;
+  `the link between ${sortIds(...ids).join(' and ')}`;
 
 consoleTest(
   'the cluster page shows the tree, gossip ages, throughput and latency',
@@ -95,8 +96,8 @@ consoleTest(
     await tab.review('cluster-unavailable');
     await tab.button(`Resume ${first}`).click();
     await waitForHealth(tab, 'Degraded');
-    await tab.button(`Cut ${[leader, first].sort().join('–')}`).click();
-    await tab.button(`Heal ${[leader, first].sort().join('–')}`).waitFor();
+    await tab.button(`Cut ${sortIds(leader, first).join('–')}`).click();
+    await tab.button(`Heal ${sortIds(leader, first).join('–')}`).waitFor();
     await tab.button('Heal all').click();
     await waitForHealth(tab, 'Healthy');
     t.like(await api('GET /v1/dev/faults'), { cuts: [] });

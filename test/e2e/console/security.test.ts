@@ -79,7 +79,8 @@ consoleTest(
       await tab.follow(link);
       await tab.see(message);
     }
-    await tab.follow('Jobs', 'mail');
+    await tab.follow('Jobs');
+    await tab.row('Queues', 'mail').getByRole('link').click();
     t.true(await tab.button('Cancel job hello').isDisabled());
     t.deepEqual(tab.problems, []);
 

@@ -36,10 +36,7 @@ function Overview({ cluster, samples }: ClusterHistory) {
     <>
       <HealthSummary cluster={cluster} />
       <div class="columns wide-first">
-        <Panel
-          title="Replication"
-          note="Each follower chooses a source and pulls from it."
-        >
+        <Panel title="Replication" note="Each follower chooses a source and pulls from it.">
           <ReplicationTree
             cluster={cluster}
             faults={faults}

@@ -71,26 +71,24 @@ export function FaultBar({ faults }: Props) {
   return (
     <fieldset class="fault-bar">
       <legend>Inject faults</legend>
-        {listLinks(faults.servers.map(({ id }) => id)).map(link => {
-          const isCut = includesLink(faults.cuts, link);
-          return (
-            <Action
-              key={link.join()}
-              class={isCut ? 'pressed bad' : ''}
-              label={`${isCut ? 'Heal' : 'Cut'} ${link.join('–')}`}
-              needs={needs}
-              run={() => setCut(link, !isCut)}
-            />
-          );
-        })}
-        <Action
-          label="Heal all"
-          needs={needs}
-          obstacle={
-            faults.cuts.length + downServers.length === 0 ? 'There are no faults' : undefined
-          }
-          run={healAll}
-        />
+      {listLinks(faults.servers.map(({ id }) => id)).map(link => {
+        const isCut = includesLink(faults.cuts, link);
+        return (
+          <Action
+            key={link.join()}
+            class={isCut ? 'pressed bad' : ''}
+            label={`${isCut ? 'Heal' : 'Cut'} ${link.join('–')}`}
+            needs={needs}
+            run={() => setCut(link, !isCut)}
+          />
+        );
+      })}
+      <Action
+        label="Heal all"
+        needs={needs}
+        obstacle={faults.cuts.length + downServers.length === 0 ? 'There are no faults' : undefined}
+        run={healAll}
+      />
       <TrafficButton />
     </fieldset>
   );

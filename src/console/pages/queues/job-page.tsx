@@ -1,7 +1,7 @@
 import { encodePath } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatClock, formatDuration, none, pluralize } from '../../model/format.ts';
-import type { Job, JobLog } from '../../model/job-types.ts';
+import type { Job, JobLog, JobState } from '../../model/job-types.ts';
 import { linkTo } from '../../state/location.ts';
 import { Facts, ItemHeader, Panel, Scroller } from '../../ui/layout.tsx';
 import { Empty, Loaded } from '../../ui/states.tsx';
@@ -23,6 +23,15 @@ const attemptColumns: Column<Job['attempts'][number]>[] = [
   { title: 'Outcome', cell: ({ end }) => <StateBadge state={end} /> },
   { title: 'Error', kind: 'text', cell: ({ error }) => <bdi class="name">{error ?? none}</bdi> },
 ];
+
+/** The event that a job's timer triggers in each state. A finished job is removed. */
+const timerLabels: Readonly<Partial<Record<JobState, string>>> = {
+  blocked: 'Expires in',
+  ready: 'Expires in',
+  scheduled: 'Due in',
+  failed: 'Retry in',
+  claimed: 'Lease ends in',
+};
 
 export function JobPage({ id }: { readonly id: string }) {
   const path = encodePath`v1/jobs/${id}`;
@@ -79,7 +88,7 @@ function Summary({ job }: { readonly job: Job }) {
             Worker: job.worker === null ? undefined : <Name text={job.worker} />,
             Added: <Time at={job.added_at} />,
             Changed: <Time at={job.changed_at} />,
-            'Due in': job.due_in_ms === null ? undefined : formatDuration(job.due_in_ms),
+            [timerLabels[job.state] ?? 'Removed in']: job.due_in_ms === null ? undefined : formatDuration(job.due_in_ms),
             'Runs after':
               parents.length === 0 ? undefined : (
                 <span class="links">
