@@ -7,14 +7,14 @@ const integerFormat = new Intl.NumberFormat('en-US', { maximumFractionDigits: 0 
 const shortFormat = new Intl.NumberFormat('en-US', { maximumSignificantDigits: 3 });
 const compactFormat = new Intl.NumberFormat('en-US', {
   notation: 'compact',
-  maximumFractionDigits: 1,
+  maximumSignificantDigits: 3,
 });
 
 export const formatCount = (count: MaybeNumber): string =>
   typeof count === 'number' ? integerFormat.format(count) : none;
 
 export const formatRate = (rate: MaybeNumber): string =>
-  typeof rate === 'number' ? compactFormat.format(rate) : none;
+  typeof rate === 'number' ? compactFormat.format(Math.round(100 * rate) / 100) : none;
 
 export const pluralize = (count: number, noun: string, plural = `${noun}s`): string =>
   `${formatCount(count)} ${count === 1 ? noun : plural}`;

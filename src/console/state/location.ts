@@ -18,7 +18,10 @@ export function navigate(path: string, query?: Query): void {
 
 const hash = new Store(location.hash);
 addEventListener('hashchange', () => {
+  const [before, after] = [hash.value, location.hash].map(text => text.replace(/&state=\w+/, ''));
   hash.set(location.hash);
+  // Choosing a job state changes only the list below the tabs.
+  if (before === after) return;
   // Show the new view from its top, unless it opened beside the list in which the user clicked.
   requestAnimationFrame(() => {
     const selection = document.querySelector('.has-selection > :last-child');

@@ -20,8 +20,7 @@ async function getRoles(tab: ConsoleTab) {
 }
 
 const sortIds = (...ids: string[]): string[] => ids.sort((a, b) => a.localeCompare(b));
-const nameLink = (...ids: string[]): string =>
-  `the link between ${sortIds(...ids).join(' and ')}`;
+const nameLink = (...ids: string[]): string => `the link between ${sortIds(...ids).join(' and ')}`;
 
 consoleTest(
   'the cluster page shows the tree, gossip ages, throughput and latency',

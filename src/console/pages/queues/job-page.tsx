@@ -78,7 +78,7 @@ function Summary({ job }: { readonly job: Job }) {
   const parents = job.after.slice(0, pageSize).map(({ id }) => <JobLink key={id} id={id} />);
   const omittedCount = job.after.length - parents.length;
   return (
-    <div class="columns">
+    <>
       <Panel title="Details">
         <Facts
           items={{
@@ -88,7 +88,8 @@ function Summary({ job }: { readonly job: Job }) {
             Worker: job.worker === null ? undefined : <Name text={job.worker} />,
             Added: <Time at={job.added_at} />,
             Changed: <Time at={job.changed_at} />,
-            [timerLabels[job.state] ?? 'Removed in']: job.due_in_ms === null ? undefined : formatDuration(job.due_in_ms),
+            [timerLabels[job.state] ?? 'Removed in']:
+              job.due_in_ms === null ? undefined : formatDuration(job.due_in_ms),
             'Runs after':
               parents.length === 0 ? undefined : (
                 <span class="links">
@@ -98,7 +99,7 @@ function Summary({ job }: { readonly job: Job }) {
           }}
         />
       </Panel>
-      <div class="stack">
+      <div class="columns equal">
         {documents
           .filter(([, value]) => value !== undefined)
           .map(([title, value]) => (
@@ -107,7 +108,7 @@ function Summary({ job }: { readonly job: Job }) {
             </Panel>
           ))}
       </div>
-    </div>
+    </>
   );
 }
 

@@ -19,7 +19,7 @@ const showTiming = ({ cron, timezone, every_ms: everyMs }: Schedule) =>
     `Every ${formatDuration(everyMs)}`
   ) : (
     <>
-      <code>{cron}</code> <span class="muted">{timezone}</span>
+      <code>{cron}</code> <span class="muted">({timezone})</span>
     </>
   );
 
@@ -48,7 +48,7 @@ const RemoveAction = ({ id, queue }: Schedule) => (
 );
 
 const columns: Column<Schedule>[] = [
-  { title: 'Schedule', kind: 'text', cell: ({ id }) => <Name text={id} /> },
+  { title: 'Schedule', cell: ({ id }) => <Name text={id} /> },
   { title: 'Queue', isOptional: true, cell: QueueLink },
   { title: 'Job type', isOptional: true, cell: ({ type }) => <Name text={type} /> },
   { title: 'Timing', isOptional: true, cell: showTiming },
