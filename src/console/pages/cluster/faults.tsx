@@ -94,7 +94,7 @@ export function FaultBar({ faults }: Props) {
   );
 }
 
-const trafficKey = 'console/test-writes';
+const trafficKey = 'demo/test-writes';
 const trafficPauseMs = 40;
 const trafficTtlSeconds = 10;
 
