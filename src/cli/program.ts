@@ -5,6 +5,7 @@ import { supportedFeatureLevel } from '../machines/runtime/transaction.ts';
 import { addAuthCommands } from './auth/commands.ts';
 import { addBackupCommands } from './backup/commands.ts';
 import { addClusterCommands } from './cluster/commands.ts';
+import { addImportCommands } from './etcd/commands.ts';
 import { addCompletionCommand } from './help/commands.ts';
 import { organizeHelp } from './help/topics.ts';
 import { addJobCommands } from './jobs/commands.ts';
@@ -43,6 +44,7 @@ export function createProgram(): Command {
   addSecurityCommands(program);
   addAuthCommands(program);
   addBackupCommands(program);
+  addImportCommands(program);
   addToolCommands(program);
   addCompletionCommand(program);
   for (const command of program.commands) {
@@ -55,7 +57,7 @@ export function createProgram(): Command {
 /** These commands, and all their subcommands, act on a running cluster on behalf of a user. */
 const clientCommands = [
   ...['kv', 'lock', 'lease', 'job', 'queue', 'schedule', 'worker', 'deploy', 'service', 'node'],
-  ...['status', 'doctor', 'put', 'log', 'leader', 'member', 'backup', 'restore'],
+  ...['status', 'doctor', 'put', 'log', 'leader', 'member', 'backup', 'restore', 'import'],
 ];
 
 /** Reformats a commander error as one line, like all other CLI errors. */
