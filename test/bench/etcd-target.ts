@@ -1,4 +1,4 @@
-import { EtcdServers } from './etcd-servers.ts';
+import { EtcdServers } from '../fixtures/etcd-servers.ts';
 import type { HttpRequest } from './http-load.ts';
 import {
   type Counters,
@@ -82,7 +82,7 @@ function buildRequests(workload: Workload, url: string): readonly HttpRequest[] 
 }
 
 /** Encodes an etcd `PutRequest`. */
-const encodePut = (key: string, text: string): Buffer =>
+export const encodePut = (key: string, text: string): Buffer =>
   Buffer.concat([encodeField(1, Buffer.from(key)), encodeField(2, Buffer.from(text))]);
 
 /** Builds an etcd `TxnRequest` that puts `count` keys. */
@@ -94,7 +94,11 @@ function buildTransaction(url: string, count: number, text: string): HttpRequest
 }
 
 /** Builds a unary gRPC request. */
-function buildGrpcCall(url: string, method: 'Put' | 'Range' | 'Txn', message: Buffer): HttpRequest {
+export function buildGrpcCall(
+  url: string,
+  method: 'Put' | 'Range' | 'Txn',
+  message: Buffer,
+): HttpRequest {
   const head = Buffer.alloc(5);
   head.writeUInt32BE(message.length, 1);
   return {
@@ -105,7 +109,7 @@ function buildGrpcCall(url: string, method: 'Put' | 'Range' | 'Txn', message: Bu
 }
 
 /** Encodes a length-delimited protobuf field. */
-function encodeField(number: number, bytes: Buffer): Buffer {
+export function encodeField(number: number, bytes: Buffer): Buffer {
   const head = [8 * number + 2];
   let rest = bytes.length;
   for (; rest > 127; rest = Math.floor(rest / 128)) head.push((rest % 128) + 128);

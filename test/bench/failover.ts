@@ -1,10 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { percentile } from '../../src/cli/tools/evaluation/trial-result.ts';
 import { etcdStatus } from '../fixtures/etcd.ts';
+import { EtcdServers } from '../fixtures/etcd-servers.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
-import { EtcdServers } from './etcd-servers.ts';
 import { formatMedian, print } from './measure.ts';
 
 /*

@@ -3,7 +3,7 @@ import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } fr
 import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot, version } from '../../src/common/platform/package.ts';
-import { etcdVersion } from './etcd-servers.ts';
+import { etcdVersion } from '../fixtures/etcd-servers.ts';
 import { formatMedian } from './measure.ts';
 
 const syncCount = 300;

@@ -1,8 +1,8 @@
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
+import { etcdVersion } from '../fixtures/etcd-servers.ts';
 import type { BenchOptions } from './bursts.ts';
-import { etcdVersion } from './etcd-servers.ts';
 import { startEtcd } from './etcd-target.ts';
 import { startBuild } from './gossip-raft-target.ts';
 import { runSuites } from './run-suites.ts';

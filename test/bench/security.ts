@@ -4,6 +4,7 @@ import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { SecuredGateway } from '../gateway/auth/secured-gateway.ts';
 import { type HttpRequest, measureSteadyRate } from './http-load.ts';
+import { summarize } from './summarize.ts';
 import { deadlineHeaders, value } from './target.ts';
 
 /*
@@ -78,20 +79,15 @@ async function measure(clusters: readonly Series[][]): Promise<void> {
     const first = left % clusters.length;
     const rotated = [...clusters.slice(first), ...clusters.slice(0, first)].flat();
     // The turns that a ratio compares are adjacent, because machine speed drifts within seconds.
-    const order = workloads.flatMap(name => rotated.filter(({ request }) => request.method === name));
+    const order = workloads.flatMap(name =>
+      rotated.filter(({ request }) => request.method === name),
+    );
     const turnSeconds = (seconds - process.uptime()) / left / order.length;
     for (const { request, rates } of order) {
       const count = Math.max(firstCount, Math.round((rates.at(-1) ?? 0) * turnSeconds));
       rates.push(await measureSteadyRate(request, { clients, count }));
     }
   }
-}
-
-function summarize(samples: readonly number[], digits: number): string {
-  const sorted = samples.toSorted((a, b) => a - b);
-  const middle = (sorted.length - 1) / 2;
-  const median = ((sorted[Math.floor(middle)] ?? 0) + (sorted[Math.ceil(middle)] ?? 0)) / 2;
-  return `${median.toFixed(digits)} (${sorted[0]?.toFixed(digits)} to ${sorted.at(-1)?.toFixed(digits)})`;
 }
 
 function report(method: string, series: readonly Series[]): string {
