@@ -42,12 +42,15 @@ export async function serveRequest(
     if (problem.code === 'internal') context.onError(ctx.state.requestId, error as Error);
     sendProblem(ctx, problem);
   }
-  const [routeName, durationMs] = [
-    route.routeName(),
-    performance.now() - getArrivalTimeMs(ctx.req),
-  ];
-  context.metrics.requests.record(ctx.method, routeName, ctx.status, durationMs);
-  context.slowRequests.observe(ctx, routeName, startedAtMs);
+  const routeName = route.routeName();
+  const arrivedAtMs = getArrivalTimeMs(ctx.req);
+  context.metrics.requests.record(
+    ctx.method,
+    routeName,
+    ctx.status,
+    performance.now() - arrivedAtMs,
+  );
+  context.slowRequests.observe(ctx, routeName, arrivedAtMs, startedAtMs);
 }
 
 function toProblem(error: unknown, { requestId: request, retryHint }: GatewayState): Problem {

@@ -1,6 +1,5 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { Exchange } from './exchange.ts';
-import { getArrivalTimeMs } from './guards/request-scheduler.ts';
 
 export const defaultSlowRequestMs = 1000;
 /** The log gets a burst of this many lines, and then one line per interval. */
@@ -34,9 +33,9 @@ export class SlowRequestLog {
   }
 
   /** Call it when the response is ready. `startedAtMs` is when the request left the queue. */
-  observe(ctx: Exchange, route: string, startedAtMs: number): void {
+  observe(ctx: Exchange, route: string, arrivedAtMs: number, startedAtMs: number): void {
     const nowMs = this.#nowMs();
-    const isSlow = nowMs - getArrivalTimeMs(ctx.req) >= this.#options.thresholdMs;
+    const isSlow = nowMs - arrivedAtMs >= this.#options.thresholdMs;
     if (!isSlow || ctx.state.isLongPoll === true) return;
     this.#count += 1;
     if (this.#refilledAtMs - nowMs > (burstLines - 1) * lineIntervalMs) {
@@ -44,7 +43,7 @@ export class SlowRequestLog {
       return;
     }
     this.#refilledAtMs = Math.max(this.#refilledAtMs, nowMs) + lineIntervalMs;
-    const line = formatRequest(ctx, route, startedAtMs, nowMs);
+    const line = formatRequest(ctx, route, { arrivedAtMs, startedAtMs, nowMs });
     const suffix =
       this.#suppressedCount > 0 ? `; ${this.#suppressedCount} earlier ones were not logged` : '';
     this.#suppressedCount = 0;
@@ -72,10 +71,15 @@ export class SlowRequestLog {
   }
 }
 
+type RequestTimes = Readonly<Record<'arrivedAtMs' | 'startedAtMs' | 'nowMs', number>>;
+
 /** Names the route, not the URL, because keys and other names may be confidential. */
-function formatRequest(ctx: Exchange, route: string, startedAtMs: number, nowMs: number): string {
+function formatRequest(
+  ctx: Exchange,
+  route: string,
+  { arrivedAtMs, startedAtMs, nowMs }: RequestTimes,
+): string {
   const { requestId, endsAtMs = nowMs, timeLeftMs } = ctx.state;
-  const arrivedAtMs = getArrivalTimeMs(ctx.req);
   const handledAtMs = timeLeftMs === undefined ? nowMs : endsAtMs - timeLeftMs;
   const phases = [
     `queued ${formatMs(startedAtMs - arrivedAtMs)}`,

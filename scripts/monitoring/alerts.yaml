@@ -1,0 +1,157 @@
+# Prometheus alerting rules for Gossip-Raft. See docs/operations/monitoring.md.
+#
+# Scrape the gateways of each cluster in one job whose name starts with "gossip-raft". Every gateway
+# reports all servers, so the rules merge the gateways of a job and fire once per problem.
+groups:
+  - name: gossip-raft
+    rules:
+      - alert: GossipRaftUnavailable
+        expr: max by (job) (gossip_raft_health) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.job }} cannot serve requests'
+          description: No gateway reaches a leader with a majority. Run "gossip-raft doctor".
+
+      - alert: GossipRaftNoMetrics
+        expr: max by (job) (up{job=~"gossip-raft.*"}) == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: No gateway of {{ $labels.job }} can be scraped
+          description: The gateways are down, the token is invalid, or no server is left to check it.
+
+      - alert: GossipRaftGatewayDown
+        expr: up{job=~"gossip-raft.*"} == 0 and on (job) max by (job) (up) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The gateway {{ $labels.instance }} cannot be scraped
+          description: Start the gateway, or check its log and certificate.
+
+      - alert: GossipRaftServerDown
+        expr: max by (job, server) (gossip_raft_server_up) == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: No gateway reaches the server {{ $labels.server }}
+          description: Start the server, or replace it with "gossip-raft member replace".
+
+      # A cluster of one or two servers never tolerates a failure.
+      - alert: GossipRaftNoFaultTolerance
+        expr: |
+          max by (job) (gossip_raft_survives) == 0
+          and max by (job) (gossip_raft_health) > 0
+          and count by (job) (max by (job, server) (gossip_raft_server_up)) >= 3
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: The next server failure stops {{ $labels.job }}
+          description: Restart no server until the others are healthy. Run "gossip-raft doctor".
+
+      - alert: GossipRaftDegraded
+        expr: max by (job) (gossip_raft_health) == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The health of {{ $labels.job }} is YELLOW
+          description: A server has a network, disk or configuration problem. Run "gossip-raft doctor".
+
+      - alert: GossipRaftFrequentElections
+        expr: min by (job) (changes(gossip_raft_term[15m])) > 4
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.job }} had {{ $value }} elections in 15 minutes'
+          description: Check the network, disks and CPU, or choose a slower "timing" profile.
+
+      # The commit index of a minute ago makes the threshold independent of the write rate.
+      - alert: GossipRaftReplicationLag
+        expr: |
+          max by (job, server) (gossip_raft_server_index{kind="applied"})
+            < on (job) group_left max by (job) (gossip_raft_server_index{kind="commit"} offset 1m)
+          and max by (job, server) (gossip_raft_server_up) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The server {{ $labels.server }} is more than a minute behind
+          description: Check its disk, its CPU and the link to its sync source.
+
+      - alert: GossipRaftSlowDisk
+        expr: |
+          histogram_quantile(0.99,
+            avg by (job, server, le) (rate(gossip_raft_server_disk_sync_seconds_bucket[5m]))) > 0.25
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Disk syncs on {{ $labels.server }} take over 250 ms (99th percentile)
+          description: Move the data directory to a faster disk, or stop other writers on this one.
+
+      - alert: GossipRaftSlowCommits
+        expr: |
+          histogram_quantile(0.99,
+            sum by (job, le) (rate(gossip_raft_server_commit_seconds_bucket[5m]))) > 0.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: Commits in {{ $labels.job }} take over 500 ms (99th percentile)
+          description: Compare the disk sync and replication latencies of the servers.
+
+      - alert: GossipRaftMemoryQuotaNearlyFull
+        expr: max by (job) (gossip_raft_server_memory_quota_warning) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.job }} has used 80 % of its memory quota'
+          description: Delete keys or jobs, or raise limits.memoryQuotaBytes on all servers.
+
+      - alert: GossipRaftCertificateExpiring
+        expr: min by (job, server, kind) (gossip_raft_server_certificate_validity_seconds) < 30 * 86400
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The {{ $labels.kind }} certificate of {{ $labels.server }} expires within 30 days
+          description: Renew the certificate, or rotate the CA.
+
+      - alert: GossipRaftStateDiverged
+        expr: max by (job, server) (gossip_raft_server_machine{machine="custom", figure="diverged"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: A custom state machine on {{ $labels.server }} differs from other servers
+          description: Its code is not deterministic. The server's log names the machine.
+
+      - alert: GossipRaftWritesRejected
+        expr: rate(gossip_raft_writes_refused_total[2m]) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The gateway {{ $labels.instance }} is rejecting writes because of overload
+          description: Batch writes, reduce their concurrency or add a gateway.
+
+      - alert: GossipRaftRequestErrors
+        expr: |
+          sum by (job) (rate(gossip_raft_http_request_seconds_count{status="5xx", route!="/readyz"}[2m]))
+            / sum by (job) (rate(gossip_raft_http_request_seconds_count{route!~"/livez|/readyz|/metrics"}[2m]))
+          > 0.05
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: Over 5 % of the requests to {{ $labels.job }} fail with a 5xx status
+          description: Run "gossip-raft doctor", and check the gateway logs.
+
+      - alert: GossipRaftIdempotencyWindowShort
+        expr: min by (job) (gossip_raft_server_idempotency_window_seconds) < 900
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.job }} retains idempotency keys for less than 15 minutes'
+          description: Raise limits.idempotencyMaxBytes. At 10 minutes, writes with new keys are rejected.
+
+      - alert: GossipRaftQueueBacklog
+        expr: max by (job, queue) (gossip_raft_queue_oldest_ready_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A job in the queue {{ $labels.queue }} has waited over 15 minutes for a worker
+          description: Start more workers, or check whether the queue is paused or limited.
