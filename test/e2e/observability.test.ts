@@ -77,17 +77,17 @@ test.serial(
 test.serial('queues are paged by name on request, with their rates', async t => {
   await post(
     '/v1/jobs',
-    ['p/c', 'p/a', 'q', 'p/d'].map(queue => ({ queue, payload: 1 })),
+    ['p-c', 'p-a', 'q', 'p-d'].map(queue => ({ queue, payload: 1 })),
   );
-  await cluster.send('PATCH', '/v1/queues/p%2Fb', '{"paused":true}');
+  await cluster.send('PATCH', '/v1/queues/p-b', '{"paused":true}');
   type Queue = { queue: string; per_second: { added: { last_minute: number } } };
   const list = async (query: string) => {
     const { body } = await cluster.get<Page & { queues: Queue[] }>(`/v1/queues?${query}`);
     return [body.queues.map(({ queue }) => queue), body.count, body.next];
   };
-  t.deepEqual(await list('prefix=p/&limit=3'), [['p/a', 'p/b', 'p/c'], 4, 'p/d']);
-  t.deepEqual(await list('start=p/d'), [['p/d', 'q'], 5, null]);
-  t.deepEqual(await list(''), [['p/a', 'p/b', 'p/c', 'p/d', 'q'], undefined, undefined]);
+  t.deepEqual(await list('prefix=p-&limit=3'), [['p-a', 'p-b', 'p-c'], 4, 'p-d']);
+  t.deepEqual(await list('start=p-d'), [['p-d', 'q'], 5, null]);
+  t.deepEqual(await list(''), [['p-a', 'p-b', 'p-c', 'p-d', 'q'], undefined, undefined]);
   await until('the rate', async () => {
     const { body } = await cluster.get<Queue>('/v1/queues/q');
     return body.per_second.added.last_minute === 1 / 60;

@@ -32,6 +32,8 @@ const validatedString =
 export const boundedNameSchema = validatedString(findNameProblem);
 
 export const queueNameSchema = boundedNameSchema(nameMaxBytes);
+/** A prefix or page start. Lenient, because it need not be a valid queue name. */
+export const queueBoundSchema = validatedString(findStringProblem)(nameMaxBytes);
 export const jobTypeSchema = boundedNameSchema(nameMaxBytes);
 export const workerNameSchema = validatedString(findStringProblem)(2 * nameMaxBytes);
 /** The ID of an existing job. Lenient, because the job may have been added through another API. */

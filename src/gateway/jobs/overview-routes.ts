@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { booleanParam, integerParam } from '../../api/core/fields.ts';
-import { queueNameSchema, workerNameSchema } from '../../api/jobs/job-fields.ts';
+import { queueBoundSchema, queueNameSchema, workerNameSchema } from '../../api/jobs/job-fields.ts';
 import { toQueueBody } from '../../api/jobs/queue-settings.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
@@ -24,8 +24,8 @@ const listQueuesRoute = route({
   permission: 'queues:read',
   query: z
     .strictObject({
-      prefix: queueNameSchema.optional(),
-      start: queueNameSchema.optional(),
+      prefix: queueBoundSchema.optional(),
+      start: queueBoundSchema.optional(),
       limit: limitParam,
       ...readOptionFields,
     })
