@@ -1,4 +1,3 @@
-import { z } from 'zod';
 import { parseJsonBody } from '../../api/core/parse-json.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
@@ -28,7 +27,8 @@ export type ParsedJobs = { readonly jobs: readonly JobToAdd[]; readonly isSingle
 
 /** Reads one job, an array of jobs, or NDJSON. Payloads keep their original bytes. */
 export const jobsBody: BodyReader<ParsedJobs> = {
-  schema: z.union([newJobsSchema.element, newJobsSchema]),
+  schema: newJobsSchema,
+  acceptsOneElement: true,
   example: exampleBody,
   async read(ctx, bodyMaxBytes) {
     const isNdjson = getMediaType(ctx) === ndjsonType;

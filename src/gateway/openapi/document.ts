@@ -3,6 +3,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { z } from 'zod';
 import { version } from '../../common/platform/package.ts';
 import type { RoutePermission } from '../http/access.ts';
+import { getAcceptedSchema } from '../http/request/bodies.ts';
 import { deadlineHeaderSchema, idempotencyHeaderSchema } from '../http/request/parameters.ts';
 import { formatRoutePath, type Route } from '../http/route.ts';
 import { ErrorResponses, listCommonErrors, problemSchema } from './errors.ts';
@@ -143,8 +144,9 @@ function describeRequestBody(
   schemas: SchemaConverter,
 ): object | undefined {
   const content: Record<string, object> = {};
-  if (body.schema !== undefined) {
-    const schema = describeProperties(schemas.convert(body.schema), inputs);
+  const acceptedSchema = getAcceptedSchema(body);
+  if (acceptedSchema !== undefined) {
+    const schema = describeProperties(schemas.convert(acceptedSchema), inputs);
     content['application/json'] = { schema, example: body.example && JSON.parse(body.example) };
   }
   for (const [type, schema] of Object.entries(rawBody)) {

@@ -1,7 +1,7 @@
 import { Validator } from '@seriousme/openapi-schema-validator';
 import test from 'ava';
 import { routes } from '../../../src/gateway/app.ts';
-import { noBodyReader } from '../../../src/gateway/http/request/bodies.ts';
+import { getAcceptedSchema, noBodyReader } from '../../../src/gateway/http/request/bodies.ts';
 import { formatRequest, operationDescriptions } from '../../../src/gateway/openapi/document.ts';
 import { InMemoryGateway } from '../in-memory-gateway.ts';
 import { ApiDocument } from './api-document.ts';
@@ -56,7 +56,8 @@ test('parameters have the type, range and default that the gateway enforces', t 
 
 test('the example of every request body is accepted by the gateway', t => {
   for (const route of routes) {
-    const { schema, example } = route.body;
+    const { example } = route.body;
+    const schema = getAcceptedSchema(route.body);
     if (example === undefined) continue;
     t.is(schema?.safeParse(JSON.parse(example)).error, undefined, formatRequest(route));
   }

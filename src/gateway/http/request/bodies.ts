@@ -20,6 +20,8 @@ export type BodyReader<Body> = {
   readonly schema: z.ZodType | undefined;
   /** A valid body, as JSON. */
   readonly example?: string;
+  /** True if the client may send one element instead of the array that `schema` describes. */
+  readonly acceptsOneElement?: boolean;
   /** True if the client may omit the body. */
   readonly isOptional?: boolean;
   read(ctx: Exchange, bodyMaxBytes: number): Promise<ReceivedBody<Body>>;
@@ -39,6 +41,13 @@ export const largeBodyLimit = (maxBytes: number): BodyLimit => ({
 /** Formats the curl flags that send `example` as JSON. */
 export const formatCurlFlags = (example: string): string =>
   `-H 'content-type: application/json' -d '${example}'`;
+
+/** Returns the schema of everything that a reader accepts as JSON. */
+export const getAcceptedSchema = ({
+  schema,
+  acceptsOneElement,
+}: BodyReader<unknown>): z.ZodType | undefined =>
+  acceptsOneElement && schema instanceof z.ZodArray ? z.union([schema.element, schema]) : schema;
 
 /** Rejects any non-empty body, because the client would assume that it had an effect. */
 export const noBodyReader: BodyReader<undefined> = {
