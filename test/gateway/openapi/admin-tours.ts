@@ -73,6 +73,7 @@ export async function tourServices(api: CheckedGateway): Promise<void> {
 export async function tourCluster(api: CheckedGateway): Promise<void> {
   const statusPaths = ['/livez', '/readyz', '/hello', '/metrics', '/openapi.json', '/v1/endpoints'];
   for (const path of statusPaths) await api.call(`GET ${path}`);
+  await api.call('GET /v1/diagnostics');
   await api.call('GET /v1/gossip', { query: 'server=n0' });
   const path = ['n9'];
   const [port] = await freePorts(1);
