@@ -84,6 +84,21 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'the instance is not running, is being replaced, or its predecessor has not stopped yet',
     'Retry when GET /v1/deployments/{name} shows it healthy with no replacement in progress.',
   ],
+  volumesMoving: [
+    'cannotMove',
+    'another move of volumes is in progress in this deployment',
+    'Retry when GET /v1/deployments/{name} shows no "move".',
+  ],
+  noVolumes: [
+    'cannotMove',
+    'the instance has no volumes to leave behind',
+    'Move it without "emptyVolumes" (--empty-volumes).',
+  ],
+  deploymentTooLarge: [
+    'tooLarge',
+    'the services and their files are larger than 3 MiB in total',
+    'Put large files into an image or a volume.',
+  ],
   tooManyPorts: [
     'aborted',
     'the cluster can publish at most 500 ports across all deployments',
@@ -152,6 +167,24 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     `the instance cannot be moved: ${reasons}`,
     'Choose another node from GET /v1/nodes, or omit the target node.',
   ],
+  cannotCopy: obstacle => [
+    'cannotMove',
+    `the instance cannot be moved with its data: ${obstacle}`,
+    'To start it elsewhere without its data, pass --empty-volumes ("emptyVolumes": true).',
+  ],
+  tooManyVolumes: service => [
+    'tooLarge',
+    `the service ${service} has more than 100 volumes and bind mounts`,
+    'Mount fewer, larger directories.',
+  ],
+  inOneUnit: (argument): ProblemText => {
+    const [service, other] = argument.split(' ');
+    return [
+      'aborted',
+      `${service} runs in one unit with ${other}, which would be scaled or restarted too`,
+      'Remove "ServiceType" from the file to run the services separately, or restart or redeploy the whole deployment.',
+    ];
+  },
   noDriver: (argument): ProblemText => {
     const [driver, ...noteWords] = argument.split(' ');
     const suffix = noteWords.length === 0 ? '' : `: ${noteWords.join(' ')}`;

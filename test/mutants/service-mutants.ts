@@ -121,11 +121,7 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'a draining node keeps its instances',
-    inFile(
-      reconcile,
-      'return isDraining ? ',
-      'return isDraining && instance.node === undefined ? ',
-    ),
+    inFile(reconcile, 'return mustLeave ? ', 'return mustLeave && instance.node === undefined ? '),
   ),
   serviceMutant(
     'gossip from an older incarnation renews a node lease',

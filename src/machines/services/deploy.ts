@@ -12,10 +12,12 @@ import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
+import { requireIndependent } from './dependencies.ts';
 import type { Fleet } from './fleet.ts';
 import { isTerminating, messageMaxBytes } from './instance.ts';
 import { resetFailures } from './lifecycle.ts';
 import { getPortsLevel, requirePortsAvailable } from './published-ports.ts';
+import { forgetDeployment } from './scheduling-rules.ts';
 import { getSpecLevel } from './spec-level.ts';
 import { type Deployment, type Plan, servicesSlot, sourceMaxBytes } from './state.ts';
 import {
@@ -25,7 +27,9 @@ import {
   type Unit,
   unitCodec,
   unitsPerDeploymentMax,
+  volumesFeatureLevel,
 } from './unit.ts';
+import { findLimitViolation, getTraits } from './unit-traits.ts';
 import { changeFleet } from './update.ts';
 
 const deploymentsMax = 1000;
@@ -85,6 +89,8 @@ export function applyDeployment(
   const otherDeployments = fleet.deployments().filter(other => other.name !== name);
   if (otherDeployments.length >= deploymentsMax) throw new Aborted('tooManyDeployments');
   requirePortsAvailable(fleet, name, units);
+  const limitViolation = fleet.volumes.isEnabled ? findLimitViolation(units) : undefined;
+  if (limitViolation !== undefined) throw new Aborted(limitViolation);
   for (const { driver } of units) requireDriver(fleet, driver);
   // Also reuse versions from the previous plan: on a rollback, its instances may still be running.
   const existingUnits = [existingDeployment?.plan, existingDeployment?.before].flatMap(
@@ -148,9 +154,13 @@ const isSamePlan = (plan: Plan, other: Plan): boolean =>
     return otherUnit?.version === version && otherUnit.unit.replicas === unit.replicas;
   });
 
+const getUnitsLevel = (units: readonly Unit[]): number =>
+  units.some(unit => getTraits(unit).needsVolumesLevel) ? volumesFeatureLevel : 0;
+
 export const deploy = operation({
   code: 1,
-  inputLevel: ({ units }) => Math.max(getPortsLevel(units), getSpecLevel(units)),
+  inputLevel: ({ units }) =>
+    Math.max(getPortsLevel(units), getSpecLevel(units), getUnitsLevel(units)),
   input: deploymentSpecFields,
   output: { isChanged: flag, placed: placementsCodec },
   permission: needs.deployServices,
@@ -172,7 +182,12 @@ export const removeDeployment = operation({
   isAudited: true,
   apply: (draft, { name }) => {
     const didExist = draft.get(servicesSlot).deployments.has(name);
-    if (didExist) changeFleet(draft, fleet => fleet.setDeployment(name, undefined));
+    if (didExist) {
+      changeFleet(draft, fleet => {
+        fleet.setDeployment(name, undefined);
+        forgetDeployment(fleet, name);
+      });
+    }
     return { wasThere: didExist };
   },
   text: ({ name, by: requestedBy }) => `UNDEPLOY ${quoteToken(name)} BY ${quoteToken(requestedBy)}`,
@@ -184,13 +199,21 @@ function requireDeployment(fleet: Fleet, name: string): Deployment {
   return existingDeployment;
 }
 
+type UnitSelection = {
+  readonly name: string;
+  readonly service: string | undefined;
+  /** The new replica count, when scaling. */
+  readonly replicas?: number;
+  readonly by: string;
+};
+
 /**
  * Updates the deployment's unit (group of co-located services) that contains `service`, or all its
  * units if `service` is undefined.
  */
 function changeUnits(
   draft: Draft,
-  { name, service, by: requestedBy }: { name: string; service: string | undefined; by: string },
+  { name, service, replicas, by: requestedBy }: UnitSelection,
   change: (fleet: Fleet, unit: Plan['units'][number]) => Plan['units'][number],
 ): void {
   changeFleet(draft, fleet => {
@@ -198,6 +221,7 @@ function changeUnits(
     const isSelected = ({ services }: Unit): boolean =>
       service === undefined || services.includes(service);
     if (!plan.units.some(({ unit }) => isSelected(unit))) throw new Aborted('serviceNotFound');
+    if (service !== undefined) requireIndependent(fleet, name, service, replicas);
     const units = plan.units.map(entry => (isSelected(entry.unit) ? change(fleet, entry) : entry));
     const updatedPlan = { ...plan, units };
     enforceInstanceLimit(fleet, name, updatedPlan);

@@ -1,18 +1,20 @@
 import { encodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { ApplyPoint } from '../contract/draft.ts';
-import { hasSameServices, type Instance, mayBeRunning, messageMaxBytes } from './instance.ts';
+import type { DesiredUnit, FleetView } from './fleet-view.ts';
+import { hasSameServices, type Instance, mayBeRunning } from './instance.ts';
 import { generateInstanceName } from './instance-names.ts';
 import type { ServiceNode } from './node.ts';
 import {
   adjustUsage,
   emptyUsage,
-  type NodeScore,
   type NodeUsage,
+  type PlacementRestriction,
   type PlacementResult,
   scoreNodes,
   unitKey,
 } from './placement.ts';
+import { getRestriction } from './scheduling-rules.ts';
 import {
   type Decision,
   type Deployment,
@@ -23,17 +25,7 @@ import {
   type ServicesState,
   toSortableKey,
 } from './state.ts';
-import type { Unit } from './unit.ts';
-
-/**
- * The desired specification and version of a unit: a group of services that run together on one
- * node.
- */
-export type DesiredUnit = {
-  readonly deployment: string;
-  readonly unit: Unit;
-  readonly version: number;
-};
+import { VolumeTable } from './volumes/volume-table.ts';
 
 /** Preferences and restrictions for placing an instance. */
 export type PlacementHints = {
@@ -50,7 +42,9 @@ export type PlacementHints = {
 };
 
 /** A working copy of the services state (deployments, instances and nodes) for one operation. */
-export class Fleet {
+export class Fleet implements FleetView {
+  readonly volumes: VolumeTable;
+  progress: ServicesState['progress'];
   readonly at: Pick<ApplyPoint, 'nowMs' | 'wallMs' | 'term'>;
   readonly #nextToken: () => number;
   #state: ServicesState;
@@ -73,12 +67,20 @@ export class Fleet {
   ) {
     this.at = at;
     this.#state = state;
+    this.volumes = new VolumeTable(state);
+    this.progress = state.progress;
     this.#nextToken = nextToken;
   }
 
   /** Returns the updated state. */
   finish(): ServicesState {
-    return { ...this.#state, nextDueMs: earliestDueMs(this.instances()) };
+    return {
+      ...this.#state,
+      ...this.volumes.state,
+      progress: this.progress,
+      changes: this.#state.changes + Number(this.volumes.hasChanged),
+      nextDueMs: earliestDueMs(this.instances()),
+    };
   }
 
   get policy(): ServicesState['policy'] {
@@ -264,87 +266,23 @@ export class Fleet {
     replica: number,
     { prefers, avoids, only, excludes }: Omit<PlacementHints, 'after'>,
   ): PlacementResult {
-    if (only !== undefined)
-      return this.#scoreCandidates(desiredUnit, replica, node => node === only);
-    if (excludes !== undefined)
-      return this.#scoreCandidates(desiredUnit, replica, node => node !== excludes);
+    const restriction = getRestriction(this, desiredUnit, replica);
+    const score = (isCandidate: (node: string) => boolean): PlacementResult =>
+      this.scoreCandidates(desiredUnit, replica, isCandidate, restriction);
+    if (only !== undefined) return score(node => node === only);
+    if (excludes !== undefined) return score(node => node !== excludes);
     if (prefers !== undefined || avoids !== undefined) {
-      const isPreferred = (node: string): boolean => node === prefers || avoids !== undefined;
-      const placement = this.#scoreCandidates(
-        desiredUnit,
-        replica,
-        node => isPreferred(node) && node !== avoids,
+      const placement = score(
+        node => (node === prefers || avoids !== undefined) && node !== avoids,
       );
       if (placement.best !== undefined) return placement;
     }
-    return this.#scoreCandidates(desiredUnit, replica, () => true);
-  }
-
-  /** Assigns an idle instance to the best node, or leaves it pending with the reason. */
-  place(
-    desiredUnit: DesiredUnit,
-    instance: Instance,
-    reason: string,
-    hints: PlacementHints = {},
-  ): void {
-    const conflictingInstance = this.findConflictingInstance(desiredUnit);
-    const { scores, best: bestNode } =
-      conflictingInstance === undefined
-        ? this.scoreNodes(desiredUnit, instance.replica, hints)
-        : { scores: [], best: undefined };
-    const { id, message, comesFrom, starts } = instance;
-    const sourceNode = instance.node ?? this.instance(instance.replaces ?? '')?.node ?? comesFrom;
-    const { version, unit } = desiredUnit;
-    const { needs, services } = unit;
-    const idleInstance = {
-      ...instance,
-      version,
-      services,
-      needs,
-      addresses: [],
-      comesFrom: undefined,
-    };
-    if (bestNode === undefined) {
-      const pendingMessage =
-        conflictingInstance === undefined
-          ? encodeMessage(formatRejections(scores))
-          : conflictMessage;
-      // Prefer the conflicting instance's node, which holds the volume.
-      const followsVolume = unit.order === 'stopFirst' && instance.prefers === undefined;
-      const prefers = followsVolume ? conflictingInstance?.node : instance.prefers;
-      const isAlreadyRecorded =
-        this.instance(id)?.state === 'pending' && message === pendingMessage;
-      if (isAlreadyRecorded && instance.version === version) return;
-      const pendingInstance = {
-        ...idleInstance,
-        node: undefined,
-        prefers,
-        dueAtMs: 0,
-        message: pendingMessage,
-      };
-      this.set({ ...pendingInstance, state: 'pending' });
-      this.recordDecision(instance, { from: sourceNode, to: undefined, why: reason, scores });
-      return;
-    }
-    const epoch = this.#nextToken();
-    const dueAtMs = this.at.nowMs + unit.startMaxMs;
-    // Clear the message that explains why the instance was pending, but keep that of an earlier
-    // failure.
-    const retainedMessage = instance.state === 'pending' ? encodeUtf8('') : message;
-    const placedInstance = {
-      ...idleInstance,
-      node: bestNode,
-      epoch,
-      message: retainedMessage,
-      starts: starts + 1,
-    };
-    this.set({ ...placedInstance, state: 'starting', dueAtMs });
-    this.recordDecision(instance, { from: sourceNode, to: bestNode, why: reason, scores });
+    return score(() => true);
   }
 
   /** Records a placement decision in the bounded history. */
   recordDecision(
-    { deployment, unit, id }: Instance,
+    { deployment, unit, id }: Pick<Instance, 'deployment' | 'unit' | 'id'>,
     details: Pick<Decision, 'from' | 'to' | 'why' | 'scores'>,
   ): void {
     const decisionNumber = this.#state.decided + 1;
@@ -388,14 +326,15 @@ export class Fleet {
     this.#state = { ...this.#state, leaders: trimOldest(leaders, leaderHistoryMax) };
   }
 
-  #scoreCandidates(
+  scoreCandidates(
     desiredUnit: DesiredUnit,
     replica: number,
     isCandidate: (node: string) => boolean,
+    restriction: PlacementRestriction = {},
   ): PlacementResult {
     const usageByNode = this.#getUsage();
     const getUsage = (node: string): NodeUsage => usageByNode.get(node) ?? emptyUsage();
-    const request = { ...desiredUnit, replica, isCandidate };
+    const request = { ...desiredUnit, ...restriction, replica, isCandidate };
     return scoreNodes(this.nodes(), getUsage, request, this.policy.weights);
   }
 
@@ -415,22 +354,11 @@ export class Fleet {
   }
 }
 
-const conflictMessage = encodeUtf8('what ran its services before has to end first');
-
 /** Drops the oldest entry if the map has more than `max` entries. */
 function trimOldest<Value extends object>(history: PersistentMap<Value>, max: number) {
   const [[oldestKey] = ['']] = history.size > max ? history.entries() : [];
   return history.without(oldestKey);
 }
-
-/** Encodes an instance message, truncated to the size limit. */
-export const encodeMessage = (text: string) => encodeUtf8(truncateUtf8(text, messageMaxBytes));
-
-/** Explains why no node is eligible. The text is replicated state and must not be reworded. */
-export const formatRejections = (scores: readonly NodeScore[]): string =>
-  scores.length === 0
-    ? 'no server runs services'
-    : scores.map(({ node, why: reason }) => `${node}: ${reason}`).join('; ');
 
 export const desiredUnitKey = ({ deployment, unit }: DesiredUnit): string =>
   unitKey({ deployment, unit: unit.name });

@@ -1,3 +1,4 @@
+import { type ByteString, encodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
@@ -17,6 +18,10 @@ import {
 } from './unit.ts';
 
 export const messageMaxBytes = 4 * 1024;
+
+/** Encodes an instance message, truncated to the size limit. */
+export const encodeMessage = (message: string): ByteString =>
+  encodeUtf8(truncateUtf8(message, messageMaxBytes));
 
 /**
  * The states of a service instance. Snapshots store a state as its array index, so do not reorder

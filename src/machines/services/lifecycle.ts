@@ -1,7 +1,9 @@
 import { type ByteString, decodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
-import { type DesiredUnit, encodeMessage, type Fleet } from './fleet.ts';
-import { type Instance, isTerminating, mayBeRunning } from './instance.ts';
+import type { Fleet } from './fleet.ts';
+import { type DesiredUnit, getDesiredUnit } from './fleet-view.ts';
+import { encodeMessage, type Instance, isTerminating, mayBeRunning } from './instance.ts';
 import type { ServiceNode } from './node.ts';
+import { placeInstance } from './place-instance.ts';
 import { getDrainMs } from './unit.ts';
 
 /** Restart backoff starts at one second and doubles up to one minute. */
@@ -17,15 +19,6 @@ const failuresPerNodeMax = 3;
  */
 const reconnectGraceMs = 2000;
 const reasonMaxBytes = 200;
-
-/**
- * Returns the specification that the instance should run, or undefined if its services were removed
- * from the deployment.
- */
-export function getDesiredUnit(fleet: Fleet, instance: Instance): DesiredUnit | undefined {
-  const plannedUnit = fleet.plannedFor(instance);
-  return plannedUnit && { deployment: instance.deployment, ...plannedUnit };
-}
 
 const restartBackoffMs = (failureCount: number): number =>
   Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(failureCount - 1, 10));
@@ -147,7 +140,7 @@ export function fireInstanceTimer(fleet: Fleet, instance: Instance): void {
       const isMovable = desiredUnit.unit.order === 'startFirst';
       const shouldChangeNode = isMovable && instance.failures % failuresPerNodeMax === 0;
       const hints = shouldChangeNode ? { avoids: instance.node } : { prefers: instance.node };
-      fleet.place(desiredUnit, instance, 'it had ended', hints);
+      placeInstance(fleet, desiredUnit, instance, 'it had ended', hints);
       return;
     }
     case 'starting':
@@ -203,7 +196,8 @@ function reschedule(
   // still shutting down or has lost its lease cannot.
   const hasAgentRestarted = agentEpoch > instance.epoch;
   if (hasAgentRestarted || isLost || desiredUnit.unit.order === 'startFirst') {
-    fleet.place(
+    placeInstance(
+      fleet,
       desiredUnit,
       instance,
       reason,

@@ -1,10 +1,11 @@
-import { count } from '../../common/codec/codecs.ts';
+import { count, flag } from '../../common/codec/codecs.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import {
   changeFeed,
   derived,
   machine,
   noLeases,
+  persisted,
   persistedMap,
   persistedValue,
 } from '../contract/machine.ts';
@@ -26,10 +27,13 @@ import {
   initialBalance,
   leaderCodec,
   policyCodec,
+  progressCodec,
   type ServicesState,
   servicesSlot,
   toSortableKey,
 } from './state.ts';
+import { volumeOperations } from './volumes/operations.ts';
+import { getVolumeKey, moveCodec, volumeCodec } from './volumes/volume.ts';
 
 function lastDecisionNumber(decisions: PersistentMap<Decision>): number {
   let lastNumber = 0;
@@ -41,7 +45,7 @@ function lastDecisionNumber(decisions: PersistentMap<Decision>): number {
 export const services = machine(servicesSlot, {
   code: 6,
   since: 3,
-  operations: { ...deploymentOperations, ...nodeOperations },
+  operations: { ...deploymentOperations, ...nodeOperations, ...volumeOperations },
   conditions: {},
   queries: serviceQueries,
   due: {
@@ -59,6 +63,15 @@ export const services = machine(servicesSlot, {
     policy: persistedValue(policyCodec, defaultPolicy),
     balance: persistedValue(balanceCodec, initialBalance),
     changes: persistedValue(count(), 0),
+    // These sections are empty below feature level 7, so older servers can read the snapshot.
+    tracksVolumes: persisted({
+      row: flag,
+      capture: (isEnabled: boolean) => (isEnabled ? [true] : []),
+      restore: rows => rows.length > 0,
+    }),
+    volumes: persistedMap(volumeCodec, getVolumeKey),
+    moves: persistedMap(moveCodec, ({ deployment }) => deployment),
+    progress: persistedMap(progressCodec, ({ deployment }) => deployment),
     nextDueMs: derived(({ instances }: ServicesState) =>
       earliestDueMs(Array.from(instances.entries(), ([, value]) => value)),
     ),

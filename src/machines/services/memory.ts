@@ -3,6 +3,7 @@ import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import type { Instance } from './instance.ts';
 import type { Decision, Deployment, Plan, ServicesState } from './state.ts';
 import type { Unit } from './unit.ts';
+import type { Volume } from './volumes/volume.ts';
 
 const recordOverheadBytes = 600;
 /** Estimated memory of one port, constraint, address, node score or leader record. */
@@ -14,6 +15,7 @@ export const servicesMemoryBytes = (state: ServicesState): number =>
   state.deployments.weigh(deploymentWeigher) +
   state.instances.weigh(instanceWeigher) +
   state.decisions.weigh(decisionWeigher) +
+  state.volumes.weigh(volumeWeigher) +
   state.nodes.size * bytesPerNode +
   state.leaders.size * listItemBytes;
 
@@ -40,4 +42,9 @@ const instanceWeigher = new TreeWeigher<Instance>(
 
 const decisionWeigher = new TreeWeigher<Decision>(
   ({ scores }) => recordOverheadBytes + scores.length * listItemBytes,
+);
+
+const volumeWeigher = new TreeWeigher<Volume>(
+  ({ name, services }) =>
+    recordOverheadBytes + 2 * stringBytes(name) + sumBytes(services, stringBytes),
 );

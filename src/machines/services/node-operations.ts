@@ -12,12 +12,12 @@ import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { requester } from './deploy.ts';
-import { type Fleet, formatRejections } from './fleet.ts';
+import type { Fleet } from './fleet.ts';
+import { getDesiredUnit } from './fleet-view.ts';
 import { addressesCodec, type Instance, mayBeRunning, messageMaxBytes } from './instance.ts';
 import {
   evictInstance,
   fireInstanceTimer,
-  getDesiredUnit,
   handleExit,
   markHealthy,
   markNodeLost,
@@ -25,11 +25,14 @@ import {
   resetFailures,
 } from './lifecycle.ts';
 import { createNode, nodeStatusCodec, type ServiceNode } from './node.ts';
+import { explainRejection } from './placement.ts';
 import { rebalance } from './rebalance.ts';
 import { replaceInstance } from './reconcile.ts';
+import { observeReport } from './scheduling-rules.ts';
 import { policyChangeCodec, policyCodec, servicesSlot } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 import { changeFleet } from './update.ts';
+import { clearMoveFailures, moveWithVolumes } from './volumes/start-move.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 
@@ -63,12 +66,13 @@ const moveInstance = operation({
       if (instance === undefined || desiredUnit === undefined || !matchesDeployment) {
         throw new Aborted('instanceNotFound');
       }
+      if (moveWithVolumes(fleet, instance, { to, by: requestedBy, copiesData: true })) return;
       requireMovable(fleet, instance, to);
       if (fleet.findConflictingInstance(desiredUnit) !== undefined) throw new Aborted('notSettled');
       const hints = to === undefined ? { excludes: instance.node } : { only: to };
       if (!replaceInstance(fleet, desiredUnit, instance, `${requestedBy} moves it`, hints)) {
-        const { scores } = fleet.scoreNodes(desiredUnit, instance.replica, hints);
-        throw new Aborted(`nowhereToGo ${formatRejections(scores)}`);
+        const placement = fleet.scoreNodes(desiredUnit, instance.replica, hints);
+        throw new Aborted(`nowhereToGo ${explainRejection(placement)}`);
       }
     });
     return {};
@@ -90,6 +94,7 @@ const markNode = operation({
       if (node === undefined) throw new Aborted('nodeNotFound');
       const isDraining = nodeState === 'draining';
       fleet.setNode({ ...node, isCordoned: nodeState !== 'open', isDraining });
+      clearMoveFailures(fleet, name);
       // The drain was cancelled, so failed attempts to move instances no longer matter.
       if (node.isDraining && !isDraining) resetFailures(fleet, instance => instance.node === name);
     });
@@ -216,7 +221,8 @@ const reportInstanceStatus = operation({
     const isCurrent = reportedInstance?.epoch === input.epoch && mayBeRunning(reportedInstance);
     if (!isCurrent) return { isCurrent };
     changeFleet(draft, fleet => {
-      if (input.is === 'ended') handleExit(fleet, reportedInstance, input);
+      const observedInstance = observeReport(fleet, reportedInstance, input);
+      if (input.is === 'ended') handleExit(fleet, observedInstance, input);
       else if (input.is === 'givenUp')
         evictInstance(fleet, reportedInstance, `${reportedInstance.node} gives it up`);
       // Health reports do not affect an instance that must stop.

@@ -69,8 +69,16 @@ export const emptyUsage = (): NodeUsage => ({
   units: new Map(),
 });
 
+/** What a replica's volumes and dependencies demand of its placement. */
+export type PlacementRestriction = {
+  /** The only node on which it may start, even if that node is cordoned or draining. */
+  readonly home?: string | undefined;
+  /** Why it may not start anywhere now. */
+  readonly waitReason?: string | undefined;
+};
+
 /** A replica that needs a node. */
-export type PlacementRequest = {
+export type PlacementRequest = PlacementRestriction & {
   readonly unit: Unit;
   readonly deployment: string;
   readonly replica: number;
@@ -81,7 +89,14 @@ export type PlacementResult = {
   readonly scores: readonly NodeScore[];
   /** The chosen node, or undefined if none is eligible. */
   readonly best: string | undefined;
+  /** Why no node was chosen, if the scores do not explain it. */
+  readonly waitReason?: string;
 };
+
+/** Explains why no node is eligible. The text is replicated state and must not be reworded. */
+export const explainRejection = ({ scores: nodeScores, waitReason }: PlacementResult): string =>
+  waitReason ??
+  (nodeScores.map(({ node, why }) => `${node}: ${why}`).join('; ') || 'no server runs services');
 
 /**
  * Scores all nodes and picks the eligible one with the lowest score. It uses only integers and
@@ -89,6 +104,34 @@ export type PlacementResult = {
  * which spreads instances evenly.
  */
 export function scoreNodes(
+  nodes: readonly ServiceNode[],
+  getUsage: (node: string) => NodeUsage,
+  request: PlacementRequest,
+  weights: Weights,
+): PlacementResult {
+  const { home, waitReason } = request;
+  if (waitReason !== undefined) return { scores: [], best: undefined, waitReason };
+  if (home === undefined) return pickNode(nodes, getUsage, request, weights);
+  const { scores: nodeScores, best } = pickNode(
+    nodes.map(node => ({ ...node, isCordoned: false, isDraining: false })),
+    getUsage,
+    { ...request, isCandidate: node => node === home && request.isCandidate(node) },
+    weights,
+  );
+  const homeScores = nodeScores.filter(({ node }) => node === home);
+  if (best !== undefined) return { scores: homeScores, best };
+  const { why = silentReason } = homeScores[0] ?? {};
+  const cause = why === silentReason ? 'the server is down or unreachable' : why;
+  return {
+    scores: homeScores,
+    best,
+    waitReason: `waiting for ${home}, which holds its data: ${cause}`,
+  };
+}
+
+const silentReason = 'nothing is heard of it';
+
+function pickNode(
   nodes: readonly ServiceNode[],
   getUsage: (node: string) => NodeUsage,
   request: PlacementRequest,
@@ -152,7 +195,7 @@ function findRejectionReason(
   isSilent: boolean,
 ): string | undefined {
   const { standing: nodeStatus } = node;
-  if (isSilent) return 'nothing is heard of it';
+  if (isSilent) return silentReason;
   if (nodeStatus === undefined) return 'it runs no services';
   if (node.isDraining) return 'it drains';
   if (node.isCordoned) return 'it is cordoned';

@@ -10,6 +10,7 @@ import { routesQuery } from './published-ports.ts';
 import { redactDeployment } from './redact.ts';
 import { decisionCodec, deploymentCodec, policyCodec, type ServicesState } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
+import { volumesQuery } from './volumes/operations.ts';
 
 const pageMaxItems = 1000;
 
@@ -147,6 +148,7 @@ export const serviceQueries = {
     decisions,
     plan: dryRunQuery,
     duties: assignmentsQuery,
+    volumes: volumesQuery,
   },
   ...{ routes: routesQuery, networks: networksQuery, ballot: refreshLoads },
 };

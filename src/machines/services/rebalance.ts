@@ -1,8 +1,9 @@
-import type { DesiredUnit, Fleet } from './fleet.ts';
+import type { Fleet } from './fleet.ts';
+import { type DesiredUnit, getDesiredUnit } from './fleet-view.ts';
 import { type Instance, mayBeRunning } from './instance.ts';
-import { getDesiredUnit } from './lifecycle.ts';
 import type { ServiceNode } from './node.ts';
 import { replaceInstance } from './reconcile.ts';
+import { isPinned } from './volumes/pinning.ts';
 
 /** Reversing the last move requires this many cooldown periods, which prevents flapping. */
 const reversalCooldownFactor = 10;
@@ -96,5 +97,6 @@ const isMovable = (fleet: Fleet, instance: Instance, desiredUnit: DesiredUnit): 
   instance.version === desiredUnit.version &&
   instance.replaces === undefined &&
   desiredUnit.unit.order === 'startFirst' &&
+  !isPinned(fleet, instance) &&
   fleet.findConflictingInstance(desiredUnit) === undefined &&
   fleet.findSuccessor(instance) === undefined;

@@ -1,16 +1,19 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { desiredUnitKey, type Fleet, type PlacementHints } from './fleet.ts';
+import type { DesiredUnit } from './fleet-view.ts';
 import {
-  type DesiredUnit,
-  desiredUnitKey,
   encodeMessage,
-  type Fleet,
-  formatRejections,
-  type PlacementHints,
-} from './fleet.ts';
-import { type Instance, type InstanceState, isTerminating, mayBeRunning } from './instance.ts';
+  type Instance,
+  type InstanceState,
+  isTerminating,
+  mayBeRunning,
+} from './instance.ts';
 import { drain } from './lifecycle.ts';
-import { unitKey } from './placement.ts';
+import { placeInstance } from './place-instance.ts';
+import { explainRejection, unitKey } from './placement.ts';
+import { reconcileWithVolumes } from './scheduling-rules.ts';
 import { getDrainMs } from './unit.ts';
+import { isPinned, withSafeOrder } from './volumes/pinning.ts';
 
 const servingStates: readonly InstanceState[] = ['healthy', 'unhealthy'];
 /**
@@ -31,6 +34,10 @@ const transitionalStates: readonly InstanceState[] = [
  * Two instances of one replica never run at once, unless one is replacing the other.
  */
 export function reconcile(fleet: Fleet): void {
+  reconcileWithVolumes(fleet, () => reconcileInstances(fleet));
+}
+
+function reconcileInstances(fleet: Fleet): void {
   const instances = fleet.instances();
   const dirtyDeployments = new Set(fleet.touched);
   for (const instance of instances)
@@ -43,7 +50,7 @@ export function reconcile(fleet: Fleet): void {
   // Sort by name, so that the result does not depend on the order of the changes.
   for (const deployment of [...dirtyDeployments].sort(compareNames)) {
     for (const { unit, version } of fleet.deployment(deployment)?.plan.units ?? []) {
-      const desiredUnit = { deployment, unit, version };
+      const desiredUnit = withSafeOrder(fleet, { deployment, unit, version });
       reconcileUnit(fleet, desiredUnit, instancesByUnit.get(desiredUnitKey(desiredUnit)) ?? []);
       instancesByUnit.delete(desiredUnitKey(desiredUnit));
     }
@@ -76,7 +83,7 @@ function reconcileUnit(
     const [instance, ...otherInstances] = instancesByReplica.get(replica) ?? [];
     instancesByReplica.delete(replica);
     if (instance === undefined) {
-      fleet.place(desiredUnit, fleet.createInstance(desiredUnit, replica), 'it is wanted');
+      placeInstance(fleet, desiredUnit, fleet.createInstance(desiredUnit, replica), 'it is wanted');
       rolloutBudget.used += 1;
     } else if (otherInstances.length > 0)
       cancelOutdatedReplacement(fleet, desiredUnit, [instance, ...otherInstances]);
@@ -151,7 +158,7 @@ function reconcileReplica(
 ): boolean {
   if (instance.state === 'pending') {
     const reason = instance.comesFrom === undefined ? 'it waits' : decodeUtf8(instance.message);
-    fleet.place(desiredUnit, instance, reason, { prefers: instance.prefers });
+    placeInstance(fleet, desiredUnit, instance, reason, { prefers: instance.prefers });
     // An instance may stay pending indefinitely, so it must not block the rollout.
     return fleet.instance(instance.id)?.state !== 'pending';
   }
@@ -159,7 +166,8 @@ function reconcileReplica(
   if (why === undefined || isTerminating(instance)) return false;
   if (!mayBeRunning(instance)) {
     if (instance.version === desiredUnit.version) return false;
-    fleet.place(
+    placeInstance(
+      fleet,
       desiredUnit,
       { ...instance, failures: 0 },
       why,
@@ -186,7 +194,9 @@ function findReplacementReason(
 ): string | undefined {
   if (instance.version !== version) return 'its deployment has changed';
   const isDraining = instance.node !== undefined && fleet.node(instance.node)?.isDraining === true;
-  return isDraining ? `${instance.node} drains` : undefined;
+  // A pinned instance leaves together with its volumes; see `drainVolumes`.
+  const mustLeave = isDraining && !isPinned(fleet, instance);
+  return mustLeave ? `${instance.node} drains` : undefined;
 }
 
 /** With `stopFirst` update order, prefers the current node, which may hold the volume. */
@@ -204,14 +214,16 @@ export function replaceInstance(
   reason: string,
   hints: PlacementHints = localityHints(desiredUnit, instance),
 ): boolean {
-  const { scores, best: bestNode } = fleet.scoreNodes(desiredUnit, instance.replica, hints);
-  if (bestNode === undefined) recordBlockedReason(fleet, instance, formatRejections(scores));
+  const placement = fleet.scoreNodes(desiredUnit, instance.replica, hints);
+  const { best: bestNode } = placement;
+  if (bestNode === undefined) recordBlockedReason(fleet, instance, explainRejection(placement));
   if (bestNode === undefined || fleet.findConflictingInstance(desiredUnit) !== undefined)
     return false;
   if (desiredUnit.unit.order === 'stopFirst')
     stopThenStart(fleet, desiredUnit, instance, reason, bestNode);
   else
-    fleet.place(
+    placeInstance(
+      fleet,
       desiredUnit,
       { ...fleet.createInstance(desiredUnit, instance.replica, instance), prefers: bestNode },
       reason,

@@ -1,5 +1,13 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
-import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
+import {
+  byteString,
+  count,
+  fields,
+  flag,
+  list,
+  optional,
+  text,
+} from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { loadLevelMax } from '../../common/types.ts';
 import type { Slot } from '../contract/draft.ts';
@@ -7,6 +15,7 @@ import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
 import { scores, weightCodec, weightsCodec } from './placement.ts';
 import { nodeNameCodec, serviceNameCodec, unitCodec, unitsPerDeploymentMax } from './unit.ts';
+import { createVolumeState, type VolumeState } from './volumes/volume-table.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 export const sourceMaxBytes = 1024 * 1024;
@@ -130,7 +139,24 @@ export const defaultPolicy: Policy = {
 
 export const initialBalance: Balance = { unevenSinceMs: undefined, last: undefined };
 
-export type ServicesState = {
+const unitProgressCodec = fields({
+  /** The unit's version, which is unique among all units. */
+  version: count(),
+  hasStarted: flag,
+  /** Whether an instance failed and will not be restarted. */
+  hasFailed: flag,
+});
+export type UnitProgress = ValueOf<typeof unitProgressCodec>;
+
+/** What a deployment's units have reached, for the units that depend on them. */
+export const progressCodec = fields({
+  deployment: serviceNameCodec,
+  units: list(unitProgressCodec),
+});
+export type DeploymentProgress = ValueOf<typeof progressCodec>;
+
+export type ServicesState = VolumeState & {
+  readonly progress: PersistentMap<DeploymentProgress>;
   readonly deployments: PersistentMap<Deployment>;
   /** Instances by ID. */
   readonly instances: PersistentMap<Instance>;
@@ -152,6 +178,8 @@ export type ServicesState = {
 export const servicesSlot: Slot<ServicesState, 'services'> = {
   name: 'services',
   create: () => ({
+    ...createVolumeState(),
+    progress: PersistentMap.empty(),
     deployments: PersistentMap.empty(),
     instances: PersistentMap.empty(),
     nodes: PersistentMap.empty(),

@@ -2,10 +2,15 @@ import type { Draft } from '../contract/draft.ts';
 import { Fleet } from './fleet.ts';
 import { reconcile } from './reconcile.ts';
 import { servicesSlot } from './state.ts';
+import { volumesFeatureLevel } from './unit.ts';
+import { adoptExistingVolumes } from './volumes/adoption.ts';
 
 /** Applies a change to the services state, then reconciles the instances. */
 export function changeFleet<Result>(draft: Draft, change: (fleet: Fleet) => Result): Result {
-  const fleet = new Fleet(draft.get(servicesSlot), draft.at, () => draft.nextToken());
+  const state = draft.get(servicesSlot);
+  const fleet = new Fleet(state, draft.at, () => draft.nextToken());
+  if (draft.level >= volumesFeatureLevel && !state.tracksVolumes)
+    adoptExistingVolumes(fleet, state.decisions.values());
   const result = change(fleet);
   reconcile(fleet);
   draft.set(servicesSlot, fleet.finish());

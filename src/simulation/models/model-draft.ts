@@ -17,6 +17,8 @@ export type EntryContext = {
   readonly index: number;
   readonly nowMs: number;
   readonly wallMs: number;
+  /** The cluster's feature level, while an entry is applied. */
+  readonly level?: number;
 };
 
 /** The state of each reference model by name, and the counter for lease IDs and fencing tokens. */

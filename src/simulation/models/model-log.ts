@@ -87,7 +87,7 @@ export class ModelLog {
 
   #createDraft({ term, index }: Entry): ModelDraft {
     const { nowMs, wallMs } = this.#clock;
-    return createModelDraft({ term, index, nowMs, wallMs }, this.#currentStates);
+    return createModelDraft({ term, index, nowMs, wallMs, level: this.level }, this.#currentStates);
   }
 
   #applyCommand(entry: Entry): ModelEntry {

@@ -1,5 +1,7 @@
-import { isInactive, isLeaving, type ServicesDraft } from './services-data.ts';
-import { startReplacement } from './services-lifecycle.ts';
+import type { Instance } from '../../machines/services/instance.ts';
+import { isPinned } from '../../machines/services/volumes/pinning.ts';
+import { type DesiredUnit, isInactive, type ServicesDraft } from './services-data.ts';
+import { startReplacement } from './services-reconcile.ts';
 
 const neverMs = Number.NEGATIVE_INFINITY;
 
@@ -41,12 +43,7 @@ export function rebalance(services: ServicesDraft): void {
   const [bestCandidate] = sourceInstances
     .flatMap(instance => {
       const desiredUnit = services.findDesired(instance);
-      const isBeingReplaced = services.instances.some(({ replaces }) => replaces === instance.id);
-      const isBusy = isBeingReplaced || isLeaving(instance) || instance.replaces !== undefined;
-      if (desiredUnit === undefined || isBusy || instance.state !== 'healthy') return [];
-      if (services.findBlocker(desiredUnit) !== undefined) return [];
-      if (desiredUnit.version !== instance.version || desiredUnit.unit.order === 'stopFirst')
-        return [];
+      if (desiredUnit === undefined || !isMovable(services, instance, desiredUnit)) return [];
       const { scores } = services.chooseNode(
         desiredUnit,
         instance.replica,
@@ -71,3 +68,12 @@ export function rebalance(services: ServicesDraft): void {
     last: { from: sourceNode, to: targetNode, atMs: nowMs },
   };
 }
+
+const isMovable = (services: ServicesDraft, instance: Instance, desiredUnit: DesiredUnit): boolean =>
+  instance.state === 'healthy' &&
+  instance.replaces === undefined &&
+  !services.instances.some(({ replaces }) => replaces === instance.id) &&
+  services.findBlocker(desiredUnit) === undefined &&
+  !isPinned(services.view, instance) &&
+  desiredUnit.version === instance.version &&
+  desiredUnit.unit.order === 'startFirst';

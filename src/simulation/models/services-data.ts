@@ -1,18 +1,30 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { FleetView } from '../../machines/services/fleet-view.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { generateInstanceName } from '../../machines/services/instance-names.ts';
 import type { ServiceNode } from '../../machines/services/node.ts';
 import {
   emptyUsage,
-  type NodeScore,
+  explainRejection,
+  type PlacementRestriction,
+  type PlacementResult,
   scoreNodes,
   unitKey,
 } from '../../machines/services/placement.ts';
-import type { Balance, Deployment, Policy } from '../../machines/services/state.ts';
+import { getRestriction } from '../../machines/services/scheduling-rules.ts';
+import type {
+  Balance,
+  Deployment,
+  DeploymentProgress,
+  Policy,
+} from '../../machines/services/state.ts';
 import type { Unit } from '../../machines/services/unit.ts';
+import { type VolumeState, VolumeTable } from '../../machines/services/volumes/volume-table.ts';
 import type { ModelDraft } from './model-draft.ts';
 
-export type ServicesData = {
+export type ServicesData = VolumeState & {
+  readonly progress: PersistentMap<DeploymentProgress>;
   readonly deployments: ReadonlyMap<string, Deployment>;
   readonly instances: ReadonlyMap<string, Instance>;
   readonly nodes: ReadonlyMap<string, ServiceNode>;
@@ -28,10 +40,10 @@ export const isLeaving = ({ state }: Instance): boolean => leavingStates.include
 export const isInactive = ({ state }: Instance): boolean => inactiveStates.includes(state);
 
 /** Builds the message that explains, for each node, why the instance cannot be placed there. */
-export const explainUnplaceable = (scores: readonly NodeScore[]): Instance['message'] => {
-  const nodeReasons = scores.map(({ node, why: reason }) => `${node}: ${reason}`);
-  return encodeUtf8(nodeReasons.join('; ') || 'no server runs services');
-};
+export const explainUnplaceable = (result: PlacementResult): Instance['message'] =>
+  encodeUtf8(explainRejection(result));
+
+const byName = (a: { name: string }, b: { name: string }): number => (a.name < b.name ? -1 : 1);
 
 /** A mutable copy of the services state. `commit` writes it back to the draft. */
 export class ServicesDraft {
@@ -40,10 +52,31 @@ export class ServicesDraft {
   policy: Policy;
   balance: Balance;
   readonly draft: ModelDraft;
+  /**
+   * The state as the rules for volumes and dependencies see it. The model shares these rules with
+   * the state machine, and the volume checker and the simulated disks judge their results.
+   */
+  readonly view: FleetView;
   readonly #instances: Map<string, Instance>;
 
   constructor(draft: ModelDraft) {
-    const { deployments, instances, nodes, policy, balance } = draft.get<ServicesData>('services');
+    const data = draft.get<ServicesData>('services');
+    const { deployments, instances, nodes, policy, balance } = data;
+    this.view = {
+      volumes: new VolumeTable(data),
+      progress: data.progress,
+      nextToken: () => draft.nextToken(),
+      deployment: name => this.deployments.get(name),
+      deployments: () => [...this.deployments.values()].sort(byName),
+      node: name => this.nodes.get(name),
+      nodes: () => [...this.nodes.values()].sort(byName),
+      instance: id => this.get(id),
+      instances: () => this.instances,
+      set: instance => this.put(instance),
+      scoreCandidates: ({ deployment, ...planned }, replica, isCandidate) =>
+        this.chooseNode({ of: deployment, ...planned }, replica, isCandidate, { restriction: {} }),
+      recordDecision: () => undefined,
+    };
     this.draft = draft;
     this.deployments = new Map(deployments);
     this.#instances = new Map(instances);
@@ -56,6 +89,8 @@ export class ServicesDraft {
     const { deployments, nodes, policy, balance } = this;
     this.draft.change<ServicesData>('services', {
       ...{ deployments, nodes, policy, balance },
+      ...this.view.volumes.state,
+      progress: this.view.progress,
       instances: this.#instances,
     });
   }
@@ -112,12 +147,15 @@ export class ServicesDraft {
 
   /** Scores the candidate nodes for a group of services. Returns all scores and the best node. */
   chooseNode(
-    { of: deploymentName, unit }: DesiredUnit,
+    { of: deployment, unit, version }: DesiredUnit,
     replica: number,
     isCandidate: (node: string) => boolean,
-    excludedInstance?: Instance,
-  ) {
-    const nodes = [...this.nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    {
+      excludedInstance,
+      restriction = getRestriction(this.view, { deployment, unit, version }, replica),
+    }: { readonly excludedInstance?: Instance; readonly restriction?: PlacementRestriction } = {},
+  ): PlacementResult {
+    const nodes = this.view.nodes();
     const countUsage = (name: string) => {
       const usage = emptyUsage();
       const reportedEpoch = this.nodes.get(name)?.standing?.shownEpoch ?? 0;
@@ -135,7 +173,7 @@ export class ServicesDraft {
     return scoreNodes(
       nodes,
       countUsage,
-      { deployment: deploymentName, unit, replica, isCandidate },
+      { ...restriction, deployment, unit, replica, isCandidate },
       this.policy.weights,
     );
   }
@@ -186,7 +224,7 @@ export class ServicesDraft {
     if (nodeChoice.best === undefined) {
       const message =
         blockingInstance === undefined
-          ? explainUnplaceable(nodeChoice.scores)
+          ? explainUnplaceable(nodeChoice)
           : encodeUtf8('what ran its services before has to end first');
       const isBoundToNode = unit.order === 'stopFirst' && instance.prefers === undefined;
       const preferredNode = isBoundToNode ? blockingInstance?.node : instance.prefers;

@@ -5,7 +5,8 @@ import { noPolicyChange } from '../../machines/services/state.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import type { Random } from '../core/random.ts';
 import type { GeneratorContext } from './model.ts';
-import { ServicesDraft } from './services-data.ts';
+import { type ServicesData, ServicesDraft } from './services-data.ts';
+import { randomVolumeOperation, withRandomVolumes } from './services-volumes.ts';
 
 /* Generates random service operations for users, agents and the leader. Some are meant to fail. */
 
@@ -40,9 +41,12 @@ export function randomUnit(random: Random, name: string, ttlMs: number): Unit {
   };
 }
 
+const tracksVolumes = (draft: GeneratorContext['draft']): boolean =>
+  draft.get<ServicesData>('services').tracksVolumes;
+
 export function randomDeployment(
   random: Random,
-  { ttlMs }: GeneratorContext,
+  { ttlMs, draft }: GeneratorContext,
 ): OperationOf<'services.deploy'> {
   const units = unitNames.filter(() => random.chance(0.8));
   const [firstUnitName] = units;
@@ -51,10 +55,13 @@ export function randomDeployment(
   const groupedUnits = isGrouped
     ? [{ ...randomUnit(random, firstUnitName, ttlMs), services: [...unitNames] }]
     : [];
+  const plainUnits = isGrouped ? groupedUnits : units.map(name => randomUnit(random, name, ttlMs));
+  const hasVolumes = tracksVolumes(draft) && random.chance(0.5);
+  const isShared = hasVolumes && random.chance(0.5);
   return {
     op: 'services.deploy',
     name: random.pick(deploymentNames),
-    units: isGrouped ? groupedUnits : units.map(name => randomUnit(random, name, ttlMs)),
+    units: plainUnits.map(unit => (hasVolumes ? withRandomVolumes(random, unit, isShared) : unit)),
     source: encodeUtf8(''),
     by: author,
   };
@@ -117,6 +124,10 @@ function randomAgentOperation(random: Random, { draft }: GeneratorContext): Oper
 
 /** Returns a random operation from a user, an agent or the leader. */
 export function randomServiceOperation(random: Random, context: GeneratorContext): Operation {
+  if (tracksVolumes(context.draft) && random.chance(0.25)) {
+    const operation = randomVolumeOperation(random, new ServicesDraft(context.draft));
+    if (operation !== undefined) return operation;
+  }
   const instance = randomInstance(random, context);
   const randomFraction = random.next();
   if (randomFraction < 0.55 && instance !== undefined) return randomReport(random, instance);
@@ -144,7 +155,9 @@ export function randomUserOperation(random: Random, context: GeneratorContext): 
   if (randomFraction < 0.6 && instance !== undefined) {
     const targetNode = random.pick([undefined, ...nodeNames]);
     const deployment = random.pick([undefined, instance.deployment, instance.deployment, 'other']);
-    return { op: 'services.move', deployment, instance: instance.id, to: targetNode, by: author };
+    const op =
+      tracksVolumes(context.draft) && random.chance(0.1) ? 'services.moveEmpty' : 'services.move';
+    return { op, deployment, instance: instance.id, to: targetNode, by: author };
   }
   const weights = { level: undefined, recent: random.below(20), same: undefined };
   const balancing = { levels: random.pick([0, 3]), afterMs: ttlMs, quietMs: 2 * ttlMs };

@@ -1,10 +1,25 @@
 import { encode } from '../../common/codec/codec.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { Aborted } from '../../machines/contract/draft.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
+import { requireIndependent } from '../../machines/services/dependencies.ts';
 import { createNode, type ServiceNode } from '../../machines/services/node.ts';
+import { explainRejection } from '../../machines/services/placement.ts';
+import {
+  forgetDeployment,
+  observeReport,
+  reconcileWithVolumes,
+} from '../../machines/services/scheduling-rules.ts';
 import { defaultPolicy, initialBalance, type Plan } from '../../machines/services/state.ts';
-import { type Unit, unitCodec } from '../../machines/services/unit.ts';
+import { type Unit, unitCodec, volumesFeatureLevel } from '../../machines/services/unit.ts';
+import { adoptExistingVolumes } from '../../machines/services/volumes/adoption.ts';
+import { claimVolumes } from '../../machines/services/volumes/claims.ts';
+import { beginCopy, finishCopy } from '../../machines/services/volumes/moves.ts';
+import { moveWithoutData } from '../../machines/services/volumes/operations.ts';
+import { clearMoveFailures, moveWithVolumes } from '../../machines/services/volumes/start-move.ts';
+import { createVolumeState } from '../../machines/services/volumes/volume-table.ts';
 import type { MachineModel } from './model.ts';
-import type { ModelDraft } from './model-draft.ts';
+import { ModelAborted, type ModelDraft } from './model-draft.ts';
 import { rebalance } from './services-balance.ts';
 import { isInactive, isLeaving, type ServicesData, ServicesDraft } from './services-data.ts';
 import { nodeNames, randomServiceOperation } from './services-generators.ts';
@@ -14,10 +29,9 @@ import {
   loseNode,
   markHealthy,
   markUnhealthy,
-  reconcile,
   reschedule,
-  startReplacement,
 } from './services-lifecycle.ts';
+import { reconcile, startReplacement } from './services-reconcile.ts';
 
 type OperationOf<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
 
@@ -27,10 +41,16 @@ function updateAndReconcile<Result>(
   change: (services: ServicesDraft) => Result,
 ): Result {
   const fleet = new ServicesDraft(draft);
-  const result = change(fleet);
-  reconcile(fleet);
-  fleet.commit();
-  return result;
+  if ((draft.at.level ?? 0) >= volumesFeatureLevel && !fleet.view.volumes.isEnabled)
+    adoptExistingVolumes(fleet.view, []);
+  try {
+    const result = change(fleet);
+    reconcileWithVolumes(fleet.view, () => reconcile(fleet));
+    fleet.commit();
+    return result;
+  } catch (error) {
+    throw error instanceof Aborted ? new ModelAborted(error.reason) : error;
+  }
 }
 
 const fingerprintUnit = (unit: Unit): string =>
@@ -100,7 +120,12 @@ function listPlacements(draft: ModelDraft, name: string) {
 
 function changeUnits(
   draft: ModelDraft,
-  { name, service, by: author }: { name: string; service: string | undefined; by: string },
+  {
+    name,
+    service,
+    replicas,
+    by: author,
+  }: { name: string; service: string | undefined; replicas?: number; by: string },
   change: (entry: Plan['units'][number]) => Plan['units'][number],
 ): void {
   updateAndReconcile(draft, services => {
@@ -113,6 +138,7 @@ function changeUnits(
       plan.units.some(({ unit }) => matches(unit)),
       'serviceNotFound',
     );
+    if (service !== undefined) requireIndependent(services.view, name, service, replicas);
     const units = plan.units.map(entry => (matches(entry.unit) ? change(entry) : entry));
     const isScaled = units.some(
       ({ unit }, index) => unit.replicas !== plan.units[index]?.unit.replicas,
@@ -177,7 +203,8 @@ function applyReport(
   if (target?.epoch !== update.epoch || isInactive(target)) return { isCurrent: false };
   updateAndReconcile(draft, services => {
     const isStopping = ['draining', 'stopping', 'overdue'].includes(target.state);
-    if (update.is === 'ended') handleExit(services, target, update);
+    const observed = observeReport(services.view, target, update);
+    if (update.is === 'ended') handleExit(services, observed, update);
     else if (update.is === 'givenUp') reschedule(services, target, `${target.node} gives it up`);
     else if (isStopping) return;
     else if (update.is === 'healthy') markHealthy(services, target, update.addresses);
@@ -192,6 +219,8 @@ export const servicesModel: MachineModel<'services'> = {
   name: 'services',
   create: (): ServicesData => ({
     ...{ deployments: new Map(), instances: new Map(), nodes: new Map() },
+    ...createVolumeState(),
+    progress: PersistentMap.empty(),
     policy: defaultPolicy,
     balance: initialBalance,
   }),
@@ -203,7 +232,12 @@ export const servicesModel: MachineModel<'services'> = {
     'services.remove': (draft, { name }) => {
       const existed = new ServicesDraft(draft).deployments.has(name);
       // Removing an unknown deployment must not trigger reconciliation.
-      if (existed) updateAndReconcile(draft, ({ deployments }) => deployments.delete(name));
+      if (existed) {
+        updateAndReconcile(draft, ({ deployments, view }) => {
+          deployments.delete(name);
+          forgetDeployment(view, name);
+        });
+      }
       return { wasThere: existed };
     },
     'services.scale': (draft, desired) => {
@@ -235,6 +269,8 @@ export const servicesModel: MachineModel<'services'> = {
         if (target === undefined || desired === undefined || !matches) {
           return draft.require(false, 'instanceNotFound');
         }
+        if (moveWithVolumes(services.view, target, { to, by: author, copiesData: true }))
+          return undefined;
         const isBeingReplaced = services.instances.some(({ replaces }) => replaces === target.id);
         const isRunning = ['healthy', 'unhealthy'].includes(target.state);
         draft.require(isRunning && !isBeingReplaced && target.replaces === undefined, 'notSettled');
@@ -243,8 +279,7 @@ export const servicesModel: MachineModel<'services'> = {
         draft.require(services.findBlocker(desired) === undefined, 'notSettled');
         const isCandidate = (node: string): boolean =>
           node !== target.node && (to === undefined || node === to);
-        const { scores } = services.chooseNode(desired, target.replica, isCandidate);
-        const reasons = scores.map(({ node, why: reason }) => `${node}: ${reason}`).join('; ');
+        const reasons = explainRejection(services.chooseNode(desired, target.replica, isCandidate));
         const hasStarted = startReplacement(
           services,
           desired,
@@ -252,7 +287,7 @@ export const servicesModel: MachineModel<'services'> = {
           isCandidate,
           `${author} moves it`,
         );
-        draft.require(hasStarted, `nowhereToGo ${reasons || 'no server runs services'}`);
+        draft.require(hasStarted, `nowhereToGo ${reasons}`);
         return undefined;
       });
       return {};
@@ -266,6 +301,7 @@ export const servicesModel: MachineModel<'services'> = {
           isCordoned: newStatus !== 'open',
           isDraining: newStatus === 'draining',
         });
+        clearMoveFailures(services.view, name);
         if (node.isDraining && newStatus !== 'draining')
           services.resetBackoff(target => target.node === name);
         return undefined;
@@ -296,6 +332,18 @@ export const servicesModel: MachineModel<'services'> = {
         return { isCurrent: true };
       }),
     'services.report': applyReport,
+    'services.claimVolumes': (draft, request) =>
+      updateAndReconcile(draft, ({ view }) => claimVolumes(view, request)),
+    'services.beginCopy': (draft, { deployment, node }) => ({
+      move: updateAndReconcile(draft, ({ view }) => beginCopy(view, deployment, node)),
+    }),
+    'services.finishCopy': (draft, result) => ({
+      isCurrent: updateAndReconcile(draft, ({ view }) => finishCopy(view, result)),
+    }),
+    'services.moveEmpty': (draft, request) => {
+      updateAndReconcile(draft, ({ view }) => moveWithoutData(view, request));
+      return {};
+    },
     'services.configure': (draft, { change }) => {
       const { policy: before } = new ServicesDraft(draft);
       const { fenceMs = before.fenceMs, graceMs = before.graceMs } = change;

@@ -1,0 +1,59 @@
+import type { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { Instance } from './instance.ts';
+import type { ServiceNode } from './node.ts';
+import type { PlacementResult } from './placement.ts';
+import type { Decision, Deployment, DeploymentProgress } from './state.ts';
+import type { Unit } from './unit.ts';
+import type { VolumeTable } from './volumes/volume-table.ts';
+
+/**
+ * The desired specification and version of a unit: a group of services that run together on one
+ * node.
+ */
+export type DesiredUnit = {
+  readonly deployment: string;
+  readonly unit: Unit;
+  readonly version: number;
+};
+
+/** The part of the services state that the rules for volumes and dependencies work on. */
+export type FleetView = {
+  readonly volumes: VolumeTable;
+  progress: PersistentMap<DeploymentProgress>;
+  nextToken(): number;
+  deployment(name: string): Deployment | undefined;
+  deployments(): readonly Deployment[];
+  node(name: string): ServiceNode | undefined;
+  nodes(): readonly ServiceNode[];
+  instance(id: string): Instance | undefined;
+  /** Returns all instances in ID order. */
+  instances(): readonly Instance[];
+  set(instance: Instance): void;
+  /** Scores the candidate nodes for a replica, regardless of its volumes and dependencies. */
+  scoreCandidates(
+    desiredUnit: DesiredUnit,
+    replica: number,
+    isCandidate: (node: string) => boolean,
+  ): PlacementResult;
+  recordDecision(
+    subject: Pick<Instance, 'deployment' | 'unit' | 'id'>,
+    details: Pick<Decision, 'from' | 'to' | 'why' | 'scores'>,
+  ): void;
+};
+
+export const listInstances = (fleet: FleetView, deployment: string): readonly Instance[] =>
+  fleet.instances().filter(instance => instance.deployment === deployment);
+
+/**
+ * Returns the specification that the instance should run, or undefined if its services were removed
+ * from the deployment.
+ */
+export function getDesiredUnit(
+  fleet: FleetView,
+  { deployment, unit: name }: Pick<Instance, 'deployment' | 'unit'>,
+): DesiredUnit | undefined {
+  const plannedUnit = fleet
+    .deployment(deployment)
+    ?.plan.units.find(({ unit }) => unit.name === name);
+  return plannedUnit && { deployment, ...plannedUnit };
+}

@@ -1,0 +1,72 @@
+import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { findUnmetDependency, recordProgress } from './dependencies.ts';
+import { type DesiredUnit, type FleetView, getDesiredUnit } from './fleet-view.ts';
+import { type Instance, isTerminating } from './instance.ts';
+import type { PlacementRestriction } from './placement.ts';
+import { markVolumesUsed } from './volumes/claims.ts';
+import { advanceMoves, recordStartResult } from './volumes/moves.ts';
+import { getVolumeRestriction } from './volumes/pinning.ts';
+import { drainVolumes } from './volumes/start-move.ts';
+
+/* The points at which the rules for volumes and dependencies (feature level 7) enter scheduling. */
+
+/** Returns the only node on which a replica may start, or why it must wait. */
+export function getRestriction(
+  fleet: FleetView,
+  desiredUnit: DesiredUnit,
+  replica: number,
+): PlacementRestriction {
+  const waitReason = findUnmetDependency(fleet, desiredUnit);
+  return waitReason === undefined
+    ? getVolumeRestriction(fleet, desiredUnit, replica)
+    : { waitReason };
+}
+
+/** Runs `reconcileInstances` between the steps that move volumes. */
+export function reconcileWithVolumes(fleet: FleetView, reconcileInstances: () => void): void {
+  // Judge a start on the target only after the instances have had the chance to be placed.
+  advanceMoves(fleet, phase => phase !== 'starting');
+  drainVolumes(fleet);
+  reconcileInstances();
+  if (fleet.volumes.state.moves.size === 0) return;
+  advanceMoves(fleet, () => true);
+  reconcileInstances();
+}
+
+type Report = {
+  readonly is: 'running' | 'healthy' | 'unhealthy' | 'ended' | 'givenUp';
+  readonly isSuccess: boolean;
+  readonly message: ByteString;
+};
+
+/**
+ * Updates volumes, moves and progress from an agent's report, before the report is applied to the
+ * instance. Returns the instance, which a failed move marks for replacement.
+ */
+export function observeReport(fleet: FleetView, instance: Instance, report: Report): Instance {
+  if (!fleet.volumes.isEnabled || report.is === 'givenUp' || isTerminating(instance))
+    return instance;
+  const isOverdue = instance.state === 'overdue';
+  const hasEnded = report.is === 'ended';
+  if (!hasEnded || report.isSuccess) {
+    markVolumesUsed(fleet, instance);
+    recordProgress(fleet, instance, 'hasStarted');
+  }
+  if (!hasEnded || (report.isSuccess && !isOverdue)) {
+    if (hasEnded || (report.is === 'healthy' && !isOverdue))
+      recordStartResult(fleet, instance, undefined);
+    return instance;
+  }
+  const [exitReason] = decodeUtf8(report.message).split('\n');
+  recordStartResult(fleet, instance, isOverdue ? 'it did not become healthy in time' : exitReason);
+  const current = fleet.instance(instance.id) ?? instance;
+  const isFinal = getDesiredUnit(fleet, instance)?.unit.restart === 'never';
+  if (isFinal && !isTerminating(current)) recordProgress(fleet, instance, 'hasFailed');
+  return current;
+}
+
+/** Drops what is recorded about a removed deployment. */
+export function forgetDeployment(fleet: FleetView, deployment: string): void {
+  fleet.volumes.removeDeployment(deployment);
+  fleet.progress = fleet.progress.without(deployment);
+}

@@ -1,0 +1,163 @@
+import { decodeUtf8, truncateUtf8 } from '../../../common/codec/byte-string.ts';
+import { findUnmetDependency } from '../dependencies.ts';
+import { type FleetView, getDesiredUnit, listInstances } from '../fleet-view.ts';
+import { type Instance, mayBeRunning } from '../instance.ts';
+import { listUsers } from './groups.ts';
+import { getVolumeKey, type Transfer, type VolumeMove, volumeMessageMaxBytes } from './volume.ts';
+
+/*
+ * The phases of a move: stop the volumes' users, copy and verify, then start them on the target.
+ * The source is untouched until one of them is healthy there, so any earlier failure returns to it.
+ * No traffic is routed to an instance before it is healthy. The messages are replicated state.
+ */
+
+/** Advances the moves in the selected phases as far as the current state allows. */
+export function advanceMoves(
+  fleet: FleetView,
+  isSelected: (phase: VolumeMove['phase']) => boolean,
+): void {
+  for (const move of fleet.volumes.state.moves.values())
+    if (isSelected(move.phase)) advanceMove(fleet, move);
+}
+
+function advanceMove(fleet: FleetView, move: VolumeMove): void {
+  const lostNode = listRequiredNodes(move).find(node => fleet.node(node)?.isLost !== false);
+  const listUsersNow = () => listMoveUsers(fleet, move, listInstances(fleet, move.deployment));
+  if (lostNode !== undefined) failMove(fleet, move, `${lostNode} is down`);
+  else if (move.phase === 'starting') checkStart(fleet, move, listUsersNow());
+  else if (move.phase !== 'copying') stopUsers(fleet, move, listUsersNow());
+}
+
+/** Stops the instances that use the volumes, and takes the next step once none is running. */
+function stopUsers(fleet: FleetView, move: VolumeMove, users: readonly Instance[]): void {
+  const runningUsers = users.filter(mayBeRunning);
+  for (const user of runningUsers)
+    if (user.state !== 'stopping') fleet.set({ ...user, state: 'stopping', dueAtMs: 0 });
+  if (runningUsers.length > 0) return;
+  if (move.phase === 'reverting') rollBack(fleet, move);
+  else if (move.copiesData) fleet.volumes.setMove({ ...move, phase: 'copying' });
+  else switchToEmptyVolumes(fleet, move);
+}
+
+function listRequiredNodes({ phase, copiesData, to, transfers }: VolumeMove): readonly string[] {
+  if (phase === 'reverting') return [];
+  const needsSources = copiesData && phase !== 'starting';
+  return [to, ...(needsSources ? transfers.map(({ source }) => source.node) : [])];
+}
+
+function listMoveUsers(
+  fleet: FleetView,
+  { transfers, addedKeys }: VolumeMove,
+  instances: readonly Instance[],
+): readonly Instance[] {
+  const keys = [...transfers.map(({ source }) => getVolumeKey(source)), ...addedKeys];
+  const volumes = keys.flatMap(key => fleet.volumes.get(key) ?? []);
+  return listUsers(fleet, instances, volumes);
+}
+
+/**
+ * Begins an attempt to copy, and returns the move with the generations to write. Each attempt gets
+ * new ones: a restarted agent cannot know whether its predecessor's copy is about to be used.
+ */
+export function beginCopy(
+  fleet: FleetView,
+  deployment: string,
+  node: string,
+): VolumeMove | undefined {
+  const move = fleet.volumes.getMove(deployment);
+  if (move?.phase !== 'copying' || move.to !== node) return undefined;
+  for (const transfer of move.transfers)
+    fleet.volumes.update(transfer.source, {}, getTargetCopy(move, transfer));
+  const transfers = move.transfers.map(({ source }) => ({ source, generation: fleet.nextToken() }));
+  const attempt = { ...move, attempt: fleet.nextToken(), transfers };
+  fleet.volumes.setMove(attempt);
+  return attempt;
+}
+
+/** Applies the result of an attempt to copy. Returns false if the attempt is no longer current. */
+export function finishCopy(
+  fleet: FleetView,
+  result: {
+    readonly deployment: string;
+    readonly attempt: number;
+    readonly error: string | undefined;
+  },
+): boolean {
+  const move = fleet.volumes.getMove(result.deployment);
+  if (move?.phase !== 'copying' || move.attempt !== result.attempt) return false;
+  if (result.error !== undefined) {
+    failMove(fleet, move, result.error);
+    return true;
+  }
+  for (const { source, generation } of move.transfers)
+    fleet.volumes.update(source, { node: move.to, generation });
+  fleet.volumes.setMove({ ...move, phase: 'starting' });
+  return true;
+}
+
+/** Completes or fails the move that waits for this instance to start on the target, if any. */
+export function recordStartResult(
+  fleet: FleetView,
+  instance: Instance,
+  error: string | undefined,
+): void {
+  const move = fleet.volumes.getMove(instance.deployment);
+  if (move?.phase !== 'starting' || listMoveUsers(fleet, move, [instance]).length === 0) return;
+  if (error === undefined) commit(fleet, move);
+  else failMove(fleet, move, `${instance.unit} did not start: ${error}`);
+}
+
+/** Ends a move for which no instance is starting: none can be placed, or none is wanted. */
+function checkStart(fleet: FleetView, move: VolumeMove, users: readonly Instance[]): void {
+  if (users.some(mayBeRunning)) return;
+  const blockedUsers = users.filter(user => {
+    const desiredUnit = getDesiredUnit(fleet, user);
+    const isWanted = desiredUnit !== undefined && user.state !== 'stopped';
+    return isWanted && findUnmetDependency(fleet, desiredUnit) === undefined;
+  });
+  const [blockedUser] = blockedUsers;
+  if (blockedUser === undefined) commit(fleet, move);
+  else if (blockedUsers.every(({ state }) => state === 'pending'))
+    failMove(fleet, move, `${blockedUser.unit} did not start: ${decodeUtf8(blockedUser.message)}`);
+}
+
+function commit(fleet: FleetView, { deployment, transfers }: VolumeMove): void {
+  for (const { source } of transfers)
+    fleet.volumes.update(source, {}, { node: source.node, generation: source.generation });
+  fleet.volumes.endMove(deployment);
+}
+
+/** The old copies are kept: they hold the only data, and the user may want it back. */
+function switchToEmptyVolumes(fleet: FleetView, { deployment, to, transfers }: VolumeMove): void {
+  for (const { source } of transfers)
+    fleet.volumes.update(source, { node: to, generation: fleet.nextToken(), isUsed: false });
+  fleet.volumes.endMove(deployment);
+}
+
+function failMove(fleet: FleetView, move: VolumeMove, cause: string): void {
+  const error = truncateUtf8(`the move to ${move.to} failed: ${cause}`, volumeMessageMaxBytes);
+  const failedMove = { ...move, phase: 'reverting', error } as const;
+  if (move.phase !== 'starting') {
+    rollBack(fleet, failedMove);
+    return;
+  }
+  // Instances may be running on the new copy, and must stop before the old one is used again.
+  fleet.volumes.setMove(failedMove);
+  advanceMove(fleet, failedMove);
+}
+
+function rollBack(fleet: FleetView, move: VolumeMove): void {
+  const { deployment, unit, instance: id, transfers, error: message = '' } = move;
+  for (const transfer of transfers) {
+    const { node, generation } = transfer.source;
+    const restored = { node, generation, message, hasMoveFailed: true };
+    fleet.volumes.update(transfer.source, restored, getTargetCopy(move, transfer));
+  }
+  fleet.volumes.delete(move.addedKeys);
+  fleet.volumes.endMove(deployment);
+  const details = { from: move.to, to: transfers[0]?.source.node, why: message, scores: [] };
+  fleet.recordDecision({ deployment, unit, id }, details);
+}
+
+const getTargetCopy = ({ to: node }: VolumeMove, { generation }: Transfer) =>
+  generation === 0 ? undefined : { node, generation };

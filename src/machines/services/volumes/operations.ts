@@ -1,0 +1,134 @@
+import { count, fields, flag, list, optional, text } from '../../../common/codec/codecs.ts';
+import { quoteToken } from '../../../common/tokenize.ts';
+import { Aborted } from '../../contract/draft.ts';
+import { operation, query } from '../../contract/machine.ts';
+import { needs } from '../../contract/permission.ts';
+import { requester } from '../deploy.ts';
+import type { FleetView } from '../fleet-view.ts';
+import type { ServicesState } from '../state.ts';
+import { nodeNameCodec, serviceNameCodec, volumesFeatureLevel } from '../unit.ts';
+import { changeFleet } from '../update.ts';
+import { claimVolumes } from './claims.ts';
+import { beginCopy, finishCopy } from './moves.ts';
+import { moveWithVolumes } from './start-move.ts';
+import {
+  moveCodec,
+  volumeCodec,
+  volumeMessageMaxBytes,
+  volumeNameMaxBytes,
+  volumesPerUnitMax,
+} from './volume.ts';
+import { VolumeTable } from './volume-table.ts';
+
+/** An agent records an instance's volumes before it starts the instance. */
+const claimOperation = operation({
+  code: 13,
+  since: volumesFeatureLevel,
+  input: {
+    instance: serviceNameCodec,
+    epoch: count(),
+    imageVolumes: list(
+      fields({ service: serviceNameCodec, path: text({ max: volumeNameMaxBytes }) }),
+      { max: volumesPerUnitMax },
+    ),
+    isRunning: flag,
+  },
+  output: { refusal: optional(text({ max: 200 * 1024 })), volumes: list(volumeCodec) },
+  permission: needs.server,
+  apply: (draft, request) => changeFleet(draft, fleet => claimVolumes(fleet, request)),
+  text: ({ instance, epoch }) => `VOLUMES ${quoteToken(instance)} ${epoch}`,
+});
+
+/** The agent on a move's target begins to copy. */
+const beginCopyOperation = operation({
+  code: 14,
+  since: volumesFeatureLevel,
+  input: { deployment: serviceNameCodec, node: nodeNameCodec },
+  output: { move: optional(moveCodec) },
+  permission: needs.server,
+  apply: (draft, { deployment, node }) => ({
+    move: changeFleet(draft, fleet => beginCopy(fleet, deployment, node)),
+  }),
+  text: ({ deployment, node }) => `COPY ${quoteToken(deployment)} TO ${quoteToken(node)}`,
+});
+
+/** The agent on a move's target has copied and verified all volumes, or has failed to. */
+const finishCopyOperation = operation({
+  code: 15,
+  since: volumesFeatureLevel,
+  input: {
+    deployment: serviceNameCodec,
+    attempt: count({ min: 1 }),
+    error: optional(text({ max: volumeMessageMaxBytes })),
+  },
+  output: { isCurrent: flag },
+  permission: needs.server,
+  apply: (draft, result) => ({ isCurrent: changeFleet(draft, fleet => finishCopy(fleet, result)) }),
+  text: ({ deployment, attempt, error }) =>
+    `COPY ${quoteToken(deployment)} ${attempt} ${error === undefined ? 'VERIFIED' : 'FAILED'}`,
+});
+
+type EmptyMoveRequest = {
+  readonly deployment: string | undefined;
+  readonly instance: string;
+  readonly to: string | undefined;
+  readonly by: string;
+};
+
+/** Moves an instance and starts it on empty volumes. May throw `Aborted`. */
+export function moveWithoutData(fleet: FleetView, request: EmptyMoveRequest): void {
+  const instance = fleet.instance(request.instance);
+  if (instance === undefined || (request.deployment ?? instance.deployment) !== instance.deployment)
+    throw new Aborted('instanceNotFound');
+  if (!moveWithVolumes(fleet, instance, { ...request, copiesData: false }))
+    throw new Aborted('noVolumes');
+}
+
+const moveEmptyOperation = operation({
+  code: 16,
+  since: volumesFeatureLevel,
+  input: {
+    /** If set, the instance must belong to this deployment. */
+    deployment: optional(serviceNameCodec),
+    instance: serviceNameCodec,
+    to: optional(nodeNameCodec),
+    by: requester,
+  },
+  output: {},
+  permission: needs.deployServices,
+  isAudited: true,
+  apply: (draft, request) => {
+    changeFleet(draft, fleet => moveWithoutData(fleet, request));
+    return {};
+  },
+  text: ({ instance, to = '', by }) =>
+    `MOVE ${quoteToken(instance)} ${quoteToken(to)} WITH EMPTY VOLUMES BY ${quoteToken(by)}`,
+});
+
+export const volumeOperations = {
+  claimVolumes: claimOperation,
+  beginCopy: beginCopyOperation,
+  finishCopy: finishCopyOperation,
+  moveEmpty: moveEmptyOperation,
+};
+
+/** Lists volumes and moves: all, those of a deployment, or those with a copy on a node. */
+export const volumesQuery = query({
+  input: { deployment: optional(serviceNameCodec), node: optional(nodeNameCodec) },
+  output: { isTracked: flag, volumes: list(volumeCodec), moves: list(moveCodec) },
+  permission: needs.readServices,
+  execute: (state: ServicesState, { deployment, node }) => {
+    const volumes =
+      deployment === undefined ? state.volumes.values() : new VolumeTable(state).list(deployment);
+    return {
+      isTracked: state.tracksVolumes,
+      volumes: volumes.filter(
+        volume =>
+          node === undefined || [volume, ...volume.discarded].some(copy => copy.node === node),
+      ),
+      moves: state.moves
+        .values()
+        .filter(move => (deployment ?? move.deployment) === move.deployment),
+    };
+  },
+});
