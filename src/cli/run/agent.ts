@@ -1,3 +1,4 @@
+import { startVolumes } from '../../orchestrator/daemon/start-volumes.ts';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -79,23 +80,21 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   const deploymentExists = (deployment: string) => hasDeployment(client, deployment);
   const driverContext = { cluster: configuration.clusterName, node, folder: directory };
   const discovery = new Discovery(driverContext, credentials, workloads.allow.externalNetworks);
-  const drivers = withInstanceRecords(
-    createDrivers(workloads, driverContext, deploymentExists, discovery),
-    logs,
-    directory,
-  );
-  const driverMonitor = new DriverMonitor(drivers, getEnabledDrivers(workloads));
-  const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));
-  const proxy = await startProxy(node, configuration, {
-    ...{ client, logs, credentials, discovery },
-    isLocalInstance: address => agent.addresses.includes(address),
-  });
-  const backend = new ClusterAgentBackend(client, node, () => ({
+  const backend: ClusterAgentBackend = new ClusterAgentBackend(client, node, () => ({
     ...{ ...loadSampler.load, ...proxy.status(), labels },
     shownEpoch: agent.shownEpoch,
     drivers: agent.isOpen ? driverMonitor.names : [],
     driverNotes: driverMonitor.notes,
   }));
+  const volumes = startVolumes(createDrivers(workloads, driverContext, deploymentExists, discovery), { owner: driverContext, allow: workloads.allow, client, credentials, backend });
+  const drivers = withInstanceRecords(volumes.drivers, logs, directory);
+  const driverMonitor = new DriverMonitor(drivers, getEnabledDrivers(workloads));
+  const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));
+  const proxy = await startProxy(node, configuration, {
+    ...{ client, logs, credentials, discovery },
+    serveVolume: volumes.serveVolume,
+    isLocalInstance: address => agent.addresses.includes(address),
+  });
   const agent: Agent = new Agent({
     ...{ backend, drivers, now: monotonicNowMs },
     after: (delayMs, run) => {
@@ -115,12 +114,14 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     onChanges: (_, changes) => {
       proxy.wake(changes);
       agent.wake();
+      volumes.wake();
     },
     onEnd: () => undefined,
   });
   const gateway = await openDeploymentGateway(node, client, configuration, credentials);
   const close = async (): Promise<void> => {
     gateway?.close();
+    volumes.close();
     await agent.close(ms => wait(ms));
     watch.close();
     await proxy.close();

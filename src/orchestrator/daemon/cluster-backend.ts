@@ -1,6 +1,7 @@
+import type { VolumeBackend } from '../volumes/volume-manager.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { encodeUtf8, tailUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
-import type { Operation, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
+import type { Operation, OperationResult, QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { messageMaxBytes } from '../../machines/services/instance.ts';
 import type { NodeStatus } from '../../machines/services/node.ts';
@@ -11,7 +12,7 @@ const writeTimeoutMs = 10_000;
 const localReadOptions = { consistency: 'local' } as const;
 
 /** Connects an agent to the cluster. Reads go to the local server and writes go to the leader. */
-export class ClusterAgentBackend implements AgentBackend {
+export class ClusterAgentBackend implements AgentBackend, VolumeBackend {
   readonly #client: ClusterClient;
   readonly #nodeName: string;
   readonly #getStatus: () => NodeStatus;
@@ -24,20 +25,27 @@ export class ClusterAgentBackend implements AgentBackend {
     this.#getStatus = getStatus;
   }
 
-  async getAssignments(): Promise<QueryResult<'services.duties'>> {
-    const query = { node: this.#nodeName, standing: this.#getStatus() };
+  getAssignments(): Promise<QueryResult<'services.duties'>> {
+    return this.#readLocally('services.duties', { node: this.#nodeName, standing: this.#getStatus() });
+  }
+
+  listVolumes(): Promise<QueryResult<'services.volumes'>> {
+    return this.#readLocally('services.volumes', { deployment: undefined, node: this.#nodeName });
+  }
+
+  async #readLocally<Name extends QueryName>(name: Name, query: QueryFields<Name>): Promise<QueryResult<Name>> {
     const options = {
       ...localReadOptions,
       server: this.#nodeName,
       minIndex: this.#highestSeenIndex,
     };
-    const queryResult = await this.#client.query('services.duties', query, options, readTimeoutMs);
+    const queryResult = await this.#client.query(name, query, options, readTimeoutMs);
     this.#highestSeenIndex = Math.max(this.#highestSeenIndex, queryResult.view.appliedIndex);
     return queryResult.answer;
   }
 
   async register(): Promise<number> {
-    const response = await this.#submit({ op: 'services.begin', node: this.#nodeName });
+    const response = await this.submit({ op: 'services.begin', node: this.#nodeName });
     if (response?.op !== 'services.begin')
       throw new Error('the cluster does not support services yet');
     return response.epoch;
@@ -45,14 +53,14 @@ export class ClusterAgentBackend implements AgentBackend {
 
   async report(report: Report): Promise<void> {
     const message = encodeUtf8(truncateMessage(report.message, messageMaxBytes));
-    await this.#submit({ op: 'services.report', ...report, message });
+    await this.submit({ op: 'services.report', ...report, message });
   }
 
   async leave(epoch: number): Promise<void> {
-    await this.#submit({ op: 'services.leave', node: this.#nodeName, epoch });
+    await this.submit({ op: 'services.leave', node: this.#nodeName, epoch });
   }
 
-  async #submit(operation: Operation): Promise<OperationResult | undefined> {
+  async submit(operation: Operation): Promise<OperationResult | undefined> {
     const options = { timeoutMs: writeTimeoutMs, idempotency: undefined };
     const { result, index } = await this.#client.transact(singleOperation(operation), options);
     this.#highestSeenIndex = Math.max(this.#highestSeenIndex, index);

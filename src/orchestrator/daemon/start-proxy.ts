@@ -19,7 +19,7 @@ type ServiceProxy = {
   close(): Promise<void>;
 };
 
-type ProxyOptions = Pick<AgentServerOptions, 'logs' | 'isLocalInstance'> & {
+type ProxyOptions = Pick<AgentServerOptions, 'logs' | 'isLocalInstance' | 'serveVolume'> & {
   readonly client: ClusterClient;
   readonly credentials: CredentialStore;
   readonly discovery: Discovery;

@@ -26,6 +26,8 @@ export type AgentServerOptions = {
   readonly port?: number | undefined;
   readonly security: AgentSecurity;
   readonly logs: InstanceLogs;
+  /** Responds to another server's request for a volume. */
+  readonly serveVolume?: (request: IncomingMessage, response: ServerResponse) => Promise<void>;
   /** Returns true if a local instance listens on the address. Tunnels may go nowhere else. */
   readonly isLocalInstance: (address: string) => boolean;
   /** Resolves the tunnel targets of service discovery. */
@@ -60,6 +62,7 @@ export class AgentServer {
     const server = createServer();
     const guard = new AgentGuard(security, socket => server.emit('connection', socket));
     const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+      if (request.url?.startsWith('/volumes/')) return respondWithVolume(request, response, guard, options);
       const refusal = await guard.checkLogs(request, response);
       if (refusal === undefined) return serveLogs(request, response, logs);
       if (refusal.status === 401) response.setHeader('www-authenticate', 'Bearer');
@@ -129,6 +132,18 @@ async function serveTunnel(socket: Socket, open: OpenTunnel): Promise<void> {
   if (socket.destroyed) instanceSocket.destroy();
   socket.write('HTTP/1.1 200 OK\r\n\r\n');
   pipeSockets(socket, instanceSocket);
+}
+
+/** Like a tunnel, a volume is only for other servers. */
+async function respondWithVolume(
+  request: IncomingMessage,
+  response: ServerResponse,
+  guard: AgentGuard,
+  { serveVolume }: Pick<AgentServerOptions, 'serveVolume'>,
+): Promise<void> {
+  const refusal = guard.checkTunnel(request);
+  if (refusal === undefined && serveVolume !== undefined) await serveVolume(request, response);
+  else response.writeHead(403).end(`${refusal ?? 'this agent serves no volumes'}\n`);
 }
 
 async function serveLogs(

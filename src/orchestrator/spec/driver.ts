@@ -13,6 +13,8 @@ export type InstanceSpec = RunId & {
   readonly replica: number;
   /** The specification of the instance's services, as JSON. Only the driver parses it. */
   readonly content: string;
+  /** For each volume in `content`, the copy to mount. Defaults to the replica's first copy. */
+  readonly volumeCopies?: ReadonlyMap<string, string>;
 };
 
 export type ExitResult = {

@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { overwriteInPlace } from '../overwrite.ts';
 import { ComposeDriver } from './compose-driver.ts';
-import { findEngine, listEngineSockets } from './container-engine.ts';
+import { type ContainerEngine, findEngine, listEngineSockets } from './container-engine.ts';
 import { type ContainerOptions, EngineDriver } from './engine-driver.ts';
 
-type Backend = { readonly name: string; readonly driver: Driver };
+type Backend = { readonly name: string; readonly driver: Driver; readonly engine?: ContainerEngine | undefined };
 
 const composeBackendName = 'docker compose';
 
@@ -58,6 +58,13 @@ export class DockerDriver implements Driver {
     return backend.driver.start(spec, signal);
   }
 
+  /** Returns the engine, or undefined if containers run through `docker compose`. */
+  async getEngine(): Promise<ContainerEngine | undefined> {
+    const backend = this.#backend ?? (await this.#findBackend());
+    if (typeof backend === 'string') throw new Error(backend);
+    return backend.engine;
+  }
+
   /** Shares one search among concurrent callers, so that requests to a slow engine do not pile up. */
   #findBackend(): Promise<Backend | string> {
     this.#search ??= this.#searchBackend().finally(() => {
@@ -76,7 +83,7 @@ export class DockerDriver implements Driver {
       recordedBackend === undefined ? listEngineSockets(process.env) : [recordedBackend];
     const engine = await findEngine(sockets);
     if (engine !== undefined)
-      return this.#useBackend(engine.socketPath, () => new EngineDriver(engine, this.#options));
+      return this.#useBackend(engine.socketPath, () => new EngineDriver(engine, this.#options), engine);
     const message = `no container engine responds at ${sockets.join(', ') || 'DOCKER_HOST'}`;
     if (recordedBackend !== undefined && recordedBackend !== composeBackendName) {
       return `${message}, which may still run services; start it, or remove ${this.#backendMarkerPath}`;
@@ -88,8 +95,8 @@ export class DockerDriver implements Driver {
       : `${message}; ${problem}`;
   }
 
-  #useBackend(name: string, createDriver: () => Driver): Backend {
-    if (this.#backend?.name !== name) this.#backend = { name, driver: createDriver() };
+  #useBackend(name: string, createDriver: () => Driver, engine?: ContainerEngine): Backend {
+    if (this.#backend?.name !== name) this.#backend = { name, driver: createDriver(), engine };
     return this.#backend;
   }
 

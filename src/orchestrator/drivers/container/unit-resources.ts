@@ -149,13 +149,14 @@ export class UnitResources {
   }
 
   /**
-   * Returns the engine's name for a volume. Successive instances of a replica share it, but other
-   * replicas on the same server do not: two databases must never write to one volume.
+   * Returns the engine's name for a volume. Successive instances of a replica share it. Other
+   * replicas do so only if the cluster has assigned them the same copy.
    */
   getVolumeName(volume: string): string {
     if (!this.#unit.volumes.includes(volume))
       throw new Error(`the volume ${volume} is not declared in the instance specification`);
-    const { deployment, replica } = this.#spec;
-    return buildResourceName(this.#owner, deployment, volume, ...(replica === 0 ? [] : [replica]));
+    const { deployment, replica, volumeCopies } = this.#spec;
+    const copy = volumeCopies?.get(volume) ?? (replica === 0 ? volume : `${volume}.${replica}`);
+    return buildResourceName(this.#owner, deployment, copy);
   }
 }

@@ -1,0 +1,91 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import type { ResourceOwner } from '../drivers/container/container-labels.ts';
+import { DockerDriver } from '../drivers/container/docker-driver.ts';
+import type { AgentServerOptions } from '../proxy/agent-server.ts';
+import type { Driver } from '../spec/driver.ts';
+import type { AllowList } from '../spec/requirements.ts';
+import { EngineVolumes } from '../volumes/engine-volumes.ts';
+import { downloadTransfer, serveTransfer, type TransferId } from '../volumes/transfer.ts';
+import { type VolumeBackend, VolumeManager } from '../volumes/volume-manager.ts';
+
+type VolumeOptions = {
+  readonly owner: ResourceOwner;
+  readonly allow: AllowList;
+  readonly client: ClusterClient;
+  readonly credentials: CredentialStore;
+  readonly backend: VolumeBackend;
+};
+
+type VolumeService<Name> = Required<Pick<AgentServerOptions, 'serveVolume'>> & {
+  /** The drivers, which now start each instance on its current volumes. */
+  readonly drivers: ReadonlyMap<Name, Driver>;
+  wake(): void;
+  close(): void;
+};
+
+const pollIntervalMs = 1000;
+const queryTimeoutMs = 5000;
+/** How often, and how far apart, the source looks for a move that its server has yet to apply. */
+const catchUp = { attempts: 100, delayMs: 200 };
+
+/** Starts claiming, copying, serving and deleting the node's volumes. */
+export function startVolumes<Name>(
+  drivers: ReadonlyMap<Name, Driver>,
+  { owner, allow, client, credentials, backend }: VolumeOptions,
+): VolumeService<Name> {
+  const { node } = owner;
+  const docker = [...drivers.values()].find(driver => driver instanceof DockerDriver);
+  const store = new EngineVolumes({
+    ...{ owner, allow, getEngine: async () => docker?.getEngine() },
+    async download({ deployment, attempt, transfers }, index, signal) {
+      const source = transfers[index]?.source.node ?? '';
+      const readOptions = { consistency: 'local', server: node } as const;
+      const { answer } = await client.query('services.nodes', {}, readOptions, queryTimeoutMs);
+      const endpoint = answer.nodes.find(({ name }) => name === source)?.standing?.door;
+      if (endpoint === undefined) throw new Error(`the agent of ${source} is not running`);
+      const agent = { ...endpoint, node: source };
+      return downloadTransfer(agent, credentials.current, { deployment, attempt, index }, signal);
+    },
+  });
+  const manager = new VolumeManager({ node, backend, store, wait });
+  const wake = (): void => {
+    manager.poll().catch(() => undefined);
+  };
+  const timer = setInterval(wake, pollIntervalMs).unref();
+  return {
+    drivers: new Map(
+      Array.from(drivers, ([name, driver]) => [name, manager.wrapDriver(driver, driver === docker)]),
+    ),
+    serveVolume: (request, response) =>
+      serveTransfer(request, response, async (id, signal) =>
+        store.read(await findSourceVolume(backend, node, id, signal), signal),
+      ),
+    wake,
+    close: () => {
+      clearInterval(timer);
+      manager.close();
+    },
+  };
+}
+
+/** Returns the volume that a move in progress copies from this node. No other can be read. */
+export async function findSourceVolume(
+  backend: Pick<VolumeBackend, 'listVolumes'>,
+  node: string,
+  { deployment, attempt, index }: TransferId,
+  signal: AbortSignal,
+) {
+  for (let count = 0; count < catchUp.attempts; count += 1) {
+    const state = await backend.listVolumes().catch(() => undefined);
+    const move = state?.moves.find(other => other.deployment === deployment);
+    if (move !== undefined && move.attempt >= attempt) {
+      const { source } = move.transfers[index] ?? {};
+      if (move.phase === 'copying' && move.attempt === attempt && source?.node === node) return source;
+      break;
+    }
+    await wait(catchUp.delayMs, undefined, { signal });
+  }
+  throw new Error('no move in progress copies this volume');
+}
