@@ -9,7 +9,7 @@ type Decision = QueryResult<'services.decisions'>['decisions'][number];
 
 const formatDate = (ms: number): string => new Date(ms).toISOString();
 
-const toInstanceBody = (instance: Instance) => ({
+export const toInstanceBody = (instance: Instance) => ({
   id: instance.id,
   node: instance.node ?? null,
   state: instance.state,

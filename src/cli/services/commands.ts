@@ -60,9 +60,10 @@ function addUpdateCommands(service: Command): void {
     });
   service
     .command('move')
-    .description('move an instance to another server')
+    .description('move an instance and its volumes to another server')
     .argument('<instance>', 'instance ID, as shown by "service list"')
     .argument('[server]', 'target server (default: chosen by the scheduler)')
+    .option('--empty-volumes', 'start on empty volumes and leave the data behind')
     .addOption(configOption())
     .action(async (instance: string, to: string | undefined, options) =>
       (await import('./services.ts')).moveService(instance, to, options),
@@ -87,7 +88,7 @@ function addUpdateCommands(service: Command): void {
 }
 
 const nodeActions = {
-  drain: ['draining', 'move all instances off a server'],
+  drain: ['draining', 'move all instances and volumes off a server'],
   cordon: ['cordoned', 'stop placing new instances on a server'],
   uncordon: ['open', 'allow new instances on a cordoned or drained server'],
 } as const;

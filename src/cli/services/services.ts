@@ -1,6 +1,9 @@
+import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
+import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
 import { userInfo } from 'node:os';
 import { pipeline } from 'node:stream/promises';
-import { toPublishedPorts } from '../../api/services/deployment-body.ts';
+import { toDecisionBody, toDeploymentBody, toInstanceBody, toNodeBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
@@ -9,11 +12,12 @@ import { toEventMessage } from '../../common/events/messages.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
-import { print, printRow } from '../support/print.ts';
+import { formatRow, printResult } from '../support/print.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
-type ConfigOptions = { readonly config: string };
 const leaseReadOptions = { consistency: 'lease' } as const;
 
 /** Returns the user name that is recorded as the author of a change. */
@@ -31,7 +35,7 @@ function toInstanceColumns({ id, unit, node, state, message }: Instance): string
   return [unit, id, node ?? '-', state, ...(summary ? [summary] : [])];
 }
 
-export const listServices = (options: ConfigOptions): Promise<void> =>
+export const listServices = (options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
     const allNodesQuery = { node: undefined };
     const { answer } = await client.query(
@@ -40,11 +44,14 @@ export const listServices = (options: ConfigOptions): Promise<void> =>
       leaseReadOptions,
       commandTimeoutMs,
     );
-    for (const instance of answer.instances)
-      printRow(instance.deployment, ...toInstanceColumns(instance));
+    for (const instance of answer.instances) {
+      const { deployment, unit: service } = instance;
+      const row = formatRow(deployment, ...toInstanceColumns(instance));
+      printResult(options, { deployment, service, ...toInstanceBody(instance) }, row);
+    }
   });
 
-type LogOptions = ConfigOptions & {
+type LogOptions = ClientOptions & {
   readonly instance?: string;
   readonly follow?: boolean;
   readonly tail: number;
@@ -63,6 +70,10 @@ export const showLogs = (
       process.stderr.write(`logs may be incomplete: no response from ${unreachable.join(', ')}\n`);
     }
     if (count === 0) throw new StartupError(`no logs found for deployment "${deployment}"`);
+    if (options.json === true || process.stdout.isTTY) {
+      for await (const line of createInterface({ input: Readable.from(text) })) printResult(options, { line }, line);
+      return;
+    }
     // The reader may close the pipe early, as in `service logs shop | head`.
     await pipeline(text, process.stdout, { end: false }).catch(error => {
       if (isAccessError(error)) throw error;
@@ -72,44 +83,52 @@ export const showLogs = (
 /** Number of recent placement decisions that `service show` prints. */
 const shownDecisionsMax = 20;
 
-/** `gossip-raft service show`: prints the instances, their failure output and recent decisions. */
-export const showService = (name: string, options: ConfigOptions): Promise<void> =>
+/** `gossip-raft service show`: prints the instances, ports, volumes and recent decisions. */
+export const showService = (name: string, options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
-    const { answer } = await client.query(
-      'services.get',
-      { name },
-      leaseReadOptions,
-      commandTimeoutMs,
-    );
-    if (answer.found === undefined) throw new StartupError(`there is no deployment "${name}"`);
-    printRow(`${name}, by ${answer.found.by} at ${formatDate(answer.found.changedAtMs)}`);
-    for (const instance of answer.instances) {
-      const addresses = instance.addresses.map(({ port, address }) => `${port} at ${address}`);
-      printRow(...toInstanceColumns(instance), ...addresses);
-      for (const line of decodeUtf8(instance.message).split('\n').slice(1)) print(`  ${line}`);
-    }
-    const { nodes } = (await client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs))
-      .answer;
-    for (const { host, port, service, message } of toPublishedPorts(answer.found, nodes)) {
-      printRow(service, formatAddress({ host, port }), message);
-    }
-    const query = { deployment: name, instance: undefined, limit: shownDecisionsMax };
-    const history = await client.query(
-      'services.decisions',
-      query,
-      leaseReadOptions,
-      commandTimeoutMs,
-    );
-    for (const decision of history.answer.decisions.toReversed()) {
-      printRow(formatDate(decision.atMs), toEventMessage(toDecisionEvent(decision)).text);
-    }
+    const historyQuery = { deployment: name, instance: undefined, limit: shownDecisionsMax };
+    const [deployment, nodes, history, volumes] = await Promise.all([
+      client.query('services.get', { name }, leaseReadOptions, commandTimeoutMs),
+      client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs),
+      client.query('services.decisions', historyQuery, leaseReadOptions, commandTimeoutMs),
+      readVolumes(client, name, leaseReadOptions, commandTimeoutMs),
+    ]);
+    const { found, instances } = deployment.answer;
+    if (found === undefined) throw new StartupError(`there is no deployment "${name}"`);
+    const { decisions } = history.answer;
+    const published = toPublishedPorts(found, nodes.answer.nodes);
+    const body = { ...toDeploymentBody(found, instances), published, ...toVolumesBody(volumes) };
+    printResult(options, { ...body, decisions: decisions.map(toDecisionBody) }, [
+      formatRow(`${name}, by ${found.by} at ${formatDate(found.changedAtMs)}`),
+      ...instances.flatMap(formatInstance),
+      ...published.map(({ host, port, service, message }) =>
+        formatRow(service, formatAddress({ host, port }), message),
+      ),
+      ...volumes.volumes.map(formatVolume),
+      ...volumes.moves.map(({ to, phase }) => formatRow(`moving volumes to ${to}`, phase)),
+      ...decisions
+        .toReversed()
+        .map(decision => formatRow(formatDate(decision.atMs), toEventMessage(toDecisionEvent(decision)).text)),
+    ]);
   });
+
+function formatInstance(instance: Instance): readonly string[] {
+  const addresses = instance.addresses.map(({ port, address }) => `${port} at ${address}`);
+  const output = decodeUtf8(instance.message).split('\n').slice(1);
+  return [formatRow(...toInstanceColumns(instance), ...addresses), ...output.map(line => `  ${line}`)];
+}
+
+function formatVolume(volume: Volume): string {
+  const { services, replica, node, message } = volume;
+  const name = `${describeVolume(volume)}${replica === 0 ? '' : ` (replica ${replica})`}`;
+  return formatRow(services.join(','), name, `on ${node}`, message);
+}
 
 const formatDate = (ms: number): string => new Date(ms).toISOString();
 
 export const scaleService = (
   { name, service, replicas }: { name: string; service: string; replicas: number },
-  options: ConfigOptions,
+  options: ClientOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     await runOperation(client, {
@@ -119,36 +138,36 @@ export const scaleService = (
       replicas,
       by: getUserName(),
     });
-    print(`${service}: ${replicas}`);
+    printResult(options, { name, service, replicas }, `${service}: ${replicas}`);
   });
 
 export const moveService = (
   instance: string,
   to: string | undefined,
-  options: ConfigOptions,
+  options: ClientOptions & { readonly emptyVolumes?: boolean },
 ): Promise<void> =>
   withClient(options, async client => {
     await runOperation(client, {
-      op: 'services.move',
+      op: options.emptyVolumes === true ? 'services.moveEmpty' : 'services.move',
       deployment: undefined,
       instance,
       to,
       by: getUserName(),
     });
-    print(`moving ${instance}`);
+    printResult(options, { instance, to: to ?? null }, `moving ${instance}`);
   });
 
 export const restartServices = (
   name: string,
   service: string | undefined,
-  options: ConfigOptions,
+  options: ClientOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     await runOperation(client, { op: 'services.restart', name, service, by: getUserName() });
-    print(`restarting ${service ?? name}`);
+    printResult(options, { name, service: service ?? null }, `restarting ${service ?? name}`);
   });
 
-export const removeServices = (name: string, options: ConfigOptions): Promise<void> =>
+export const removeServices = (name: string, options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
     const { wasThere } = await runOperation(client, {
       op: 'services.remove',
@@ -156,25 +175,30 @@ export const removeServices = (name: string, options: ConfigOptions): Promise<vo
       by: getUserName(),
     });
     if (!wasThere) throw new StartupError(`there is no deployment "${name}"`);
-    print(`removing ${name}`);
+    printResult(options, { name }, `removing ${name}`);
   });
 
-export const listNodes = (options: ConfigOptions): Promise<void> =>
+export const listNodes = (options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
-    const { answer } = await client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs);
-    for (const { name, standing, isLost, isCordoned, isDraining } of answer.nodes) {
+    const [{ answer }, placed] = await Promise.all([
+      client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs),
+      client.query('services.instances', { node: undefined }, leaseReadOptions, commandTimeoutMs),
+    ]);
+    for (const node of answer.nodes) {
+      const { name, standing: status, isLost, isCordoned, isDraining } = node;
       const availability = isDraining ? 'draining' : isCordoned ? 'cordoned' : 'open';
-      const drivers = standing?.drivers.join(', ') || 'no drivers';
-      printRow(name, isLost ? 'lost' : availability, `load ${standing?.level ?? '?'}`, drivers);
+      const drivers = status?.drivers.join(', ') || 'no drivers';
+      const row = formatRow(name, isLost ? 'lost' : availability, `load ${status?.level ?? '?'}`, drivers);
+      printResult(options, toNodeBody(node, placed.answer.instances, answer.policy), row);
     }
   });
 
 export const setNodeState = (
   node: string,
   as: 'open' | 'cordoned' | 'draining',
-  options: ConfigOptions,
+  options: ClientOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     await runOperation(client, { op: 'services.mark', node, as, by: getUserName() });
-    print(`${node} is ${as}`);
+    printResult(options, { node, state: as }, `${node} is ${as}`);
   });

@@ -1,3 +1,4 @@
+import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import { z } from 'zod';
 import { booleanParam, pageLimitParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
@@ -90,17 +91,18 @@ const getDeploymentRoute = route({
   query: readOptionsSchema,
   async handle(ctx, { client }, { params: { name }, query, deadlineMs }) {
     const args = { deployment: name, instance: undefined, limit: decisionsLimit };
-    const [{ answer, view }, nodesRead, decisionsRead] = await Promise.all([
+    const [{ answer, view }, nodesRead, decisionsRead, volumes] = await Promise.all([
       client.query('services.get', { name }, query, deadlineMs),
       client.query('services.nodes', {}, query, deadlineMs),
       client.query('services.decisions', args, query, deadlineMs),
+      readVolumes(client, name, query, deadlineMs),
     ]);
     const { found, instances } = answer;
     if (found === undefined) throw deploymentNotFound(name);
     setReadHeaders(ctx, view);
     const publishedPorts = toPublishedPorts(found, nodesRead.answer.nodes);
     const decisions = decisionsRead.answer.decisions.map(toDecisionBody);
-    ctx.body = { ...toDeploymentBody(found, instances), published: publishedPorts, decisions };
+    ctx.body = { ...toDeploymentBody(found, instances), published: publishedPorts, ...toVolumesBody(volumes), decisions };
   },
 });
 
@@ -178,14 +180,14 @@ const migrateRoute = route({
   permission: 'services:deploy',
   params: deploymentParamsSchema,
   body: jsonBody(
-    z.strictObject({ instance: instanceName, to: serviceName.optional() }),
+    z.strictObject({ instance: instanceName, to: serviceName.optional(), emptyVolumes: z.boolean({ error: 'expected true or false' }).default(false) }),
     '{"instance":"brave-otter-3","to":"n2"}',
   ),
   isWrite: true,
   retryHint: checkFirstHint,
-  async handle(ctx, context, { params: { name }, body: { instance, to }, ...options }) {
-    const author = ctx.ip;
-    const operation = { op: 'services.move', deployment: name, instance, to, by: author } as const;
+  async handle(ctx, context, { params: { name }, body: { instance, to, emptyVolumes }, ...options }) {
+    const op = emptyVolumes ? 'services.moveEmpty' : 'services.move';
+    const operation = { op, deployment: name, instance, to, by: ctx.ip } as const;
     const { leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { name, instance, leader };
   },

@@ -27,9 +27,8 @@ import {
   type Unit,
   unitCodec,
   unitsPerDeploymentMax,
-  volumesFeatureLevel,
 } from './unit.ts';
-import { findLimitViolation, getTraits } from './unit-traits.ts';
+import { findLimitViolation } from './unit-traits.ts';
 import { changeFleet } from './update.ts';
 
 const deploymentsMax = 1000;
@@ -154,13 +153,10 @@ const isSamePlan = (plan: Plan, other: Plan): boolean =>
     return otherUnit?.version === version && otherUnit.unit.replicas === unit.replicas;
   });
 
-const getUnitsLevel = (units: readonly Unit[]): number =>
-  units.some(unit => getTraits(unit).needsVolumesLevel) ? volumesFeatureLevel : 0;
-
 export const deploy = operation({
   code: 1,
   inputLevel: ({ units }) =>
-    Math.max(getPortsLevel(units), getSpecLevel(units), getUnitsLevel(units)),
+    Math.max(getPortsLevel(units), getSpecLevel(units)),
   input: deploymentSpecFields,
   output: { isChanged: flag, placed: placementsCodec },
   permission: needs.deployServices,

@@ -1,5 +1,5 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
-import { type Unit, volumesFeatureLevel } from './unit.ts';
+import { smallDriverConfigMaxBytes, type Unit, volumesFeatureLevel } from './unit.ts';
 
 /* An agent below feature level 7 fails to start a unit whose specification has any other key. */
 
@@ -33,6 +33,7 @@ export function getSpecLevel(units: readonly Unit[]): number {
   const services = specs.flatMap(spec => listObjects(spec['services']));
   const mounts = services.flatMap(service => listObjects(service['mounts']));
   const isNew =
+    units.some(({ content }) => content.length > smallDriverConfigMaxBytes) ||
     hasOtherKey(specs, oldUnitKeys) ||
     hasOtherKey(services, oldServiceKeys) ||
     hasOtherKey(mounts, oldMountKeys) ||

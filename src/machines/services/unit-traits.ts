@@ -30,8 +30,6 @@ export type UnitTraits = {
     readonly after: readonly string[];
     readonly hasData: boolean;
   }[];
-  /** Whether a server below feature level 7 would misread the unit. */
-  readonly needsVolumesLevel: boolean;
 };
 
 const traitsByUnit = new WeakMap<Unit, UnitTraits>();
@@ -92,10 +90,6 @@ function readTraits(unit: Unit): UnitTraits {
       ...{ name, after },
       hasData: volumes.some(({ isReader }) => !isReader),
     })),
-    needsVolumesLevel:
-      unit.content.length > smallDriverConfigMaxBytes ||
-      'dependsOn' in spec ||
-      'sharedVolumes' in spec,
   };
 }
 

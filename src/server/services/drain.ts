@@ -1,10 +1,11 @@
+import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { mayBeRunning } from '../../machines/services/instance.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
-/** After this time the member is removed even if it still runs instances. */
+/** After this time the member is removed even if it still runs instances, but not with data. */
 const drainTimeoutMs = 20_000;
 
 /** Monotonic times of the first and the latest request to remove a member. */
@@ -23,10 +24,16 @@ export class MemberDrainer {
   drain(leavingIds: readonly NodeId[]): string | undefined {
     for (const id of leavingIds) {
       const instanceCount = this.#countInstances(id);
+      const volume = this.#findVolume(id);
       const nowMs = this.#context.host.now();
+      const needsDrain = instanceCount > 0 || volume !== undefined;
       const sinceMs =
-        this.#findRemoval(id, nowMs)?.sinceMs ?? this.#startDrain(id, instanceCount, nowMs);
+        this.#findRemoval(id, nowMs)?.sinceMs ?? this.#startDrain(id, needsDrain, nowMs);
       this.#pendingRemovals.set(id, { sinceMs, lastRequestMs: nowMs });
+      if (volume !== undefined) {
+        const { deployment, message } = volume;
+        return `${id} still holds the ${describeVolume(volume)} of ${deployment}, which must be moved first${message && ` (${message})`}`;
+      }
       const hasTimedOut = nowMs - sinceMs >= drainTimeoutMs;
       if (instanceCount > 0 && !hasTimedOut) {
         return `${id} still runs ${instanceCount} service instances, which must be moved first`;
@@ -50,13 +57,28 @@ export class MemberDrainer {
    * Counts the instances to drain. Returns 0 for an unreachable member, which is not waited for.
    */
   #countInstances(id: NodeId): number {
-    const { transport, nodeId } = this.#context;
-    if (id !== nodeId && !transport.connectedPeers().includes(id)) return 0;
+    if (!this.#isReachable(id)) return 0;
     let instanceCount = 0;
     for (const [, instance] of this.#servicesState.instances.entries()) {
       if (instance.node === id && mayBeRunning(instance)) instanceCount += 1;
     }
     return instanceCount;
+  }
+
+  /**
+   * Finds a managed volume that a reachable member holds. That includes the source of a move that
+   * may still be rolled back.
+   */
+  #findVolume(id: NodeId): Volume | undefined {
+    if (!this.#isReachable(id)) return undefined;
+    const { volumes, moves } = this.#servicesState;
+    const sources = moves.values().flatMap(({ transfers }) => transfers.map(({ source }) => source));
+    return [...volumes.values(), ...sources].find(({ node, isMovable }) => node === id && isMovable);
+  }
+
+  #isReachable(id: NodeId): boolean {
+    const { transport, nodeId } = this.#context;
+    return id === nodeId || transport.connectedPeers().includes(id);
   }
 
   /** Returns the pending removal of a member, unless the caller has stopped retrying it. */
@@ -67,8 +89,8 @@ export class MemberDrainer {
       : undefined;
   }
 
-  #startDrain(id: NodeId, instanceCount: number, nowMs: number): number {
-    if (instanceCount > 0 && this.#servicesState.nodes.get(id)?.isDraining !== true) {
+  #startDrain(id: NodeId, needsDrain: boolean, nowMs: number): number {
+    if (needsDrain && this.#servicesState.nodes.get(id)?.isDraining !== true) {
       this.#proposeNodeMark(id, 'draining');
     }
     return nowMs;

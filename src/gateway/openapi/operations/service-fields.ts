@@ -48,12 +48,32 @@ const publishedPort = z.object({
   message: text,
 });
 
+const volume = named(
+  'Volume',
+  z.object({
+    name: text.describe('The name, the host path, or the mount point that an image declares.'),
+    kind: z.enum(['volume', 'image', 'bind', 'external']),
+    services: texts,
+    replica: integer.nullable().describe('Null if all replicas share the volume.'),
+    node: text.describe('The server that holds the data.'),
+    movable: flag.describe('A move or drain can copy it.'),
+    message: text.describe('Why its last move failed, or why a drain cannot move it.'),
+  }),
+);
+const volumeMove = z.object({
+  volumes: texts,
+  to: text,
+  phase: z.enum(['stopping', 'copying', 'starting', 'reverting']),
+});
+
 export const deployment = named(
   'Deployment',
   z.object({
     ...deploymentFields,
     services: z.array(z.object({ name: text, replicas: integer, instances: z.array(instance) })),
     published: z.array(publishedPort),
+    volumes: z.array(volume),
+    move: volumeMove.nullable().describe('The move of volumes in progress.'),
     decisions: z.array(decision),
   }),
 );
