@@ -11,7 +11,10 @@ import type { ContainerCase } from './container-cases.ts';
 const timeoutMs = 60_000;
 const moves = 5;
 
-export async function startFleet(t: ExecutionContext, { socketPath }: Podman): Promise<ServiceCluster> {
+export async function startFleet(
+  t: ExecutionContext,
+  { socketPath }: Podman,
+): Promise<ServiceCluster> {
   process.env['DOCKER_HOST'] = `unix://${socketPath}`;
   const fleet = await ServiceCluster.start(
     t,

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
 import type { toDeploymentBody } from '../../src/api/services/deployment-body.ts';
 import type { toVolumesBody } from '../../src/api/services/volume-body.ts';
@@ -65,16 +65,27 @@ class Project {
 
   /** Waits until the deployment satisfies `isReady`, which also gets the instances of a service. */
   async waitFor(
-    isReady: (instances: DeploymentBody['services'][number]['instances'], body: DeploymentBody) => boolean,
+    isReady: (
+      instances: DeploymentBody['services'][number]['instances'],
+      body: DeploymentBody,
+    ) => boolean,
     service = 'db',
   ) {
     let lastBody: DeploymentBody | undefined;
     const check = async () => {
-      const { status, body } = await this.#fleet.cluster.get<DeploymentBody>(`/v1/deployments/${this.#name}`);
+      const { status, body } = await this.#fleet.cluster.get<DeploymentBody>(
+        `/v1/deployments/${this.#name}`,
+      );
       lastBody = body;
       if (status !== 200) return false;
       const { instances = [] } = body.services.find(({ name }) => name === service) ?? {};
-      return isReady(instances, body) && { ...body, id: instances[0]?.id ?? '', node: instances[0]?.node ?? '' };
+      return (
+        isReady(instances, body) && {
+          ...body,
+          id: instances[0]?.id ?? '',
+          node: instances[0]?.node ?? '',
+        }
+      );
     };
     return until(String(isReady), check, timeoutMs).catch(error => {
       throw new Error(`${error.message}: ${JSON.stringify(lastBody)}`);
@@ -110,7 +121,10 @@ class Project {
 const findOtherNode = (node: string): string => (node === 'n0' ? 'n1' : 'n0');
 
 async function checkMoves(t: ExecutionContext, notes: Project, podman: Podman): Promise<void> {
-  await notes.deploy(t, `services:${database(podman.image)}\n    volumes: ["data:/data"]\nvolumes:\n  data:`);
+  await notes.deploy(
+    t,
+    `services:${database(podman.image)}\n    volumes: ["data:/data"]\nvolumes:\n  data:`,
+  );
   const first = await notes.waitForDatabase();
   const [home, away] = [first.node, findOtherNode(first.node)];
   t.like(first.volumes, [{ name: 'data', kind: 'volume', node: home, movable: true }]);
@@ -130,7 +144,9 @@ async function checkMoves(t: ExecutionContext, notes: Project, podman: Podman): 
   t.is(await notes.countRows(restored.id), 3);
   t.regex(
     (await notes.cli('service', 'show', 'notes')).text,
-    new RegExp(`volume data\ton ${away}\tthe move to ${home} failed: db did not start: exit code 3`),
+    new RegExp(
+      `volume data\ton ${away}\tthe move to ${home} failed: db did not start: exit code 3`,
+    ),
   );
 
   await notes.inVolume(restored.id, 'rm "$1/avoid"');
@@ -138,7 +154,11 @@ async function checkMoves(t: ExecutionContext, notes: Project, podman: Podman): 
   const returned = await notes.waitForDatabase(restored.id);
   t.is(returned.node, home);
   t.is(await notes.countRows(returned.id), 4);
-  await until('the stale copies to be deleted', async () => (await notes.listCopies()).length === 1, timeoutMs);
+  await until(
+    'the stale copies to be deleted',
+    async () => (await notes.listCopies()).length === 1,
+    timeoutMs,
+  );
 
   await notes.scale('db', 0);
   await notes.waitFor(instances => instances.length === 0);
@@ -151,9 +171,17 @@ async function checkMoves(t: ExecutionContext, notes: Project, podman: Podman): 
 }
 
 /** A `ServiceType` group whose database has only the volume that its image declares. */
-async function checkGroup(t: ExecutionContext, shop: Project, fleet: ServiceCluster, podman: Podman) {
+async function checkGroup(
+  t: ExecutionContext,
+  shop: Project,
+  fleet: ServiceCluster,
+  podman: Podman,
+) {
   const web = `\n  web: {image: "${podman.image}", command: [httpd, -f], depends_on: [db], stop_signal: SIGKILL}`;
-  await shop.deploy(t, `ServiceType: Docker\nservices:${database(imageWithVolume).replace('$$', '$')}${web}`);
+  await shop.deploy(
+    t,
+    `ServiceType: Docker\nservices:${database(imageWithVolume).replace('$$', '$')}${web}`,
+  );
   const first = await shop.waitForDatabase();
   t.like(first.volumes, [{ name: '/data', kind: 'image', node: first.node }]);
   const refusal = await shop.cli('service', 'scale', 'shop', 'web', '2');
@@ -162,7 +190,9 @@ async function checkGroup(t: ExecutionContext, shop: Project, fleet: ServiceClus
 
   fleet.cluster.signal(first.node, 'SIGTERM');
   await fleet.cluster.waitForExit(first.node);
-  await shop.waitFor(([db]) => db?.message.startsWith(`waiting for ${first.node}, which holds its data`) === true);
+  await shop.waitFor(
+    ([db]) => db?.message.startsWith(`waiting for ${first.node}, which holds its data`) === true,
+  );
   fleet.cluster.startServer(first.node);
   const restarted = await shop.waitForDatabase();
   t.deepEqual([restarted.node, await shop.countRows(restarted.id)], [first.node, 2]);

@@ -1,3 +1,4 @@
+import { volumeMutants } from './volume-mutants.ts';
 import { accessMutants } from './access-mutants.ts';
 import { agentAccessMutants } from './agent-access-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
@@ -393,6 +394,7 @@ export const mutants: readonly Mutant[] = [
   ...recoveryMutants,
   ...applyMutants,
   ...serviceMutants,
+  ...volumeMutants,
   ...livenessMutants,
   ...optimizationMutants,
   ...storageMutants,

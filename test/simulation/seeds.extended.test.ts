@@ -78,6 +78,8 @@ const requiredCoverage = [
   'settle request stale',
   'all jobs finished',
   'services converged',
+  'volume copied',
+  'instance started on its data',
   'agent crashed',
   'agent paused',
   'instances overlap during a replacement',

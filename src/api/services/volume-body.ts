@@ -15,7 +15,8 @@ export async function readVolumes(
     const query = { deployment, node: undefined };
     return (await client.query('services.volumes', query, readOptions, timeoutMs)).answer;
   } catch (error) {
-    if (error instanceof ClusterError && error.code === 'notUnderstood') return { volumes: [], moves: [] };
+    if (error instanceof ClusterError && error.code === 'notUnderstood')
+      return { volumes: [], moves: [] };
     throw error;
   }
 }

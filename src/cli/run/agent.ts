@@ -1,4 +1,3 @@
-import { startVolumes } from '../../orchestrator/daemon/start-volumes.ts';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -18,6 +17,7 @@ import {
   hasDeployment,
 } from '../../orchestrator/daemon/select-drivers.ts';
 import { startProxy } from '../../orchestrator/daemon/start-proxy.ts';
+import { startVolumes } from '../../orchestrator/daemon/start-volumes.ts';
 import { loadAgentState, replacePreviousAgent } from '../../orchestrator/daemon/state-files.ts';
 import { Discovery } from '../../orchestrator/discovery/discovery.ts';
 import { withUnitFiles } from '../../orchestrator/drivers/unit-files.ts';
@@ -86,7 +86,10 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     drivers: agent.isOpen ? driverMonitor.names : [],
     driverNotes: driverMonitor.notes,
   }));
-  const volumes = startVolumes(createDrivers(workloads, driverContext, deploymentExists, discovery), { owner: driverContext, allow: workloads.allow, client, credentials, backend });
+  const volumes = startVolumes(
+    createDrivers(workloads, driverContext, deploymentExists, discovery),
+    { owner: driverContext, allow: workloads.allow, client, credentials, backend },
+  );
   const drivers = withInstanceRecords(volumes.drivers, logs, directory);
   const driverMonitor = new DriverMonitor(drivers, getEnabledDrivers(workloads));
   const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));

@@ -1,20 +1,26 @@
-import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
+import { userInfo } from 'node:os';
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
-import { userInfo } from 'node:os';
 import { pipeline } from 'node:stream/promises';
-import { toDecisionBody, toDeploymentBody, toInstanceBody, toNodeBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
+import {
+  toDecisionBody,
+  toDeploymentBody,
+  toInstanceBody,
+  toNodeBody,
+  toPublishedPorts,
+} from '../../api/services/deployment-body.ts';
+import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { toEventMessage } from '../../common/events/messages.ts';
 import type { Instance } from '../../machines/services/instance.ts';
+import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
-import { formatRow, printResult } from '../support/print.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
+import { formatRow, printResult } from '../support/print.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
@@ -71,7 +77,8 @@ export const showLogs = (
     }
     if (count === 0) throw new StartupError(`no logs found for deployment "${deployment}"`);
     if (options.json === true || process.stdout.isTTY) {
-      for await (const line of createInterface({ input: Readable.from(text) })) printResult(options, { line }, line);
+      for await (const line of createInterface({ input: Readable.from(text) }))
+        printResult(options, { line }, line);
       return;
     }
     // The reader may close the pipe early, as in `service logs shop | head`.
@@ -108,14 +115,19 @@ export const showService = (name: string, options: ClientOptions): Promise<void>
       ...volumes.moves.map(({ to, phase }) => formatRow(`moving volumes to ${to}`, phase)),
       ...decisions
         .toReversed()
-        .map(decision => formatRow(formatDate(decision.atMs), toEventMessage(toDecisionEvent(decision)).text)),
+        .map(decision =>
+          formatRow(formatDate(decision.atMs), toEventMessage(toDecisionEvent(decision)).text),
+        ),
     ]);
   });
 
 function formatInstance(instance: Instance): readonly string[] {
   const addresses = instance.addresses.map(({ port, address }) => `${port} at ${address}`);
   const output = decodeUtf8(instance.message).split('\n').slice(1);
-  return [formatRow(...toInstanceColumns(instance), ...addresses), ...output.map(line => `  ${line}`)];
+  return [
+    formatRow(...toInstanceColumns(instance), ...addresses),
+    ...output.map(line => `  ${line}`),
+  ];
 }
 
 function formatVolume(volume: Volume): string {
@@ -188,7 +200,12 @@ export const listNodes = (options: ClientOptions): Promise<void> =>
       const { name, standing: status, isLost, isCordoned, isDraining } = node;
       const availability = isDraining ? 'draining' : isCordoned ? 'cordoned' : 'open';
       const drivers = status?.drivers.join(', ') || 'no drivers';
-      const row = formatRow(name, isLost ? 'lost' : availability, `load ${status?.level ?? '?'}`, drivers);
+      const row = formatRow(
+        name,
+        isLost ? 'lost' : availability,
+        `load ${status?.level ?? '?'}`,
+        drivers,
+      );
       printResult(options, toNodeBody(node, placed.answer.instances, answer.policy), row);
     }
   });

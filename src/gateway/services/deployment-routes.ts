@@ -1,4 +1,3 @@
-import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import { z } from 'zod';
 import { booleanParam, pageLimitParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
@@ -16,6 +15,7 @@ import {
 } from '../../api/services/deployment-fields.ts';
 import { parseDeploymentRequest, submitDeployment } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
@@ -102,7 +102,12 @@ const getDeploymentRoute = route({
     setReadHeaders(ctx, view);
     const publishedPorts = toPublishedPorts(found, nodesRead.answer.nodes);
     const decisions = decisionsRead.answer.decisions.map(toDecisionBody);
-    ctx.body = { ...toDeploymentBody(found, instances), published: publishedPorts, ...toVolumesBody(volumes), decisions };
+    ctx.body = {
+      ...toDeploymentBody(found, instances),
+      published: publishedPorts,
+      ...toVolumesBody(volumes),
+      decisions,
+    };
   },
 });
 
@@ -180,12 +185,20 @@ const migrateRoute = route({
   permission: 'services:deploy',
   params: deploymentParamsSchema,
   body: jsonBody(
-    z.strictObject({ instance: instanceName, to: serviceName.optional(), emptyVolumes: z.boolean({ error: 'expected true or false' }).default(false) }),
+    z.strictObject({
+      instance: instanceName,
+      to: serviceName.optional(),
+      emptyVolumes: z.boolean({ error: 'expected true or false' }).default(false),
+    }),
     '{"instance":"brave-otter-3","to":"n2"}',
   ),
   isWrite: true,
   retryHint: checkFirstHint,
-  async handle(ctx, context, { params: { name }, body: { instance, to, emptyVolumes }, ...options }) {
+  async handle(
+    ctx,
+    context,
+    { params: { name }, body: { instance, to, emptyVolumes }, ...options },
+  ) {
     const op = emptyVolumes ? 'services.moveEmpty' : 'services.move';
     const operation = { op, deployment: name, instance, to, by: ctx.ip } as const;
     const { leader } = await runOperation(ctx, context, operation, options);

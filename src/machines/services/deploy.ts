@@ -155,8 +155,7 @@ const isSamePlan = (plan: Plan, other: Plan): boolean =>
 
 export const deploy = operation({
   code: 1,
-  inputLevel: ({ units }) =>
-    Math.max(getPortsLevel(units), getSpecLevel(units)),
+  inputLevel: ({ units }) => Math.max(getPortsLevel(units), getSpecLevel(units)),
   input: deploymentSpecFields,
   output: { isChanged: flag, placed: placementsCodec },
   permission: needs.deployServices,

@@ -1,11 +1,17 @@
-import type { VolumeBackend } from '../volumes/volume-manager.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { encodeUtf8, tailUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
-import type { Operation, OperationResult, QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
+import type {
+  Operation,
+  OperationResult,
+  QueryFields,
+  QueryName,
+  QueryResult,
+} from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { messageMaxBytes } from '../../machines/services/instance.ts';
 import type { NodeStatus } from '../../machines/services/node.ts';
 import type { AgentBackend, Report } from '../agent/agent.ts';
+import type { VolumeBackend } from '../volumes/volume-manager.ts';
 
 const readTimeoutMs = 1000;
 const writeTimeoutMs = 10_000;
@@ -26,14 +32,20 @@ export class ClusterAgentBackend implements AgentBackend, VolumeBackend {
   }
 
   getAssignments(): Promise<QueryResult<'services.duties'>> {
-    return this.#readLocally('services.duties', { node: this.#nodeName, standing: this.#getStatus() });
+    return this.#readLocally('services.duties', {
+      node: this.#nodeName,
+      standing: this.#getStatus(),
+    });
   }
 
   listVolumes(): Promise<QueryResult<'services.volumes'>> {
     return this.#readLocally('services.volumes', { deployment: undefined, node: this.#nodeName });
   }
 
-  async #readLocally<Name extends QueryName>(name: Name, query: QueryFields<Name>): Promise<QueryResult<Name>> {
+  async #readLocally<Name extends QueryName>(
+    name: Name,
+    query: QueryFields<Name>,
+  ): Promise<QueryResult<Name>> {
     const options = {
       ...localReadOptions,
       server: this.#nodeName,

@@ -56,7 +56,10 @@ export function startVolumes<Name>(
   const timer = setInterval(wake, pollIntervalMs).unref();
   return {
     drivers: new Map(
-      Array.from(drivers, ([name, driver]) => [name, manager.wrapDriver(driver, driver === docker)]),
+      Array.from(drivers, ([name, driver]) => [
+        name,
+        manager.wrapDriver(driver, driver === docker),
+      ]),
     ),
     serveVolume: (request, response) =>
       serveTransfer(request, response, async (id, signal) =>
@@ -82,7 +85,8 @@ export async function findSourceVolume(
     const move = state?.moves.find(other => other.deployment === deployment);
     if (move !== undefined && move.attempt >= attempt) {
       const { source } = move.transfers[index] ?? {};
-      if (move.phase === 'copying' && move.attempt === attempt && source?.node === node) return source;
+      if (move.phase === 'copying' && move.attempt === attempt && source?.node === node)
+        return source;
       break;
     }
     await wait(catchUp.delayMs, undefined, { signal });

@@ -62,7 +62,8 @@ export class AgentServer {
     const server = createServer();
     const guard = new AgentGuard(security, socket => server.emit('connection', socket));
     const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
-      if (request.url?.startsWith('/volumes/')) return respondWithVolume(request, response, guard, options);
+      if (request.url?.startsWith('/volumes/'))
+        return respondWithVolume(request, response, guard, options);
       const refusal = await guard.checkLogs(request, response);
       if (refusal === undefined) return serveLogs(request, response, logs);
       if (refusal.status === 401) response.setHeader('www-authenticate', 'Bearer');

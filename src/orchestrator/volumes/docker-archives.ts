@@ -2,7 +2,7 @@ import { addAbortSignal, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import type { Container } from 'dockerode';
 import { type ContainerEngine, isNotFoundError } from '../drivers/container/container-engine.ts';
-import type { VolumeArchives } from './engine-volumes.ts';
+import type { VolumeArchives } from './volume-store.ts';
 
 /* Docker's archive API works on containers, so a container that never starts mounts the volume. */
 
@@ -28,7 +28,10 @@ export const createDockerArchives = (engine: ContainerEngine): VolumeArchives =>
     const inputFailure = new AbortController();
     const input = Readable.from(archive).on('error', error => inputFailure.abort(error));
     try {
-      await container.putArchive(input, { path: '/', abortSignal: AbortSignal.any([signal, inputFailure.signal]) });
+      await container.putArchive(input, {
+        path: '/',
+        abortSignal: AbortSignal.any([signal, inputFailure.signal]),
+      });
     } catch (error) {
       throw inputFailure.signal.reason ?? error;
     } finally {
@@ -55,12 +58,17 @@ async function createHelper(engine: ContainerEngine, volume: string): Promise<Co
     await slowApi.getImage(emptyImageName).inspect();
   } catch (error) {
     if (!isNotFoundError(error)) throw error;
-    await text(await slowApi.importImage(Readable.from(Buffer.alloc(emptyArchiveBytes)), emptyImage));
+    await text(
+      await slowApi.importImage(Readable.from(Buffer.alloc(emptyArchiveBytes)), emptyImage),
+    );
   }
   return slowApi.createContainer({
     name: getHelperName(volume),
     Image: emptyImageName,
     Cmd: ['none'],
-    HostConfig: { NetworkMode: 'none', Mounts: [{ Type: 'volume', Source: volume, Target: mountPoint }] },
+    HostConfig: {
+      NetworkMode: 'none',
+      Mounts: [{ Type: 'volume', Source: volume, Target: mountPoint }],
+    },
   });
 }

@@ -1,5 +1,9 @@
 import { posix } from 'node:path';
-import { describeVolume, type Volume, type VolumeMove } from '../../machines/services/volumes/volume.ts';
+import {
+  describeVolume,
+  type Volume,
+  type VolumeMove,
+} from '../../machines/services/volumes/volume.ts';
 import {
   type ContainerEngine,
   getEngineMessage,
@@ -17,22 +21,7 @@ import { type ServiceSpec, unitSpecSchema } from '../spec/unit-spec.ts';
 import { digestArchive } from './archive-digest.ts';
 import { createDockerArchives, removeHelper } from './docker-archives.ts';
 import { createPodmanArchives } from './podman-archives.ts';
-import { getCopyName, type ImageVolume, type VolumeStore } from './volume-store.ts';
-
-/** Reads and writes an engine's volumes as tar archives with one top-level directory. */
-export type VolumeArchives = {
-  /** Driver options for a volume that receives a copy. */
-  readonly copyOptions: Record<string, string> | undefined;
-  read(volume: string, signal: AbortSignal): AsyncIterable<Buffer>;
-  write(volume: string, archive: AsyncIterable<Buffer>, signal: AbortSignal): Promise<void>;
-};
-
-/** A volume as it arrives from another node. */
-export type Download = {
-  readonly archive: AsyncIterable<Buffer>;
-  /** Reads the rest of the response, and returns the digest that the source computed. */
-  finish(): Promise<string>;
-};
+import { getCopyName, type Download, type ImageVolume, type VolumeArchives, type VolumeStore } from './volume-store.ts';
 
 export type EngineVolumesOptions = {
   readonly owner: ResourceOwner;
@@ -50,7 +39,10 @@ export class EngineVolumes implements VolumeStore {
     this.#options = options;
   }
 
-  async listImageVolumes({ content }: InstanceSpec, signal: AbortSignal): Promise<readonly ImageVolume[]> {
+  async listImageVolumes(
+    { content }: InstanceSpec,
+    signal: AbortSignal,
+  ): Promise<readonly ImageVolume[]> {
     const { allow, getEngine } = this.#options;
     const engine = await getEngine();
     if (engine === undefined) return [];
@@ -128,7 +120,11 @@ export class EngineVolumes implements VolumeStore {
     }
   }
 
-  async #create({ api }: ContainerEngine, volume: Volume, options: VolumeArchives['copyOptions']): Promise<void> {
+  async #create(
+    { api }: ContainerEngine,
+    volume: Volume,
+    options: VolumeArchives['copyOptions'],
+  ): Promise<void> {
     const Labels = buildDeploymentLabels(this.#options.owner, volume.deployment);
     await api.createVolume({ Name: this.#getName(volume), Labels, DriverOpts: options });
   }

@@ -36,7 +36,12 @@ export function withVolumes(
       ...(service.mounts ?? []),
       ...imageVolumes
         .filter(volume => volume.service === service.name)
-        .map(volume => ({ kind: 'volume', source: getName(volume), target: volume.path, isReadOnly: false })),
+        .map(volume => ({
+          kind: 'volume',
+          source: getName(volume),
+          target: volume.path,
+          isReadOnly: false,
+        })),
     ],
   }));
   const volumeNames = [...(unit.volumes ?? []), ...imageVolumes.map(getName)];

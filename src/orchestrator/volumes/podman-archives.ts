@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { basename, dirname } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { ContainerEngine } from '../drivers/container/container-engine.ts';
-import type { VolumeArchives } from './engine-volumes.ts';
+import type { VolumeArchives } from './volume-store.ts';
 
 /*
  * Podman's archive API replaces every owner with the container's user, so GNU tar reads and writes
@@ -20,7 +20,12 @@ export const createPodmanArchives = (engine: ContainerEngine): VolumeArchives =>
   // Without an owner, Podman resets the directory's owner and mode when it is first mounted.
   copyOptions: { o: 'uid=0,gid=0' },
   async *read(volume, signal) {
-    const { tar, exited } = await runTar(engine, volume, ['--create', '--format=pax', '--sort=name'], signal);
+    const { tar, exited } = await runTar(
+      engine,
+      volume,
+      ['--create', '--format=pax', '--sort=name'],
+      signal,
+    );
     try {
       tar.stdin.end();
       yield* tar.stdout;
@@ -35,7 +40,8 @@ export const createPodmanArchives = (engine: ContainerEngine): VolumeArchives =>
     const [input, exit] = await Promise.allSettled([pipeline(archive, tar.stdin), exited]);
     // If tar gave up first, its message explains the broken pipe.
     const isBrokenPipe =
-      input.status === 'rejected' && ['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'].includes(input.reason.code);
+      input.status === 'rejected' &&
+      ['EPIPE', 'ERR_STREAM_PREMATURE_CLOSE'].includes(input.reason.code);
     if (input.status === 'rejected' && !isBrokenPipe) throw input.reason;
     if (exit.status === 'rejected') throw exit.reason;
   },
@@ -48,7 +54,13 @@ async function runTar(
   signal: AbortSignal,
 ): Promise<{ readonly tar: ChildProcessWithoutNullStreams; readonly exited: Promise<void> }> {
   const { Mountpoint: path } = await api.getVolume(volume).inspect();
-  const args = [...flags, ...commonFlags, '--file=-', `--directory=${dirname(path)}`, basename(path)];
+  const args = [
+    ...flags,
+    ...commonFlags,
+    '--file=-',
+    `--directory=${dirname(path)}`,
+    basename(path),
+  ];
   // The files of a rootless engine belong to subordinate IDs, which only its user namespace maps.
   const tar =
     process.getuid?.() === 0

@@ -5,7 +5,7 @@ import type { VolumeMove } from '../../machines/services/volumes/volume.ts';
 import type { Credentials } from '../../security/credentials.ts';
 import { buildAgentRequestOptions, type RemoteAgent } from '../proxy/agent-request.ts';
 import { digestArchive } from './archive-digest.ts';
-import type { Download } from './engine-volumes.ts';
+import type { Download } from './volume-store.ts';
 
 /*
  * Streams a volume between agents: `GET /volumes/DEPLOYMENT/ATTEMPT/INDEX` returns a tar archive,
@@ -35,9 +35,18 @@ export async function serveTransfer(
   response.once('close', () => disconnected.abort());
   response.setTimeout(idleTimeoutMs, () => response.destroy());
   try {
-    const archive = await open({ deployment, attempt: Number(attempt), index: Number(index) }, signal);
-    response.writeHead(200, { 'content-type': 'application/x-tar', trailer: `${digestTrailer}, ${errorTrailer}` });
-    const digest = await digestArchive(archive, async chunk => response.write(chunk) || once(response, 'drain', { signal }));
+    const archive = await open(
+      { deployment, attempt: Number(attempt), index: Number(index) },
+      signal,
+    );
+    response.writeHead(200, {
+      'content-type': 'application/x-tar',
+      trailer: `${digestTrailer}, ${errorTrailer}`,
+    });
+    const digest = await digestArchive(
+      archive,
+      async chunk => response.write(chunk) || once(response, 'drain', { signal }),
+    );
     response.addTrailers({ [digestTrailer]: digest });
     response.end();
   } catch (error) {
@@ -57,11 +66,14 @@ export async function downloadTransfer(
 ): Promise<Download> {
   const path = `/volumes/${encodeURIComponent(deployment)}/${attempt}/${index}`;
   const outgoing = request({ ...buildAgentRequestOptions(agent, credentials, {}), path, signal });
-  outgoing.setTimeout(idleTimeoutMs, () => outgoing.destroy(new Error(`${agent.node} does not respond`)));
+  outgoing.setTimeout(idleTimeoutMs, () =>
+    outgoing.destroy(new Error(`${agent.node} does not respond`)),
+  );
   // After the response has begun, its body reports the error.
   outgoing.on('error', () => undefined).end();
   const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
-  if (response.statusCode !== 200) throw new Error(`${agent.node}: ${(await text(response)).trim()}`);
+  if (response.statusCode !== 200)
+    throw new Error(`${agent.node}: ${(await text(response)).trim()}`);
   async function* readArchive(): AsyncGenerator<Buffer> {
     try {
       yield* response;
@@ -69,7 +81,8 @@ export async function downloadTransfer(
       throw new Error(`the connection to ${agent.node} was lost`, { cause });
     }
     const sourceError = response.trailers[errorTrailer];
-    if (sourceError !== undefined) throw new Error(`${agent.node}: ${decodeURIComponent(sourceError)}`);
+    if (sourceError !== undefined)
+      throw new Error(`${agent.node}: ${decodeURIComponent(sourceError)}`);
   }
   const archive = readArchive();
   return {

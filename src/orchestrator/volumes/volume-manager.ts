@@ -57,7 +57,8 @@ export class VolumeManager {
       checkAvailability: () => driver.checkAvailability(),
       version: () => driver.version(),
       listRunning: () => driver.listRunning(),
-      start: async (spec, signal) => driver.start(await this.#attach(spec, usesStore, signal), signal),
+      start: async (spec, signal) =>
+        driver.start(await this.#attach(spec, usesStore, signal), signal),
     };
   }
 
@@ -79,7 +80,11 @@ export class VolumeManager {
     for (const { abortController } of this.#copies.values()) abortController.abort();
   }
 
-  async #attach(spec: InstanceSpec, usesStore: boolean, signal: AbortSignal): Promise<InstanceSpec> {
+  async #attach(
+    spec: InstanceSpec,
+    usesStore: boolean,
+    signal: AbortSignal,
+  ): Promise<InstanceSpec> {
     const { store } = this.#options;
     const imageVolumes = usesStore ? await store.listImageVolumes(spec, signal) : [];
     if (imageVolumes.length === 0 && !hasMounts(spec)) return spec;
@@ -124,7 +129,9 @@ export class VolumeManager {
   }
 
   #updateCopies(moves: readonly VolumeMove[]): void {
-    const incomingMoves = moves.filter(({ to, phase }) => to === this.#options.node && phase === 'copying');
+    const incomingMoves = moves.filter(
+      ({ to, phase }) => to === this.#options.node && phase === 'copying',
+    );
     for (const [deployment, { attempt, abortController }] of this.#copies) {
       const move = incomingMoves.find(incoming => incoming.deployment === deployment);
       if (move === undefined || (attempt > 0 && move.attempt > attempt)) abortController.abort();
@@ -149,7 +156,12 @@ export class VolumeManager {
     copy.attempt = attempt;
     const error = await this.#receiveAll(result.move, signal);
     await this.#retry(async () => {
-      const outcome = await backend.submit({ op: 'services.finishCopy', deployment, attempt, error });
+      const outcome = await backend.submit({
+        op: 'services.finishCopy',
+        deployment,
+        attempt,
+        error,
+      });
       if (outcome === undefined) throw new Error('the result was not applied');
     }, signal);
   }
@@ -177,7 +189,10 @@ export class VolumeManager {
         const isRemoved =
           this.#removedCopies.has(key) ||
           (!this.#copies.has(volume.deployment) &&
-            (await store.remove({ ...volume, ...copy }).then(() => true, () => false)));
+            (await store.remove({ ...volume, ...copy }).then(
+              () => true,
+              () => false,
+            )));
         if (isRemoved) removedCopies.add(key);
       }
     }

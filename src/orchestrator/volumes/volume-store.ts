@@ -17,8 +17,27 @@ export type VolumeStore = {
   remove(volume: Volume): Promise<void>;
 };
 
+/** Reads and writes an engine's volumes as tar archives with one top-level directory. */
+export type VolumeArchives = {
+  /** Driver options for a volume that receives a copy. */
+  readonly copyOptions: Record<string, string> | undefined;
+  read(volume: string, signal: AbortSignal): AsyncIterable<Buffer>;
+  write(volume: string, archive: AsyncIterable<Buffer>, signal: AbortSignal): Promise<void>;
+};
+
+/** A volume as it arrives from another node. */
+export type Download = {
+  readonly archive: AsyncIterable<Buffer>;
+  /** Reads the rest of the response, and returns the digest that the source computed. */
+  finish(): Promise<string>;
+};
+
 /** Returns the name by which a unit specification refers to the volume. */
-export function getSpecName({ kind, name, owner }: Pick<Volume, 'kind' | 'name' | 'owner'>): string {
+export function getSpecName({
+  kind,
+  name,
+  owner,
+}: Pick<Volume, 'kind' | 'name' | 'owner'>): string {
   return kind === 'image' ? `${owner}-${(murmur3(name)[0] >>> 0).toString(16)}` : name;
 }
 

@@ -1,8 +1,8 @@
-import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { mayBeRunning } from '../../machines/services/instance.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
+import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
 /** After this time the member is removed even if it still runs instances, but not with data. */
@@ -72,8 +72,12 @@ export class MemberDrainer {
   #findVolume(id: NodeId): Volume | undefined {
     if (!this.#isReachable(id)) return undefined;
     const { volumes, moves } = this.#servicesState;
-    const sources = moves.values().flatMap(({ transfers }) => transfers.map(({ source }) => source));
-    return [...volumes.values(), ...sources].find(({ node, isMovable }) => node === id && isMovable);
+    const sources = moves
+      .values()
+      .flatMap(({ transfers }) => transfers.map(({ source }) => source));
+    return [...volumes.values(), ...sources].find(
+      ({ node, isMovable }) => node === id && isMovable,
+    );
   }
 
   #isReachable(id: NodeId): boolean {

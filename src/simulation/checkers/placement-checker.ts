@@ -1,3 +1,4 @@
+import { describeVolume, getVolumeKey, type Volume } from '../../machines/services/volumes/volume.ts';
 import type { States } from '../../machines/contract/draft.ts';
 import { type Instance, mayBeRunning } from '../../machines/services/instance.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
@@ -9,6 +10,10 @@ export function findPlacementViolation(states: States): string | undefined {
   const deadlinesMs = instances.flatMap(({ dueAtMs }) => (dueAtMs > 0 ? [dueAtMs] : []));
   if (state.nextDueMs !== (deadlinesMs.length > 0 ? Math.min(...deadlinesMs) : undefined)) {
     return `nextDueMs (${state.nextDueMs}) is not the earliest instance deadline`;
+  }
+  for (const volume of state.volumes.values()) {
+    const violation = checkVolume(volume, state);
+    if (violation !== undefined) return `the ${describeVolume(volume)} ${violation}`;
   }
   const instancesByReplica = new Map<string, Instance[]>();
   for (const instance of instances) {
@@ -45,4 +50,23 @@ function checkReplica(replicaInstances: readonly Instance[]): string | undefined
   return isValid
     ? undefined
     : `instances ${replicaInstances.map(({ id }) => id).join(' and ')} of one replica overlap`;
+}
+
+/** Checks that a volume's current copy is kept, and that nothing writes to it during a copy. */
+function checkVolume(volume: Volume, { deployments, instances, moves }: ServicesState): string | undefined {
+  const { deployment, node, generation, replica, isShared, services } = volume;
+  if (!deployments.has(deployment)) return 'belongs to no deployment';
+  if (volume.discarded.some(copy => copy.node === node && copy.generation === generation))
+    return 'has discarded its current copy';
+  const { phase, transfers = [] } = moves.get(deployment) ?? {};
+  const isBeingCopied = phase === 'copying' && transfers.some(({ source }) => getVolumeKey(source) === getVolumeKey(volume));
+  const writer = instances.values().find(
+    instance =>
+      instance.deployment === deployment &&
+      instance.node === node &&
+      instance.state === 'healthy' &&
+      (isShared || instance.replica === replica) &&
+      instance.services.some(service => services.includes(service)),
+  );
+  return isBeingCopied && writer !== undefined ? `is copied while ${writer.id} uses it` : undefined;
 }

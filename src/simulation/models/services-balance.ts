@@ -69,7 +69,11 @@ export function rebalance(services: ServicesDraft): void {
   };
 }
 
-const isMovable = (services: ServicesDraft, instance: Instance, desiredUnit: DesiredUnit): boolean =>
+const isMovable = (
+  services: ServicesDraft,
+  instance: Instance,
+  desiredUnit: DesiredUnit,
+): boolean =>
   instance.state === 'healthy' &&
   instance.replaces === undefined &&
   !services.instances.some(({ replaces }) => replaces === instance.id) &&

@@ -228,7 +228,8 @@ function forceReplace(
 }
 
 const mustLeaveNode = (services: ServicesDraft, instance: Instance): boolean =>
-  services.nodes.get(instance.node ?? '')?.isDraining === true && !isPinned(services.view, instance);
+  services.nodes.get(instance.node ?? '')?.isDraining === true &&
+  !isPinned(services.view, instance);
 
 /** Replaces an instance that is outdated or on a draining node. Returns whether it acted. */
 function replaceIfNeeded(

@@ -1,5 +1,7 @@
+import { VolumeManager } from '../../orchestrator/volumes/volume-manager.ts';
+import type { Driver } from '../../orchestrator/spec/driver.ts';
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
-import type { Operation, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
+import type { Operation, OperationResult, QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { Agent, type AgentState } from '../../orchestrator/agent/agent.ts';
 import type { Environment } from '../cluster/environment.ts';
@@ -9,6 +11,7 @@ import { SimulatedClient, type Write } from './client.ts';
 import type { SimulatedRuntime } from './service-driver.ts';
 
 const queryTimeoutMs = 2000;
+const volumePollIntervalMs = 1000;
 /** The mean time between agent faults. */
 const meanFaultIntervalMs = 8000;
 /** The time an agent needs to start and to stop leftover instances. */
@@ -89,7 +92,7 @@ export class SimulatedAgent {
     const runIfAlive = this.#createRunner(this.#generation);
     this.#agent = new Agent({
       backend: {
-        getAssignments: () => this.#queryAssignments(runIfAlive),
+        getAssignments: () => this.#query(runIfAlive, 'services.duties', { node: this.#server.id, standing: this.#buildNodeStatus() }),
         register: async () => {
           const result = await this.#submit(runIfAlive, {
             op: 'services.begin',
@@ -107,7 +110,7 @@ export class SimulatedAgent {
           await this.#submit(runIfAlive, { op: 'services.leave', node: this.#server.id, epoch });
         },
       },
-      drivers: new Map([['mock', this.#runtime.createDriver(this.#server.id, this.#random)]]),
+      drivers: new Map([['mock', this.#startVolumeManager(runIfAlive)]]),
       now: () => clock.at(now()),
       after: (delayMs, run) => {
         let isActive = true;
@@ -126,6 +129,32 @@ export class SimulatedAgent {
     });
     flushPromises();
     this.#agent.start().catch((error: Error) => this.#env.fail(error.message));
+  }
+
+  /** Returns the driver, wrapped so that it starts instances on their volumes. */
+  #startVolumeManager(runIfAlive: ProcessRunner): Driver {
+    const { id: node, clock } = this.#server;
+    const wait = (ms: number): Promise<void> =>
+      new Promise(resolve => this.#schedule(clock.trueDuration(ms), () => runIfAlive(resolve)));
+    const manager = new VolumeManager({
+      ...{ node, wait },
+      store: this.#runtime.volumes.createStore(node, this.#random, wait),
+      backend: {
+        submit: operation => this.#submit(runIfAlive, operation),
+        listVolumes: async () => {
+          const answer = await this.#query(runIfAlive, 'services.volumes', { deployment: undefined, node });
+          if (answer === undefined) throw new Error('the server does not respond');
+          return answer;
+        },
+      },
+    });
+    const pollLater = (): void => {
+      wait(volumePollIntervalMs)
+        .then(() => manager.poll())
+        .then(pollLater, pollLater);
+    };
+    pollLater();
+    return manager.wrapDriver(this.#runtime.createDriver(node, this.#random), true);
   }
 
   #createRunner(generation: number): ProcessRunner {
@@ -203,15 +232,16 @@ export class SimulatedAgent {
     this.#env.trace?.(`${this.#server.id} ${event}`);
   }
 
-  #queryAssignments(
+  #query<Name extends QueryName>(
     runIfAlive: ProcessRunner,
-  ): Promise<QueryResult<'services.duties'> | undefined> {
-    const query = { node: this.#server.id, standing: this.#buildNodeStatus() };
+    name: Name,
+    query: QueryFields<Name>,
+  ): Promise<QueryResult<Name> | undefined> {
     const minIndex = this.#highestSeenIndex;
     const readOptions = { consistency: 'local', maxStalenessMs: 0, minIndex } as const;
     return new Promise(resolve => {
       const resolveResponse = (
-        response: QueryResult<'services.duties'> | undefined,
+        response: QueryResult<Name> | undefined,
         index = 0,
       ): void =>
         runIfAlive(() => {
@@ -219,12 +249,12 @@ export class SimulatedAgent {
           resolve(response);
         });
       this.#server.endpoint.query(
-        { name: 'services.duties', query, demand: readOptions },
+        { name, query, demand: readOptions },
         response =>
           // Simulate the latency of the response.
           this.#schedule(5 * this.#random.next(), () =>
             resolveResponse(
-              response?.answer as QueryResult<'services.duties'> | undefined,
+              response?.answer as QueryResult<Name> | undefined,
               response?.index,
             ),
           ),

@@ -1,3 +1,4 @@
+import { SimulatedVolumes } from './service-volumes.ts';
 import type { NodeId } from '../../common/types.ts';
 import type {
   Driver,
@@ -36,9 +37,11 @@ export class SimulatedRuntime {
   readonly #agentDownUntilMs = new Map<NodeId, number>();
   /** Whether instances fail at random. Disabled for the convergence check. */
   isFaulty = true;
+  readonly volumes: SimulatedVolumes;
 
   constructor(env: Environment) {
     this.#env = env;
+    this.volumes = new SimulatedVolumes(env);
   }
 
   /** The sorted IDs of the running instances. */
@@ -78,11 +81,9 @@ export class SimulatedRuntime {
     return [...this.#tasks].filter(task => task.node === node);
   }
 
-  #startInstance(
-    node: NodeId,
-    { instance, epoch, deployment, unit, replica }: InstanceSpec,
-    random: Random,
-  ): SimulatedTask {
+  #startInstance(node: NodeId, spec: InstanceSpec, random: Random): SimulatedTask {
+    const { instance, epoch, deployment, unit, replica } = spec;
+    this.volumes.checkStart(node, spec);
     let endInstance = (_: ExitResult): void => undefined;
     const ended = new Promise<ExitResult>(resolve => {
       endInstance = exit => {
@@ -104,6 +105,7 @@ export class SimulatedRuntime {
       kill: () => endLater(killDelayMaxMs),
       check: async () => {
         if (this.#env.now() < healthyAtMs) return undefined;
+        if (this.#tasks.has(task)) this.volumes.write(node, spec);
         return this.isFaulty && random.chance(0.02) ? 'unwell' : '';
       },
     };

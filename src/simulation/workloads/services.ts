@@ -61,6 +61,11 @@ export class ServiceWorkload {
       ? this.#nextUncordon(draft)
       : generateOperation(this.#random, context);
     if (operation === undefined) return undefined;
+    if (operation.op === 'services.remove') this.#runtime.volumes.allowEmptyVolumes(operation.name);
+    if (operation.op === 'services.moveEmpty') {
+      const { deployment = '' } = new ServicesDraft(draft).get(operation.instance) ?? {};
+      this.#runtime.volumes.allowEmptyVolumes(deployment);
+    }
     return {
       transaction: singleOperation(operation),
       done: ({ type }) => coverage.increment(`${operation.op} ${type}`),
@@ -86,7 +91,9 @@ export class ServiceWorkload {
     this.#userClient.stabilize();
     for (const agent of this.#agents) agent.stabilize();
     const findMismatch = (): string | undefined => {
-      const { instances, deployments } = new ServicesDraft(checker.stateChecker.latest);
+      const { instances, deployments, view } = new ServicesDraft(checker.stateChecker.latest);
+      const [move] = view.volumes.state.moves.values();
+      if (move !== undefined) return `a move of ${move.deployment} is still ${move.phase}`;
       const desiredUnits = [...deployments.values()].flatMap(({ plan }) => plan.units);
       const desiredCount = desiredUnits.reduce((sum, { unit }) => sum + unit.replicas, 0);
       const healthyInstances = instances.filter(({ state }) => state === 'healthy');

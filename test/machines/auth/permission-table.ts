@@ -86,7 +86,9 @@ export const permissionTable = {
     row('custom.remove', admins, ['cluster:admin']),
     row('custom.activate custom.checkpoint', servers),
     row('services.deploy services.remove services.scale', admins, ['services:deploy']),
-    row('services.restart services.rollBack services.move services.moveEmpty', admins, ['services:deploy']),
+    row('services.restart services.rollBack services.move services.moveEmpty', admins, [
+      'services:deploy',
+    ]),
     row('keys.compact services.configure', admins, ['cluster:admin']),
     row('services.mark', `${admins} server`, ['cluster:admin']),
     row('keys.limit jobs.limit leases.expire leases.checkpoint schedules.fire', servers),
@@ -126,7 +128,9 @@ export const permissionTable = {
     row('jobs.queuePage', monitors, ['queues:read:app/'], { prefix: 'app/' }),
     row('jobs.activity', monitors, ['queues:read:app/'], { queues: ['app/q', 'app/r'] }),
     row('services.list services.get services.instances', `${readers} server`, ['services:read']),
-    row('services.decisions services.volumes services.routes', `${readers} server`, ['services:read']),
+    row('services.decisions services.volumes services.routes', `${readers} server`, [
+      'services:read',
+    ]),
     row('services.nodes', monitors, ['services:read']),
     row('services.plan services.ballot', admins, ['services:deploy']),
     row('custom.read', readers, ['machines:read:app-']),

@@ -1,3 +1,4 @@
+import { volumeCases } from '../../machines/services/volume-cases.ts';
 import { findFailingCase } from '../../fixtures/cases.ts';
 import { administrationCases } from '../../machines/auth/administration-cases.ts';
 import { enforcementCases } from '../../machines/auth/enforcement-cases.ts';
@@ -70,6 +71,7 @@ export const checkers: readonly Checker[] = [
     run: () =>
       checkRestartPlacement() ?? checkOutagePlacement() ?? checkAgentLeave() ?? checkDrain(),
   },
+  { name: 'volumes and dependencies', focus: 'services', run: () => findFailingCase(volumeCases) },
   { name: 'service updates', focus: 'services', run: () => findFailingCase(updateCases) },
   { name: 'services model', focus: 'services', run: () => checkServices(60) },
   { name: 'operation encoding', focus: 'keys', run: () => checkEncoding(100) },

@@ -96,7 +96,10 @@ export const services: OperationGroup = {
     'POST /v1/deployments/{name}/migrate': {
       id: 'moveInstance',
       summary: 'Move an instance to another node',
-      inputs: { to: 'The target node. By default, the cluster chooses.', emptyVolumes: 'Start on empty volumes instead of copying the data.' },
+      inputs: {
+        to: 'The target node. By default, the cluster chooses.',
+        emptyVolumes: 'Start on empty volumes instead of copying the data.',
+      },
       responses: { 200: changed.extend({ instance: text }) },
       errors: ['deploymentNotFound', 'nodeNotFound', 'cannotMove'],
     },

@@ -6,7 +6,11 @@ import { ComposeDriver } from './compose-driver.ts';
 import { type ContainerEngine, findEngine, listEngineSockets } from './container-engine.ts';
 import { type ContainerOptions, EngineDriver } from './engine-driver.ts';
 
-type Backend = { readonly name: string; readonly driver: Driver; readonly engine?: ContainerEngine | undefined };
+type Backend = {
+  readonly name: string;
+  readonly driver: Driver;
+  readonly engine?: ContainerEngine | undefined;
+};
 
 const composeBackendName = 'docker compose';
 
@@ -83,7 +87,11 @@ export class DockerDriver implements Driver {
       recordedBackend === undefined ? listEngineSockets(process.env) : [recordedBackend];
     const engine = await findEngine(sockets);
     if (engine !== undefined)
-      return this.#useBackend(engine.socketPath, () => new EngineDriver(engine, this.#options), engine);
+      return this.#useBackend(
+        engine.socketPath,
+        () => new EngineDriver(engine, this.#options),
+        engine,
+      );
     const message = `no container engine responds at ${sockets.join(', ') || 'DOCKER_HOST'}`;
     if (recordedBackend !== undefined && recordedBackend !== composeBackendName) {
       return `${message}, which may still run services; start it, or remove ${this.#backendMarkerPath}`;
