@@ -20,12 +20,12 @@ type DeploymentBody = ReturnType<typeof toDeploymentBody> & ReturnType<typeof to
 const timeoutMs = 90_000;
 const imageWithVolume = 'localhost/busybox:volume';
 
-/** Each start adds a row. The service refuses to start on the node named in `/data/avoid`. */
+/** Each start adds a row. The service exits at once if one of its variables is listed in `/data/avoid`. */
 const database = (image: string): string => `
   db:
     image: ${image}
     entrypoint: [/bin/sh, -c]
-    command: ['busybox grep -qsx "$$(busybox printenv SERVICE_NODE)" /data/avoid && exit 3; echo row >> /data/rows; busybox sleep 600']
+    command: ['busybox env | busybox grep -qsxFf /data/avoid && exit 3; echo row >> /data/rows; busybox sleep 600']
     stop_signal: SIGKILL`;
 
 const fillScript = `cd "$1" && mkdir -p private/empty && head -c 3000000 /dev/urandom > private/blob &&
@@ -137,7 +137,7 @@ async function checkMoves(t: ExecutionContext, notes: Project, podman: Podman): 
   t.is(await notes.inVolume(moved.id, listScript), listing);
   t.is(await notes.countRows(moved.id), 2);
 
-  await notes.inVolume(moved.id, `echo ${home} > "$1/avoid"`);
+  await notes.inVolume(moved.id, `echo SERVICE_NODE=${home} > "$1/avoid"`);
   await notes.send('POST', '/migrate', { instance: moved.id, to: home });
   const restored = await notes.waitForDatabase(moved.id);
   t.is(restored.node, away);
@@ -180,7 +180,7 @@ async function checkGroup(
   const web = `\n  web: {image: "${podman.image}", command: [httpd, -f], depends_on: [db], stop_signal: SIGKILL}`;
   await shop.deploy(
     t,
-    `ServiceType: Docker\nservices:${database(imageWithVolume).replace('$$', '$')}${web}`,
+    `ServiceType: Docker\nservices:${database(imageWithVolume)}${web}`,
   );
   const first = await shop.waitForDatabase();
   t.like(first.volumes, [{ name: '/data', kind: 'image', node: first.node }]);

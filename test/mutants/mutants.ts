@@ -1,4 +1,3 @@
-import { volumeMutants } from './volume-mutants.ts';
 import { accessMutants } from './access-mutants.ts';
 import { agentAccessMutants } from './agent-access-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
@@ -28,6 +27,7 @@ import { storageMutants } from './storage-mutants.ts';
 import { textFileMutants } from './text-file-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
 import { validationMutants } from './validation-mutants.ts';
+import { volumeMutants } from './volume-mutants.ts';
 
 const commit = 'consensus/replication/commit.ts';
 const election = 'consensus/election/election.ts';

@@ -47,7 +47,11 @@ export const volumeMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'volumes: deployments from an earlier feature level are not pinned',
-    inFile('machines/services/update.ts', 'adoptExistingVolumes(fleet, state.decisions.values())', 'fleet.volumes.enable()'),
+    inFile(
+      'machines/services/update.ts',
+      'adoptExistingVolumes(fleet, state.decisions.values())',
+      'fleet.volumes.enable()',
+    ),
   ),
   serviceMutant(
     'volumes: a service starts although its dependency has failed',

@@ -21,7 +21,13 @@ import { type ServiceSpec, unitSpecSchema } from '../spec/unit-spec.ts';
 import { digestArchive } from './archive-digest.ts';
 import { createDockerArchives, removeHelper } from './docker-archives.ts';
 import { createPodmanArchives } from './podman-archives.ts';
-import { getCopyName, type Download, type ImageVolume, type VolumeArchives, type VolumeStore } from './volume-store.ts';
+import {
+  type Download,
+  getCopyName,
+  type ImageVolume,
+  type VolumeArchives,
+  type VolumeStore,
+} from './volume-store.ts';
 
 export type EngineVolumesOptions = {
   readonly owner: ResourceOwner;

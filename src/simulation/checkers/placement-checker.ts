@@ -1,7 +1,11 @@
-import { describeVolume, getVolumeKey, type Volume } from '../../machines/services/volumes/volume.ts';
 import type { States } from '../../machines/contract/draft.ts';
 import { type Instance, mayBeRunning } from '../../machines/services/instance.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
+import {
+  describeVolume,
+  getVolumeKey,
+  type Volume,
+} from '../../machines/services/volumes/volume.ts';
 
 /** Checks the invariants of the services state. Returns the first violation, or undefined. */
 export function findPlacementViolation(states: States): string | undefined {
@@ -53,20 +57,27 @@ function checkReplica(replicaInstances: readonly Instance[]): string | undefined
 }
 
 /** Checks that a volume's current copy is kept, and that nothing writes to it during a copy. */
-function checkVolume(volume: Volume, { deployments, instances, moves }: ServicesState): string | undefined {
+function checkVolume(
+  volume: Volume,
+  { deployments, instances, moves }: ServicesState,
+): string | undefined {
   const { deployment, node, generation, replica, isShared, services } = volume;
   if (!deployments.has(deployment)) return 'belongs to no deployment';
   if (volume.discarded.some(copy => copy.node === node && copy.generation === generation))
     return 'has discarded its current copy';
   const { phase, transfers = [] } = moves.get(deployment) ?? {};
-  const isBeingCopied = phase === 'copying' && transfers.some(({ source }) => getVolumeKey(source) === getVolumeKey(volume));
-  const writer = instances.values().find(
-    instance =>
-      instance.deployment === deployment &&
-      instance.node === node &&
-      instance.state === 'healthy' &&
-      (isShared || instance.replica === replica) &&
-      instance.services.some(service => services.includes(service)),
-  );
+  const isBeingCopied =
+    phase === 'copying' &&
+    transfers.some(({ source }) => getVolumeKey(source) === getVolumeKey(volume));
+  const writer = instances
+    .values()
+    .find(
+      instance =>
+        instance.deployment === deployment &&
+        instance.node === node &&
+        instance.state === 'healthy' &&
+        (isShared || instance.replica === replica) &&
+        instance.services.some(service => services.includes(service)),
+    );
   return isBeingCopied && writer !== undefined ? `is copied while ${writer.id} uses it` : undefined;
 }

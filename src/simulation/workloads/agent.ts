@@ -1,9 +1,15 @@
-import { VolumeManager } from '../../orchestrator/volumes/volume-manager.ts';
-import type { Driver } from '../../orchestrator/spec/driver.ts';
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
-import type { Operation, OperationResult, QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
+import type {
+  Operation,
+  OperationResult,
+  QueryFields,
+  QueryName,
+  QueryResult,
+} from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { Agent, type AgentState } from '../../orchestrator/agent/agent.ts';
+import type { Driver } from '../../orchestrator/spec/driver.ts';
+import { VolumeManager } from '../../orchestrator/volumes/volume-manager.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { mixSeed, Random } from '../core/random.ts';
@@ -92,7 +98,11 @@ export class SimulatedAgent {
     const runIfAlive = this.#createRunner(this.#generation);
     this.#agent = new Agent({
       backend: {
-        getAssignments: () => this.#query(runIfAlive, 'services.duties', { node: this.#server.id, standing: this.#buildNodeStatus() }),
+        getAssignments: () =>
+          this.#query(runIfAlive, 'services.duties', {
+            node: this.#server.id,
+            standing: this.#buildNodeStatus(),
+          }),
         register: async () => {
           const result = await this.#submit(runIfAlive, {
             op: 'services.begin',
@@ -142,7 +152,10 @@ export class SimulatedAgent {
       backend: {
         submit: operation => this.#submit(runIfAlive, operation),
         listVolumes: async () => {
-          const answer = await this.#query(runIfAlive, 'services.volumes', { deployment: undefined, node });
+          const answer = await this.#query(runIfAlive, 'services.volumes', {
+            deployment: undefined,
+            node,
+          });
           if (answer === undefined) throw new Error('the server does not respond');
           return answer;
         },
@@ -240,24 +253,16 @@ export class SimulatedAgent {
     const minIndex = this.#highestSeenIndex;
     const readOptions = { consistency: 'local', maxStalenessMs: 0, minIndex } as const;
     return new Promise(resolve => {
-      const resolveResponse = (
-        response: QueryResult<Name> | undefined,
-        index = 0,
-      ): void =>
+      const resolveResponse = (response: QueryResult<Name> | undefined, index = 0): void =>
         runIfAlive(() => {
           this.#highestSeenIndex = Math.max(this.#highestSeenIndex, index);
           resolve(response);
         });
-      this.#server.endpoint.query(
-        { name, query, demand: readOptions },
-        response =>
-          // Simulate the latency of the response.
-          this.#schedule(5 * this.#random.next(), () =>
-            resolveResponse(
-              response?.answer as QueryResult<Name> | undefined,
-              response?.index,
-            ),
-          ),
+      this.#server.endpoint.query({ name, query, demand: readOptions }, response =>
+        // Simulate the latency of the response.
+        this.#schedule(5 * this.#random.next(), () =>
+          resolveResponse(response?.answer as QueryResult<Name> | undefined, response?.index),
+        ),
       );
       this.#schedule(queryTimeoutMs, () => resolveResponse(undefined));
     });

@@ -1,4 +1,3 @@
-import { SimulatedVolumes } from './service-volumes.ts';
 import type { NodeId } from '../../common/types.ts';
 import type {
   Driver,
@@ -10,6 +9,7 @@ import type {
 import type { Environment } from '../cluster/environment.ts';
 import type { Random } from '../core/random.ts';
 import { ServicesDraft } from '../models/services-data.ts';
+import { SimulatedVolumes } from './service-volumes.ts';
 
 /** A service instance that is actually running, regardless of the replicated state. */
 type SimulatedTask = RunId & {

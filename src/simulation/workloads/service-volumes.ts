@@ -29,7 +29,8 @@ export class SimulatedVolumes {
   }
 
   createStore(node: NodeId, random: Random, wait: (ms: number) => Promise<unknown>): VolumeStore {
-    const getKey = (volume: Volume): string => `${volume.node} ${volume.deployment} ${getCopyName(volume)}`;
+    const getKey = (volume: Volume): string =>
+      `${volume.node} ${volume.deployment} ${getCopyName(volume)}`;
     const prepare = async (volume: Volume): Promise<void> => {
       if (this.#contentByCopy.has(getKey(volume))) return;
       if (volume.isUsed) throw new Error('the volume is missing');
@@ -42,7 +43,8 @@ export class SimulatedVolumes {
       prepare,
       receive: async ({ transfers }, index) => {
         const { source, generation } = transfers[index] ?? {};
-        if (source === undefined || generation === undefined) throw new RangeError('no such volume');
+        if (source === undefined || generation === undefined)
+          throw new RangeError('no such volume');
         const key = getKey({ ...source, node, generation });
         this.#contentByCopy.set(key, 0);
         await prepare(source);
@@ -70,7 +72,9 @@ export class SimulatedVolumes {
       const lastWrite = this.#lastWriteByVolume.get(volume) ?? 0;
       if (content === 0 && this.#resetDeployments.has(spec.deployment)) continue;
       if (content < lastWrite)
-        this.#env.fail(`${spec.instance} starts on ${copy} with write ${content} instead of ${lastWrite}`);
+        this.#env.fail(
+          `${spec.instance} starts on ${copy} with write ${content} instead of ${lastWrite}`,
+        );
       if (lastWrite > 0) this.#env.coverage.increment('instance started on its data');
     }
   }

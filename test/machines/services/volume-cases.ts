@@ -1,6 +1,9 @@
 import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { requiredFeatureLevel, singleOperation } from '../../../src/machines/runtime/transaction.ts';
+import {
+  requiredFeatureLevel,
+  singleOperation,
+} from '../../../src/machines/runtime/transaction.ts';
 import type { Unit } from '../../../src/machines/services/unit.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { createUnit, otherThan, servers, VolumeHarness, volumeMount } from './volume-harness.ts';
@@ -28,7 +31,8 @@ function startMove(unit = db) {
 
 const pinningCases: readonly Case[] = [
   {
-    title: 'a service that is scaled to zero and back returns to its volume, even on a cordoned node',
+    title:
+      'a service that is scaled to zero and back returns to its volume, even on a cordoned node',
     run: () => {
       const { log, home } = start(db);
       log.scale('db', 0);
@@ -44,7 +48,10 @@ const pinningCases: readonly Case[] = [
     run: () => {
       const { log, home, away } = start(createUnit('db', [mount]));
       log.lose(home);
-      assert.equal(log.describe('db'), `pending: waiting for ${home}, which holds its data: the server is down or unreachable`);
+      assert.equal(
+        log.describe('db'),
+        `pending: waiting for ${home}, which holds its data: the server is down or unreachable`,
+      );
       assert.match(log.move('db', away) ?? '', /^cannotCopy/);
       log.renewNodes(servers);
       assert.equal(log.describe('db'), `starting on ${home}`);
@@ -53,7 +60,9 @@ const pinningCases: readonly Case[] = [
   {
     title: 'a read-only bind mount does not tie a service to its server',
     run: () => {
-      const { log, home } = start(createUnit('db', [{ kind: 'folder', source: '/srv', isReadOnly: true }]));
+      const { log, home } = start(
+        createUnit('db', [{ kind: 'folder', source: '/srv', isReadOnly: true }]),
+      );
       log.lose(home);
       assert.equal(log.get('db').state, 'starting');
     },
@@ -79,7 +88,10 @@ const pinningCases: readonly Case[] = [
         createUnit('second', [volumeMount('b')], spec),
         createUnit('both', [volumeMount('a'), volumeMount('b')], spec),
       );
-      assert.deepEqual(log.instances.map(({ node }) => node), Array(5).fill(home));
+      assert.deepEqual(
+        log.instances.map(({ node }) => node),
+        Array(5).fill(home),
+      );
     },
   },
   {
@@ -122,7 +134,9 @@ const moveCases: readonly Case[] = [
   {
     title: 'a move stops all users, copies, and discards the old copy only after a healthy start',
     run: () => {
-      const { log, home, away } = start(...['db', 'backup'].map(name => createUnit(name, [volumeMount()], shared)));
+      const { log, home, away } = start(
+        ...['db', 'backup'].map(name => createUnit(name, [volumeMount()], shared)),
+      );
       const { generation } = log.volume;
       log.move('db', away);
       log.end('db', true);
@@ -134,7 +148,10 @@ const moveCases: readonly Case[] = [
       log.finishCopy();
       assert.deepEqual(log.volume.discarded, []);
       log.runAgents();
-      assert.deepEqual([log.describe('db'), log.describe('backup')], Array(2).fill(`healthy on ${away}`));
+      assert.deepEqual(
+        [log.describe('db'), log.describe('backup')],
+        Array(2).fill(`healthy on ${away}`),
+      );
       assert.deepEqual(log.volume.discarded, [{ node: home, generation }]);
     },
   },
@@ -217,25 +234,39 @@ const dependencyCases: readonly Case[] = [
     title: 'depends_on orders the first start, and later starts ignore the dependency',
     run: () => {
       const log = new VolumeHarness();
-      log.deployUnits(createUnit('web', [], dependsOn('db', 'healthy')), createUnit('log', [], dependsOn('db', 'started')), db);
+      log.deployUnits(
+        createUnit('web', [], dependsOn('db', 'healthy')),
+        createUnit('log', [], dependsOn('db', 'started')),
+        db,
+      );
       assert.equal(log.describe('log'), 'pending: waiting for db to start');
       log.report('running', '', 'shop', log.get('db'));
       assert.equal(log.get('log').state, 'starting');
       assert.equal(log.describe('web'), 'pending: waiting for db to become healthy');
+      log.report('healthy', '', 'shop', log.get('db'));
       log.runAgents();
       log.report('unhealthy', '', 'shop', log.get('db'));
       const database = log.get('db');
       log.scale('web', 3);
       log.runAgents();
-      assert.equal(log.instances.filter(({ unit, state }) => unit === 'web' && state === 'healthy').length, 3);
-      assert.deepEqual(log.instances.filter(({ unit }) => unit === 'db'), [database]);
+      assert.equal(
+        log.instances.filter(({ unit, state }) => unit === 'web' && state === 'healthy').length,
+        3,
+      );
+      assert.deepEqual(
+        log.instances.filter(({ unit }) => unit === 'db'),
+        [database],
+      );
     },
   },
   ...[true, false].map(isSuccess => ({
     title: `a service ${isSuccess ? 'starts after its dependency completes' : 'waits if its dependency fails'}`,
     run: () => {
       const log = new VolumeHarness();
-      log.deployUnits(createUnit('web', [], dependsOn('job', 'completed')), createUnit('job', [], {}, { restart: 'never' }));
+      log.deployUnits(
+        createUnit('web', [], dependsOn('job', 'completed')),
+        createUnit('job', [], {}, { restart: 'never' }),
+      );
       log.runAgents();
       assert.equal(log.describe('web'), 'pending: waiting for job to complete');
       log.end('job', isSuccess);
@@ -245,7 +276,10 @@ const dependencyCases: readonly Case[] = [
   {
     title: 'scaling or restarting a service is refused if its dependency is in the same unit',
     run: () => {
-      const services = [{ name: 'db', mounts: [volumeMount()] }, { name: 'web', after: [{ service: 'db' }] }];
+      const services = [
+        { name: 'db', mounts: [volumeMount()] },
+        { name: 'web', after: [{ service: 'db' }] },
+      ];
       const { log } = start(createUnit('db', [], { services }, { services: ['db', 'web'] }));
       assert.equal(log.scale('web', 2), 'inOneUnit web db');
       const restart = { op: 'services.restart', name: 'shop', by: 'me' } as const;
@@ -256,8 +290,16 @@ const dependencyCases: readonly Case[] = [
   {
     title: 'a unit above 64 KiB needs feature level 7, and a deployment above 3 MiB is refused',
     run: () => {
-      const units = ['a', 'b', 'c', 'd'].map(name => createUnit(name, [], {}, { content: encodeUtf8('x'.repeat(1_000_000)) }));
-      const operation = { op: 'services.deploy', name: 'shop', units, source: encodeUtf8(''), by: '' } as const;
+      const units = ['a', 'b', 'c', 'd'].map(name =>
+        createUnit(name, [], {}, { content: encodeUtf8('x'.repeat(1_000_000)) }),
+      );
+      const operation = {
+        op: 'services.deploy',
+        name: 'shop',
+        units,
+        source: encodeUtf8(''),
+        by: '',
+      } as const;
       assert.equal(requiredFeatureLevel(singleOperation(operation)), 7);
       assert.equal(new VolumeHarness().deployUnits(...units), 'deploymentTooLarge');
       assert.equal(new VolumeHarness().deployUnits(...units.slice(1)), undefined);

@@ -38,7 +38,13 @@ export class VolumeHarness extends ServicesHarness {
   }
 
   deployUnits(...units: readonly Unit[]): string | undefined {
-    return this.attempt({ op: 'services.deploy', name: 'shop', units, source: encodeUtf8(''), by: 'me' });
+    return this.attempt({
+      op: 'services.deploy',
+      name: 'shop',
+      units,
+      source: encodeUtf8(''),
+      by: 'me',
+    });
   }
 
   scale(service: string, replicas: number): string | undefined {
@@ -69,7 +75,13 @@ export class VolumeHarness extends ServicesHarness {
 
   claim({ id: instance, epoch, unit: service }: Instance, imagePaths: readonly string[] = []) {
     const imageVolumes = imagePaths.map(path => ({ service, path }));
-    const [result] = this.do({ op: 'services.claimVolumes', instance, epoch, imageVolumes, isRunning: false });
+    const [result] = this.do({
+      op: 'services.claimVolumes',
+      instance,
+      epoch,
+      imageVolumes,
+      isRunning: false,
+    });
     assert.equal(result?.op, 'services.claimVolumes');
     return result;
   }
@@ -77,12 +89,21 @@ export class VolumeHarness extends ServicesHarness {
   end(unit: string, isSuccess: boolean): void {
     const { id: instance, epoch } = this.get(unit);
     const message = encodeUtf8(`exit code ${Number(!isSuccess)}`);
-    this.attempt({ op: 'services.report', instance, epoch, is: 'ended', isSuccess, addresses: [], message });
+    this.attempt({
+      op: 'services.report',
+      instance,
+      epoch,
+      is: 'ended',
+      isSuccess,
+      addresses: [],
+      message,
+    });
   }
 
   /** Stops and starts instances as told, until nothing is left to do. */
   runAgents(imagePaths: readonly string[] = []): void {
-    const findWork = () => this.instances.find(({ state }) => ['starting', 'stopping'].includes(state));
+    const findWork = () =>
+      this.instances.find(({ state }) => ['starting', 'stopping'].includes(state));
     for (let instance = findWork(); instance !== undefined; instance = findWork()) {
       if (instance.state === 'starting' && this.services.tracksVolumes)
         assert.equal(this.claim(instance, imagePaths).refusal, undefined);

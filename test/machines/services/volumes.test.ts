@@ -1,5 +1,5 @@
-import { volumeCases } from './volume-cases.ts';
 import test from 'ava';
+import { volumeCases } from './volume-cases.ts';
 import {
   checkAgentLeave,
   checkDrain,

@@ -1,4 +1,3 @@
-import { volumeCases } from '../../machines/services/volume-cases.ts';
 import { findFailingCase } from '../../fixtures/cases.ts';
 import { administrationCases } from '../../machines/auth/administration-cases.ts';
 import { enforcementCases } from '../../machines/auth/enforcement-cases.ts';
@@ -27,6 +26,7 @@ import { checkUnreadable } from '../../machines/runtime/unreadable-check.ts';
 import { checkRebalancing, unevenLoads } from '../../machines/services/rebalance-check.ts';
 import { checkServices } from '../../machines/services/services-check.ts';
 import { updateCases } from '../../machines/services/update-cases.ts';
+import { volumeCases } from '../../machines/services/volume-cases.ts';
 import {
   checkAgentLeave,
   checkDrain,
