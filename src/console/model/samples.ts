@@ -4,6 +4,8 @@ import type { Cluster, Health, Histogram, Member } from './cluster-types.ts';
 export type Sample = {
   readonly atMs: number;
   readonly health: Health;
+  /** The current term, or null if it has no leader. */
+  readonly leaderTerm: number | null;
   readonly writesPerSecond: number | null;
   readonly readsPerSecond: number | null;
   readonly commitMedianMs: number | null;
@@ -41,6 +43,7 @@ export function createSample(previous: Observation | undefined, current: Observa
   return {
     atMs: current.atMs,
     health: current.cluster.health,
+    leaderTerm: current.cluster.leader === null ? null : current.cluster.term,
     writesPerSecond: listRates('writes', leaderChanges)[0] ?? null,
     readsPerSecond: readRates.length === 0 ? null : readRates.reduce((a, b) => a + b),
     commitMedianMs: estimateQuantile(commits, 0.5),

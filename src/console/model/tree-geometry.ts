@@ -27,6 +27,8 @@ const rowGap = 24;
 const margin = 44;
 const heightMin = 2 * cardHeight + rowGap + 2 * margin;
 const indent = 36;
+const listCardWidthMax = 320;
+const listPadding = 16;
 
 /** Lays out a forest from left to right, or as an indented list if `width` is too small for that. */
 export function layOutTree(nodes: readonly Node[], width: number): TreeGeometry {
@@ -70,13 +72,18 @@ function layOutColumns(nodes: readonly Node[], width: number, depth: number): Tr
 }
 
 function layOutList(nodes: readonly Node[], width: number, depth: number): TreeGeometry {
-  const cardWidth = Math.max(cardWidthMin, width - margin - depth * indent);
+  const usableWidth = width - margin - depth * indent;
+  const cardWidth = Math.min(listCardWidthMax, Math.max(cardWidthMin, usableWidth));
+  const left = Math.max(0, usableWidth - cardWidth) / 2;
   const step = cardHeight + rowGap;
   return {
-    height: nodes.length * step - rowGap,
+    height: nodes.length * step - rowGap + 2 * listPadding,
     cardWidth,
     corners: new Map(
-      nodes.map((node, index) => [node.member.id, { x: node.depth * indent, y: index * step }]),
+      nodes.map((node, index) => [
+        node.member.id,
+        { x: left + node.depth * indent, y: listPadding + index * step },
+      ]),
     ),
     connect(source, target) {
       const x = source.x + 13;

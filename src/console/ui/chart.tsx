@@ -88,7 +88,7 @@ function createOptions(
     width: box.clientWidth,
     height,
     ms: 1,
-    padding: [10, 8, 0, 0],
+    padding: [10, 24, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false }, points: { show: false } },
     scales: { y: { range: (_, __, max) => [0, max > 0 ? 1.15 * max : 1] } },

@@ -37,7 +37,7 @@ consoleTest(
     await tab.button('Test writes').click();
     await tab.see(/Writes [1-9]/, tab.panel('Throughput'));
     await tab.see(/Commit p99 [\d.]+ m?s/, tab.panel('Latency'));
-    await tab.see(/Disk sync p99 [\d.]+ m?s/, tab.panel('Latency'));
+    await tab.see(/Sync p99 [\d.]+ m?s/, tab.panel('Latency'));
     await tab.review('cluster');
     await tab.button('Test writes').click();
     t.regex(await tab.page.title(), /^Cluster · /);

@@ -1,3 +1,4 @@
+import { until } from '../../fixtures/until.ts';
 import type { ConsoleSuite } from './console-suite.ts';
 import { markup } from './console-tab.ts';
 
@@ -123,6 +124,31 @@ export function addDataTests({ consoleTest, api }: ConsoleSuite): void {
       t.is(await read('sessions/ada'), undefined);
     },
   );
+
+  consoleTest('a page holds one stream, and closes it while the tab is hidden', async (tab, t) => {
+    const streams = new Set<unknown>();
+    tab.page.on('request', request => {
+      if (request.headers()['accept'] === 'text/event-stream') streams.add(request);
+    });
+    tab.page.on('requestfailed', request => streams.delete(request));
+    // More streams than the browser has connections.
+    for (let count = 0; count < 7; count += 1) {
+      await tab.page.evaluate(`location.hash = '/data?prefix=hidden/${count}'`);
+      await tab.see(`hidden/${count}`, tab.panel('Changes'));
+      await tab.see('live', tab.panel('Changes'));
+    }
+    await until('one stream to remain', () => streams.size === 1);
+    // A headless browser never hides a tab.
+    const setHidden = (value: boolean) =>
+      tab.page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${value}, configurable: true });
+        document.dispatchEvent(new Event('visibilitychange'))`);
+    await setHidden(true);
+    await until('the stream to close', () => streams.size === 0);
+    await put({ key: 'hidden/6', value: 'written meanwhile' });
+    await setHidden(false);
+    await tab.see('written meanwhile', tab.panel('Changes'));
+    t.is(streams.size, 1);
+  });
 
   consoleTest('the journal is followed and browsed, with large numbers intact', async tab => {
     await api(

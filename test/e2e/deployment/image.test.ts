@@ -77,6 +77,7 @@ if (isIsolated) {
     const variables = ['RAFT_SERVER=n0', `RAFT_FOLDER=${directory}`, 'RAFT_CONFIG=c.json'];
     await composeWith('compose.yaml', ...variables)('up', '--detach');
     t.true(await until('a ready server', isReady));
+    t.true((await fetch('http://127.0.0.1:8081/ui/console.js')).ok, 'the image has the console');
   });
 
   test.serial('compose.cluster.yaml runs three secured servers with persistent data', async t => {

@@ -22,7 +22,7 @@ const throughputSeries = [
 const latencySeries = [
   { label: 'Commit p50', getValue: (sample: Sample) => sample.commitMedianMs },
   { label: 'Commit p99', getValue: (sample: Sample) => sample.commitP99Ms },
-  { label: 'Disk sync p99', getValue: (sample: Sample) => sample.diskSyncP99Ms },
+  { label: 'Sync p99', getValue: (sample: Sample) => sample.diskSyncP99Ms },
 ];
 
 export function ClusterPage({ history }: { readonly history: Resource<ClusterHistory> }) {
@@ -58,7 +58,7 @@ function Overview({ cluster, samples }: ClusterHistory) {
             format={formatRate}
           />
         </Panel>
-        <Panel title="Latency" note="Of the writes in each second">
+        <Panel title="Latency" note="Time to commit an entry, and to sync it to disk">
           <Chart
             label="Commit and disk sync latency"
             points={samples}

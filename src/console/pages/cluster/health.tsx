@@ -3,7 +3,7 @@ import type { Cluster, Diagnostics } from '../../model/cluster-types.ts';
 import { capitalize, formatBytes, formatCount, none, pluralize } from '../../model/format.ts';
 import { getLag } from '../../model/topology.ts';
 import { Icon } from '../../ui/icon.tsx';
-import { Stat } from '../../ui/layout.tsx';
+import { Scroller, Stat } from '../../ui/layout.tsx';
 import { Badge, Meter } from '../../ui/values.tsx';
 
 export const healthStyles = {
@@ -16,6 +16,10 @@ const diagnosticsIntervalMs = 5000;
 
 type Props = { readonly cluster: Cluster };
 
+/** Capitalizes a message, unless it starts with the name of a server. */
+const toSentence = (text: string, { members }: Cluster): string =>
+  members.some(({ id }) => text.startsWith(id)) ? text : capitalize(text);
+
 export function HealthSummary({ cluster }: Props) {
   const { label, tone, icon } = healthStyles[cluster.health];
   return (
@@ -25,7 +29,7 @@ export function HealthSummary({ cluster }: Props) {
           <Icon name={icon} />
         </span>
         <h2>{label}</h2>
-        <p>{cluster.health === 'GREEN' ? capitalize(cluster.reason) : cluster.reason}</p>
+        <p>{toSentence(cluster.reason, cluster)}</p>
       </div>
       {/* The key discards the findings of an earlier state, and loads new ones at once. */}
       <Findings key={cluster.reason} cluster={cluster} />
@@ -40,22 +44,24 @@ function Findings({ cluster }: Props) {
   const findings = data?.findings ?? [];
   if (findings.length + cluster.changes.length === 0) return null;
   return (
-    <ul class="findings" aria-label="Causes and remedies">
-      {findings.map(({ severity, cause, remedy }) => (
-        <li key={cause}>
-          <Badge tone={severity === 'error' ? 'bad' : 'warn'}>{severity}</Badge>
-          <p>
-            <strong>{cause}.</strong> {remedy}
-          </p>
-        </li>
-      ))}
-      {cluster.changes.map(change => (
-        <li key={change}>
-          <Badge tone="accent">change</Badge>
-          <p>{change}</p>
-        </li>
-      ))}
-    </ul>
+    <Scroller label="Causes and remedies" class="findings">
+      <ul>
+        {findings.map(({ severity, cause, remedy }) => (
+          <li key={cause}>
+            <Badge tone={severity === 'error' ? 'bad' : 'warn'}>{severity}</Badge>
+            <p>
+              <strong>{toSentence(cause, cluster)}.</strong> {remedy}
+            </p>
+          </li>
+        ))}
+        {cluster.changes.map(change => (
+          <li key={change}>
+            <Badge tone="accent">change</Badge>
+            <p>{toSentence(change, cluster)}</p>
+          </li>
+        ))}
+      </ul>
+    </Scroller>
   );
 }
 

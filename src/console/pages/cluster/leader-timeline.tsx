@@ -33,7 +33,11 @@ export function LeaderTimeline({ cluster, samples }: Omit<ClusterHistory, 'atMs'
   });
   const terms = cluster.leaders.map((term, index, all) => {
     const next = all[index + 1];
-    return { ...term, toMs: next === undefined ? endMs : Date.parse(next.since) };
+    // A leadership can end long before the next begins, which only the samples reveal.
+    const lastSeen = samples.findLast(({ leaderTerm }) => leaderTerm === term.term);
+    const lost = samples.find(({ atMs }) => atMs > (lastSeen?.atMs ?? Date.parse(term.since)));
+    const nextMs = next === undefined ? endMs : Date.parse(next.since);
+    return { ...term, toMs: Math.min(nextMs, lost?.atMs ?? endMs) };
   });
   return (
     <div class="timeline">
