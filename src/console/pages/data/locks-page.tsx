@@ -1,0 +1,150 @@
+import { call, encodePath } from '../../api/http.ts';
+import { useResource } from '../../api/use-resource.ts';
+import { formatDuration, pluralize } from '../../model/format.ts';
+import { linkTo, navigate, useLocation, withQuery } from '../../state/location.ts';
+import { useAccess } from '../../state/session.ts';
+import { Action } from '../../ui/action.tsx';
+import { Lookup } from '../../ui/forms.tsx';
+import { Facts, Panel } from '../../ui/layout.tsx';
+import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
+import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
+import { Count, Name } from '../../ui/values.tsx';
+import { LeaseLink } from './leases-page.tsx';
+
+type Holder = {
+  readonly holder: string;
+  readonly lease: number;
+  readonly remaining_ms: number | null;
+};
+type Lock = Holder & { readonly lock: string; readonly token: number; readonly waiting: number };
+type LockPage = {
+  readonly locks: readonly Lock[];
+  readonly count: number;
+  readonly next: string | null;
+};
+type LockDetails =
+  | { readonly held: false }
+  | (Lock & { readonly held: true; readonly waiters: readonly Holder[] });
+
+const remainingColumn: Column<Holder> = {
+  title: 'Expires in',
+  kind: 'number',
+  cell: holder => formatDuration(holder.remaining_ms),
+};
+
+const columns: Column<Lock>[] = [
+  {
+    title: 'Lock',
+    kind: 'text',
+    cell: ({ lock }) => <Name text={lock} href={linkTo('/data/locks', { lock })} />,
+  },
+  { title: 'Holder', kind: 'text', cell: ({ holder }) => <Name text={holder} /> },
+  { title: 'Waiting', kind: 'number', cell: ({ waiting }) => <Count value={waiting} /> },
+  { ...remainingColumn, isOptional: true },
+];
+
+const waiterColumns: Column<Holder>[] = [
+  { title: 'Waiter', kind: 'text', cell: ({ holder }) => <Name text={holder} /> },
+  { title: 'Lease', cell: LeaseLink },
+  remainingColumn,
+];
+
+export function LocksPage() {
+  const selected = useLocation().param('lock');
+  const prefixes = useAccess().prefixes('locks:read');
+  const pages = usePages<string>();
+  const canList = prefixes.includes('');
+  const path = withQuery('v1/locks', { start: pages.start, limit: pageSize });
+  const page = useResource<LockPage>(canList ? path : undefined);
+  if (prefixes.length === 0) return <Forbidden permission="locks:read" />;
+  const lookup = (
+    <Lookup label="Lock name" button="Open" onSubmit={lock => navigate('/data/locks', { lock })} />
+  );
+  return (
+    <div class={selected === undefined ? 'stack' : 'columns has-selection'}>
+      <Panel
+        title="Held locks"
+        note={page.data && pluralize(page.data.count, 'lock')}
+        actions={lookup}
+      >
+        {canList ? (
+          <Loaded resource={page}>
+            {({ locks }) => (
+              <Table
+                label="Locks"
+                columns={columns}
+                rows={locks}
+                getKey={({ lock }) => lock}
+                isSelected={({ lock }) => lock === selected}
+                empty={
+                  <Empty title="No lock is held">
+                    Locks and elections appear here while they have a holder.
+                  </Empty>
+                }
+              />
+            )}
+          </Loaded>
+        ) : (
+          <Empty title="Open a lock by name">
+            Your token can read locks that start with {prefixes.join(' or ')}
+          </Empty>
+        )}
+        <Pager pages={pages} next={page.data?.next} />
+      </Panel>
+      {selected !== undefined && <LockPanel name={selected} />}
+    </div>
+  );
+}
+
+function LockPanel({ name }: { readonly name: string }) {
+  const path = encodePath`v1/locks/${name}`;
+  const resource = useResource<LockDetails>(withQuery(path, { limit: pageSize }));
+  const { data } = resource;
+  const release = data?.held && (
+    <Action
+      label="Release"
+      isDestructive
+      needs={['locks:write', name]}
+      dialog={{
+        title: 'Release this lock?',
+        body: (
+          <p>
+            <Name text={data.holder} /> may still be working. Its fencing token becomes invalid, and
+            the next waiter gets the lock.
+          </p>
+        ),
+      }}
+      run={() => call('POST', `${path}/release`, { token: data.token })}
+      done="The lock was released."
+    />
+  );
+  return (
+    <Panel title={<Name text={name} />} actions={release}>
+      <Loaded resource={resource}>
+        {lock =>
+          lock.held ? (
+            <>
+              <Facts
+                items={{
+                  Holder: <Name text={lock.holder} />,
+                  'Fencing token': lock.token,
+                  Lease: <LeaseLink lease={lock.lease} />,
+                  'Expires in': formatDuration(lock.remaining_ms),
+                  Waiting: lock.waiting,
+                }}
+              />
+              <Table
+                label="Waiters"
+                columns={waiterColumns}
+                rows={lock.waiters}
+                getKey={({ holder, lease }) => `${lease} ${holder}`}
+              />
+            </>
+          ) : (
+            <Empty title="This lock is free" />
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}
