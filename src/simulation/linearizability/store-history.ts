@@ -1,3 +1,4 @@
+import { type EtcdLeaseId, toEtcdLeaseId } from '../../machines/leases/aliases.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { checkLinearizability, type HistoryVerdict, type Timed } from './checker.ts';
 import { StoreSpecification } from './store-model.ts';
@@ -11,6 +12,9 @@ export class StoreHistory {
   readonly #pendingOperations = new Set<PendingOperation>();
   /** The IDs of the leases whose grant was acknowledged. */
   readonly #grantedLeases: number[] = [];
+  /** The IDs that the etcd API returned for granted leases. */
+  readonly etcdIds = new Map<number, EtcdLeaseId>();
+  #chosenIdCount = 0;
   #newestRevision = 0;
   readonly #now: () => number;
   readonly #clockDrift: number;
@@ -35,6 +39,16 @@ export class StoreHistory {
 
   now(): number {
     return this.#now();
+  }
+
+  /** Returns a lease ID that no client has chosen before. */
+  chooseLeaseId(): EtcdLeaseId {
+    this.#chosenIdCount += 1;
+    return toEtcdLeaseId(-this.#chosenIdCount);
+  }
+
+  getEtcdId(lease: number): EtcdLeaseId {
+    return this.etcdIds.get(lease) ?? toEtcdLeaseId(lease);
   }
 
   toString(): string {

@@ -3,6 +3,7 @@ import type { Specification, Timed } from './checker.ts';
 import {
   findEndedLeases,
   type ObservedResult,
+  type RevisionCondition,
   type StoreOperation,
   type StoreStep,
   type StoreTransaction,
@@ -124,11 +125,9 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
     { when: conditions, steps, told: result }: StoreTransaction,
     calledAt: number,
   ): StoreState | undefined {
-    const conditionsHold = conditions.every(
-      ({ key, revision }) => (state.keys.get(key)?.revision ?? 0) === revision,
-    );
+    const conditionsHold = conditions.every(condition => holds(state, condition));
     const draft = new StoreDraft(state);
-    const results = conditionsHold ? this.#runSteps(draft, steps, calledAt) : [];
+    const results = conditionsHold ? this.#runSteps(state, draft, steps, calledAt) : [];
     if (results === 'aborted') {
       return result === undefined || result.type === 'aborted' ? markObserved(state) : undefined;
     }
@@ -150,6 +149,7 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
   }
 
   #runSteps(
+    before: StoreState,
     draft: StoreDraft,
     steps: readonly StoreStep[],
     calledAt: number,
@@ -158,11 +158,9 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
     for (const step of steps) {
       switch (step.type) {
         case 'put': {
-          const { key, value, lease, ttlMs } = step;
-          if (lease !== undefined && !draft.leases.has(lease)) return 'aborted';
-          if (ttlMs === undefined) draft.put(key, value, lease ?? 0);
-          else draft.putWithTtl(key, value, { ttlMs, ...this.#newLease(calledAt, ttlMs) });
-          results.push(undefined);
+          const result = this.#put(before, draft, step, calledAt);
+          if (result === 'aborted') return result;
+          results.push(result);
           break;
         }
         case 'delete':
@@ -183,6 +181,22 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
       }
     }
     return results;
+  }
+
+  #put(
+    before: StoreState,
+    draft: StoreDraft,
+    step: Extract<StoreStep, { readonly type: 'put' }>,
+    calledAt: number,
+  ): 'written' | 'skipped' | 'aborted' {
+    const { key, value, ttlMs, keepsLease, onlyIf } = step;
+    if (onlyIf !== undefined && !holds(before, onlyIf)) return 'skipped';
+    if (step.lease !== undefined && !draft.leases.has(step.lease)) return 'aborted';
+    const lease = keepsLease ? draft.keys.get(key)?.lease : (step.lease ?? 0);
+    if (lease === undefined) return 'aborted';
+    if (ttlMs === undefined) draft.put(key, value, lease);
+    else draft.putWithTtl(key, value, { ttlMs, ...this.#newLease(calledAt, ttlMs) });
+    return 'written';
   }
 
   #extendLease(
@@ -217,6 +231,9 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
     return fromMs + durationMs / (1 + this.#clockDrift) - roundingToleranceMs;
   }
 }
+
+const holds = ({ keys }: StoreState, { key, revision }: RevisionCondition): boolean =>
+  (keys.get(key)?.revision ?? 0) === revision;
 
 function applyRangeRead(
   state: StoreState,

@@ -11,6 +11,9 @@ export type StoreRow = {
   readonly lease: number | undefined;
 };
 
+/** Holds if the key was last written at `revision`, or is absent and `revision` is 0. */
+export type RevisionCondition = { readonly key: string; readonly revision: number };
+
 export type StoreStep =
   | {
       readonly type: 'put';
@@ -21,6 +24,10 @@ export type StoreStep =
       readonly lease?: number | undefined;
       /** The key's TTL. It is implemented by a lease that belongs to this key alone. */
       readonly ttlMs?: number | undefined;
+      /** Whether the key keeps its lease. The transaction then aborts if the key is absent. */
+      readonly keepsLease?: boolean;
+      /** A nested condition on the state before the transaction. If it fails, the put is skipped. */
+      readonly onlyIf?: RevisionCondition;
     }
   | ({ readonly type: 'delete' } & StoreRange)
   | { readonly type: 'add'; readonly key: string; readonly by: number }
@@ -36,16 +43,19 @@ export type ObservedResult =
        * The store revision after the transaction, or undefined if the response did not include it.
        */
       readonly revision: number | undefined;
-      /** The result of each step: the new value for an add, or the count for a delete or revoke. */
+      /**
+       * The result of each step: the new value for an add, the count for a delete or revoke, and
+       * `written` or `skipped` for a put. Undefined if the response did not include it.
+       */
       readonly found: readonly (string | number | undefined)[];
     }
-  /** The transaction had no effect because its lease does not exist. */
+  /** The transaction had no effect because its lease, or a key that it needs, does not exist. */
   | { readonly type: 'aborted' };
 
 /** Runs all steps atomically if the keys in `when` have the given revisions (0 means absent). */
 export type StoreTransaction = {
   readonly type: 'transaction';
-  readonly when: readonly { readonly key: string; readonly revision: number }[];
+  readonly when: readonly RevisionCondition[];
   /** The transaction's operations. Together they may refer to at most one lease. */
   readonly steps: readonly StoreStep[];
   /** The result that the client received. Undefined while there is no response. */

@@ -87,7 +87,8 @@ export class SearchPruner {
       return;
     const hasWritten = steps.some(({ type }, index) => {
       const hasDeleted = type === 'delete' && observedResult.found[index] !== 0;
-      return type === 'put' || type === 'add' || hasDeleted;
+      const hasPut = type === 'put' && observedResult.found[index] !== 'skipped';
+      return hasPut || type === 'add' || hasDeleted;
     });
     if (hasWritten) this.#ackedRevisions.add(observedResult.revision);
     else this.#countRead(observedResult.revision);

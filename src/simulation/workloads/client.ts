@@ -1,5 +1,6 @@
 import type { AdmissionRejection } from '../../host/core/admission.ts';
 import type { Acknowledgement } from '../../host/core/pending-requests.ts';
+import { etcdFeatureLevel } from '../../machines/etcd/state.ts';
 import {
   encodeCommand,
   encodeRequest,
@@ -17,6 +18,7 @@ import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant, SimulationFailure } from '../core/failure.ts';
 import { getWorkloadLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
+import { toEtcdWrite } from './etcd-write.ts';
 import { randomKey, randomKeyWrite } from './key-write.ts';
 import { randomTransaction } from './random-transaction.ts';
 import { randomStoreWrite, toObservedResult } from './store-write.ts';
@@ -215,23 +217,30 @@ export class SimulatedClient {
     const { store } = checker;
     const { leases, newestRevision: newestReadRevision } = store;
     const { ttlMs } = options.workload;
-    const { request, transaction } = randomStoreWrite(this.#storeRandom, {
+    const write = randomStoreWrite(this.#storeRandom, {
       value,
       ttlMs,
       leases,
       seen: newestReadRevision,
     });
+    const usesEtcd = getWorkloadLevel(options) >= etcdFeatureLevel && this.#storeRandom.chance(0.6);
+    const {
+      request,
+      transaction,
+      observe = toObservedResult,
+    } = usesEtcd ? toEtcdWrite(this.#storeRandom, write, store) : write;
     coverage.increment('store write');
     if (request.type === 'transaction') {
       const { done } = store.begin(request);
-      return { transaction, done: result => done(toObservedResult(result)) };
+      return { transaction, done: result => done(observe(result)) };
     }
     const calledAt = store.now();
     return {
       transaction,
       done: result => {
         const [response] = result.type === 'done' ? result.answers : [];
-        if (response?.op !== 'leases.grant')
+        if (response?.op === 'etcd.grant') store.etcdIds.set(response.lease, response.id);
+        else if (response?.op !== 'leases.grant')
           throw new SimulationFailure('missing leases.grant result');
         store.record(calledAt, { ...request, lease: response.lease });
       },

@@ -21,6 +21,8 @@ export type StoreWrite = {
   readonly request:
     | Omit<StoreTransaction, 'told'>
     | { readonly type: 'grant'; readonly ttlMs: number };
+  /** Converts the result. Defaults to `toObservedResult`. */
+  readonly observe?: (result: TransactionResult) => ObservedResult;
 };
 
 export type StoreWriteContext = {
