@@ -45,7 +45,9 @@ export class EtcdCaller {
     const principal = this.#access.identify(this.#rpcCaller);
     const { peer } = this.connection;
     if (principal.kind === 'token') return this.#token ?? '';
-    return principal.kind === 'user' && peer ? writeForwardedCertificate(principal.name, peer) : '';
+    if (principal.kind === 'anonymous') return '';
+    if (principal.kind === 'user' && peer) return writeForwardedCertificate(principal.name, peer);
+    throw etcdError('permissionDenied', `a ${principal.kind} has no access to keys or leases`);
   }
 
   /** Rejects unless the rule allows this caller. A stale member catches up before it denies. */

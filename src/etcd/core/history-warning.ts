@@ -29,7 +29,7 @@ export function warnAboutShortHistory(
     nextWarningAtMs = performance.now() + warningIntervalMs;
     warn(
       `the key history reached its limit and covers only ${Math.round(ageMs / 1000)} s, so etcd ` +
-        'watches and paged lists may have to restart; raise the history limits in the configuration',
+        'watches and paged lists may have to restart; raise limits.historyMaxBytes or historyMaxRevisions',
     );
   });
 }

@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto';
+import { setTimeout as wait } from 'node:timers/promises';
 import { getEtcdState, getKeysState } from '../../machines/etcd/state.ts';
 import { rootBranch } from '../../machines/etcd/steps.ts';
 import { firstUserKey } from '../../machines/kv/reserved.ts';
 import { scanKeys } from '../../machines/kv/select.ts';
+import { requestTimeoutMs } from '../core/leader-link.ts';
 import type { EtcdMember } from '../core/member.ts';
 import { TimeSlice } from '../core/time-slice.ts';
 import { EtcdError, etcdError } from '../wire/errors.ts';
@@ -14,6 +16,7 @@ import { type Int64, readId, toNumber } from '../wire/messages.ts';
  */
 export const etcdVersions = { etcdserver: '3.5.21', etcdcluster: '3.5.0' };
 const activateAlarmAction = 1;
+const transferPollMs = 10;
 
 export async function listMembers(
   member: EtcdMember,
@@ -108,7 +111,10 @@ export async function moveLeader(
       else reject(etcdError('timedOut', 'problem' in result ? result.problem : result.reason));
     });
   });
-  // Only the new leader can confirm a read, so this waits for its election.
-  await member.linearize();
+  const deadlineMs = performance.now() + requestTimeoutMs;
+  while (host.view().leader !== target) {
+    if (performance.now() > deadlineMs) throw etcdError('timedOut', `${target} was not elected`);
+    await wait(transferPollMs);
+  }
   return { header: member.header() };
 }

@@ -22,7 +22,7 @@ export function readForwardedCertificate(
   token: string,
 ): (ForwardedCertificate & { readonly user: string }) | undefined {
   const [, serial, validFrom, user] =
-    /^certificate ([0-9a-f]{1,64}) (-?\d{1,15}) (.{1,64})$/.exec(token) ?? [];
+    /^certificate ([0-9a-f]{1,64}) (-?\d{1,15}) (\S{1,256})$/.exec(token) ?? [];
   return serial && user ? { serial, validFromMs: Number(validFrom), user } : undefined;
 }
 
