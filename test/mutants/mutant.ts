@@ -19,6 +19,7 @@ export type Mutant = {
     | 'sleep'
     | 'machines'
     | 'keys'
+    | 'etcd'
     | 'jobs'
     | 'services'
     | 'fleet'

@@ -6,6 +6,7 @@ import { backupMutants } from './backup-mutants.ts';
 import { clockMutants } from './clock-mutants.ts';
 import { credentialMutants } from './credential-mutants.ts';
 import { customMutants } from './custom-mutants.ts';
+import { etcdMutants } from './etcd-mutants.ts';
 import { gatewayMutants } from './gateway-mutants.ts';
 import { historyMutants } from './history-mutants.ts';
 import { hostMutants } from './host-mutants.ts';
@@ -382,6 +383,7 @@ export const mutants: readonly Mutant[] = [
   ...identityMutants,
   ...jobMutants,
   ...keyMutants,
+  ...etcdMutants,
   ...leaderMutants,
   ...leaseMutants,
   ...legacyMutants,

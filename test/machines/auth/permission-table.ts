@@ -1,3 +1,4 @@
+import { noLeaseId } from '../../../src/machines/leases/aliases.ts';
 import { newJob } from '../../fixtures/state-fillers.ts';
 
 export type PermissionRow = {
@@ -44,6 +45,7 @@ const everyone = `${monitors} gateway roleless`;
 const servers = 'anonymous server';
 const readWrite = ['keys:read:app/', 'keys:write:app/'];
 const allQueues = { queue: undefined };
+const etcdStep = (fields: object) => ({ steps: [{ ...defaultInput, ...fields }] });
 
 export const permissionTable = {
   operations: [
@@ -61,6 +63,20 @@ export const permissionTable = {
     row('keys.acquire keys.renew keys.release keys.leave', writers, ['locks:write:app/']),
     row('keys.guard', readers, ['locks:read:app/']),
     row('leases.grant leases.revoke', writers),
+    row('etcd.publish', servers),
+    row('etcd.compact', admins, ['cluster:admin']),
+    row('etcd.grant etcd.revoke', writers, [], { id: noLeaseId }),
+    ...['put', 'delete'].flatMap(kind => [
+      row('etcd.txn', writers, ['keys:write:app/'], etcdStep({ kind })),
+      row('etcd.txn', writers, readWrite, etcdStep({ kind, wantsPrevious: true })),
+    ]),
+    row('etcd.txn', readers, ['keys:read:app/'], etcdStep({ kind: 'range' })),
+    row(
+      'etcd.txn',
+      readers,
+      ['keys:read:app/'],
+      etcdStep({ kind: 'txn', compare: [defaultInput] }),
+    ),
     row('journal.append', writers, ['journal:write']),
     row('jobs.add', writers, ['queues:submit:app/']),
     row('jobs.claim jobs.settle jobs.finish jobs.log', writers, ['queues:work:app/']),

@@ -158,6 +158,7 @@ export const quotaCases: readonly Case[] = [
         usedBytes: 1_035_130,
         authBytes: 0,
         customBytes: 0,
+        etcdBytes: 0,
         historyBytes: 1_000_000,
         idempotencyBytes: 59,
         jobsBytes: 19_342,
