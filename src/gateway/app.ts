@@ -44,8 +44,13 @@ export function createKoaApp(context: GatewayContext, faults?: FaultInjector): R
   const app = new Koa();
   // In strict mode, `/v1/kv/` (an empty key) does not match `/v1/kv` (all keys).
   const router = new Router({ strict: true });
+  if (faults !== undefined) {
+    const faultRoutes = createFaultRoutes(faults);
+    // The first match wins, so this document replaces the one without the fault routes.
+    const documentRoute = createOpenApiRoute(() => [...routes, ...faultRoutes]);
+    addRoutes(router, [documentRoute, ...faultRoutes], context);
+  }
   addRoutes(router, routes, context);
-  if (faults !== undefined) addRoutes(router, createFaultRoutes(faults), context);
   const apiLayers = [...router.stack];
   addRoutes(router, createPageRoutes({ hasFaults: faults !== undefined }), context);
   const routerMiddleware = router.routes();

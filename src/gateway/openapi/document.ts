@@ -53,12 +53,14 @@ export async function buildDocument(routes: readonly Route[]): Promise<object> {
   schemas.convert(problemSchema);
   const routesByRequest = new Map(routes.map(route => [formatRequest(route), route]));
   const paths: Record<string, object> = {};
+  const usedTags = new Set<string>();
   for (const [request, description] of operationDescriptions) {
     const route = routesByRequest.get(request);
     if (route === undefined) continue;
     const path = formatRoutePath(route.path);
     const operation = describeOperation(route, description, schemas, errors);
     paths[path] = { ...paths[path], [route.method]: operation };
+    usedTags.add(description.tag);
     await yieldToEventLoop();
   }
   return {
@@ -70,7 +72,9 @@ export async function buildDocument(routes: readonly Route[]): Promise<object> {
       license: { name: 'MIT', identifier: 'MIT' },
     },
     servers: [{ url: '/' }],
-    tags: groups.map(({ tag, description }) => ({ name: tag, description })),
+    tags: groups
+      .filter(({ tag }) => usedTags.has(tag))
+      .map(({ tag, description }) => ({ name: tag, description })),
     // The empty requirement allows clusters without security.
     security: [{ token: [] }, {}],
     paths,

@@ -1,12 +1,25 @@
 import { Validator } from '@seriousme/openapi-schema-validator';
 import test from 'ava';
-import { routes } from '../../../src/gateway/app.ts';
+import { createApp, routes as productionRoutes } from '../../../src/gateway/app.ts';
+import {
+  createFaultRoutes,
+  type FaultInjector,
+} from '../../../src/gateway/console/fault-routes.ts';
 import { getAcceptedSchema, noBodyReader } from '../../../src/gateway/http/request/bodies.ts';
 import { formatRequest, operationDescriptions } from '../../../src/gateway/openapi/document.ts';
 import { InMemoryGateway } from '../in-memory-gateway.ts';
 import { ApiDocument } from './api-document.ts';
 
-const { text } = await new InMemoryGateway().get('/openapi.json');
+const faults: FaultInjector = {
+  listProcesses: () => ['n0', 'n1'].map(id => ({ id, state: 'running' })),
+  listCuts: () => [['n0', 'n1']],
+  control: () => undefined,
+  setCut: () => undefined,
+};
+const faultRoutes = createFaultRoutes(faults);
+const routes = [...productionRoutes, ...faultRoutes];
+const devGateway = new InMemoryGateway(context => createApp(context, faults));
+const { text } = await devGateway.get('/openapi.json');
 const api = new ApiDocument(text);
 const byName = (a: string, b: string): number => a.localeCompare(b);
 
@@ -72,4 +85,15 @@ test('the document and the gateway agree on valid and invalid jobs', async t => 
     const isValid = api.checkRequestBody('POST /v1/jobs', body) === undefined;
     t.is(status, isValid ? 201 : 422, JSON.stringify(body));
   }
+});
+
+test('the fault routes respond as described, and only a gateway that has them lists them', async t => {
+  for (const request of faultRoutes.map(formatRequest)) {
+    const [method = '', pattern = ''] = request.split(' ');
+    const path = pattern.replace('{to}', 'n1').replace(/\{\w+\}/, 'n0');
+    const response = await devGateway.request({ method, path });
+    t.is(response.status, 200, request);
+    api.assertResponse(request, response);
+  }
+  t.notRegex((await new InMemoryGateway().get('/openapi.json')).text, /Faults|\/v1\/dev/);
 });

@@ -2,6 +2,7 @@
 
 export { access } from './access.ts';
 export { cluster } from './cluster.ts';
+export { faults } from './faults.ts';
 export { jobs } from './jobs.ts';
 export { journal } from './journal.ts';
 export { keys } from './keys.ts';

@@ -44,6 +44,7 @@ const publishedPort = z.object({
   port: integer,
   service: text,
   target: integer,
+  protocol: z.enum(['tcp', 'udp']).optional().describe('Defaults to `tcp`.'),
   nodes: texts.describe('The nodes that listen on the port.'),
   message: text,
 });
