@@ -23,20 +23,23 @@ const { text } = await devGateway.get('/openapi.json');
 const api = new ApiDocument(text);
 const byName = (a: string, b: string): number => a.localeCompare(b);
 
-test('every route has a description in src/gateway/openapi/operations, and no other route has', t => {
-  const requests = routes.map(formatRequest).sort(byName);
-  t.deepEqual([...operationDescriptions.keys()].sort(byName), requests);
-  t.deepEqual([...api.operations.keys()].sort(byName), requests);
-});
+test.serial(
+  'every route has a description in src/gateway/openapi/operations, and no other route has',
+  t => {
+    const requests = routes.map(formatRequest).sort(byName);
+    t.deepEqual([...operationDescriptions.keys()].sort(byName), requests);
+    t.deepEqual([...api.operations.keys()].sort(byName), requests);
+  },
+);
 
-test('the document is valid OpenAPI 3.1, and its references resolve', async t => {
+test.serial('the document is valid OpenAPI 3.1, and its references resolve', async t => {
   const validator = new Validator();
   t.deepEqual(await validator.validate(JSON.parse(text)), { valid: true });
   t.is(validator.version, '3.1');
   t.notThrows(() => validator.resolveRefs());
 });
 
-test('operation IDs are unique, and every parameter and request body is described', t => {
+test.serial('operation IDs are unique, and every parameter and request body is described', t => {
   const ids = [...api.operations.values()].map(({ operationId }) => operationId);
   t.is(new Set(ids).size, ids.length);
   for (const route of routes) {
@@ -56,7 +59,7 @@ test('operation IDs are unique, and every parameter and request body is describe
   }
 });
 
-test('parameters have the type, range and default that the gateway enforces', t => {
+test.serial('parameters have the type, range and default that the gateway enforces', t => {
   const { parameters } = api.getOperation('GET /v1/kv');
   t.like(Object.fromEntries(parameters.map(({ name, schema }) => [name, schema])), {
     limit: { type: 'integer', minimum: 1, maximum: 10_000, default: 100 },
@@ -67,7 +70,7 @@ test('parameters have the type, range and default that the gateway enforces', t 
   });
 });
 
-test('the example of every request body is accepted by the gateway', t => {
+test.serial('the example of every request body is accepted by the gateway', t => {
   for (const route of routes) {
     const { example } = route.body;
     const schema = getAcceptedSchema(route.body);
@@ -76,7 +79,7 @@ test('the example of every request body is accepted by the gateway', t => {
   }
 });
 
-test('the document and the gateway agree on valid and invalid jobs', async t => {
+test.serial('the document and the gateway agree on valid and invalid jobs', async t => {
   const gateway = new InMemoryGateway();
   const valid = [{ payload: null }, [{ payload: 1, priority: 1, runAt: '2030-01-31T08:00:00Z' }]];
   const invalidFields = [{ priorty: 1 }, { priority: -1 }, { queue: '' }, { ifDead: 'x' }];
@@ -87,13 +90,16 @@ test('the document and the gateway agree on valid and invalid jobs', async t => 
   }
 });
 
-test('the fault routes respond as described, and only a gateway that has them lists them', async t => {
-  for (const request of faultRoutes.map(formatRequest)) {
-    const [method = '', pattern = ''] = request.split(' ');
-    const path = pattern.replace('{to}', 'n1').replace(/\{\w+\}/, 'n0');
-    const response = await devGateway.request({ method, path });
-    t.is(response.status, 200, request);
-    api.assertResponse(request, response);
-  }
-  t.notRegex((await new InMemoryGateway().get('/openapi.json')).text, /Faults|\/v1\/dev/);
-});
+test.serial(
+  'the fault routes respond as described, and only a gateway that has them lists them',
+  async t => {
+    for (const request of faultRoutes.map(formatRequest)) {
+      const [method = '', pattern = ''] = request.split(' ');
+      const path = pattern.replace('{to}', 'n1').replace(/\{\w+\}/, 'n0');
+      const response = await devGateway.request({ method, path });
+      t.is(response.status, 200, request);
+      api.assertResponse(request, response);
+    }
+    t.notRegex((await new InMemoryGateway().get('/openapi.json')).text, /Faults|\/v1\/dev/);
+  },
+);
