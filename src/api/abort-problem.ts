@@ -202,7 +202,7 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
   lowPort: port => [
     'portTaken',
     `port ${port} is privileged and cannot be published`,
-    'Choose a port of 1024 or higher.',
+    'Choose a port of 1024 or higher, or finish upgrading the servers.',
   ],
   idConflict: index => [
     'idConflict',

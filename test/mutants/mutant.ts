@@ -25,6 +25,7 @@ export type Mutant = {
     | 'fleet'
     | 'textFiles'
     | 'agentAccess'
+    | 'discovery'
     | 'legacy'
     | 'tls'
     | 'gateway';

@@ -1,3 +1,4 @@
+import { discoveryMutants } from './discovery-mutants.ts';
 import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 /** These mutants are checked against the services reference model instead of the simulator. */
@@ -19,6 +20,7 @@ const agent = 'orchestrator/agent/agent.ts';
 
 /** Mutants of service placement, updates and fencing. */
 export const serviceMutants: readonly Mutant[] = [
+  ...discoveryMutants,
   serviceMutant(
     'an agent report with a stale epoch is accepted',
     inFile(

@@ -82,14 +82,15 @@ type DeploymentSpec = {
 export function applyDeployment(
   fleet: Fleet,
   { name, units, source, by: requester }: DeploymentSpec,
+  featureLevel: number,
 ): boolean {
   const existingDeployment = fleet.deployment(name);
   if (new Set(units.map(unit => unit.name)).size < units.length) throw new Aborted('doubleUnit');
   const otherDeployments = fleet.deployments().filter(other => other.name !== name);
   if (otherDeployments.length >= deploymentsMax) throw new Aborted('tooManyDeployments');
-  requirePortsAvailable(fleet, name, units);
   const limitViolation = fleet.volumes.isEnabled ? findLimitViolation(units) : undefined;
   if (limitViolation !== undefined) throw new Aborted(limitViolation);
+  requirePortsAvailable(fleet, name, units, featureLevel);
   for (const { driver } of units) requireDriver(fleet, driver);
   // Also reuse versions from the previous plan: on a rollback, its instances may still be running.
   const existingUnits = [existingDeployment?.plan, existingDeployment?.before].flatMap(
@@ -161,7 +162,7 @@ export const deploy = operation({
   permission: needs.deployServices,
   isAudited: true,
   apply: (draft, input) => ({
-    isChanged: changeFleet(draft, fleet => applyDeployment(fleet, input)),
+    isChanged: changeFleet(draft, fleet => applyDeployment(fleet, input, draft.level)),
     placed: listPlacements(draft, input.name),
   }),
   text: ({ name, units, by: requestedBy }) =>
@@ -282,12 +283,16 @@ const rollBack = operation({
     changeFleet(draft, fleet => {
       const { before: previousPlan } = requireDeployment(fleet, name);
       if (previousPlan === undefined) throw new Aborted('nothingBefore');
-      applyDeployment(fleet, {
-        name,
-        units: previousPlan.units.map(({ unit }) => unit),
-        source: previousPlan.source,
-        by: requestedBy,
-      });
+      applyDeployment(
+        fleet,
+        {
+          name,
+          units: previousPlan.units.map(({ unit }) => unit),
+          source: previousPlan.source,
+          by: requestedBy,
+        },
+        draft.level,
+      );
     });
     return { placed: listPlacements(draft, name) };
   },

@@ -6,6 +6,7 @@ import { applyDeployment, deploymentSpecFields } from './deploy.ts';
 import { Fleet } from './fleet.ts';
 import { type Instance, type InstanceState, instanceCodec, isTerminating } from './instance.ts';
 import { markHealthy } from './lifecycle.ts';
+import { portsFeatureLevel } from './published-ports.ts';
 import { reconcile } from './reconcile.ts';
 import { decisionCodec, type ServicesState } from './state.ts';
 
@@ -34,7 +35,7 @@ export const dryRunQuery = query({
       return lastToken;
     });
     try {
-      const isChanged = applyDeployment(fleet, spec);
+      const isChanged = applyDeployment(fleet, spec, portsFeatureLevel);
       const instancesBefore = listInstances(fleet, spec.name);
       const isComplete = simulateRollout(fleet, spec.name);
       const replicaKeys = new Set(listInstances(fleet, spec.name).map(replicaKey));

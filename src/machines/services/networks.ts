@@ -38,6 +38,8 @@ export type NetworkMember = ValueOf<typeof memberCodec>;
 const topologyCodec = fields({
   deployment: serviceNameCodec,
   members: list(memberCodec),
+  /** The target of the volume move in progress, whose copies a rollback would discard. */
+  movingTo: optional(nodeNameCodec),
   /** The instances that are assigned to a node and have not ended for good. */
   instances: list(
     fields({
@@ -65,7 +67,8 @@ export const networksQuery = query({
       const hadMembers = before?.units.some(({ unit }) => getMembers(unit).length > 0) === true;
       if (members.length === 0 && !hadMembers) return [];
       const ownInstances = instances.filter(entry => entry.deployment === deployment);
-      return [{ deployment, members, instances: ownInstances }];
+      const movingTo = state.moves.get(deployment)?.to;
+      return [{ deployment, members, movingTo, instances: ownInstances }];
     });
     return { topologies, agents: listAgents(state), changes: state.changes };
   },

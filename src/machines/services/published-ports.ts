@@ -19,11 +19,18 @@ import {
  * Published ports: every server listens on them and proxies connections to the service's instances.
  */
 
-/** The lowest port that a service may publish. Lower ports are privileged. */
+/** Lower ports are privileged. From level 7 on, each server's allow list decides about them. */
 const publishedPortMin = 1024;
+/** The feature level that adds UDP ports and privileged ports. */
+export const portsFeatureLevel = 7;
 
 /** Aborts if a published port is privileged or already taken, or if there are too many. */
-export function requirePortsAvailable(fleet: Fleet, name: string, units: readonly Unit[]): void {
+export function requirePortsAvailable(
+  fleet: Fleet,
+  name: string,
+  units: readonly Unit[],
+  level: number,
+): void {
   const otherDeployments = fleet.deployments().filter(other => other.name !== name);
   const usedPorts = new Set(
     otherDeployments.flatMap(({ plan }) =>
@@ -32,7 +39,8 @@ export function requirePortsAvailable(fleet: Fleet, name: string, units: readonl
   );
   for (const published of units.flatMap(({ publishes }) => publishes)) {
     const port = formatPort(published);
-    if (published.port < publishedPortMin) throw new Aborted(`lowPort ${port}`);
+    if (published.port < publishedPortMin && level < portsFeatureLevel)
+      throw new Aborted(`lowPort ${port}`);
     // Ports conflict even on different addresses, because either may be a wildcard address.
     if (usedPorts.has(port)) throw new Aborted(`doublePort ${port}`);
     usedPorts.add(port);
@@ -44,11 +52,10 @@ export function requirePortsAvailable(fleet: Fleet, name: string, units: readonl
 const formatPort = ({ port, protocol }: PublishedPort): string =>
   protocol === undefined ? String(port) : `${port}/${protocol}`;
 
-const udpLevel = 7;
 /** Returns the feature level that the units' published ports need, or 0 if any level will do. */
 export const getPortsLevel = (units: readonly Unit[]): number =>
   units.some(({ publishes }) => publishes.some(({ protocol }) => protocol === 'udp'))
-    ? udpLevel
+    ? portsFeatureLevel
     : 0;
 
 /** The agent endpoints through which instances on other nodes are reached. */

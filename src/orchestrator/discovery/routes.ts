@@ -31,12 +31,14 @@ const rankByState: Partial<Record<InstanceState, number>> = {
  */
 export function buildRoutes(
   service: string,
-  { instances }: Pick<Topology, 'instances'>,
+  { instances, movingTo }: Pick<Topology, 'instances' | 'movingTo'>,
   findBackends: (node: string) => readonly Backend[],
 ): RelayRoute[] {
   const candidates = instances.flatMap(({ id: instance, epoch, node, state, services }) => {
     const rank = rankByState[state];
     if (rank === undefined || !services.includes(service)) return [];
+    // Until the instance is healthy, the move can be rolled back, which would lose its writes.
+    if (node === movingTo && state !== 'healthy') return [];
     return findBackends(node)
       .filter(
         entry => entry.instance === instance && entry.epoch === epoch && entry.service === service,

@@ -36,7 +36,10 @@ function validateContent(unit: Unit): Violation {
     return `content.services must define each of ${JSON.stringify(unit.services)} once`;
   }
   // An agent reports one address per port, and could not encode a longer report.
-  const portCount = services.reduce((sum, { ports }) => sum + ports.length, 0);
+  const portCount = services.reduce(
+    (sum, { ports, udpPorts = [] }) => sum + ports.length + udpPorts.length,
+    0,
+  );
   if (portCount > addressesMax) {
     return `content has ${portCount} ports, expected at most ${addressesMax}`;
   }

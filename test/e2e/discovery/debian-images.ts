@@ -9,11 +9,12 @@ import { createDirectory, run } from '../deployment/support.ts';
 const programs = {
   busybox: 'busybox',
   nginx: 'nginx',
+  perl: 'perl',
   'redis-cli': 'redis-cli',
   'redis-server': 'redis-check-rdb',
 };
 export const requiredPrograms = Object.values(programs);
-const applets = ['sh', 'cat', 'hostname', 'httpd', 'nc', 'nslookup', 'sleep', 'timeout', 'wget'];
+const applets = ['sh', 'hostname', 'httpd', 'sleep', 'timeout', 'wget'];
 
 /** Appends the query string, if there is one, to a Redis list. Responds with its host and the list. */
 const notesProgram = `#!/bin/sh
@@ -21,7 +22,19 @@ const notesProgram = `#!/bin/sh
 notes=$(redis-cli -h "$DB_HOST" lrange notes 0 -1) || exit
 printf 'Content-Type: text/plain\\r\\n\\r\\n%s\\n%s' "$(hostname)" "$notes"
 `;
+const udpEchoProgram = `#!/bin/perl
+socket(S, 2, 2, 0) && bind(S, pack('SnNx8', 2, 53, 0)) or die $!;
+while ($peer = recv(S, $data, 999, 0)) { send(S, "echo $data", 0, $peer) }
+`;
+/** Sends a datagram to port 53 of a host, and prints the reply. */
+const udpAskProgram = `#!/bin/perl
+socket(S, 2, 2, 0) && send(S, 'hello', 0, pack('Sna4x8', 2, 53, scalar gethostbyname $ARGV[0])) or die $!;
+recv(S, $data, 999, 0);
+print $data;
+`;
 const files = {
+  'bin/udp-ask': udpAskProgram,
+  'bin/udp-echo': udpEchoProgram,
   'etc/passwd': 'root:x:0:0::/:/bin/sh\nwww-data:x:33:33::/:/bin/sh\n',
   'etc/group': 'root:x:0:\nwww-data:x:33:\n',
   'var/lib/nginx/.keep': '',

@@ -36,6 +36,8 @@ export type Host = {
   readonly address: string;
   readonly podman: Podman;
   readonly launcher: readonly [string, ...string[]];
+  /** The process that keeps the host's namespaces alive. */
+  readonly holder: ChildProcess;
   server?: ChildProcess;
   output: string;
 };
@@ -62,6 +64,8 @@ export class EngineHosts {
     const settings = {
       nodes: Object.fromEntries(nodes),
       security: security.settings('require'),
+      // Nine containers start at once on one machine, which must not depose the leader.
+      timing: 'wan',
       workloads: { agentPort, allow },
     };
     writeFileSync(this.#config, JSON.stringify(settings));
@@ -69,11 +73,11 @@ export class EngineHosts {
       this.hosts.map(async host => {
         await prepareEngine(host.podman);
         await host.podman.start();
-        this.startServer(host);
+        this.#startServer(host);
       }),
     );
     this.#client = connect({ config: this.#config, token: this.#token });
-    await this.waitForEngines();
+    await this.#waitForEngines();
     // The hosts share one machine, whose load must neither fence nor rebalance instances.
     const balancing = { ...noPolicyChange.balancing, levels: 0 };
     const change = { ...noPolicyChange, fenceMs: 40_000, graceMs: 90_000, balancing };
@@ -95,7 +99,7 @@ export class EngineHosts {
     return host;
   }
 
-  startServer(host: Host): void {
+  #startServer(host: Host): void {
     const [program, ...args] = host.launcher;
     const command = [process.execPath, ...nodeFlags, main, 'server', host.name];
     host.server = spawn(program, [...args, ...command, `--config=${this.#config}`], {
@@ -116,7 +120,19 @@ export class EngineHosts {
     await exited;
   }
 
-  async waitForEngines(): Promise<void> {
+  /** Starts a stopped server, and waits until its new agent can run containers. */
+  async restartServer(host: Host): Promise<void> {
+    const readAgentEpoch = async (): Promise<number> => {
+      const { answer } = await this.client.query('services.nodes', {}, byLease, timeoutMs);
+      return answer.nodes.find(({ name }) => name === host.name)?.agentEpoch ?? 0;
+    };
+    const previousEpoch = await readAgentEpoch();
+    this.#startServer(host);
+    await until('a new agent', async () => (await readAgentEpoch()) > previousEpoch, timeoutMs);
+    await this.#waitForEngines();
+  }
+
+  async #waitForEngines(): Promise<void> {
     const countEngines = async (): Promise<number> => {
       const { answer } = await this.client.query('services.nodes', {}, byLease, 10_000);
       return answer.nodes.filter(({ standing }) => standing?.drivers.includes('docker')).length;
@@ -169,15 +185,24 @@ export class EngineHosts {
     });
   }
 
-  /** Runs a shell command in an instance's container, and returns its output. */
+  /** Runs a shell command in an instance's last container, and returns its output. */
   async exec({ id, node }: Instance, command: string): Promise<string> {
     const { podman } = this.host(node);
-    const container = await podman.run('ps', '-q', `--filter=label=gossip-raft.instance=${id}`);
+    const containers = await podman.run('ps', '-q', `--filter=label=gossip-raft.instance=${id}`);
+    const container = containers.split('\n').at(-1) ?? '';
     return podman.run('exec', container, 'sh', '-c', command);
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.#client?.close();
+    for (const { server, holder, podman } of this.hosts) {
+      server?.kill('SIGKILL');
+      // The agent outlives its server and shares its output.
+      server?.stdout?.destroy();
+      server?.stderr?.destroy();
+      holder.kill('SIGKILL');
+      await podman.stop();
+    }
   }
 }
 
@@ -192,5 +217,5 @@ async function createHost(index: number): Promise<Host> {
   await once(holder.stdout, 'data', { signal: AbortSignal.timeout(timeoutMs) });
   await run('ip', 'link', 'set', name, 'up', 'master', 'lan');
   const launcher = ['nsenter', `--target=${holder.pid}`, '--net', '--mount', '--wd=.'] as const;
-  return { name, address, launcher, podman: new Podman(launcher), output: '' };
+  return { name, address, launcher, holder, podman: new Podman(launcher), output: '' };
 }

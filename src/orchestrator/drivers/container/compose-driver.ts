@@ -9,6 +9,8 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
+import { formatUdpAddress } from '../../../machines/services/instance.ts';
+import { appendLines } from '../../logs/line-writer.ts';
 import { instanceLogPath, readLastLines, rotateLogIfFull } from '../../logs/log-files.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { assertAllowed } from '../../spec/requirements.ts';
@@ -47,6 +49,9 @@ type ContainerState = z.output<typeof containerStateSchema>;
 
 const composeFilePattern = /\.compose\.json$/;
 /** The timeout is long because `docker compose up` waits for all service dependencies. */
+const noDiscoveryWarning =
+  'gossip-raft: with the docker compose command, other services cannot be reached by name; ' +
+  "set DOCKER_HOST to the engine's Unix socket";
 const composeTimeoutMs = 60 * 60 * 1000;
 const retryDelayMs = 2000;
 const dockerCommand = 'docker';
@@ -115,7 +120,7 @@ export class ComposeDriver implements Driver {
     const services = sortByDependencies(unit.services).map(service => ({
       service,
       request: buildCheckedRequest(service, context, { isPodman: false }),
-      networks: hasOwnNetwork(service) ? resources.getNetworks(service) : [],
+      networks: resources.listNetworks(service),
     }));
     const { instance, epoch } = spec;
     const project = buildResourceName(owner, instance, epoch)
@@ -123,7 +128,8 @@ export class ComposeDriver implements Driver {
       .replaceAll(/[^a-z0-9]/g, '-');
     const metadata = { instance, epoch, project, services: unit.services.map(withoutSecrets) };
     const path = join(owner.folder, `${project}.compose.json`);
-    const { networks } = resources;
+    if (unit.sharesNetworks === true)
+      appendLines(instanceLogPath(owner.folder, instance), [noDiscoveryWarning]);
     const volumes = Object.fromEntries(
       unit.volumes.map(name => [resources.getVolumeName(name), unit.volumeOptions?.[name]]),
     );
@@ -131,7 +137,7 @@ export class ComposeDriver implements Driver {
     const labels = buildDeploymentLabels(owner, spec.deployment);
     const { pull = false } = allow;
     // The file may contain secrets in environment variables, so only its owner may read it.
-    const text = buildComposeFile({ services, networks, volumes, labels, pull, metadata });
+    const text = buildComposeFile({ services, volumes, labels, pull, metadata });
     // Write and rename, so a crash cannot leave a partial file.
     writeFileSync(`${path}.new`, text, { mode: 0o600 });
     renameSync(`${path}.new`, path);
@@ -193,11 +199,15 @@ async function listStates(project: Project): Promise<readonly ContainerState[]> 
 async function resolveAddresses(project: Project): Promise<RunningInstance['addresses']> {
   const servicePorts = project.services
     .filter(hasOwnNetwork)
-    .flatMap(({ name, ports }) => ports.map(port => ({ service: name, port })));
+    .flatMap(({ name: service, ports, udpPorts = [] }) => [
+      ...ports.map(port => ({ service, port, isUdp: false })),
+      ...udpPorts.map(port => ({ service, port, isUdp: true })),
+    ]);
   const mappedAddresses = await Promise.all(
-    servicePorts.map(async ({ service, port }) => {
-      const address = (await runCompose(project, ['port', service, String(port)])).trim();
-      return { service, port, address };
+    servicePorts.map(async ({ service, port, isUdp }) => {
+      const flags = isUdp ? ['--protocol', 'udp'] : [];
+      const address = (await runCompose(project, ['port', ...flags, service, String(port)])).trim();
+      return { service, port, address: isUdp ? formatUdpAddress(address) : address };
     }),
   );
   const directAddresses = project.services.flatMap(service => listDirectAddresses(service) ?? []);

@@ -1,6 +1,7 @@
 import type { ContainerCreateOptions } from 'dockerode';
 import type { ServiceSpec, UnitSpec } from '../../spec/unit-spec.ts';
 import { hasOwnNetwork } from './container-isolation.ts';
+import type { Network } from './unit-resources.ts';
 
 /* Translates Docker API container requests into a compose file. */
 
@@ -15,9 +16,8 @@ export type ComposeFileInput = {
   readonly services: readonly {
     readonly service: ServiceSpec;
     readonly request: ContainerCreateOptions;
-    readonly networks: readonly string[];
+    readonly networks: readonly Network[];
   }[];
-  readonly networks: readonly string[];
   /** Driver options, if any, by the engine's name for each managed volume. */
   readonly volumes: Readonly<
     Record<string, NonNullable<UnitSpec['volumeOptions']>[string] | undefined>
@@ -29,9 +29,7 @@ export type ComposeFileInput = {
 };
 
 export function buildComposeFile({ services, metadata, ...parts }: ComposeFileInput): string {
-  const { networks, volumes, labels, pull } = parts;
-  const toDefinitions = (names: readonly string[]): object =>
-    Object.fromEntries(names.map(name => [name, { name, labels }]));
+  const { volumes, labels, pull } = parts;
   const file = {
     services: Object.fromEntries(
       services.map(({ service, request, networks: attachedNetworks }) => [
@@ -40,11 +38,20 @@ export function buildComposeFile({ services, metadata, ...parts }: ComposeFileIn
           ...toComposeService(service, request),
           ...toSettings(service, request),
           pull_policy: pull ? (service.pullPolicy ?? 'missing') : 'never',
-          ...toNetworks(service, attachedNetworks),
+          ...toNetworks(attachedNetworks),
         },
       ]),
     ),
-    networks: toDefinitions(networks),
+    networks: Object.fromEntries(
+      services
+        .flatMap(({ networks }) => networks)
+        .map(({ engineName: name, isExternal, isInternal }) => [
+          name,
+          isExternal
+            ? { name, external: true }
+            : { name, labels, internal: isInternal || undefined },
+        ]),
+    ),
     volumes: Object.fromEntries([
       ...Object.entries(volumes).map(([name, volume]) => [
         name,
@@ -68,17 +75,23 @@ export function buildComposeFile({ services, metadata, ...parts }: ComposeFileIn
 export const readProjectMetadata = (text: string): unknown =>
   JSON.parse(Buffer.from(JSON.parse(text)['x-gossip-raft'], 'base64').toString());
 
-const toNetworks = ({ name }: ServiceSpec, networks: readonly string[]): object =>
+const toNetworks = (networks: readonly Network[]): object =>
   networks.length === 0
     ? {}
-    : { networks: Object.fromEntries(networks.map(network => [network, { aliases: [name] }])) };
+    : {
+        networks: Object.fromEntries(
+          networks.map(({ engineName, aliases }) => [engineName, { aliases }]),
+        ),
+      };
 
 function toComposeService(
   spec: ServiceSpec,
   { HostConfig = {}, ...request }: ContainerCreateOptions,
 ): object {
   const { after, stopGraceMs } = spec;
-  const ports = hasOwnNetwork(spec) ? spec.ports : [];
+  const ports = hasOwnNetwork(spec)
+    ? [...spec.ports, ...(spec.udpPorts ?? []).map(port => `${port}/udp`)]
+    : [];
   const { LogConfig, NanoCpus = 0, Mounts = [], Tmpfs = {} } = HostConfig;
   return {
     container_name: request.name,

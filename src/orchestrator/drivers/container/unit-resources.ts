@@ -10,7 +10,7 @@ import {
 } from './container-labels.ts';
 import { getSharedNetworkName, type NetworkProvider } from './network-provider.ts';
 
-type Network = {
+export type Network = {
   readonly engineName: string;
   readonly isInternal: boolean;
   readonly isExternal: boolean;
@@ -52,7 +52,7 @@ export class UnitResources {
 
   async #createNetworks(api: ContainerEngine['api']): Promise<void> {
     const Labels = buildInstanceLabels(this.#owner, this.#spec);
-    const networks = this.#unit.services.flatMap(service => this.#listNetworks(service));
+    const networks = this.#unit.services.flatMap(service => this.listNetworks(service));
     for (const Name of this.networks) {
       const Internal = networks.some(network => network.engineName === Name && network.isInternal);
       await api.createNetwork({ Name, Labels, Internal });
@@ -61,7 +61,7 @@ export class UnitResources {
 
   /** The engine's names for the instance's networks, except external ones. */
   get networks(): readonly string[] {
-    const networks = this.#unit.services.flatMap(service => this.#listNetworks(service));
+    const networks = this.#unit.services.flatMap(service => this.listNetworks(service));
     return [
       ...new Set(networks.flatMap(network => (network.isExternal ? [] : network.engineName))),
     ];
@@ -73,19 +73,19 @@ export class UnitResources {
 
   /** Returns the engine's names for the networks that a service joins. */
   getNetworks(service: ServiceSpec): readonly string[] {
-    return this.#listNetworks(service).map(({ engineName }) => engineName);
+    return this.listNetworks(service).map(({ engineName }) => engineName);
   }
 
   /** Returns a container's DNS names on a network. On a shared network, a relay has them instead. */
   getAliases(service: ServiceSpec, engineName: string): string[] {
-    const network = this.#listNetworks(service).find(entry => entry.engineName === engineName);
+    const network = this.listNetworks(service).find(entry => entry.engineName === engineName);
     return this.#discovery === undefined ? (network?.aliases ?? []) : [];
   }
 
   /** Adds a service's DNS names and UDP ports to the request for its container. */
   addNetworking(service: ServiceSpec, request: ContainerCreateOptions): ContainerCreateOptions {
     const { HostConfig = {}, NetworkingConfig, ExposedPorts } = request;
-    const networks = this.#listNetworks(service);
+    const networks = this.listNetworks(service);
     const endpoints = { ...NetworkingConfig?.EndpointsConfig };
     for (const { engineName } of networks.filter(entry => entry.engineName in endpoints))
       endpoints[engineName] = { Aliases: this.getAliases(service, engineName) };
@@ -110,7 +110,7 @@ export class UnitResources {
     };
   }
 
-  #listNetworks(service: ServiceSpec): readonly Network[] {
+  listNetworks(service: ServiceSpec): readonly Network[] {
     const { deployment, instance, epoch } = this.#spec;
     const aliases = new Map(Object.entries(service.aliases ?? {}));
     const externalNames = new Map(Object.entries(this.#unit.externalNetworks ?? {}));

@@ -4,6 +4,7 @@ import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync } fro
 import { release, type } from 'node:os';
 import { delimiter, join, relative } from 'node:path';
 import { parseAddress } from '../../../common/addresses.ts';
+import { formatUdpAddress, parseUdpAddress } from '../../../machines/services/instance.ts';
 import { discardPath } from '../../logs/discard.ts';
 import { instanceLogPath } from '../../logs/log-files.ts';
 import { matchesCommand } from '../../spec/allow-list.ts';
@@ -101,14 +102,17 @@ export class ProcessDriver implements Driver {
 
   /** Assigns a free local address to each port of each service. */
   async #assignAddresses(services: readonly ServiceSpec[]): Promise<PlannedUnit['addresses']> {
-    const servicePorts = services.flatMap(({ name: service, ports }) =>
-      ports.map(port => ({ service, port })),
+    const servicePorts = services.flatMap(service =>
+      listPortNumbers(service).map(port => ({ service, port })),
     );
     const freePorts = await this.#ports.reserve(servicePorts.length);
-    const addresses = servicePorts.map((entry, index) => ({
-      ...entry,
-      address: `${loopbackHost}:${freePorts[index]}`,
-    }));
+    const addresses = servicePorts.flatMap(({ service, port }, index) => {
+      const address = `${loopbackHost}:${freePorts[index]}`;
+      return [
+        ...(service.ports.includes(port) ? [address] : []),
+        ...(service.udpPorts?.includes(port) === true ? [formatUdpAddress(address)] : []),
+      ].map(entry => ({ service: service.name, port, address: entry }));
+    });
     return new Map(
       services.map(({ name }) => [name, addresses.filter(({ service }) => service === name)]),
     );
@@ -202,12 +206,13 @@ export class ProcessDriver implements Driver {
     service: ServiceSpec,
     { spec, home: homeDir, addresses }: PlannedUnit,
   ): NodeJS.ProcessEnv {
-    const ports = (addresses.get(service.name) ?? []).map(getPort);
+    const ports = [...new Set(addresses.get(service.name)?.map(getPort))];
+    const withAllPorts = { ...service, ports: listPortNumbers(service) };
     return {
       // The service inherits only LANG and PATH from the agent.
       LANG: process.env['LANG'],
       ...toAddressVariables(addresses),
-      ...buildServiceEnvironment(spec, service, { node: this.#options.node, ports }),
+      ...buildServiceEnvironment(spec, withAllPorts, { node: this.#options.node, ports }),
       PATH: process.env['PATH'],
       HOME: homeDir,
     };
@@ -223,7 +228,14 @@ type PlannedUnit = {
 };
 
 const getPort = ({ address }: RunningInstance['addresses'][number]): number =>
-  parseAddress(address).port;
+  parseAddress(withoutProtocol(address)).port;
+
+const withoutProtocol = (address: string): string => parseUdpAddress(address) ?? address;
+
+/** A port that a service declares for both TCP and UDP gets one number and one variable. */
+const listPortNumbers = ({ ports, udpPorts = [] }: ServiceSpec): number[] => [
+  ...new Set([...ports, ...udpPorts]),
+];
 
 /** Builds service discovery variables: `ADDRESS_DB` is the address of the first port of `db`. */
 const toAddressVariables = (
@@ -233,7 +245,12 @@ const toAddressVariables = (
     [...addresses].flatMap(([name, [firstAddress]]) =>
       firstAddress === undefined
         ? []
-        : [[`ADDRESS_${name.toUpperCase().replaceAll(/\W/g, '_')}`, firstAddress.address]],
+        : [
+            [
+              `ADDRESS_${name.toUpperCase().replaceAll(/\W/g, '_')}`,
+              withoutProtocol(firstAddress.address),
+            ],
+          ],
     ),
   );
 

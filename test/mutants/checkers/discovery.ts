@@ -1,0 +1,7 @@
+import { findFailingCase } from '../../fixtures/cases.ts';
+import { discoveryCases } from '../../orchestrator/discovery/discovery-cases.ts';
+import type { Checker } from '../checker.ts';
+
+export const checkers: readonly Checker[] = [
+  { name: 'service discovery', focus: 'discovery', run: () => findFailingCase(discoveryCases) },
+];
