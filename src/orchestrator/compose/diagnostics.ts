@@ -1,11 +1,15 @@
+import { escapeControls } from '../../common/events/control-characters.ts';
 import { positionAt } from '../../config/json-document.ts';
 import { BadDeployment, type Diagnostic } from './bad-deployment.ts';
 import type { Position } from './syntax/tree.ts';
 
 /** Limit on errors, and on warnings. Finding the line of each takes a pass over its file. */
 const diagnosticsMax = 100;
+/** Messages quote names and paths from the file, which can be of any length. */
+const messageMaxLength = 1000;
 
-function createDiagnostic(position: Position | undefined, message: string): Diagnostic {
+function createDiagnostic(position: Position | undefined, text: string): Diagnostic {
+  const message = escapeControls(text.slice(0, messageMaxLength));
   if (position === undefined) return { message };
   const { line, column } = positionAt(position.source.text, position.offset);
   return { file: position.source.name, line, column, message };

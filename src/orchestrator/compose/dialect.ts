@@ -58,8 +58,15 @@ const normalizeName = (name: string): string =>
 
 const standardDialect: Dialect = {
   chooseName({ requested, variable, declared, location }) {
-    const givenName = requested ?? variable ?? (normalizeName(declared ?? '') || undefined);
-    if (givenName !== undefined || location === undefined) return { name: givenName };
+    const givenName = requested ?? variable;
+    if (givenName !== undefined) return { name: givenName };
+    if (declared !== undefined) {
+      // A name without any usable character is reported as invalid.
+      const name = normalizeName(declared) || declared;
+      const warning = `the deployment is named "${name}": Compose keeps only a-z, 0-9, "_" and "-"`;
+      return name === declared ? { name } : { name, warning };
+    }
+    if (location === undefined) return { name: undefined };
     const folderName = normalizeName(location.folder);
     if (isStandardFileName(location.file)) return { name: folderName };
     // Under the name of the folder, `shop.yaml` and `blog.yaml` would replace each other.

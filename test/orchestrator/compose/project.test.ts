@@ -47,6 +47,7 @@ test('a project is named after its folder, and with ServiceType after its file',
   t.is(readFiles(t, files, { paths: ['blog/compose.yaml'] }).name, 'blog');
   t.is(readFiles(t, files, { paths: ['My Wiki'] }).name, 'mywiki');
   t.is(readName('name: Mine'), 'mine');
+  t.regex(readFiles(t, web('', 'name: Café')).warnings, /is named "caf"/);
   t.is(readName('name: Mine', { name: 'flag' }), 'flag');
   t.is(readName(`name: Mine\n${serviceType}`, { name: 'flag' }), 'Mine');
   const old = readFiles(t, web('', serviceType));

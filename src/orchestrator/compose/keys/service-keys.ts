@@ -72,6 +72,7 @@ const dependencySchema = composeObject({
   restart: ignoredKey('restarting a service restarts only its own unit', false),
 });
 
+const networksMax = 100;
 const addressNote = 'addresses are assigned automatically; use the name of the service';
 const engineDefaultsNote = "the container engine's defaults apply";
 
@@ -125,7 +126,13 @@ const runtimeKeys = {
 const networkAndStorageKeys = {
   ports: supportedKey(publishedPortsSchema.default([]), 'below 1024, needs `allow.lowPorts`'),
   expose: supportedKey(exposedPortsSchema.default([])),
-  networks: supportedKey(namedMapOrList('networks', networkAttachmentSchema).default({})),
+  networks: supportedKey(
+    namedMapOrList('networks', networkAttachmentSchema)
+      .refine(networks => Object.keys(networks).length <= networksMax, {
+        error: `expected at most ${networksMax} networks`,
+      })
+      .default({}),
+  ),
   container_name: supportedKey(optionalTextSchema, 'only a name by which other services find it'),
   links: supportedKey(textListSchema.default([]), 'an alias is visible to all services'),
   volumes: supportedKey(mountsSchema.default([])),

@@ -130,7 +130,7 @@ function chooseName(
     diagnostics.error(node?.position, `"name" ${problem}`);
   else if (rule !== undefined)
     diagnostics.error(undefined, `the name of the deployment ${problem}; set "name" in the file`);
-  return name;
+  return rule === undefined ? name : undefined;
 }
 
 /** Leaves out the services that have `profiles` of which none is active. */

@@ -84,8 +84,17 @@ function requireValid({ errors, warnings }: Document, source: SourceFile): void 
   const problem = errors[0] ?? warnings.find(warning => !isMergeTag(warning));
   if (problem === undefined) return;
   const message = problem.message.replace(/^[A-Z](?=[a-z])/, letter => letter.toLowerCase());
-  throw syntaxError({ source, offset: problem.pos[0] }, `invalid YAML or JSON: ${message}`);
+  const [offset] = problem.pos;
+  const line = source.text.slice(offset).split('\n', 1)[0] ?? '';
+  const [, cause = ''] = pastedTextHints.find(([pattern]) => pattern.test(line)) ?? [];
+  throw syntaxError({ source, offset }, `invalid YAML or JSON: ${message}${cause}`);
 }
+
+/** Causes of syntax errors in text that was copied from a web page. */
+const pastedTextHints = [
+  [/^```/, '; remove the Markdown fence'],
+  [/\u00a0/, '; replace the non-breaking space in this line'],
+] as const;
 
 /** Converts the library's nodes, and expands aliases and merge keys (`<<`). */
 class TreeBuilder {

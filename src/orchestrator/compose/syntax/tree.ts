@@ -85,7 +85,9 @@ export const getOwnWeight = (node: TreeNode): number => 100 + (getString(node)?.
 
 export function getTotalWeight(node: TreeNode): number {
   const children = node.kind === 'map' ? [...node.entries.values()] : getItems(node);
-  return children.reduce((sum, child) => sum + getTotalWeight(child), getOwnWeight(node));
+  const keys = node.kind === 'map' ? [...node.entries.keys()] : [];
+  const ownWeight = keys.reduce((sum, key) => sum + key.length, getOwnWeight(node));
+  return children.reduce((sum, child) => sum + getTotalWeight(child), ownWeight);
 }
 
 /** Limit on the weight of a file after aliases or `extends` are expanded: 50,000 short values. */

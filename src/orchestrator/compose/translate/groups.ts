@@ -106,11 +106,11 @@ function warnOfUnreachable(
   { name, service }: TranslatedService,
   outsiders: readonly TranslatedService[],
 ): void {
-  const networks = listJoinedNetworks(service);
+  const networks = new Set(listJoinedNetworks(service));
   const isExternal = (network: string): boolean =>
     getExternalName(network, getDefinition(document.networks, network)) !== undefined;
   const unreachable = outsiders.filter(other => {
-    const shared = listJoinedNetworks(other.service).filter(network => networks.includes(network));
+    const shared = listJoinedNetworks(other.service).filter(network => networks.has(network));
     return shared.length > 0 && (dialect.sharingScope === 'unit' || shared.every(isExternal));
   });
   if (unreachable.length === 0) return;

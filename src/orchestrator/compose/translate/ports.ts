@@ -96,7 +96,7 @@ export function checkPortConflicts(
   const publisherByPort = new Map<string, PublishedPort>();
   for (const published of publishes) {
     const { port, service, host } = published;
-    const isUdp = 'protocol' in published;
+    const isUdp = published.protocol === 'udp';
     const label = isUdp ? `${port}/udp` : `${port}`;
     const reject = (reason: string): void =>
       report.error(['services', service, 'ports'], `publishes ${label}, which ${reason}`);

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { join, posix, relative, resolve } from 'node:path';
+import { driverConfigMaxBytes } from '../../../machines/services/unit.ts';
 import type { InlineFile } from '../../spec/container-settings.ts';
 import { absolutePathSchema } from '../../spec/field-rules.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
@@ -30,6 +31,9 @@ const sourceKeys = {
   configs: '"file", "environment" and "content"',
 };
 
+const countInlineBytes = ({ inlineFiles }: ServiceStorage): number =>
+  inlineFiles.reduce((sum, file) => sum + ('data' in file ? file.data.length : 0), 0);
+
 /** Derives a readable volume name that is the same on every deployment and every machine. */
 function deriveVolumeName(prefix: string, identity: string): string {
   const words =
@@ -48,8 +52,14 @@ export class StorageTranslator {
   readonly #localFiles: LocalFiles | undefined;
   /** The local paths that some service mounts for writing. */
   readonly #writablePaths: ReadonlySet<string>;
+  /** The services that another service names in `volumes_from`. */
+  readonly #lendingServices: ReadonlySet<string>;
 
   constructor(project: Project) {
+    const borrowed = Object.values(project.document.services).flatMap(
+      service => service.volumes_from,
+    );
+    this.#lendingServices = new Set(borrowed.map(getReferencedService));
     this.#project = project;
     this.#localFiles = project.workspace && new LocalFiles(project.workspace);
     const writableBinds = Object.keys(project.document.services)
@@ -71,8 +81,14 @@ export class StorageTranslator {
         if (source !== undefined) storage.mounts.push(toSpecMount('folder', source, mount));
       }
     }
-    for (const key of ['secrets', 'configs'] as const)
-      for (const reference of service[key]) this.#addFile(storage, name, key, reference);
+    const references = (['secrets', 'configs'] as const).flatMap(key =>
+      service[key].map(reference => [key, reference] as const),
+    );
+    for (const [key, reference] of references) {
+      // The unit is refused anyway, and one large config can be referenced a thousand times.
+      if (countInlineBytes(storage) > driverConfigMaxBytes) break;
+      this.#addFile(storage, name, key, reference);
+    }
     return storage;
   }
 
@@ -117,10 +133,7 @@ export class StorageTranslator {
     const { source, owner, target, path } = mount;
     if (source === undefined) {
       const volume = deriveVolumeName('anonymous', `${owner}:${target}`);
-      const isLent = Object.values(document.services).some(({ volumes_from: items }) =>
-        items.map(getReferencedService).includes(owner),
-      );
-      if (!isLent) this.privateVolumes.add(volume);
+      if (!this.#lendingServices.has(owner)) this.privateVolumes.add(volume);
       mounts.push(toSpecMount('volume', volume, mount));
       return;
     }

@@ -85,7 +85,7 @@ function describeNetworking(service: ServiceSpec, spec: UnitSpec, { publishes }:
   });
   const ports = publishes
     .filter(port => port.service === service.name)
-    .map(port => `${port.host}:${port.port}:${port.target}/${'protocol' in port ? 'udp' : 'tcp'}`);
+    .map(port => `${port.host}:${port.port}:${port.target}/${port.protocol ?? 'tcp'}`);
   const udpPorts = (service.udpPorts ?? []).map(port => `${port}/udp`);
   const outside = (spec.dependsOn ?? []).map(other => `${other.service} ${other.condition}`);
   return {
