@@ -1,11 +1,13 @@
 import type { ExecutionContext } from 'ava';
 import type { Instance } from '../../src/machines/services/instance.ts';
 import { readStartTime } from '../../src/orchestrator/drivers/process/process-record.ts';
+import { createCliRunner } from '../fixtures/cli-runner.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { Podman } from '../fixtures/podman.ts';
 import { PortProber } from '../fixtures/port-prober.ts';
 import { ServiceCluster } from '../fixtures/service-cluster.ts';
 import { until } from '../fixtures/until.ts';
+import { writeProject } from '../orchestrator/compose/projects.ts';
 import type { ContainerCase } from './container-cases.ts';
 
 const timeoutMs = 60_000;
@@ -99,6 +101,42 @@ export const containerFleetCases: readonly ContainerCase[] = [
       t.deepEqual(await runningEpochs(podman), [finalInstance.epoch]);
       await fleet.transact({ op: 'services.remove', name: 'shop', by: 'somebody' });
       t.true(await podman.waitUntilEmpty());
+    },
+  },
+  {
+    title: 'configs, secrets and relative mounts of a standard project travel to its container',
+    run: async (t, podman) => {
+      const { cluster } = await startFleet(t, podman);
+      const paths = '/run/secrets/key /note /site/page /seed/row';
+      const folder = writeProject(t, {
+        'compose.yaml': `
+services:
+  web:
+    image: ${podman.image}
+    command: [sh, -c, "echo e > /data/new && echo $$(busybox cat ${paths} /data/new); busybox sleep 600"]
+    stop_signal: SIGKILL
+    volumes: ["./site:/site:ro", "./seed:/seed", "./data:/data"]
+    secrets: [key]
+    configs: [note]
+secrets: {key: {file: key}}
+configs: {note: {content: $NOTE}}
+`,
+        ...{ key: 'a', '.env': 'NOTE=b', 'site/page': 'c', 'seed/row': 'd' },
+      });
+      const { code, text } = await createCliRunner(() => cluster).run('deploy', folder);
+      t.is(code, 0, text);
+      const readLogs = async () => (await cluster.send('GET', '/v1/deployments/shop/logs')).body;
+      await until(
+        'the content of the files',
+        async () => (await readLogs()).includes('abcde'),
+        timeoutMs,
+      );
+      await cluster.send('DELETE', '/v1/deployments/shop');
+      await until(
+        'the container to stop',
+        async () => (await runningEpochs(podman)).length === 0,
+        timeoutMs,
+      );
     },
   },
 ];

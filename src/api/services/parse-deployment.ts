@@ -1,5 +1,4 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import type { Unit } from '../../machines/services/unit.ts';
@@ -9,7 +8,6 @@ import {
   type ParsedDeployment,
   readDeployment,
 } from '../../orchestrator/compose/read-deployment.ts';
-import { downgradeUnits } from '../../orchestrator/compose/translate/old-servers.ts';
 import { composeNameSchema } from '../../orchestrator/spec/field-rules.ts';
 import { RequestProblem } from '../core/problem.ts';
 import { type ValidationErrorFormat, validateInput } from '../core/validate.ts';
@@ -77,29 +75,3 @@ export function toDeploymentRequest(
   const name = validateInput(composeNameSchema, givenName ?? deriveName?.(units), nameErrorFormat);
   return { desired: { name, source, units, by }, warnings: [], runsOnOldServers };
 }
-
-const downgradeWarning =
-  'settings that are new since 0.3.0 are ignored, because some servers do not support them; deploy again after the upgrade';
-
-/**
- * Calls `send` with the deployment. If servers that still run 0.3.0 refuse a file that they used to
- * accept, calls it again without the settings that they ignored.
- */
-export async function submitDeployment<Result>(
-  { desired, warnings, runsOnOldServers }: DeploymentRequest,
-  send: (desired: DesiredDeployment) => Promise<Result>,
-): Promise<{ readonly result: Result; readonly warnings: readonly string[] }> {
-  try {
-    return { result: await send(desired), warnings };
-  } catch (error) {
-    const units = runsOnOldServers && isTooNew(error) && downgradeUnits(desired.units);
-    if (!units) throw error;
-    return { result: await send({ ...desired, units }), warnings: [...warnings, downgradeWarning] };
-  }
-}
-
-/** An upgraded leader refuses by feature level, and an old leader by its schema. */
-const isTooNew = (error: unknown): boolean =>
-  error instanceof ClusterError &&
-  error.outcome === 'rejected' &&
-  (error.code === 'level' || error.message.includes('Unrecognized key'));

@@ -1,10 +1,11 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import { parseDeploymentRequest, submitDeployment } from '../../api/services/parse-deployment.ts';
+import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import {
   collectLoadReports,
   formatPlacement,
   listPlacedServices,
 } from '../../api/services/placed-services.ts';
+import { submitDeployment } from '../../api/services/submit-deployment.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
@@ -66,7 +67,8 @@ async function deploy(text: Uint8Array, sender: DeployContext): Promise<readonly
   const { desired } = request;
   if (sender.wentIdle) await assertNoServiceRemoved(client, desired);
   await collectLoadReports(client, workloads, commandTimeoutMs);
-  const { result, warnings } = await submitDeployment(request, deployment =>
+  const target = { client, timeoutMs: commandTimeoutMs };
+  const { result, warnings } = await submitDeployment(request, target, deployment =>
     runOperation(client, { op: 'services.deploy', ...deployment }),
   );
   const { placed, isChanged } = result;

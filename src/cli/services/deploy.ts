@@ -2,7 +2,6 @@ import {
   type DeploymentRequest,
   type DesiredDeployment,
   getDeploymentRules,
-  submitDeployment,
   toDeploymentRequest,
 } from '../../api/services/parse-deployment.ts';
 import {
@@ -10,6 +9,7 @@ import {
   formatPlacement,
   listPlacedServices,
 } from '../../api/services/placed-services.ts';
+import { submitDeployment } from '../../api/services/submit-deployment.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -69,7 +69,8 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
 async function submit(client: ClusterClient, request: DeploymentRequest, { plan }: DeployOptions) {
   const warnings = await warnOfReplacedProject(client, request.desired);
   const send = plan === true ? previewDeployment : applyDeployment;
-  return await submitDeployment({ ...request, warnings }, desired => send(client, desired));
+  const target = { client, timeoutMs: commandTimeoutMs };
+  return await submitDeployment({ ...request, warnings }, target, desired => send(client, desired));
 }
 
 /** Names come from files and folders, so two unrelated projects can have the same one. */

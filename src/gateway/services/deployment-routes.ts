@@ -13,8 +13,9 @@ import {
   replicas,
   serviceName,
 } from '../../api/services/deployment-fields.ts';
-import { parseDeploymentRequest, submitDeployment } from '../../api/services/parse-deployment.ts';
+import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { submitDeployment } from '../../api/services/submit-deployment.ts';
 import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
@@ -43,14 +44,15 @@ const deployRoute = route({
     const { client, workloads } = context;
     const request = parseDeploymentRequest(body, { client, workloads, name, by: ctx.ip });
     await collectLoadReports(client, workloads, options.deadlineMs);
+    const target = { client, timeoutMs: options.deadlineMs };
     if (plan) {
-      const { result, warnings } = await submitDeployment(request, desired =>
+      const { result, warnings } = await submitDeployment(request, target, desired =>
         planDeployment(client, desired, options.deadlineMs),
       );
       ctx.body = { ...toPlanBody(result), warnings };
       return;
     }
-    const { result, warnings } = await submitDeployment(request, desired =>
+    const { result, warnings } = await submitDeployment(request, target, desired =>
       runOperation(ctx, context, { op: 'services.deploy', ...desired }, options),
     );
     const [{ desired }, { answer, leader }] = [request, result];

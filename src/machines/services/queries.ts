@@ -8,6 +8,7 @@ import { networksQuery } from './networks.ts';
 import { nodeCodec, nodeStatusCodec } from './node.ts';
 import { routesQuery } from './published-ports.ts';
 import { redactDeployment } from './redact.ts';
+import { specLevelQuery } from './spec-level.ts';
 import { decisionCodec, deploymentCodec, policyCodec, type ServicesState } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 import { volumesQuery } from './volumes/operations.ts';
@@ -147,6 +148,7 @@ export const serviceQueries = {
     nodes,
     decisions,
     plan: dryRunQuery,
+    checksSpecLevel: specLevelQuery,
     duties: assignmentsQuery,
     volumes: volumesQuery,
   },

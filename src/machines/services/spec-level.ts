@@ -1,4 +1,6 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { smallDriverConfigMaxBytes, type Unit, volumesFeatureLevel } from './unit.ts';
 
 /* An agent below feature level 7 fails to start a unit whose specification has any other key. */
@@ -40,3 +42,14 @@ export function getSpecLevel(units: readonly Unit[]): number {
     mounts.some(mount => mount['kind'] === 'external');
   return isNew ? volumesFeatureLevel : 0;
 }
+
+/**
+ * Succeeds on a server that checks the level of specifications. A leader that runs 0.3.0 stores any
+ * specification unchecked, and is recognized by not knowing this query.
+ */
+export const specLevelQuery = query({
+  input: {},
+  output: {},
+  permission: needs.deployServices,
+  execute: () => ({}),
+});

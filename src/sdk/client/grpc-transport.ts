@@ -16,8 +16,9 @@ import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
 import { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import { deploymentName, replicas, serviceName } from '../../api/services/deployment-fields.ts';
-import { parseDeploymentRequest, submitDeployment } from '../../api/services/parse-deployment.ts';
+import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { submitDeployment } from '../../api/services/submit-deployment.ts';
 import { parseTransaction } from '../../api/txn/parse.ts';
 import { toTransactionBody } from '../../api/txn/response.ts';
 import { transactionSchema } from '../../api/txn/schema.ts';
@@ -149,7 +150,8 @@ export class GrpcTransport implements Transport {
     const parsed = parseDeploymentRequest(Buffer.from(request.document), sender);
     // The client does not know the placement mode, and fresh reports suit every mode.
     await collectLoadReports(client, { placement: 'ballot' }, attempt.timeoutMs);
-    const { result: answer, warnings } = await submitDeployment(parsed, desired =>
+    const target = { client, timeoutMs: attempt.timeoutMs };
+    const { result: answer, warnings } = await submitDeployment(parsed, target, desired =>
       this.#run({ op: 'services.deploy', ...desired }, attempt, request),
     );
     const { desired } = parsed;

@@ -1,8 +1,6 @@
 import { join } from 'node:path';
 import test from 'ava';
-import { submitDeployment } from '../../../src/api/services/parse-deployment.ts';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { formatTransaction } from '../../../src/machines/runtime/command-text.ts';
 import { serviceQueries } from '../../../src/machines/services/queries.ts';
 import type { ServicesState } from '../../../src/machines/services/state.ts';
@@ -76,24 +74,4 @@ test('secrets and variables appear in no query result and no line of the text lo
     t.regex(JSON.stringify(result), /shop/);
     t.notRegex(JSON.stringify(result), secretPattern);
   }
-});
-
-test('submitDeployment retries a ServiceType file without new settings if the cluster is too old', async t => {
-  const { units } = readFiles(t, {
-    'compose.yaml': 'ServiceType: Docker\nservices: {a: {image: a}}',
-  });
-  const desired = { name: 'shop', by: 'test', source: encodeUtf8(''), units };
-  const send = async (deployment: { units: readonly { content: string }[] }): Promise<string> => {
-    if (deployment.units[0]?.content.includes('imageHealth')) throw new ClusterError('level', 'n1');
-    return 'accepted';
-  };
-  const { result, warnings } = await submitDeployment(
-    { desired, warnings: [], runsOnOldServers: true },
-    send,
-  );
-  t.is(result, 'accepted');
-  t.regex(warnings.join(), /deploy again after the upgrade/);
-  await t.throwsAsync(submitDeployment({ desired, warnings: [], runsOnOldServers: false }, send), {
-    code: 'level',
-  });
 });

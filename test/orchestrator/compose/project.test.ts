@@ -32,6 +32,21 @@ volumes: {data: }`;
   t.like(services['vpn'], { namespaces: { network: 'service:db' }, after: [{ service: 'db' }] });
 });
 
+test('services that share a namespace wait once for each dependency of either', t => {
+  const text = `
+services:
+  db: {image: a}
+  cache: {image: a}
+  vpn: {image: a, depends_on: [db]}
+  web: {image: a, depends_on: [db, cache], network_mode: "service:vpn"}`;
+  const { units, warnings } = readFiles(t, { 'compose.yaml': text });
+  t.deepEqual(
+    units[2]?.spec.dependsOn?.map(({ service }) => service),
+    ['db', 'cache'],
+  );
+  t.regex(warnings, /^[^\n]*"services.vpn.depends_on" also covers[^\n]*$/);
+});
+
 test('x-service-type selects the driver, and a process may keep the image that Docker needs', t => {
   const { units, warnings } = readFiles(t, web('command: node a.js', 'x-service-type: Process'));
   t.like(units, [{ driver: 'process', restart: 'never' }]);

@@ -1,6 +1,6 @@
 import { switchDialectAdvice } from '../dialect.ts';
 import type { Project } from '../project/read-project.ts';
-import { findCycle, listNamespaceOwners } from './dependencies.ts';
+import { type Dependency, findCycle, listNamespaceOwners } from './dependencies.ts';
 import { getDefinition, getExternalName, listJoinedNetworks } from './networks.ts';
 import type { TranslatedService } from './service-spec.ts';
 
@@ -48,6 +48,22 @@ function listColocationKeys(
     // The default network is shared by all services, so it does not force them onto one server.
     ...Object.keys(service.networks).flatMap(name => (name === 'default' ? [] : `network ${name}`)),
   ];
+}
+
+/** Lists a unit's dependencies on other units. All of its services wait for each of them. */
+export function listOutsideDependencies({ report }: Project, group: ServiceGroup): Dependency[] {
+  const toKey = ({ service, condition }: Dependency): string => `${service} ${condition}`;
+  const outside = group
+    .flatMap(({ dependencies }) => dependencies)
+    .filter(({ service }) => !group.some(({ name }) => name === service));
+  const dependencyByKey = new Map(outside.map(dependency => [toKey(dependency), dependency]));
+  for (const { name, dependencies } of group) {
+    if (dependencies.filter(own => dependencyByKey.has(toKey(own))).length === dependencyByKey.size)
+      continue;
+    const problem = 'also covers the dependencies of the services that share its namespaces';
+    report.warn(['services', name, 'depends_on'], problem);
+  }
+  return [...dependencyByKey.values()];
 }
 
 /** Reports dependency cycles, and services that cannot reach each other as they could in Compose. */

@@ -13,7 +13,12 @@ import { unitSpecSchema } from '../../spec/unit-spec.ts';
 import { createFatalError } from '../diagnostics.ts';
 import type { Project } from '../project/read-project.ts';
 import { omitUnset } from './container-settings.ts';
-import { checkGroups, groupServices, type ServiceGroup } from './groups.ts';
+import {
+  checkGroups,
+  groupServices,
+  listOutsideDependencies,
+  type ServiceGroup,
+} from './groups.ts';
 import { describeNetworks, getDefinition, translateNetworks } from './networks.ts';
 import { type TranslatedService, translateService } from './service-spec.ts';
 import { StorageTranslator } from './storage.ts';
@@ -88,9 +93,6 @@ function toUnitSpec(
   const volumes = unique(mounts.flatMap(({ kind, source }) => (kind === 'volume' ? source : [])));
   const networks = unique(services.flatMap(service => service.networks));
   const spansDeployment = project.dialect.sharingScope === 'deployment';
-  const outsideDependencies = group
-    .flatMap(({ dependencies }) => (spansDeployment ? dependencies : []))
-    .filter(({ service }) => !isMember(service));
   return {
     ...{ services, volumes, networks },
     ...(spansDeployment &&
@@ -98,7 +100,7 @@ function toUnitSpec(
         sharedVolumes: volumes.filter(volume => !privateVolumes.has(volume)),
       }),
     ...omitUnset({
-      dependsOn: outsideDependencies,
+      dependsOn: spansDeployment ? listOutsideDependencies(project, group) : [],
       volumeOptions: getVolumeOptions(project, volumes),
       sharesNetworks: spansDeployment && isContainer,
       ...describeNetworks(project, networks),
