@@ -148,7 +148,7 @@ export const permissionTable = {
       'services:read',
     ]),
     row('services.nodes', monitors, ['services:read']),
-    row('services.plan services.ballot', admins, ['services:deploy']),
+    row('services.plan services.ballot services.checksSpecLevel', admins, ['services:deploy']),
     row('custom.read', readers, ['machines:read:app-']),
     row('custom.status', readers, ['machines:read']),
     row('services.duties services.networks', servers),
