@@ -114,12 +114,16 @@ testUnless(missingRelease('0.3.0'))(
       run(folder, [...args, '--config', join(cluster.folder, 'client.json')]);
     const client = connect({ config: join(cluster.folder, 'client.json') });
     t.teardown(() => client.close());
+    t.teardown(() => {
+      if (!t.passed) for (const id of cluster.ids) t.log(cluster.output(id));
+    });
+    const makeLeader = async (id: string): Promise<boolean> => {
+      const { view } = await client.query('services.nodes', {}, { consistency: 'lease' }, 5000);
+      if (view.server !== id) await client.transferLeadership(id, 5000);
+      return view.server === id;
+    };
     for (const leader of ['n0', 'n1']) {
-      await until(
-        `${leader} to lead`,
-        () => client.transferLeadership(leader, 5000).catch(() => false),
-        60_000,
-      );
+      await until(`${leader} to lead`, () => makeLeader(leader).catch(() => false), 60_000);
       const accepted = cli('deploy', 'old.yaml', '--name', leader);
       t.is(accepted.status, 0, accepted.stderr);
       t.regex(accepted.stderr, /deploy again after the upgrade/);
