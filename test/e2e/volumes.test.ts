@@ -178,10 +178,7 @@ async function checkGroup(
   podman: Podman,
 ) {
   const web = `\n  web: {image: "${podman.image}", command: [httpd, -f], depends_on: [db], stop_signal: SIGKILL}`;
-  await shop.deploy(
-    t,
-    `ServiceType: Docker\nservices:${database(imageWithVolume)}${web}`,
-  );
+  await shop.deploy(t, `ServiceType: Docker\nservices:${database(imageWithVolume)}${web}`);
   const first = await shop.waitForDatabase();
   t.like(first.volumes, [{ name: '/data', kind: 'image', node: first.node }]);
   const refusal = await shop.cli('service', 'scale', 'shop', 'web', '2');

@@ -216,6 +216,15 @@ const moveCases: readonly Case[] = [
     },
   },
   {
+    title: 'a move with empty volumes starts a service that has exited for good',
+    run: () => {
+      const { log, home } = start({ ...db, restart: 'never' });
+      log.end('db', false);
+      log.move('db', home, 'services.moveEmpty');
+      assert.equal(log.describe('db'), `starting on ${home}`);
+    },
+  },
+  {
     title: 'a move with empty volumes leaves a lost server and keeps the old copy',
     run: () => {
       const { log, home, away } = start(db);

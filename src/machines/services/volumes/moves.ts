@@ -36,7 +36,7 @@ function stopUsers(fleet: FleetView, move: VolumeMove, users: readonly Instance[
   if (runningUsers.length > 0) return;
   if (move.phase === 'reverting') rollBack(fleet, move);
   else if (move.copiesData) fleet.volumes.setMove({ ...move, phase: 'copying' });
-  else switchToEmptyVolumes(fleet, move);
+  else switchToEmptyVolumes(fleet, move, users);
 }
 
 function listRequiredNodes({ phase, copiesData, to, transfers }: VolumeMove): readonly string[] {
@@ -128,9 +128,15 @@ function commit(fleet: FleetView, { deployment, transfers }: VolumeMove): void {
 }
 
 /** The old copies are kept: they hold the only data, and the user may want it back. */
-function switchToEmptyVolumes(fleet: FleetView, { deployment, to, transfers }: VolumeMove): void {
+function switchToEmptyVolumes(
+  fleet: FleetView,
+  { deployment, to, transfers }: VolumeMove,
+  users: readonly Instance[],
+): void {
   for (const { source } of transfers)
     fleet.volumes.update(source, { node: to, generation: fleet.nextToken(), isUsed: false });
+  // An instance that has exited for good, perhaps for lack of its volume, must run on the new ones.
+  for (const user of users) if (user.state === 'stopped') fleet.set({ ...user, state: 'pending' });
   fleet.volumes.endMove(deployment);
 }
 
