@@ -8,7 +8,9 @@ import { assetsModule, embedConsole } from './bundle-console.js';
 import './bundle-grpc.js';
 
 const folder = 'dist';
+/** Entry points of threads and child processes. */
 const threads = [
+  'orchestrator/watchdog/watchdog-process',
   'sdk/jobs/lease-renewer-thread',
   'server/mirrors/sqlite-thread',
   'simulation/seed-worker',

@@ -57,7 +57,7 @@ services:
 export const containerFleetCases: readonly ContainerCase[] = [
   {
     title:
-      'containers deployed over TCP move without downtime, are adopted after a restart and are rescheduled after a failure',
+      'containers deployed over TCP move without downtime, are adopted after a restart and are fenced when server and agent are killed',
     run: async (t, podman) => {
       const fleet = await startFleet(t, podman);
       const { cluster } = fleet;
@@ -88,7 +88,14 @@ export const containerFleetCases: readonly ContainerCase[] = [
       const agent = fleet.agentPid(node);
       process.kill(agent, 'SIGKILL');
       await until('the agent to restart', () => ![0, agent].includes(fleet.agentPid(node)));
+      await fleet.waitForHealthy(1);
+      // With neither server nor agent, only the watchdog can stop the container.
       await cluster.kill(node);
+      process.kill(fleet.agentPid(node), 'SIGKILL');
+      const isReassigned = async () =>
+        (await fleet.instances().catch(() => [])).some(entry => (entry.node ?? node) !== node);
+      await until('the instance to be reassigned', isReassigned, timeoutMs);
+      t.false((await runningEpochs(podman)).includes(instance?.epoch ?? 0));
       const findRescheduled = async (): Promise<Instance | false | undefined> => {
         const [finalInstance] = await fleet.waitForHealthy(1);
         return finalInstance?.node !== node && finalInstance;
@@ -99,6 +106,8 @@ export const containerFleetCases: readonly ContainerCase[] = [
         timeoutMs,
       );
       t.deepEqual(await runningEpochs(podman), [finalInstance.epoch]);
+      // The restarted agent removes the killed container.
+      cluster.startServer(node);
       await fleet.transact({ op: 'services.remove', name: 'shop', by: 'somebody' });
       t.true(await podman.waitUntilEmpty());
     },

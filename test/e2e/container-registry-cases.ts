@@ -53,15 +53,20 @@ async function startRegistry(t: ExecutionContext) {
     );
     incoming.pipe(forwarded.on('error', () => outgoing.destroy()));
   }).listen(proxyPort, '127.0.0.1');
+  const variables = {
+    DOCKER_CONFIG: folder,
+    XDG_CONFIG_HOME: folder,
+    REGISTRY_AUTH_FILE: join(folder, 'none'),
+  };
   t.teardown(() => {
     proxy.close().closeAllConnections();
     child.kill('SIGKILL');
-    delete process.env['DOCKER_CONFIG'];
+    for (const name of Object.keys(variables)) delete process.env[name];
     rmSync(folder, { recursive: true });
   });
   await until('the registry', () => fetch(`http://${registry}/v2/`).catch(() => false));
-  // Podman's service does not see this variable, so it only has the credentials that are sent.
-  process.env['DOCKER_CONFIG'] = folder;
+  // Podman's service does not see these variables, so it only has the credentials that are sent.
+  Object.assign(process.env, variables);
   return state;
 }
 

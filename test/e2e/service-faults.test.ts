@@ -92,6 +92,50 @@ test.serial(
 );
 
 test.serial(
+  'the watchdog kills service processes before they are rescheduled when both server and agent are killed or paused',
+  async t => {
+    const fleet = await ServiceCluster.start(t);
+    const { cluster } = fleet;
+    const onServer = (value: string) => [{ label: 'node.id', value, isEqual: true }];
+    await fleet.deploy('shop', createProcessUnit('web'));
+    const [{ node = '', epoch = 0 } = {}] = await fleet.waitForHealthy(1);
+    const kept = createProcessUnit('kept', { mayOverlap: true, constraints: onServer(node) });
+    await fleet.deploy('other', kept);
+    await fleet.waitForHealthy(2);
+    const listEpochs = (name: string) =>
+      fleet.processes().flatMap(record => (record.service === name ? record.epoch : []));
+    const waitForReplacement = (oldEpoch: number): Promise<Instance> =>
+      until(
+        'the instance to be rescheduled',
+        async () =>
+          (await fleet.instances().catch(() => [])).find(
+            entry => entry.unit === 'web' && entry.node !== undefined && entry.epoch > oldEpoch,
+          ),
+        timeoutMs,
+      );
+
+    // Like `killall -9 node` on that machine, this also kills the watchdog's Node.js process.
+    const pids = [fleet.agentPid(node), await fleet.waitForWatchdog(node)];
+    await cluster.kill(node);
+    for (const pid of pids) process.kill(pid, 'SIGKILL');
+    const replacement = await waitForReplacement(epoch);
+    t.false(listEpochs('web').includes(epoch));
+    t.is(listEpochs('kept').length, 1, 'x-fence: keep');
+
+    cluster.startServer(node);
+    const { node: nextNode = '' } = replacement;
+    await fleet.waitForHealthy(2);
+    await fleet.waitForWatchdog(nextNode);
+    const agent = fleet.agentPid(nextNode);
+    await cluster.kill(nextNode);
+    process.kill(agent, 'SIGSTOP');
+    t.teardown(() => process.kill(agent, 'SIGKILL'));
+    await waitForReplacement(replacement.epoch);
+    t.false(listEpochs('web').includes(replacement.epoch));
+  },
+);
+
+test.serial(
   'a server replaces its node agent when the agent hangs, and a service process that died meanwhile is restarted',
   async t => {
     const fleet = await ServiceCluster.start(t);

@@ -18,11 +18,16 @@ import {
 } from '../../orchestrator/daemon/select-drivers.ts';
 import { startProxy } from '../../orchestrator/daemon/start-proxy.ts';
 import { startVolumes } from '../../orchestrator/daemon/start-volumes.ts';
-import { loadAgentState, replacePreviousAgent } from '../../orchestrator/daemon/state-files.ts';
+import {
+  loadAgentState,
+  monotonicNowMs,
+  replacePreviousAgent,
+} from '../../orchestrator/daemon/state-files.ts';
 import { Discovery } from '../../orchestrator/discovery/discovery.ts';
 import { withUnitFiles } from '../../orchestrator/drivers/unit-files.ts';
 import { InstanceLogs } from '../../orchestrator/logs/instance-logs.ts';
 import type { Driver } from '../../orchestrator/spec/driver.ts';
+import { WatchdogLauncher } from '../../orchestrator/watchdog/start-watchdog.ts';
 import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { openDeploymentGateway } from './deployment-gateway.ts';
@@ -31,9 +36,6 @@ const orphanCheckIntervalMs = 500;
 const heartbeatIntervalMs = 1000;
 const logCleanupIntervalMs = 60 * 60 * 1000;
 const queryTimeoutMs = 10_000;
-const nanosecondsPerMs = 1e6;
-/** Machine-wide monotonic time in milliseconds, which stays comparable across agent restarts. */
-const monotonicNowMs = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;
 
 /**
  * `gossip-raft agent NAME`: runs the services of one server. The server spawns this command and
@@ -80,6 +82,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   const deploymentExists = (deployment: string) => hasDeployment(client, deployment);
   const driverContext = { cluster: configuration.clusterName, node, folder: directory };
   const discovery = new Discovery(driverContext, credentials, workloads.allow.externalNetworks);
+  const watchdog = new WatchdogLauncher(driverContext, workloads.drivers);
   const backend: ClusterAgentBackend = new ClusterAgentBackend(client, node, () => ({
     ...{ ...loadSampler.load, ...proxy.status(), labels },
     shownEpoch: agent.shownEpoch,
@@ -90,7 +93,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     createDrivers(workloads, driverContext, deploymentExists, discovery),
     { owner: driverContext, allow: workloads.allow, client, credentials, backend },
   );
-  const drivers = withInstanceRecords(volumes.drivers, logs, directory);
+  const drivers = withInstanceRecords(volumes.drivers, { logs, watchdog, directory });
   const driverMonitor = new DriverMonitor(drivers, getEnabledDrivers(workloads));
   const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));
   const proxy = await startProxy(node, configuration, {
@@ -126,6 +129,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     gateway?.close();
     volumes.close();
     await agent.close(ms => wait(ms));
+    if (!agent.isBusy) watchdog.close();
     watch.close();
     await proxy.close();
     clearInterval(sweepTimer);
@@ -171,16 +175,20 @@ export async function sweepLogs(
 
 /**
  * Wraps the drivers so that starting a service instance writes two records to disk: its spec, for
- * operators to inspect, and the deployment it belongs to, by which its logs are found.
+ * operators to inspect, and the deployment it belongs to, by which its logs are found. It also
+ * starts the watchdog.
  */
 const withInstanceRecords = <Name>(
   drivers: ReadonlyMap<Name, Driver>,
-  logs: InstanceLogs,
-  directory: string,
+  {
+    logs,
+    watchdog,
+    directory,
+  }: { logs: InstanceLogs; watchdog: WatchdogLauncher; directory: string },
 ): ReadonlyMap<Name, Driver> =>
   new Map(
     Array.from(drivers, ([name, driver]) => [
       name,
-      logs.wrapDriver(withUnitFiles(driver, directory)),
+      logs.wrapDriver(withUnitFiles(watchdog.wrapDriver(driver), directory)),
     ]),
   );

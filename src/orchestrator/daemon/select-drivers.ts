@@ -5,7 +5,7 @@ import type { NodeStatus } from '../../machines/services/node.ts';
 import type { Discovery } from '../discovery/discovery.ts';
 import type { ResourceOwner } from '../drivers/container/container-labels.ts';
 import { DockerDriver } from '../drivers/container/docker-driver.ts';
-import { KubernetesDriver } from '../drivers/container/kubernetes-driver.ts';
+import { KubernetesDriver } from '../drivers/kubernetes/kubernetes-driver.ts';
 import { MockDriver } from '../drivers/mock-driver.ts';
 import { ProcessDriver } from '../drivers/process/process-driver.ts';
 import type { Driver } from '../spec/driver.ts';
@@ -27,7 +27,7 @@ export function createDrivers(
   discovery: Discovery,
 ): ReadonlyMap<DriverName, Driver> {
   const { folder, node } = owner;
-  const { commands, images } = allow;
+  const { commands } = allow;
   const drivers = new Map<DriverName, Driver>([
     ['process', new ProcessDriver({ folder, node, commands })],
     [
@@ -36,7 +36,10 @@ export function createDrivers(
     ],
   ]);
   if (enabledDrivers?.includes('kubernetes') === true) {
-    drivers.set('kubernetes', new KubernetesDriver({ home: owner, images }));
+    drivers.set(
+      'kubernetes',
+      new KubernetesDriver({ home: owner, allow, hasDeployment: deploymentExists }),
+    );
   }
   if (enabledDrivers?.includes('mock') === true) drivers.set('mock', new MockDriver());
   return drivers;

@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -12,6 +12,11 @@ import { readBootId } from '../drivers/process/process-table.ts';
 
 /** How long to wait for a killed agent's file lock, which is released shortly after it dies. */
 const lockTimeoutMs = 2000;
+
+const nanosecondsPerMs = 1e6;
+
+/** Machine-wide monotonic time in milliseconds, which is comparable between processes. */
+export const monotonicNowMs = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;
 
 type AgentProcess = { readonly pid: number; readonly startedAt: string | undefined };
 
@@ -48,12 +53,27 @@ async function lockUntilExit(folder: string): Promise<void> {
   }
 }
 
+/** Whether the agent that last started in this directory still exists. It may be paused. */
+export function isAgentAlive(folder: string): boolean {
+  const { pid = 0, startedAt } = (readJson(join(folder, 'agent.json')) ??
+    {}) as Partial<AgentProcess>;
+  return startedAt !== undefined && readStartTime(pid) === startedAt;
+}
+
 export function loadAgentState(folder: string): AgentStateStore {
   const path = join(folder, 'memory.json');
   return {
     boot: readBootId(),
     memory: readJson(path) as AgentState | undefined,
-    keepMemory: memory => overwriteInPlace(path, JSON.stringify(memory)),
+    keepMemory: memory => {
+      try {
+        overwriteInPlace(path, JSON.stringify(memory));
+      } catch (error) {
+        // The watchdog would enforce the outdated lease, and kill instances that may run.
+        rmSync(path, { force: true });
+        throw error;
+      }
+    },
   };
 }
 

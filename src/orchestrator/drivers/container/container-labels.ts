@@ -86,6 +86,11 @@ export function readLabels(labels: Labels): ParsedLabels | undefined {
   }
 }
 
+export const readRunId = (labels: Labels): RunId => ({
+  instance: labels[prefixLabel('instance')] ?? '',
+  epoch: Number(labels[prefixLabel('epoch')]),
+});
+
 /** Returns a key shared by all resources of one run of an instance. */
 export const getRunKey = (labels: Labels): string =>
   `${labels[prefixLabel('instance')]} ${labels[prefixLabel('epoch')]}`;

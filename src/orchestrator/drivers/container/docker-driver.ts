@@ -1,18 +1,20 @@
-import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, rmSync } from 'node:fs';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { overwriteInPlace } from '../overwrite.ts';
 import { ComposeDriver } from './compose-driver.ts';
 import { type ContainerEngine, findEngine, listEngineSockets } from './container-engine.ts';
 import { type ContainerOptions, EngineDriver } from './engine-driver.ts';
+import {
+  composeBackendName,
+  getBackendMarkerPath,
+  readRecordedBackend,
+} from './recorded-backend.ts';
 
 type Backend = {
   readonly name: string;
   readonly driver: Driver;
   readonly engine?: ContainerEngine | undefined;
 };
-
-const composeBackendName = 'docker compose';
 
 /**
  * Runs services as containers through an engine's socket, falling back to the `docker compose` CLI
@@ -82,7 +84,7 @@ export class DockerDriver implements Driver {
    * backend that started them is considered.
    */
   async #searchBackend(): Promise<Backend | string> {
-    const recordedBackend = this.#recordedBackend;
+    const recordedBackend = readRecordedBackend(this.#options.home.folder);
     const sockets =
       recordedBackend === undefined ? listEngineSockets(process.env) : [recordedBackend];
     const engine = await findEngine(sockets);
@@ -109,18 +111,6 @@ export class DockerDriver implements Driver {
   }
 
   get #backendMarkerPath(): string {
-    return join(this.#options.home.folder, 'containers');
-  }
-
-  /**
-   * The backend (engine API or Compose CLI) that started the existing containers. Undefined if none
-   * was recorded, or if a full disk left the marker file empty.
-   */
-  get #recordedBackend(): string | undefined {
-    try {
-      return readFileSync(this.#backendMarkerPath, 'utf8').trim() || undefined;
-    } catch {
-      return undefined;
-    }
+    return getBackendMarkerPath(this.#options.home.folder);
   }
 }

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import type { AuthConfig } from 'dockerode';
 import { z } from 'zod';
 import { runCommand } from './run-command.ts';
 
@@ -13,6 +12,11 @@ import { runCommand } from './run-command.ts';
 const dockerHub = 'docker.io';
 /** The name under which `docker login` saves the credentials for Docker Hub. */
 const dockerHubAddress = 'https://index.docker.io/v1/';
+
+/** The content of the `X-Registry-Auth` header. */
+type AuthConfig = Partial<
+  Record<'username' | 'password' | 'identitytoken' | 'serveraddress', string>
+>;
 
 const authFileSchema = z.object({
   auths: z

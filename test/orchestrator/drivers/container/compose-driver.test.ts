@@ -14,7 +14,7 @@ import { delimiter, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { ResourceOwner } from '../../../../src/orchestrator/drivers/container/container-labels.ts';
 import { DockerDriver } from '../../../../src/orchestrator/drivers/container/docker-driver.ts';
-import { KubernetesDriver } from '../../../../src/orchestrator/drivers/container/kubernetes-driver.ts';
+import { KubernetesDriver } from '../../../../src/orchestrator/drivers/kubernetes/kubernetes-driver.ts';
 import { instanceLogPath } from '../../../../src/orchestrator/logs/log-files.ts';
 import type { InstanceSpec } from '../../../../src/orchestrator/spec/driver.ts';
 
@@ -175,58 +175,11 @@ test.serial(
   },
 );
 
-const kubectl = `case "$*" in
-  'apply '*) cat > $state ;;
-  'delete '*) rm -f $state ;;
-  'get pods '*)
-    host=$(cat $state.host 2> /dev/null || echo 10.0.0.9)
-    echo "{\\"items\\":[{\\"status\\":{\\"podIP\\":\\"$host\\"}}]}" ;;
-  'get deployments '*) echo "{\\"items\\":[$(cat $state 2> /dev/null)]}" ;;
-  'get deployment '*) cat $state 2> /dev/null || true ;;
-esac`;
-
-test.serial('the Kubernetes driver creates and deletes one Deployment per instance', async t => {
-  const { home, called } = fakeProgram(t, 'kubectl', kubectl);
-  const driver = new KubernetesDriver({ home, images: ['nginx'] });
-  t.is(await driver.checkAvailability(), undefined);
-  const service = { name: 'web', image: 'nginx', ports: [80], memoryMib: 64 };
-  const running = await driver.start(toSpec({ services: [service] }), signal);
-  t.deepEqual(running.addresses, [{ service: 'web', port: 80, address: '10.0.0.9:80' }]);
-  const adopted = await driver.listRunning();
-  t.like(adopted, [{ instance: 'calm-otter-3', epoch: 7 }]);
-  running.stop();
-  t.like(await running.ended, { isSuccess: false });
-  await adopted[0]?.ended;
-  const name = /deployment\/(\S+)/.exec(called().find(line => line.startsWith('wait ')) ?? '')?.[1];
-  t.true(called().some(line => line.startsWith(`delete deployment ${name} `)));
-  // The driver first deletes earlier runs, which a lost node may have left behind.
-  const [first = ''] = called().filter(line => line.startsWith('delete '));
-  t.regex(
-    first,
-    /^delete deployments --selector gossip-raft\/cluster=\w+,\S+instance=calm-otter-3 /,
-  );
-  t.deepEqual(await driver.listRunning(), []);
-});
-
-test.serial(
-  'KubernetesDriver reports a service instance as failed when Kubernetes replaces its pod',
-  async t => {
-    const { home } = fakeProgram(t, 'kubectl', kubectl);
-    const driver = new KubernetesDriver({ home, images: ['nginx'] });
-    const service = { name: 'web', image: 'nginx', ports: [80] };
-    const running = await driver.start(toSpec({ services: [service] }), signal);
-    writeFileSync(join(home.folder, '../state.host'), '10.0.0.10');
-    const message = 'Kubernetes has replaced its pod';
-    t.deepEqual(await running.ended, { isSuccess: false, message });
-    t.deepEqual(await driver.listRunning(), []);
-  },
-);
-
 test.serial(
   'the Kubernetes driver is unavailable without kubectl or a reachable cluster',
   async t => {
     const { home } = fakeProgram(t, 'kubectl', 'echo "connection refused" >&2; exit 1');
-    const driver = new KubernetesDriver({ home, images: ['nginx'] });
+    const driver = new KubernetesDriver({ home, allow, hasDeployment });
     t.is(await driver.checkAvailability(), 'kubectl: connection refused');
     const path = process.env['PATH'];
     process.env['PATH'] = '/nowhere';

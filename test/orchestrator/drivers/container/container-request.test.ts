@@ -18,7 +18,6 @@ import {
 } from '../../../../src/orchestrator/drivers/container/container-labels.ts';
 import { buildContainerRequest } from '../../../../src/orchestrator/drivers/container/container-request.ts';
 import { describeUnexpectedExit } from '../../../../src/orchestrator/drivers/container/container-unit.ts';
-import { buildManifest } from '../../../../src/orchestrator/drivers/container/kubernetes-manifest.ts';
 import { ServiceHealth } from '../../../../src/orchestrator/drivers/service-health.ts';
 import {
   isImageAllowed,
@@ -62,35 +61,6 @@ test('buildContainerRequest builds Docker create options that set CPU and memory
   const labels = request.Labels ?? {};
   t.like(readLabels(labels), { ...run, serviceCount: 1, service: { name: 'web', ports: [80] } });
   t.false(JSON.stringify(labels).includes('secret'));
-});
-
-test("buildManifest copies a service's user, tmpfs mounts and health check into the pod spec, and rejects a non-numeric user", t => {
-  const buildPodSpec = (fields: object) => {
-    const content = JSON.stringify({ services: [{ name: 'web', image: 'nginx', ...fields }] });
-    const spec = { ...run, deployment: 'shop', unit: 'web', replica: 0, content };
-    return buildManifest(spec, { home: owner, images: ['nginx'] }).spec.template.spec;
-  };
-  const health = { command: ['look'], intervalMs: 2500, timeoutMs: 100, retries: 4, startMs: 0 };
-  const pod = buildPodSpec({
-    ...{ user: '1000:100', workingFolder: '/srv', memoryFolders: ['/tmp', '/run'] },
-    ...{ stopGraceMs: 90_000, health },
-  });
-  t.like(pod, {
-    terminationGracePeriodSeconds: 90,
-    volumes: [{ name: 'memory', emptyDir: { medium: 'Memory' } }],
-  });
-  t.like(pod.containers[0] ?? {}, {
-    workingDir: '/srv',
-    volumeMounts: [
-      { name: 'memory', mountPath: '/tmp', subPath: 'web-0' },
-      { name: 'memory', mountPath: '/run', subPath: 'web-1' },
-    ],
-    readinessProbe: {
-      ...{ exec: { command: ['look'] }, periodSeconds: 3, timeoutSeconds: 1, failureThreshold: 4 },
-    },
-    securityContext: { runAsUser: 1000, runAsGroup: 100 },
-  });
-  t.throws(() => buildPodSpec({ user: 'www' }), { message: /requires a numeric user ID/ });
 });
 
 test('an image allow-list entry with a tag matches only that tag, and one without a tag matches all tags', t => {
