@@ -4,10 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Podman } from '../fixtures/podman.ts';
 import { until } from '../fixtures/until.ts';
+import { readFiles } from '../orchestrator/compose/projects.ts';
 import { type ContainerCase, createDriver, waitUntilHealthy } from './container-cases.ts';
 
 /* Tests that ordinary images and the settings of Compose files take effect in real containers. */
 
+const byText = (a: string, b: string): number => a.localeCompare(b);
 const base64 = (text: string): string => Buffer.from(text).toString('base64');
 
 /** Builds an image from the busybox image, the instructions and the host's `programs`. */
@@ -114,6 +116,38 @@ STOPSIGNAL SIGINT`;
   },
   {
     title:
+      'services of a Compose file change owners, keep their variables and wait for the health check of an image',
+    run: async (t, podman) => {
+      const instructions =
+        'HEALTHCHECK --interval=1s --retries=1 CMD ["busybox", "false"]\nSTOPSIGNAL SIGKILL';
+      const image = await buildImage(podman, 'never-healthy', instructions);
+      const file = `ServiceType: Docker
+services:
+  api:
+    image: ${podman.image}
+    expose: [9229, 3000]
+    environment: {PORT: "3000", SERVICE_NAME: billing, WORD: café}
+    command: [sh, -c, "busybox chown 101 /bin/sh && echo $$PORT $$SERVICE_NAME $$WORD naïve"]
+  db:
+    image: ${image}
+    command: [sh, -c, "busybox sleep 3; exit 1"]
+  web:
+    image: ${podman.image}
+    command: [echo, started]
+    depends_on: {db: {condition: service_healthy}}
+`;
+      const [api, dependent] = readFiles(t, { 'compose.yaml': file }).units;
+      const { start, readLog } = createDriver(t, podman, { defaultCapabilities: true });
+      const { message } = await (await start('api', api?.spec ?? {})).ended;
+      t.is(message, 'exit code 0\n3000 billing café naïve');
+      await t.throwsAsync(start('web', dependent?.spec ?? {}), {
+        message: /^dependency db failed/,
+      });
+      t.is(readLog('web'), '');
+    },
+  },
+  {
+    title:
       "the settings and variables of a service reach its container, and override the cluster's",
     run: async (t, podman) => {
       const allow = { capabilities: ['chown'], hostNetwork: true, devices: ['/dev/zero'] };
@@ -181,7 +215,9 @@ STOPSIGNAL SIGINT`;
       const expected = ['café', 'b', 'other', 'é'.repeat(9000), 'last'].map(
         line => `web | ${line}`,
       );
-      t.deepEqual(readLog('lines').trimEnd().split('\n').sort(), expected.sort());
+      const lines = readLog('lines').trimEnd().split('\n');
+      // The order of stdout and stderr is not defined.
+      t.deepEqual(lines.toSorted(byText), expected.toSorted(byText));
     },
   },
   {

@@ -17,6 +17,7 @@ const placement = 'machines/services/placement.ts';
 const balance = 'machines/services/rebalance.ts';
 const lease = 'host/services/node-lease.ts';
 const agent = 'orchestrator/agent/agent.ts';
+const watchdog = 'orchestrator/watchdog/watchdog.ts';
 
 /** Mutants of service placement, updates and fencing. */
 export const serviceMutants: readonly Mutant[] = [
@@ -185,6 +186,18 @@ export const serviceMutants: readonly Mutant[] = [
       "if (!task.mayOverlap) task.giveUp('kill');",
       "if (task.mayOverlap) task.giveUp('kill');",
     ),
+  ),
+  fleetMutant(
+    'the watchdog kills instances that started under a renewed lease',
+    inFile(
+      watchdog,
+      'const lease = this.#readExpiredLease();',
+      'const lease = this.#environment.readLease() ?? this.#readExpiredLease();',
+    ),
+  ),
+  fleetMutant(
+    'the watchdog exits although a driver has not responded',
+    inFile(watchdog, '.catch(() => false)', '.catch(() => true)'),
   ),
   fleetMutant(
     'a new agent restarts instances that the previous agent stopped',

@@ -11,6 +11,7 @@ import { schedulerCases } from '../../host/jobs/scheduler-cases.ts';
 import { leaseCheckpointCases } from '../../host/leases/lease-checkpointer-cases.ts';
 import { leaseManagerCases } from '../../host/leases/lease-manager-cases.ts';
 import { agentCases } from '../../orchestrator/agent/agent-cases.ts';
+import { watchdogCases } from '../../orchestrator/watchdog/watchdog-cases.ts';
 import type { Checker } from '../checker.ts';
 
 /** Checkers for the host and the orchestrator agent. */
@@ -23,6 +24,7 @@ export const checkers: readonly Checker[] = [
     modules: ['host', 'machines'],
     run: () => findFailingCase(leaseCheckpointCases),
   },
+  { name: 'watchdog', modules: ['orchestrator'], run: () => findFailingCase(watchdogCases) },
   { name: 'agents', modules: ['orchestrator'], run: () => findFailingCase(agentCases) },
   {
     name: 'leader timers and admission control',

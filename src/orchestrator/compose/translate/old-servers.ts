@@ -7,6 +7,7 @@ const dispensableFields: ReadonlySet<string> = new Set([
   ...['hostname', 'domainName', 'extraHosts', 'dnsServers', 'dnsSearch', 'dnsOptions', 'hasTty'],
   ...['isStdinOpen', 'shmBytes', 'pidsMax', 'cpuShares', 'cpuSet', 'memoryReservationMib'],
   ...['ulimits', 'tmpfsOptions', 'securityOptions', 'internalNetworks', 'isNoCopy', 'propagation'],
+  'runsOnce',
 ]);
 
 type Spec = { services: { mounts: object[]; capabilities?: { add: string[] } }[] };

@@ -51,7 +51,11 @@ export function translateProject(project: Project, allow: AllowList | undefined)
       .flatMap(({ service, condition }) => (condition === 'completed' ? service : [])),
   );
   return groups.map(group => {
-    const spec = toUnitSpec(project, group, storage.privateVolumes);
+    const settings = resolveUnitSettings(project, group, awaitedServices);
+    const spec = {
+      ...toUnitSpec(project, group, storage.privateVolumes),
+      ...(project.driver === 'kubernetes' && settings.restart !== 'always' && { runsOnce: true }),
+    };
     const unit: Unit = {
       name: group[0].name,
       services: group.map(({ name }) => name),
@@ -62,7 +66,7 @@ export function translateProject(project: Project, allow: AllowList | undefined)
         cpuMille: sumOver(group, ({ spec: { cpuMille } }) => cpuMille),
         memoryMib: sumOver(group, ({ spec: { memoryMib } }) => memoryMib),
       },
-      ...resolveUnitSettings(project, group, awaitedServices),
+      ...settings,
     };
     checkLimits(project, unit, group);
     return { unit, requirements: listUnitRequirements(project, unit, spec) };

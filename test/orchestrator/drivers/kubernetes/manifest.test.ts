@@ -3,6 +3,7 @@ import { buildManifests } from '../../../../src/orchestrator/drivers/kubernetes/
 import { toName } from '../../../../src/orchestrator/drivers/kubernetes/names.ts';
 import { objectSchema } from '../../../../src/orchestrator/drivers/kubernetes/objects.ts';
 import { findExit } from '../../../../src/orchestrator/drivers/kubernetes/pod-status.ts';
+import { readFiles } from '../../compose/projects.ts';
 import { permissiveAllowList as allow, elaborateUnit } from '../elaborate-unit.ts';
 
 function build(unit: object, { node = 'n0', replica = 0 } = {}) {
@@ -32,6 +33,18 @@ test('a pod escapes variable references, keeps non-ASCII text and starts depende
     { name: 'db', restartPolicy: 'Always', startupProbe: { failureThreshold: 10 } },
     { name: toName('1-migrate'), restartPolicy: undefined },
   ]);
+});
+
+test('a service of a Compose file is a Job unless it always restarts', t => {
+  const file = `x-service-type: Kubernetes
+services:
+  web: {image: app, restart: always}
+  once: {image: app, restart: "no"}`;
+  const { units } = readFiles(t, { 'compose.yaml': file });
+  t.deepEqual(
+    Object.fromEntries(units.map(({ name, spec }) => [name, build(spec).workload.kind])),
+    { web: 'Deployment', once: 'Job' },
+  );
 });
 
 test('names that differ only in characters that Kubernetes forbids stay different', t => {
