@@ -128,7 +128,10 @@ test.serial(
     ]) {
       t.true(existsSync(join(folder, name)), `${name} is in the working directory`);
     }
-    t.regex(await (await fetch(`http://127.0.0.1:${port}/ui/console.js`)).text(), /Replication tree/);
+    t.regex(
+      await (await fetch(`http://127.0.0.1:${port}/ui/console.js`)).text(),
+      /Replication tree/,
+    );
     t.is(installed.run('npx', '--no-install', 'gossip-raft', 'kv', 'SET', 'a', 'b'), 'OK\n');
 
     installed.write('program.js', program);
