@@ -11,7 +11,7 @@ import { cliAccessCases } from './access-cases.ts';
 /** These commands work on local files or start a cluster of their own. */
 const offlineCommands = [
   ...['init', 'security init', 'security mode', 'tls', 'config import', 'recover', 'export'],
-  ...['loganalyze', 'simulate', 'evaluate'],
+  ...['loganalyze', 'simulate', 'evaluate', 'completion'],
 ];
 /** These commands authenticate with a certificate or an invitation. */
 const certificateCommands = [
@@ -34,13 +34,15 @@ function save(content: string | Buffer): string {
   return file;
 }
 
-test('every command that calls a cluster accepts --token-file and --ca', t => {
+test('every command that calls a cluster accepts --url, --json, --token-file and --ca', t => {
   const check = (command: Command, name: string): void => {
     if ([...offlineCommands, ...certificateCommands].includes(name)) return;
     for (const child of command.commands) check(child, `${name} ${child.name()}`.trim());
     if (command.commands.length > 0) return;
     const flags = command.options.map(({ long }) => long);
-    t.true(flags.includes('--token-file') && flags.includes('--ca'), name);
+    for (const flag of ['--url', '--json', '--token-file', '--ca']) {
+      t.true(flags.includes(flag), `${name} ${flag}`);
+    }
   };
   check(createProgram(), '');
 });

@@ -56,6 +56,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   restore: ['gossip-raft restore cluster.backup'],
   recover: ['gossip-raft recover data/n2 --dry-run'],
   export: ['gossip-raft export data/n2 contents.ndjson'],
+  import: ['gossip-raft import etcd http://127.0.0.1:2379'],
   bench: ['gossip-raft bench --clients 32 --seconds 5'],
   simulate: ['gossip-raft simulate --seeds 100', 'gossip-raft simulate --seed 7'],
   evaluate: ['gossip-raft evaluate faults'],

@@ -23,11 +23,17 @@ export const formatRow = (...columns: readonly string[]): string =>
 export const printRow = (...columns: readonly string[]): void => print(formatRow(...columns));
 
 /**
- * Puts valid JSON text on one line, without changing its value. Raw tabs and line breaks can only be
- * white space, and other control characters can only be in strings, where the escapes are valid.
+ * Removes the white space from valid JSON text without parsing its numbers. Any remaining control
+ * character is in a string, where its escape is valid.
  */
-export const toJsonLine = (json: string): string =>
-  escapeControls(json.replace(/[\t\r\n]+ */g, ''));
+export function toJsonLine(json: string): string {
+  let isInString = false;
+  const compact = json.replace(/\\.|"|[ \t\r\n]+/g, token => {
+    if (token === '"') isInString = !isInString;
+    return isInString || token === '"' ? token : '';
+  });
+  return escapeControls(compact);
+}
 
 export const printJson = (value: unknown): void => print(JSON.stringify(value));
 
