@@ -49,7 +49,7 @@ test('readObjects names the bad line, and yields exactly the objects before it',
     ['{"a":"b', /invalid JSON/],
     ['{"a":[1,2}', /invalid JSON/],
     ["{'a':1}", /straight double quotes/],
-    ['{"a":NaN}', /invalid JSON/],
+    ['{"a":NaN}', /invalid symbol at 'NaN}'/],
     ['42', /expected a JSON object, got "42"/],
     ['[1]', /expected a JSON object, got "1]"/],
     ['[[]]', /expected a JSON object/],
@@ -70,7 +70,7 @@ test('readObjects locates errors in indented JSON, and rejects truncated, compre
   t.like(await read('[\n{},\n{\n"a": 1\n"b": 2\n}]'), {
     objects: ['{}'],
     line: 5,
-    message: 'invalid JSON in the object that starts on line 3 (comma expected); correct it',
+    message: `invalid JSON in the object that starts on line 3 (comma expected at '"b": 2'); correct it`,
   });
   t.like(await read('[{},\n{}'), { objects: ['{}', '{}'], line: 2 });
   t.like(await read('[{}\n{}]'), { objects: ['{}'], line: 2 });

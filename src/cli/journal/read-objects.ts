@@ -38,13 +38,17 @@ function validate(object: ObjectText): ObjectText {
   } catch (error) {
     if (!(error instanceof RequestProblem)) throw error;
     if (!isUtf8(bytes)) throw new InputError(line, 'the object is not UTF-8; save it as UTF-8');
-    const document = readJsonDocument(bytes.toString().trimEnd());
+    const text = bytes.toString().trimEnd();
+    const document = readJsonDocument(text);
     if (error.code !== 'badJson' || document.type !== 'notJson') {
       throw new InputError(line, error.message.replace('the body', 'the object'));
     }
     const { position, problem, advice } = document;
     const start = position.line === 1 ? '' : ` in the object that starts on line ${line}`;
-    throw new InputError(line + position.line - 1, `invalid JSON${start} (${problem}); ${advice}`);
+    const rest = text.split(/\r\n?|\n/)[position.line - 1]?.slice(position.column - 1) ?? '';
+    const excerpt = rest === '' ? '' : ` at '${rest.slice(0, 20)}'`;
+    const message = `invalid JSON${start} (${problem}${excerpt}); ${advice}`;
+    throw new InputError(line + position.line - 1, message);
   }
 }
 
