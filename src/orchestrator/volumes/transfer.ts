@@ -8,7 +8,7 @@ import { digestArchive } from './archive-digest.ts';
 import type { Download } from './volume-store.ts';
 
 /*
- * Streams a volume between agents: `GET /volumes/DEPLOYMENT/ATTEMPT/INDEX` returns a tar archive,
+ * Streams a volume between agents. The path `/volumes/DEPLOYMENT/ATTEMPT/INDEX` has a tar archive,
  * followed by a trailer with its digest or with the reason why it is incomplete.
  */
 
