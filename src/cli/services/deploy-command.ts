@@ -7,7 +7,8 @@ export function addDeployCommand(program: Command): void {
   program
     .command('deploy')
     .description('deploy the services of a Compose project and print their placement')
-    .argument('[files...]', 'Compose files to merge, or their folder (default: the current folder)')
+    .argument('[file]', 'Compose file, or its folder (default: the current folder)')
+    .argument('[overrides...]', 'further Compose files to merge into it')
     .option('-f, --file <file>', 'another way to name a Compose file; can be repeated', collect)
     .option('--name <name>', 'deployment name (default: from the file or its folder)')
     .option('--profile <name>', 'also deploy the services of a profile; can be repeated', collect)
@@ -28,7 +29,8 @@ export function addDeployCommand(program: Command): void {
       ).conflicts('plan'),
     )
     .addOption(configOption())
-    .action(async (files: string[], options) =>
-      (await import('./deploy.ts')).deploy(files, options),
-    );
+    .action(async (file: string | undefined, overrides: string[], options) => {
+      const { deploy } = await import('./deploy.ts');
+      await deploy(file === undefined ? [] : [file, ...overrides], options);
+    });
 }

@@ -66,7 +66,9 @@ test('the TCP deployment listener treats a Compose file as complete when the cli
 
 test('the TCP listener rejects invalid, oversized and unterminated Compose files with a reason', async t => {
   const { dial, send } = await openListener(t, 1500);
-  for (const [document, problem] of badDocuments.filter((_, index) => index % 6 === 0)) {
+  // The listener has its own message for an oversized document, which is checked below.
+  const documents = badDocuments.filter(([document]) => document.length <= 1024 * 1024);
+  for (const [document, problem] of documents.filter((_, index) => index % 6 === 0)) {
     const response = await send(document);
     t.regex(response, /^rejected: [^\n]*\n$/, document.slice(0, 300));
     t.regex(response, problem, document.slice(0, 300));
