@@ -101,7 +101,7 @@ class Project {
 
   /** Runs a shell script on the host, on the directory of the volume that the database mounts. */
   async inVolume(id: string, script: string): Promise<string> {
-    const filter = `label=gossip-raft.instance=${id}`;
+    const filter = `name=${id}[.][0-9]+[.]db[.]`;
     const container = await this.#podman.run('ps', '--quiet', '--filter', filter);
     const format = '{{range .Mounts}}{{.Source}}{{end}}';
     const path = await this.#podman.run('inspect', '--format', format, container);
