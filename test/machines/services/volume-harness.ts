@@ -104,7 +104,10 @@ export class VolumeHarness extends ServicesHarness {
   runAgents(imagePaths: readonly string[] = []): void {
     const findWork = () =>
       this.instances.find(({ state }) => ['starting', 'stopping'].includes(state));
+    let stepCount = 0;
     for (let instance = findWork(); instance !== undefined; instance = findWork()) {
+      stepCount += 1;
+      assert.ok(stepCount < 100, 'instances keep starting and stopping');
       if (instance.state === 'starting' && this.services.tracksVolumes)
         assert.equal(this.claim(instance, imagePaths).refusal, undefined);
       this.report(instance.state === 'starting' ? 'healthy' : 'ended', '', 'shop', instance);
