@@ -10,7 +10,7 @@ import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
 
 /*
- * `npm run test:etcd-consumers` runs the etcd consumers that are too heavy for CI, each with our
+ * `npm run consumers` runs the etcd consumers that are too heavy for CI, each with our
  * leader killed midway. It needs Debian's python3-etcd3, patroni, python3-etcd and postgresql.
  */
 
