@@ -88,7 +88,7 @@ services:
     );
     t.regex(
       await fleet.sendCompose(leader, 'services: {}'),
-      /^rejected: .*"ServiceType" is missing/,
+      /^rejected: .*expected at least one service/,
     );
     await fleet.transact({ op: 'services.remove', name: 'web-store', by: 'somebody' });
     await until('all processes to exit', () => fleet.processes().length === 0);
