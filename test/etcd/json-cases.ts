@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { type IncomingMessage, request } from 'node:http';
+import { connect } from 'node:net';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import type { Message } from './etcd-client.ts';
@@ -130,6 +131,27 @@ export const jsonCases: readonly EtcdCase[] = [
         );
       }
       assert.equal(await servers.client.get('csrf'), undefined);
+    },
+  },
+  {
+    title: 'the JSON routes run pipelined requests in order',
+    run: async servers => {
+      const post = (path: string, body: string, headers = '') =>
+        `POST /v3/kv/${path} HTTP/1.1\r\nHost: localhost\r\n${headers}Content-Length: ${body.length}\r\n\r\n${body}`;
+      const socket = connect(servers.ports[0] ?? 0, '127.0.0.1');
+      socket.write(
+        post('put', '{"key":"cGlwZQ==","value":"MQ=="}') +
+          post('range', '{"key":"cGlwZQ==","serializable":true}', 'Connection: close\r\n'),
+      );
+      assert.match(await text(socket), /"value":"MQ=="/);
+    },
+  },
+  {
+    title: 'the call that needs no credentials accepts only a small request',
+    run: async servers => {
+      const body = JSON.stringify({ name: 'x'.repeat(2000) });
+      const { error } = await send(servers, '/v3/auth/authenticate', body);
+      assert.equal(error, 'etcdserver: request is too large');
     },
   },
 ];

@@ -10,10 +10,7 @@ export function addImportCommands(program: Command): void {
     .description('copy the keys and leases of a running etcd at one revision, and verify the copy')
     .argument('<endpoint>', 'HOST:PORT or URL of one etcd member')
     .option('--prefix <prefix>', 'copy only the keys with this prefix, and their leases')
-    .option(
-      '--replace',
-      "first delete the cluster's keys under the prefix, and leases with the same IDs",
-    )
+    .option('--replace', "first delete the cluster's keys under the prefix")
     .option('--etcd-ca <file>', "CA certificates that signed etcd's certificate")
     .option('--etcd-cert <file>', 'client certificate for etcd')
     .option('--etcd-key <file>', 'private key of the client certificate')

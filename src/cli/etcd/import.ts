@@ -6,7 +6,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { EtcdImport, type ImportOptions } from '../../etcd/import/import-etcd.ts';
 import { EtcdSource, type SourceOptions } from '../../etcd/import/source.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { printResult } from '../support/print.ts';
+import { printNotice, printResult } from '../support/print.ts';
 import { readBytes } from '../support/read-text.ts';
 import { withClient } from '../support/with-client.ts';
 
@@ -33,7 +33,9 @@ export async function importEtcd(endpoint: string, options: Options): Promise<vo
     else bar.start(total, done, { phase });
   };
   const prefix = encodeUtf8(options.prefix ?? '');
+  let hasUser = false;
   const result = await withClient(options, client => {
+    hasUser = client.hasUser;
     const job = new EtcdImport(source, client, {
       prefix,
       replaces: options.replace === true,
@@ -50,6 +52,10 @@ export async function importEtcd(endpoint: string, options: Options): Promise<vo
     source.close();
   });
   const { keys, bytes, leases, revision } = result;
+  if (hasUser && leases > 0)
+    printNotice(
+      'the leases belong to the importing user; only that user and admins can renew them',
+    );
   const text = `copied and verified ${keys} keys (${bytes} bytes) and ${leases} leases from etcd revision ${revision}`;
   printResult(options, { keys, bytes, leases, etcd_revision: Number(revision) }, text);
 }

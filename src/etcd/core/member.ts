@@ -1,4 +1,4 @@
-import { createHash, randomInt } from 'node:crypto';
+import { randomInt } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
 import { Aborted, Draft, type States } from '../../machines/contract/draft.ts';
@@ -12,6 +12,7 @@ import type { ServerContext } from '../../server/core/server-context.ts';
 import { EtcdError, etcdError, fromAbortReason } from '../wire/errors.ts';
 import type { Int64 } from '../wire/messages.ts';
 import type { EtcdCaller } from './caller.ts';
+import { toEtcdId } from './ids.ts';
 import { type LeaderLink, type ResultOf, requestTimeoutMs } from './leader-link.ts';
 import { SharedBarrier } from './shared-barrier.ts';
 
@@ -96,9 +97,8 @@ export class EtcdMember {
 
   /** Returns the stable, positive ID of a member, or of the cluster if `name` is empty. */
   idOf(name: string): Int64 {
-    const { clusterId } = this.context.cluster();
-    const hash = createHash('sha256').update(`${clusterId}/${name}`).digest();
-    return { high: hash.readUInt32BE(0) >>> 1, low: hash.readInt32BE(4) | 1 };
+    const id = toEtcdId(this.context.cluster().clusterId ?? '', name);
+    return { high: Number(id >> 32n), low: Number(BigInt.asIntN(32, id)) };
   }
 
   /** Resolves once the local state includes every write that was acknowledged before this call. */

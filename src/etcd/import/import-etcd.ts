@@ -6,6 +6,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { isReservedKey, type KeyBounds } from '../../machines/kv/reserved.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
+import { toEtcdId } from '../core/ids.ts';
 import { ImportedLeases } from './imported-leases.ts';
 import type { EtcdSource, SourceKey } from './source.ts';
 import { TargetRange } from './target-range.ts';
@@ -13,7 +14,7 @@ import { TargetRange } from './target-range.ts';
 export type ImportOptions = {
   /** Only keys with this prefix, and their leases, are copied. Empty selects everything. */
   readonly prefix: ByteString;
-  /** Deletes the cluster's keys under the prefix, and its leases with the imported IDs, first. */
+  /** Deletes the cluster's keys under the prefix first. */
   readonly replaces: boolean;
   readonly onProgress: (phase: 'check' | 'copy' | 'verify', done: number, total: number) => void;
 };
@@ -53,6 +54,10 @@ export class EtcdImport {
 
   async run(): Promise<ImportResult> {
     const { replaces } = this.#options;
+    const { clusterId, ...snapshot } = await this.#source.open(this.#bounds);
+    this.#snapshot = snapshot;
+    if (clusterId === toEtcdId((await this.#client.fetchClusterId()) ?? '', ''))
+      throw new StartupError("the endpoint is this cluster's own etcd port; pass that of etcd");
     const existingCount = await this.#target.count();
     if (existingCount > 0 && !replaces) {
       throw new StartupError(
@@ -60,14 +65,13 @@ export class EtcdImport {
           'with --prefix, or pass --replace to delete them',
       );
     }
-    this.#snapshot = await this.#source.open(this.#bounds);
     const leaseIds = await this.#checkKeys();
     const leases = new ImportedLeases(this.#client);
     try {
       this.hasWritten = true;
       if (replaces) await this.#target.clear();
       await pLimit(concurrentGrantsMax).map(leaseIds, async id =>
-        leases.grant(id, await this.#source.readTtlSeconds(id), replaces),
+        leases.add(id, await this.#source.readTtlSeconds(id)),
       );
       const { digest, bytes } = await this.#copyKeys(leases);
       await this.#verify(digest, leases);

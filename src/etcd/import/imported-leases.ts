@@ -1,6 +1,6 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { toEtcdLeaseId } from '../../machines/leases/aliases.ts';
+import { type EtcdLeaseId, fromEtcdLeaseId, toEtcdLeaseId } from '../../machines/leases/aliases.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
@@ -9,6 +9,7 @@ import { singleOperation } from '../../machines/runtime/transaction.ts';
 const ttlMinMs = 2000;
 const renewalIntervalMs = 250;
 const timeoutMs = 30_000;
+const byLeader = { consistency: 'lease' } as const;
 
 type ImportedLease = { readonly lease: number; readonly ttlMs: number; renewAtMs: number };
 
@@ -32,22 +33,13 @@ export class ImportedLeases {
     return this.#byEtcdId.get(etcdId)?.lease;
   }
 
-  /** With `replaces`, a lease that already has this ID is revoked first. */
-  async grant(etcdId: string, ttlSeconds: number, replaces: boolean): Promise<void> {
+  /** Reuses the lease of an earlier import, which may also hold keys under another prefix. */
+  async add(etcdId: string, ttlSeconds: number): Promise<void> {
     const id = toEtcdLeaseId(BigInt(etcdId));
     const ttlMs = Math.min(Math.max(1000 * ttlSeconds, ttlMinMs), ttlMaxMs);
-    if (replaces)
-      await this.#client.transact(singleOperation({ op: 'etcd.revoke', id }), { timeoutMs });
-    const grant = singleOperation({ op: 'etcd.grant', id, ttlMs });
-    const { result } = await this.#client.transact(grant, { timeoutMs });
-    if (result.type === 'aborted') {
-      const cause =
-        result.reason === 'leaseExists' ? 'it exists; pass --replace to revoke it' : result.reason;
-      throw new StartupError(`cannot grant lease ${BigInt(etcdId).toString(16)}: ${cause}`);
-    }
-    const [answer] = result.answers;
-    if (answer?.op === 'etcd.grant')
-      this.#byEtcdId.set(etcdId, { lease: answer.lease, ttlMs, renewAtMs: Date.now() + ttlMs / 4 });
+    const { answer } = await this.#client.query('leases.byChosenId', { id }, byLeader, timeoutMs);
+    const lease = answer.lease ?? (await this.#grant(id, ttlMs));
+    this.#byEtcdId.set(etcdId, { lease, ttlMs, renewAtMs: 0 });
   }
 
   /** Restarts every TTL, and returns the number of leases that have ended. */
@@ -57,6 +49,15 @@ export class ImportedLeases {
 
   close(): void {
     clearInterval(this.#timer);
+  }
+
+  async #grant(id: EtcdLeaseId, ttlMs: number): Promise<number> {
+    const grant = singleOperation({ op: 'etcd.grant', id, ttlMs });
+    const { result } = await this.#client.transact(grant, { timeoutMs });
+    const answer = result.type === 'done' ? result.answers[0] : undefined;
+    if (answer?.op === 'etcd.grant') return answer.lease;
+    const reason = result.type === 'aborted' ? result.reason : 'unexpected response';
+    throw new StartupError(`cannot grant lease ${fromEtcdLeaseId(id).toString(16)}: ${reason}`);
   }
 
   #renewDue(): Promise<number> {
@@ -69,11 +70,10 @@ export class ImportedLeases {
     let endedCount = 0;
     for (let start = 0; start < imported.length; start += leasesPerOperationMax) {
       const leases = imported.slice(start, start + leasesPerOperationMax).map(({ lease }) => lease);
-      const options = { consistency: 'lease' } as const;
       const { answer } = await this.#client.query(
         'leases.keepAlive',
         { leases },
-        options,
+        byLeader,
         timeoutMs,
       );
       endedCount += answer.leases.filter(({ ttlMs }) => ttlMs === 0).length;

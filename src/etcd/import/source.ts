@@ -26,7 +26,7 @@ export type SourceKey = {
 };
 
 type RangeResponse = {
-  readonly header: { readonly revision: string };
+  readonly header: { readonly revision: string; readonly cluster_id: string };
   readonly kvs: readonly { readonly key: Buffer; readonly value: Buffer; readonly lease: string }[];
   readonly more: boolean;
   readonly count: string;
@@ -61,7 +61,9 @@ export class EtcdSource {
   }
 
   /** Logs in if a user is given, and returns the current revision and the number of keys. */
-  async open(bounds: KeyBounds): Promise<{ readonly revision: string; readonly count: number }> {
+  async open(
+    bounds: KeyBounds,
+  ): Promise<{ readonly clusterId: bigint; readonly revision: string; readonly count: number }> {
     const { user } = this.#options;
     if (user !== undefined) {
       const { token } = await this.#call<{ token: string }>('Auth', 'Authenticate', user);
@@ -69,7 +71,11 @@ export class EtcdSource {
     }
     const request = { ...toEtcdRange(bounds), count_only: true };
     const { header, count } = await this.#call<RangeResponse>('KV', 'Range', request);
-    return { revision: header.revision, count: Number(count) };
+    return {
+      clusterId: BigInt(header.cluster_id),
+      revision: header.revision,
+      count: Number(count),
+    };
   }
 
   /** Yields the keys at `revision` in ascending order, one page at a time. */

@@ -17,7 +17,7 @@ import {
   type StreamMethod,
   type UnaryMethod,
 } from '../services/methods.ts';
-import { EtcdError, statuses } from '../wire/errors.ts';
+import { EtcdError, etcdError, statuses } from '../wire/errors.ts';
 import { type Encoded, encodedBytes } from '../wire/messages.ts';
 import { FrameReader, frameMessage } from './grpc-frames.ts';
 
@@ -78,8 +78,15 @@ function serveCall(
   const token = (headers['token'] ?? headers.authorization) as string | undefined;
   const call = api.createCall(connection, token, headers['hasleader'] === 'true');
   stream.on('close', () => call.memory.close());
-  if ('unary' in method) serveUnary(api, method, stream, call);
-  else serveStream(api, method, stream, call);
+  if ('stream' in method) serveStream(api, method, stream, call);
+  else if (call.caller.check(method.access) === undefined) serveUnary(api, method, stream, call);
+  else {
+    // The request stays unread, so that a client without credentials cannot use up the budget.
+    void call.caller.admit(method.access)?.then(
+      () => serveUnary(api, method, stream, call),
+      error => finish(stream, api.toError(error)),
+    );
+  }
 }
 
 function serveUnary(
@@ -90,10 +97,13 @@ function serveUnary(
 ): void {
   const reader = new FrameReader(call.memory);
   let request: Buffer | undefined;
-  let requestCount = 0;
+  let [requestCount, receivedBytes] = [0, 0];
   stream.on('data', (chunk: Buffer) => {
     if (stream.headersSent) return;
     try {
+      receivedBytes += chunk.length;
+      if (receivedBytes > (method.requestMaxBytes ?? receivedBytes))
+        throw etcdError('requestTooLarge');
       const messages = reader.add(chunk);
       request ??= messages[0];
       requestCount += messages.length;

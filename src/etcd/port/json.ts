@@ -81,7 +81,9 @@ async function serveMethod(api: EtcdApi, method: Method, exchange: JsonExchange)
   const { authorization, 'grpc-metadata-hasleader': hasLeader } = request.headers;
   const call = api.createCall(connection, authorization, hasLeader === 'true');
   response.once('close', () => call.memory.close());
-  const body = await readBody(request, call);
+  // The body stays unread, so that a client without credentials cannot use up the budget.
+  await call.caller.admit(method.access);
+  const body = await readBody(request, call, method.requestMaxBytes ?? bodyMaxBytes);
   if ('stream' in method) return await serveStream(api, method, body, response, call);
   const json = body.trim() === '' ? {} : parseJson(body);
   const result = await api.unary(method, encodeJsonRequest(method.requestType, json), call);
@@ -89,11 +91,15 @@ async function serveMethod(api: EtcdApi, method: Method, exchange: JsonExchange)
   sendJson(response, 200, toJson(method, result));
 }
 
-async function readBody(request: IncomingMessage, { memory }: Call): Promise<string> {
-  const length = Number(request.headers['content-length'] ?? bodyMaxBytes);
-  if (length > bodyMaxBytes) throw etcdError('requestTooLarge');
+async function readBody(
+  request: IncomingMessage,
+  { memory }: Call,
+  limit: number,
+): Promise<string> {
+  const length = Number(request.headers['content-length'] ?? limit);
+  if (length > limit) throw etcdError('requestTooLarge');
   memory.reserve(length);
-  const body = await getRawBody(request, { limit: bodyMaxBytes }).catch(({ status }) => {
+  const body = await getRawBody(request, { limit }).catch(({ status }) => {
     throw status === 413
       ? etcdError('requestTooLarge')
       : new EtcdError('invalidArgument', 'the request body is incomplete');

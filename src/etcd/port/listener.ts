@@ -50,7 +50,12 @@ export class EtcdListener {
     });
     const server = createServer(httpSettings, (request, response) => {
       const connection = this.#routedConnections.get(request.socket) as Connection;
-      void serveJson(api, { request, response, connection }, options.allowedHosts);
+      const serve = (): void =>
+        void serveJson(api, { request, response, connection }, options.allowedHosts);
+      // A pipelined request waits for its turn. It could otherwise overtake a write, and its
+      // response would never emit `close`, which frees its memory, if the client disconnected.
+      if (response.socket === null) response.once('socket', serve);
+      else serve();
     });
     // Node's HTTP parser must receive a connection only once it is known to carry HTTP/1.1.
     const listeners = server.listeners('connection');

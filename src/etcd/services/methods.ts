@@ -33,6 +33,8 @@ type MethodRule = {
   readonly routes: readonly string[];
   /** Who may start the call. Keys and leases are then checked for each request. */
   readonly access: AccessRule;
+  /** A lower limit on the request, for a call that needs no credentials. */
+  readonly requestMaxBytes?: number;
 } & ({ readonly unary: UnaryHandler } | { readonly stream: StreamHandler });
 
 export type Method = MethodRule & { readonly requestType: Type; readonly responseType: Type };
@@ -88,7 +90,10 @@ const rules: Readonly<Record<string, MethodRule>> = {
   'Maintenance/Hash': unary(admin, hashKeys),
   'Maintenance/HashKV': unary(admin, hashKeys, 'maintenance/hash', 'maintenance/hashkv'),
   'Maintenance/MoveLeader': unary(admin, moveLeader, 'maintenance/transfer-leadership'),
-  'Auth/Authenticate': unary(anyone, authenticate, 'auth/authenticate'),
+  'Auth/Authenticate': {
+    ...unary(anyone, authenticate, 'auth/authenticate'),
+    requestMaxBytes: 1024,
+  },
 };
 
 function withTypes(name: string, rule: MethodRule): Method {

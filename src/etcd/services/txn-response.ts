@@ -1,3 +1,5 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import pLimit from 'p-limit';
 import { branchOf, type Step, type StepOf } from '../../machines/etcd/steps.ts';
 import type { StepOutcome, TxnOutcome } from '../../machines/etcd/txn.ts';
 import { matchesFilter, sortKeys } from '../../machines/kv/read-range.ts';
@@ -23,6 +25,14 @@ const responseOpFields = { range: 1, put: 2, delete: 3, txn: 4 };
 const chunkMaxBytes = 64 * 1024;
 /** Upper bound on the encoded size of a key's metadata. */
 const keyOverheadBytes = 48;
+/** Estimated memory of one entry in a sorted list. */
+const sortedKeyBytes = 80;
+const inlineSortMaxKeys = 100;
+
+const sortQueue = pLimit(1);
+/** Runs one sort per event-loop iteration, so that concurrent sorts cannot delay heartbeats. */
+const inSortTurn = <Result>(sort: () => Result): Promise<Result> =>
+  sortQueue(() => yieldToEventLoop().then(sort));
 
 type Selection = Pick<RangeOptions, 'limit' | 'withValues'> & {
   readonly filter?: RangeOptions;
@@ -101,7 +111,7 @@ export class ResponseEncoder {
     return [encode(txnResponse, { header, succeeded })].concat(...responses);
   }
 
-  #encodeRange(
+  async #encodeRange(
     step: StepOf<'range'>,
     options: RangeOptions,
     { keys }: StepOutcome,
@@ -111,8 +121,11 @@ export class ResponseEncoder {
     const range = toKeyRange(step);
     const revision = step.revision === 0 ? Number.POSITIVE_INFINITY : step.revision;
     const count = countKeys(keys, range, revision);
-    const entries = countOnly ? [] : sortKeys(keys, range, { sort, isDescending, revision, count });
-    return this.#encodeKeys(entries, {
+    const select = () => sortKeys(keys, range, { sort, isDescending, revision, count });
+    const isLargeSort = step.isSorted && count > inlineSortMaxKeys;
+    if (isLargeSort) this.#memory.reserve(count * sortedKeyBytes);
+    const entries = countOnly ? [] : isLargeSort ? await inSortTurn(select) : select();
+    return await this.#encodeKeys(entries, {
       limit,
       withValues,
       filter: options,

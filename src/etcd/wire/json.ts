@@ -10,8 +10,16 @@ const base64Pattern = /^[A-Za-z0-9+/_-]*={0,2}$/;
 const invalid = (path: string, expected: string): EtcdError =>
   new EtcdError('invalidArgument', `invalid JSON request: ${path} must be ${expected}`);
 
-const toCamelCase = (name: string): string =>
-  name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+const camelCaseNames = new Map<string, string>();
+
+function toCamelCase(name: string): string {
+  let camelCase = camelCaseNames.get(name);
+  if (camelCase === undefined) {
+    camelCase = name.replaceAll(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+    camelCaseNames.set(name, camelCase);
+  }
+  return camelCase;
+}
 
 /** Splits a body into the JSON objects that it holds, one after another, and parses them. */
 export function* parseJsonObjects(body: string): Generator<unknown> {

@@ -38,13 +38,15 @@ function leaveRevisionZero(draft: Draft): void {
   draft.set(keysSlot, { ...keys, history: appendRevision(keys.history, draft.at.nowMs, []) });
 }
 
-/** Compacts as etcd does: a watch can still start at `revision`, and a repetition is refused. */
+/**
+ * Compacts as etcd does: a watch can still start at `revision`, and a repetition is refused. It is
+ * not audited, because Kubernetes' compactions would fill the audit trail within days.
+ */
 const compactOperation = operation({
   code: 2,
   input: { revision: count() },
   output: { revision: count() },
   permission: needs.admin,
-  isAudited: true,
   apply: (draft, { revision }) => {
     const { compacted = -1, endpoints } = draft.get(etcdSlot);
     const keys = draft.get(keysSlot);

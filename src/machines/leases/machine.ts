@@ -11,7 +11,7 @@ import {
   query,
 } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { aliasSection, bytesPerAlias, restoreAliases } from './aliases.ts';
+import { aliasSection, bytesPerAlias, etcdLeaseIdCodec, restoreAliases } from './aliases.ts';
 import {
   checkpointFeatureLevel,
   checkpointLeases,
@@ -152,6 +152,14 @@ const getLeaseQuery = query({
   },
 });
 
+/** Finds the lease that an etcd client granted under an ID of its choice. */
+const chosenIdQuery = query({
+  input: { id: etcdLeaseIdCodec },
+  output: { lease: optional(count()) },
+  permission: needsLeaseStatus,
+  execute: ({ aliases }: LeasesState, { id }) => ({ lease: aliases.live.get(id)?.lease }),
+});
+
 /**
  * Restarts the TTL of each lease. Only the leader serves this query, because it tracks the exact
  * deadlines. `ttlMs` is 0 for a lease that has ended.
@@ -177,7 +185,12 @@ export const leases = machine(leasesSlot, {
     checkpoint: checkpointOperation,
   },
   conditions: { alive: leaseAliveCondition },
-  queries: { list: listLeases, get: getLeaseQuery, keepAlive: keepAliveQuery },
+  queries: {
+    list: listLeases,
+    get: getLeaseQuery,
+    keepAlive: keepAliveQuery,
+    byChosenId: chosenIdQuery,
+  },
   due: noTimers,
   leaseEnded: noLeases,
   parts: {

@@ -66,11 +66,19 @@ importTest('import etcd refuses unsupported keys before it writes anything', asy
   for (const key of unsupported) await source.call('KV.DeleteRange', { key: bytes(key) });
 });
 
+importTest("import etcd refuses the cluster's own etcd port", async t => {
+  const { text } = await cli.run('import', 'etcd', ours.endpoints[0] ?? '', '--replace');
+  t.regex(text, /this cluster's own etcd port.*Nothing was changed/);
+});
+
 importTest('import etcd --prefix copies only those keys and their leases', async t => {
   t.regex((await runImport('--prefix', 'app/')).text, /verified 3 keys .* and 1 leases/);
   t.regex((await runImport()).text, /already has 3 keys.*--replace/);
   t.regex((await runImport('--prefix', '', '--replace')).text, /--prefix is empty/);
-  t.is((await dump(target)).length, 3);
+  await put('other/leased', '', leaseId);
+  t.regex((await runImport('--prefix', 'other/', '--replace')).text, /verified 1 keys/);
+  t.is((await dump(target)).length, 4, 'a lease shared between prefixes keeps all its keys');
+  await source.call('KV.DeleteRange', { key: bytes('other/leased') });
 });
 
 importTest(

@@ -129,6 +129,7 @@ export const permissionTable = {
     row('keys.lock', readers, ['locks:read:app/']),
     row('keys.locks', readers, ['locks:read']),
     row('keys.attached leases.get', readers, [], { lease: 0 }),
+    row('leases.byChosenId', readers, [], { id: noLeaseId }),
     row('leases.list', readers, ['keys:read']),
     row('leases.keepAlive', writers),
     row('journal.entries', readers, ['journal:read']),
