@@ -1,5 +1,6 @@
 import test from 'ava';
 import { routes } from '../../src/gateway/app.ts';
+import { createFaultRoutes } from '../../src/gateway/console/fault-routes.ts';
 import { formatRoutePath } from '../../src/gateway/http/route.ts';
 import { readSources } from '../architecture/sources.ts';
 import { pages, readPage } from './pages.ts';
@@ -30,7 +31,7 @@ const toPathPattern = (path: string): RegExp =>
 function findRoutes({ request }: Mention): readonly (typeof routes)[number][] {
   const [method = '', path = ''] = request.split(' ');
   const routeMethod = method === 'HEAD' ? 'get' : method.toLowerCase();
-  return routes.filter(
+  return [...routes, ...createFaultRoutes({} as never)].filter(
     route => route.method === routeMethod && toPathPattern(formatRoutePath(route.path)).test(path),
   );
 }

@@ -124,21 +124,24 @@ export class ServerCalls {
         mayHaveEffect ||= isChange && wasSent(error);
         return undefined;
       });
-      this.#leader = reply !== undefined && isFromLeader(reply) ? connection.id : undefined;
+      this.#leader = isFromLeader(reply) ? connection.id : undefined;
       leaderHint = this.#leader;
       if (reply !== undefined && !reply.refused) return reply;
       lastRefusal = requireRetryable(reply, mayHaveEffect) ?? lastRefusal;
       await wait(Math.min(retryDelayMs, remainingMs));
     }
-    const fallbackError = this.#directory.isClosed
-      ? closedError()
-      : this.#leaderFinder.noLeaderError;
-    throw timeoutError(mayHaveEffect, lastRefusal, fallbackError);
+    throw timeoutError(mayHaveEffect, lastRefusal, this.#noResponseError);
+  }
+
+  get #noResponseError(): ClusterError {
+    return this.#directory.isClosed ? closedError() : this.#leaderFinder.noLeaderError;
   }
 }
 
-const isFromLeader = ({ refused }: { refused?: Refused | null }): boolean =>
-  refused?.reason !== 'REFUSAL_NOT_LEADER' && refused?.reason !== 'REFUSAL_UNVERIFIED';
+const isFromLeader = (reply: { refused?: Refused | null } | undefined): boolean =>
+  reply !== undefined &&
+  reply.refused?.reason !== 'REFUSAL_NOT_LEADER' &&
+  reply.refused?.reason !== 'REFUSAL_UNVERIFIED';
 
 /** Throws if the refusal is permanent. Otherwise returns the refusal to report on a timeout. */
 function requireRetryable(
