@@ -61,4 +61,8 @@ export const volumeMutants: readonly Mutant[] = [
     'volumes: scaling a service copies the database in its unit',
     inFile(dependencies, 'if (affectedService !== undefined)', 'if (affectedService === null)'),
   ),
+  serviceMutant(
+    'volumes: a restored cluster resumes a move and discards the live copy',
+    inFile('machines/services/machine.ts', '...dropMoves(state)', '...state'),
+  ),
 ];

@@ -32,6 +32,7 @@ import {
   servicesSlot,
   toSortableKey,
 } from './state.ts';
+import { dropMoves } from './volumes/moves.ts';
 import { volumeOperations } from './volumes/operations.ts';
 import { getVolumeKey, moveCodec, volumeCodec } from './volumes/volume.ts';
 
@@ -87,7 +88,7 @@ export const services = machine(servicesSlot, {
       through: changes,
     }),
   }),
-  afterRestore: state => state,
+  afterRestore: state => ({ ...state, ...dropMoves(state) }),
   memoryBytes: servicesMemoryBytes,
   metrics: ({ deployments, instances, nodes }) => ({
     deployments: deployments.size,

@@ -4,30 +4,19 @@ import {
   requiredFeatureLevel,
   singleOperation,
 } from '../../../src/machines/runtime/transaction.ts';
-import type { Unit } from '../../../src/machines/services/unit.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { createUnit, otherThan, servers, VolumeHarness, volumeMount } from './volume-harness.ts';
-
-const db = createUnit('db', [volumeMount()]);
-const shared = { sharedVolumes: ['data'] };
-const dependsOn = (service: string, condition: string) => ({ dependsOn: [{ service, condition }] });
-
-function start(...units: readonly Unit[]) {
-  const log = new VolumeHarness();
-  log.deployUnits(...units);
-  log.runAgents();
-  const home = log.instances[0]?.node ?? '';
-  return { log, home, away: otherThan(home) };
-}
-
-/** Returns a database whose volume is ready to be copied to `away`. */
-function startMove(unit = db) {
-  const { log, home, away } = start(unit);
-  const original = log.volume;
-  log.move('db', away);
-  log.runAgents();
-  return { log, home, away, original };
-}
+import {
+  createUnit,
+  db,
+  dependsOn,
+  servers,
+  shared,
+  start,
+  startMove,
+  VolumeHarness,
+  volumeMount,
+} from './volume-harness.ts';
+import { volumeSafetyCases } from './volume-safety-cases.ts';
 
 const pinningCases: readonly Case[] = [
   {
@@ -316,4 +305,9 @@ const dependencyCases: readonly Case[] = [
   },
 ];
 
-export const volumeCases: readonly Case[] = [...pinningCases, ...moveCases, ...dependencyCases];
+export const volumeCases: readonly Case[] = [
+  ...pinningCases,
+  ...moveCases,
+  ...dependencyCases,
+  ...volumeSafetyCases,
+];

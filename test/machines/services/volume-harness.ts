@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { decodeUtf8, encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import { createRestoredState } from '../../../src/machines/runtime/restored-state.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import type { Unit } from '../../../src/machines/services/unit.ts';
 import type { Volume } from '../../../src/machines/services/volumes/volume.ts';
@@ -126,6 +127,12 @@ export class VolumeHarness extends ServicesHarness {
     this.attempt({ op: 'services.finishCopy', deployment: 'shop', attempt, error });
   }
 
+  /** Continues as a new cluster that is restored from a backup of the current state. */
+  restoreBackup(): void {
+    this.state = createRestoredState(this.state, 10 ** 12);
+    this.open();
+  }
+
   /** Lets the grace period pass without a heartbeat from `node`. */
   lose(node: string | undefined): void {
     for (let second = 0; second < 10; second += 1) {
@@ -133,4 +140,27 @@ export class VolumeHarness extends ServicesHarness {
       this.renewNodes(servers.filter(name => name !== node));
     }
   }
+}
+
+export const db = createUnit('db', [volumeMount()]);
+export const shared = { sharedVolumes: ['data'] };
+export const dependsOn = (service: string, condition: string) => ({
+  dependsOn: [{ service, condition }],
+});
+
+export function start(...units: readonly Unit[]) {
+  const log = new VolumeHarness();
+  log.deployUnits(...units);
+  log.runAgents();
+  const home = log.instances[0]?.node ?? '';
+  return { log, home, away: otherThan(home) };
+}
+
+/** Returns a database whose volume is ready to be copied to `away`. */
+export function startMove(unit = db) {
+  const { log, home, away } = start(unit);
+  const original = log.volume;
+  log.move('db', away);
+  log.runAgents();
+  return { log, home, away, original };
 }

@@ -4,6 +4,7 @@ import { type FleetView, getDesiredUnit, listInstances } from '../fleet-view.ts'
 import { type Instance, mayBeRunning } from '../instance.ts';
 import { listUsers } from './groups.ts';
 import { getVolumeKey, type Transfer, type VolumeMove, volumeMessageMaxBytes } from './volume.ts';
+import { type VolumeState, VolumeTable } from './volume-table.ts';
 
 /*
  * The phases of a move: stop the volumes' users, copy and verify, then start them on the target.
@@ -163,6 +164,22 @@ function rollBack(fleet: FleetView, move: VolumeMove): void {
   fleet.volumes.endMove(deployment);
   const details = { from: move.to, to: transfers[0]?.source.node, why: message, scores: [] };
   fleet.recordDecision({ deployment, unit, id }, details);
+}
+
+/**
+ * Ends the moves in a restored backup without discarding any copy. The old cluster may have
+ * finished them either way, so either copy may be the only one.
+ */
+export function dropMoves(state: VolumeState): VolumeState {
+  const volumes = new VolumeTable(state);
+  for (const { deployment, phase, transfers, addedKeys } of state.moves.values()) {
+    volumes.endMove(deployment);
+    if (phase !== 'reverting') continue;
+    for (const { source } of transfers)
+      volumes.update(source, { node: source.node, generation: source.generation });
+    volumes.delete(addedKeys);
+  }
+  return volumes.state;
 }
 
 const getTargetCopy = ({ to: node }: VolumeMove, { generation }: Transfer) =>
