@@ -65,4 +65,12 @@ export const volumeMutants: readonly Mutant[] = [
     'volumes: a restored cluster resumes a move and discards the live copy',
     inFile('machines/services/machine.ts', '...dropMoves(state)', '...state'),
   ),
+  serviceMutant(
+    'volumes: the first healthy user discards the old copy',
+    inFile(moves, 'fleet.volumes.setMove({ ...move, hasServed: true });', 'commit(fleet, move);'),
+  ),
+  serviceMutant(
+    'volumes: a rollback drops the writes of a healthy instance',
+    inFile(moves, 'if (move.hasServed) {', 'if (move.attempt < 0) {'),
+  ),
 ];

@@ -1,8 +1,18 @@
 import assert from 'node:assert/strict';
 import type { Case } from '../../fixtures/cases.ts';
-import { createUnit, shared, start, startMove, volumeMount } from './volume-harness.ts';
+import { createUnit, dependsOn, shared, start, startMove, volumeMount } from './volume-harness.ts';
 
 const users = ['db', 'backup'].map(name => createUnit(name, [volumeMount()], shared));
+
+/** Returns a move of `db` and `backup` in which only `backup` is healthy on the target so far. */
+function startSidecarFirst() {
+  const { log, home, away } = start(...users);
+  log.move('db', away);
+  log.runAgents();
+  log.finishCopy();
+  log.report('healthy', '', 'shop', log.get('backup'));
+  return { log, home, away };
+}
 
 /** Cases in which a restore, an upgrade or a partly failed start could cost data or block a service. */
 export const volumeSafetyCases: readonly Case[] = [
@@ -37,4 +47,46 @@ export const volumeSafetyCases: readonly Case[] = [
       assert.deepEqual([log.volume.generation, log.volume.discarded], [generation, []]);
     },
   },
+  {
+    title: 'a move discards the old copy only when every user is healthy',
+    run: () => {
+      const { log, home } = startSidecarFirst();
+      log.restart();
+      assert.equal(log.volume.discarded.length, 0);
+      log.report('healthy', '', 'shop', log.get('db'));
+      assert.deepEqual([log.services.moves.size, log.volume.discarded[0]?.node], [0, home]);
+    },
+  },
+  ...['a user exits', 'the target is lost'].map(event => ({
+    title: `a move keeps both copies and the new writes if ${event} after another was healthy`,
+    run: () => {
+      const { log, home, away } = startSidecarFirst();
+      if (event === 'a user exits') log.end('db', false);
+      else log.lose(away);
+      assert.deepEqual(
+        [log.services.moves.size, log.volume.node, log.volume.discarded],
+        [0, away, []],
+      );
+      assert.ok(log.volume.message.includes(`the old copy on ${home} is kept`));
+    },
+  })),
+  ...[true, false].map(completes => ({
+    title: `a move ends if a user depends on a one-off user that ${completes ? 'completes' : 'keeps running'}`,
+    run: () => {
+      const { log, away } = start(
+        createUnit('job', [volumeMount()], shared, { restart: 'never' }),
+        createUnit('db', [volumeMount()], { ...shared, ...dependsOn('job', 'completed') }),
+      );
+      log.move('job', away);
+      log.runAgents();
+      log.finishCopy();
+      if (completes) log.end('job', true);
+      assert.equal(log.volume.discarded.length, 0);
+      log.runAgents();
+      assert.deepEqual(
+        [log.services.moves.size, log.volume.node, log.volume.discarded.length],
+        [0, away, Number(completes)],
+      );
+    },
+  })),
 ];

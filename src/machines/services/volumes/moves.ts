@@ -8,8 +8,8 @@ import { type VolumeState, VolumeTable } from './volume-table.ts';
 
 /*
  * The phases of a move: stop the volumes' users, copy and verify, then start them on the target.
- * The source is untouched until one of them is healthy there, so any earlier failure returns to it.
- * No traffic is routed to an instance before it is healthy. The messages are replicated state.
+ * No traffic is routed to an instance before it is healthy, so until one is, a failure returns to
+ * the source. The source is deleted only once all are healthy. The messages are replicated state.
  */
 
 /** Advances the moves in the selected phases as far as the current state allows. */
@@ -96,7 +96,7 @@ export function finishCopy(
   return true;
 }
 
-/** Completes or fails the move that waits for this instance to start on the target, if any. */
+/** Records the result of an instance's start in the move that waits for it, if any. */
 export function recordStartResult(
   fleet: FleetView,
   instance: Instance,
@@ -104,22 +104,40 @@ export function recordStartResult(
 ): void {
   const move = fleet.volumes.getMove(instance.deployment);
   if (move?.phase !== 'starting' || listMoveUsers(fleet, move, [instance]).length === 0) return;
-  if (error === undefined) commit(fleet, move);
+  if (error === undefined) fleet.volumes.setMove({ ...move, hasServed: true });
   else failMove(fleet, move, `${instance.unit} did not start: ${error}`);
 }
 
-/** Ends a move for which no instance is starting: none can be placed, or none is wanted. */
+/** Ends a move once each user is healthy, has exited for good, or cannot be placed. */
 function checkStart(fleet: FleetView, move: VolumeMove, users: readonly Instance[]): void {
-  if (users.some(mayBeRunning)) return;
-  const blockedUsers = users.filter(user => {
-    const desiredUnit = getDesiredUnit(fleet, user);
-    const isWanted = desiredUnit !== undefined && user.state !== 'stopped';
-    return isWanted && findUnmetDependency(fleet, desiredUnit) === undefined;
+  if (users.some(user => mayBeRunning(user) && user.state !== 'healthy')) return;
+  const unstartedUsers = users.filter(user => {
+    const version = getDesiredUnit(fleet, user)?.version;
+    const isHealthy = user.state === 'healthy' && user.version === version;
+    return version !== undefined && user.state !== 'stopped' && !isHealthy;
   });
+  // Do not wait for a dependency or a rollout, which may never finish.
+  const blockedUsers = unstartedUsers.filter(user => {
+    const desiredUnit = getDesiredUnit(fleet, user);
+    const isIdle = desiredUnit !== undefined && !mayBeRunning(user);
+    return isIdle && findUnmetDependency(fleet, desiredUnit) === undefined;
+  });
+  if (blockedUsers.some(({ state }) => state !== 'pending')) return;
   const [blockedUser] = blockedUsers;
-  if (blockedUser === undefined) commit(fleet, move);
-  else if (blockedUsers.every(({ state }) => state === 'pending'))
+  const [unstartedUser] = unstartedUsers;
+  if (blockedUser !== undefined)
     failMove(fleet, move, `${blockedUser.unit} did not start: ${decodeUtf8(blockedUser.message)}`);
+  else if (unstartedUser === undefined) commit(fleet, move);
+  else keepBothCopies(fleet, move, `${unstartedUser.unit} had not started yet`);
+}
+
+/** Ends a move on its target, but keeps the source, on which the services are known to start. */
+function keepBothCopies(fleet: FleetView, move: VolumeMove, cause: string): void {
+  for (const { source } of move.transfers) {
+    const message = `moved to ${move.to}, but the old copy on ${source.node} is kept: ${cause}`;
+    fleet.volumes.update(source, { message: truncateUtf8(message, volumeMessageMaxBytes) });
+  }
+  fleet.volumes.endMove(move.deployment);
 }
 
 function commit(fleet: FleetView, { deployment, transfers }: VolumeMove): void {
@@ -142,6 +160,11 @@ function switchToEmptyVolumes(
 }
 
 function failMove(fleet: FleetView, move: VolumeMove, cause: string): void {
+  // Clients may have written to the new copy, and a rollback would drop those writes.
+  if (move.hasServed) {
+    keepBothCopies(fleet, move, cause);
+    return;
+  }
   const error = truncateUtf8(`the move to ${move.to} failed: ${cause}`, volumeMessageMaxBytes);
   const failedMove = { ...move, phase: 'reverting', error } as const;
   if (move.phase !== 'starting') {

@@ -124,6 +124,7 @@ function startMove(
   fleet.volumes.setMove({
     ...{ deployment, unit, instance: id, to, copiesData, phase: 'stopping', attempt: 0 },
     transfers: sources.map(source => ({ source, generation: 0 })),
+    hasServed: false,
     addedKeys: [],
     error: undefined,
   });

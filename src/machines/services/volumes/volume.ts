@@ -87,6 +87,8 @@ export const moveCodec = fields({
   /** False if the user asked for empty volumes. */
   copiesData: flag,
   phase: enumeration('stopping', 'copying', 'starting', 'reverting'),
+  /** Whether an instance was healthy or has completed on the target, which rules out a rollback. */
+  hasServed: flag,
   /** Fencing token of the latest attempt to copy, or 0 before the first. */
   attempt: count(),
   transfers: list(transferCodec),
