@@ -40,8 +40,6 @@ export class VolumeManager {
   /** Copies in progress, by deployment. */
   readonly #copies = new Map<string, Copy>();
   #removedCopies = new Set<string>();
-  /** Claims of instances that started before feature level 7, to be sent once it is enabled. */
-  readonly #deferredClaims = new Map<string, ClaimRequest>();
   #isPolling = false;
 
   constructor(options: VolumeManagerOptions) {
@@ -67,9 +65,8 @@ export class VolumeManager {
     if (this.#isPolling) return;
     this.#isPolling = true;
     try {
-      const { isTracked, volumes, moves } = await this.#options.backend.listVolumes();
+      const { volumes, moves } = await this.#options.backend.listVolumes();
       this.#updateCopies(moves);
-      if (isTracked) await this.#sendDeferredClaims();
       await this.#removeDiscarded(volumes);
     } finally {
       this.#isPolling = false;
@@ -90,30 +87,24 @@ export class VolumeManager {
     if (imageVolumes.length === 0 && !hasMounts(spec)) return spec;
     if (imageVolumes.length > volumesPerUnitMax)
       throw new Error(`its images declare more than ${volumesPerUnitMax} volumes`);
-    const request = { instance: spec.instance, epoch: spec.epoch, imageVolumes, isRunning: false };
-    const { refusal, volumes } = await this.#retry(() => this.#claim(request), signal);
+    const request = { instance: spec.instance, epoch: spec.epoch, imageVolumes };
+    const claim = await this.#retry(() => this.#claim(request), signal);
+    // Below feature level 7, updates may overlap, so two containers would share an image's volume.
+    if (claim === undefined) return spec;
+    const { refusal, volumes } = claim;
     if (refusal !== undefined) throw new Error(refusal);
     for (const volume of volumes) if (usesStore && volume.isMovable) await store.prepare(volume);
     signal.throwIfAborted();
     return withVolumes(spec, imageVolumes, volumes);
   }
 
-  async #claim(request: ClaimRequest): Promise<ClaimResult> {
+  /** Returns undefined if the cluster does not track volumes yet. */
+  async #claim(request: ClaimRequest): Promise<ClaimResult | undefined> {
     const { backend } = this.#options;
-    if (!(await backend.listVolumes()).isTracked) {
-      if (request.imageVolumes.length > 0) this.#deferredClaims.set(request.instance, request);
-      return { refusal: undefined, volumes: [] };
-    }
+    if (!(await backend.listVolumes()).isTracked) return undefined;
     const result = await backend.submit({ op: 'services.claimVolumes', ...request });
     if (result?.op !== 'services.claimVolumes') throw new Error('the claim was not applied');
     return result;
-  }
-
-  async #sendDeferredClaims(): Promise<void> {
-    for (const [instance, request] of this.#deferredClaims) {
-      await this.#claim({ ...request, isRunning: true });
-      this.#deferredClaims.delete(instance);
-    }
   }
 
   /** Repeats a request to the cluster, which fails while there is no leader. */

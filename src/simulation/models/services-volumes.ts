@@ -56,6 +56,5 @@ export function randomVolumeOperation(
     instance: instance.id,
     epoch: instance.epoch - (random.chance(0.1) ? 1 : 0),
     imageVolumes: random.chance(0.1) ? [{ service, path: '/var/lib' }] : [],
-    isRunning: false,
   };
 }

@@ -81,7 +81,6 @@ export class VolumeHarness extends ServicesHarness {
       instance,
       epoch,
       imageVolumes,
-      isRunning: false,
     });
     assert.equal(result?.op, 'services.claimVolumes');
     return result;

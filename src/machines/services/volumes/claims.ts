@@ -10,8 +10,6 @@ export type ClaimRequest = {
   readonly epoch: number;
   /** The mount points that the services' images declare as volumes. */
   readonly imageVolumes: readonly { readonly service: string; readonly path: string }[];
-  /** Whether the instance started before feature level 7, on volumes of generation 0. */
-  readonly isRunning: boolean;
 };
 
 export type ClaimResult = {
@@ -44,13 +42,12 @@ export function claimVolumes(fleet: FleetView, request: ClaimRequest): ClaimResu
   const knownKeys = new Set(listOwnVolumes(fleet, desiredUnit, replica).map(getVolumeKey));
   if (knownKeys.size + request.imageVolumes.length > 10 * volumesPerUnitMax)
     return refuse('its images have declared too many volumes');
-  const nextGeneration = (): number => (request.isRunning ? 0 : fleet.nextToken());
-  recordDeclaredVolumes(fleet, placement, nextGeneration);
+  recordDeclaredVolumes(fleet, placement);
   for (const { service: owner, path: name } of request.imageVolumes) {
     const declared = { kind: 'image', name, isShared: false, isMovable: true } as const;
     const volume = createVolume(placement, declared, owner);
     if (fleet.volumes.get(getVolumeKey(volume)) === undefined)
-      fleet.volumes.set({ ...volume, generation: nextGeneration(), isUsed: request.isRunning });
+      fleet.volumes.set({ ...volume, generation: fleet.nextToken() });
   }
   const volumes = listOwnVolumes(fleet, desiredUnit, replica);
   const addedKeys = volumes.map(getVolumeKey).filter(key => !knownKeys.has(key));
@@ -78,11 +75,7 @@ function getPlacement(fleet: FleetView, instance: Instance): Placement | undefin
   return { desiredUnit, replica, node };
 }
 
-function recordDeclaredVolumes(
-  fleet: FleetView,
-  placement: Placement,
-  nextGeneration: () => number,
-): void {
+function recordDeclaredVolumes(fleet: FleetView, placement: Placement): void {
   const { desiredUnit, replica } = placement;
   const { deployment, unit } = desiredUnit;
   const plannedUnits = fleet.deployment(deployment)?.plan.units ?? [];
@@ -90,7 +83,10 @@ function recordDeclaredVolumes(
   for (const declared of listDeclaredVolumes(fleet, desiredUnit)) {
     const volume = findVolume(fleet, desiredUnit, replica, declared);
     if (volume === undefined) {
-      fleet.volumes.set({ ...createVolume(placement, declared, ''), generation: nextGeneration() });
+      fleet.volumes.set({
+        ...createVolume(placement, declared, ''),
+        generation: fleet.nextToken(),
+      });
       continue;
     }
     const otherUsers = volume.services.filter(service => plannedServices.has(service));

@@ -31,7 +31,6 @@ const claimOperation = operation({
       fields({ service: serviceNameCodec, path: text({ max: volumeNameMaxBytes }) }),
       { max: volumesPerUnitMax },
     ),
-    isRunning: flag,
   },
   output: { refusal: optional(text({ max: 200 * 1024 })), volumes: list(volumeCodec) },
   permission: needs.server,
