@@ -73,4 +73,12 @@ export const volumeMutants: readonly Mutant[] = [
     'volumes: a rollback drops the writes of a healthy instance',
     inFile(moves, 'if (move.hasServed) {', 'if (move.attempt < 0) {'),
   ),
+  serviceMutant(
+    'volumes: an unrecorded volume from an earlier feature level gets a new name',
+    inFile(
+      'machines/services/volumes/claims.ts',
+      'mayExist ? 0 : fleet.nextToken()',
+      'fleet.nextToken()',
+    ),
+  ),
 ];

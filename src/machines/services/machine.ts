@@ -1,4 +1,4 @@
-import { count, flag } from '../../common/codec/codecs.ts';
+import { count, fields, flag } from '../../common/codec/codecs.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import {
   changeFeed,
@@ -32,6 +32,7 @@ import {
   servicesSlot,
   toSortableKey,
 } from './state.ts';
+import { serviceNameCodec } from './unit.ts';
 import { dropMoves } from './volumes/moves.ts';
 import { volumeOperations } from './volumes/operations.ts';
 import { getVolumeKey, moveCodec, volumeCodec } from './volumes/volume.ts';
@@ -73,6 +74,7 @@ export const services = machine(servicesSlot, {
     volumes: persistedMap(volumeCodec, getVolumeKey),
     moves: persistedMap(moveCodec, ({ deployment }) => deployment),
     progress: persistedMap(progressCodec, ({ deployment }) => deployment),
+    adopted: persistedMap(fields({ deployment: serviceNameCodec }), ({ deployment }) => deployment),
     nextDueMs: derived(({ instances }: ServicesState) =>
       earliestDueMs(Array.from(instances.entries(), ([, value]) => value)),
     ),

@@ -1,6 +1,15 @@
 import assert from 'node:assert/strict';
 import type { Case } from '../../fixtures/cases.ts';
-import { createUnit, dependsOn, shared, start, startMove, volumeMount } from './volume-harness.ts';
+import {
+  createUnit,
+  db,
+  dependsOn,
+  shared,
+  start,
+  startMove,
+  VolumeHarness,
+  volumeMount,
+} from './volume-harness.ts';
 
 const users = ['db', 'backup'].map(name => createUnit(name, [volumeMount()], shared));
 
@@ -89,4 +98,38 @@ export const volumeSafetyCases: readonly Case[] = [
       );
     },
   })),
+  {
+    title: 'a rollback to a plan from feature level 6 returns to the volume of that plan',
+    run: () => {
+      const log = new VolumeHarness(6);
+      log.deployUnits(db);
+      log.runAgents();
+      const { node = '' } = log.get('db');
+      log.deployUnits(createUnit('web', []));
+      log.runAgents();
+      log.run({ type: 'raiseLevel', level: 7 });
+      log.attempt({ op: 'services.mark', node, as: 'cordoned', by: 'me' });
+      log.rollBack();
+      log.runAgents();
+      assert.deepEqual([log.describe('db'), log.volume.generation], [`healthy on ${node}`, 0]);
+    },
+  },
+  {
+    title:
+      'a deployment from feature level 6 claims unrecorded volumes by their old name until it is removed',
+    run: () => {
+      const log = new VolumeHarness(6);
+      log.deployUnits({ ...db, replicas: 0 });
+      log.run({ type: 'raiseLevel', level: 7 });
+      log.scale('db', 1);
+      log.restart();
+      log.runAgents();
+      assert.equal(log.volume.generation, 0);
+      log.remove();
+      log.runAgents();
+      log.deployUnits(db);
+      log.runAgents();
+      assert.notEqual(log.volume.generation, 0);
+    },
+  },
 ];

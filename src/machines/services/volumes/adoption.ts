@@ -1,6 +1,7 @@
 import { type FleetView, getDesiredUnit } from '../fleet-view.ts';
 import { type Instance, mayBeRunning } from '../instance.ts';
-import type { Decision } from '../state.ts';
+import type { Decision, Deployment } from '../state.ts';
+import { getTraits } from '../unit-traits.ts';
 import { createVolume, type Placement } from './claims.ts';
 import { findVolume, listDeclaredVolumes } from './groups.ts';
 
@@ -30,6 +31,27 @@ export function adoptExistingVolumes(fleet: FleetView, decisions: readonly Decis
       const node = lastNodes.get(`${deployment}\0${planned.unit.name}`);
       if (node !== undefined)
         adopt(fleet, { desiredUnit: { deployment, ...planned }, replica: 0, node }, false);
+    }
+  }
+  for (const deployment of fleet.deployments()) {
+    fleet.volumes.markAdopted(deployment.name);
+    adoptPreviousPlan(fleet, deployment, lastNodes);
+  }
+}
+
+/** Records the volumes that only a rollback mounts, if it is known where their one replica ran. */
+function adoptPreviousPlan(
+  fleet: FleetView,
+  { name: deployment, before }: Deployment,
+  lastNodes: ReadonlyMap<string, string | undefined>,
+): void {
+  for (const planned of before?.units ?? []) {
+    const node = lastNodes.get(`${deployment}\0${planned.unit.name}`);
+    if (node === undefined || planned.unit.replicas > 1) continue;
+    const desiredUnit = { deployment, ...planned };
+    for (const declared of getTraits(planned.unit).volumes) {
+      if (declared.kind === 'volume' && findVolume(fleet, desiredUnit, 0, declared) === undefined)
+        fleet.volumes.set(createVolume({ desiredUnit, replica: 0, node }, declared, ''));
     }
   }
 }

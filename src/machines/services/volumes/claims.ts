@@ -83,10 +83,10 @@ function recordDeclaredVolumes(fleet: FleetView, placement: Placement): void {
   for (const declared of listDeclaredVolumes(fleet, desiredUnit)) {
     const volume = findVolume(fleet, desiredUnit, replica, declared);
     if (volume === undefined) {
-      fleet.volumes.set({
-        ...createVolume(placement, declared, ''),
-        generation: fleet.nextToken(),
-      });
+      // An adopted deployment may have data from before feature level 7 under this name.
+      const mayExist = declared.kind === 'volume' && fleet.volumes.state.adopted.has(deployment);
+      const generation = mayExist ? 0 : fleet.nextToken();
+      fleet.volumes.set({ ...createVolume(placement, declared, ''), generation });
       continue;
     }
     const otherUsers = volume.services.filter(service => plannedServices.has(service));

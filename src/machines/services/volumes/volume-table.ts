@@ -8,12 +8,15 @@ export type VolumeState = {
   readonly volumes: PersistentMap<Volume>;
   /** Moves in progress, by deployment. */
   readonly moves: PersistentMap<VolumeMove>;
+  /** Deployments from before feature level 7, which may have volumes without a record. */
+  readonly adopted: PersistentMap<{ readonly deployment: string }>;
 };
 
 export const createVolumeState = (): VolumeState => ({
   tracksVolumes: false,
   volumes: PersistentMap.empty(),
   moves: PersistentMap.empty(),
+  adopted: PersistentMap.empty(),
 });
 
 /** An older discarded copy stays on its server until the deployment is removed. */
@@ -24,8 +27,8 @@ export class VolumeTable {
   state: VolumeState;
   hasChanged = false;
 
-  constructor({ tracksVolumes, volumes, moves }: VolumeState) {
-    this.state = { tracksVolumes, volumes, moves };
+  constructor({ tracksVolumes, volumes, moves, adopted }: VolumeState) {
+    this.state = { tracksVolumes, volumes, moves, adopted };
   }
 
   get isEnabled(): boolean {
@@ -34,6 +37,10 @@ export class VolumeTable {
 
   enable(): void {
     this.#change({ tracksVolumes: true });
+  }
+
+  markAdopted(deployment: string): void {
+    this.#change({ adopted: this.state.adopted.with(deployment, { deployment }) });
   }
 
   get(key: string): Volume | undefined {
@@ -80,6 +87,8 @@ export class VolumeTable {
   removeDeployment(deployment: string): void {
     this.delete(this.list(deployment).map(getVolumeKey));
     this.endMove(deployment);
+    if (this.state.adopted.has(deployment))
+      this.#change({ adopted: this.state.adopted.without(deployment) });
   }
 
   #change(changes: Partial<VolumeState>): void {
