@@ -132,4 +132,20 @@ export const volumeSafetyCases: readonly Case[] = [
       assert.notEqual(log.volume.generation, 0);
     },
   },
+  {
+    title: 'a drain copies the managed volume of a stopped service whose bind mount has a new path',
+    run: () => {
+      const withBind = (source: string, replicas: number) =>
+        createUnit('db', [volumeMount(), { kind: 'folder', source }], {}, { replicas });
+      const { log, home } = start(withBind('/old', 1));
+      log.deployUnits(withBind('/new', 0));
+      log.runAgents();
+      log.drain(home);
+      const { to } = log.services.moves.get('shop') ?? {};
+      log.finishCopy();
+      log.scale('db', 1);
+      log.runAgents();
+      assert.equal(log.describe('db'), `healthy on ${to}`);
+    },
+  },
 ];
