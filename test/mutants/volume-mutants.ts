@@ -81,4 +81,8 @@ export const volumeMutants: readonly Mutant[] = [
       'fleet.nextToken()',
     ),
   ),
+  serviceMutant(
+    'volumes: a failed start releases a bind mount that holds data',
+    inFile('machines/services/volumes/claims.ts', ' || volume.isUsed || ', ' || '),
+  ),
 ];

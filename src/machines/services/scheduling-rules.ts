@@ -3,7 +3,7 @@ import { findUnmetDependency, recordProgress } from './dependencies.ts';
 import { type DesiredUnit, type FleetView, getDesiredUnit } from './fleet-view.ts';
 import { type Instance, isTerminating } from './instance.ts';
 import type { PlacementRestriction } from './placement.ts';
-import { markVolumesUsed } from './volumes/claims.ts';
+import { markVolumesUsed, releaseUnusedPaths } from './volumes/claims.ts';
 import { advanceMoves, recordStartResult } from './volumes/moves.ts';
 import { getVolumeRestriction } from './volumes/pinning.ts';
 import { drainVolumes } from './volumes/start-move.ts';
@@ -59,6 +59,7 @@ export function observeReport(fleet: FleetView, instance: Instance, report: Repo
   }
   const [exitReason] = decodeUtf8(report.message).split('\n');
   recordStartResult(fleet, instance, isOverdue ? 'it did not become healthy in time' : exitReason);
+  releaseUnusedPaths(fleet, instance);
   const current = fleet.instance(instance.id) ?? instance;
   const isFinal = getDesiredUnit(fleet, instance)?.unit.restart === 'never';
   if (isFinal && !isTerminating(current)) recordProgress(fleet, instance, 'hasFailed');

@@ -11,6 +11,7 @@ import {
   volumeMount,
 } from './volume-harness.ts';
 
+const bindMount = { kind: 'folder', source: '/srv' };
 const users = ['db', 'backup'].map(name => createUnit(name, [volumeMount()], shared));
 
 /** Returns a move of `db` and `backup` in which only `backup` is healthy on the target so far. */
@@ -146,6 +147,36 @@ export const volumeSafetyCases: readonly Case[] = [
       log.scale('db', 1);
       log.runAgents();
       assert.equal(log.describe('db'), `healthy on ${to}`);
+    },
+  },
+  {
+    title: 'a failed first start releases a bind mount once no other instance may use it',
+    run: () => {
+      const log = new VolumeHarness();
+      log.deployUnits(...['db', 'backup'].map(name => createUnit(name, [bindMount], shared)));
+      for (const instance of log.instances) log.claim(instance);
+      log.end('db', false);
+      assert.equal(log.services.volumes.size, 1);
+      log.end('backup', false);
+      log.lose(log.get('db').node);
+      assert.equal(log.get('db').state, 'starting');
+    },
+  },
+  {
+    title: 'a failed start keeps a bind mount that was used, moved or adopted',
+    run: () => {
+      const unit = createUnit('db', [bindMount]);
+      const used = start(unit).log;
+      const { log: moved, away } = start(unit);
+      moved.move('db', away, 'services.moveEmpty');
+      moved.end('db', true);
+      const adopted = new VolumeHarness(6);
+      adopted.deployUnits(unit);
+      adopted.run({ type: 'raiseLevel', level: 7 });
+      for (const log of [used, moved, adopted]) {
+        log.end('db', false);
+        assert.equal(log.volume.node, log.get('db').node);
+      }
     },
   },
 ];

@@ -1,9 +1,15 @@
-import { type DesiredUnit, type FleetView, getDesiredUnit } from '../fleet-view.ts';
+import { type DesiredUnit, type FleetView, getDesiredUnit, listInstances } from '../fleet-view.ts';
 import { type Instance, isTerminating, mayBeRunning } from '../instance.ts';
 import type { DeclaredVolume } from '../unit-traits.ts';
-import { findVolume, listDeclaredVolumes, listGroupVolumes, listOwnVolumes } from './groups.ts';
+import {
+  findVolume,
+  listDeclaredVolumes,
+  listGroupVolumes,
+  listOwnVolumes,
+  listUsers,
+} from './groups.ts';
 import { getVolumeRestriction, movesAny } from './pinning.ts';
-import { getVolumeKey, type Volume, volumesPerUnitMax } from './volume.ts';
+import { getVolumeKey, isHostData, type Volume, volumesPerUnitMax } from './volume.ts';
 
 export type ClaimRequest = {
   readonly instance: string;
@@ -64,6 +70,23 @@ export function markVolumesUsed(fleet: FleetView, instance: Instance): void {
   for (const volume of listOwnVolumes(fleet, placement.desiredUnit, instance.replica)) {
     if (!volume.isUsed && volume.node === instance.node)
       fleet.volumes.update(volume, { isUsed: true });
+  }
+}
+
+/**
+ * Forgets the host paths and external volumes on which nothing has run, after a failed start. They
+ * may exist only on another server. Adopted records (generation 0) may hold data although unused.
+ */
+export function releaseUnusedPaths(fleet: FleetView, instance: Instance): void {
+  const placement = getPlacement(fleet, instance);
+  if (placement === undefined || fleet.volumes.getMove(instance.deployment) !== undefined) return;
+  for (const volume of listOwnVolumes(fleet, placement.desiredUnit, instance.replica)) {
+    if (!isHostData(volume) || volume.isUsed || volume.generation === 0) continue;
+    // Another instance may have claimed it, and would then write to it without a record.
+    const isClaimed = listUsers(fleet, listInstances(fleet, instance.deployment), [volume]).some(
+      user => user.id !== instance.id && mayBeRunning(user),
+    );
+    if (!isClaimed) fleet.volumes.delete([getVolumeKey(volume)]);
   }
 }
 

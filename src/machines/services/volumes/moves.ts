@@ -3,7 +3,13 @@ import { findUnmetDependency } from '../dependencies.ts';
 import { type FleetView, getDesiredUnit, listInstances } from '../fleet-view.ts';
 import { type Instance, mayBeRunning } from '../instance.ts';
 import { listUsers } from './groups.ts';
-import { getVolumeKey, type Transfer, type VolumeMove, volumeMessageMaxBytes } from './volume.ts';
+import {
+  getVolumeKey,
+  isHostData,
+  type Transfer,
+  type VolumeMove,
+  volumeMessageMaxBytes,
+} from './volume.ts';
 import { type VolumeState, VolumeTable } from './volume-table.ts';
 
 /*
@@ -152,8 +158,11 @@ function switchToEmptyVolumes(
   { deployment, to, transfers }: VolumeMove,
   users: readonly Instance[],
 ): void {
-  for (const { source } of transfers)
-    fleet.volumes.update(source, { node: to, generation: fleet.nextToken(), isUsed: false });
+  for (const { source } of transfers) {
+    // The user may have copied host data to the target, so a failed start must not release it.
+    const isUsed = isHostData(source);
+    fleet.volumes.update(source, { node: to, generation: fleet.nextToken(), isUsed });
+  }
   // An instance that has exited for good, perhaps for lack of its volume, must run on the new ones.
   for (const user of users) if (user.state === 'stopped') fleet.set({ ...user, state: 'pending' });
   fleet.volumes.endMove(deployment);

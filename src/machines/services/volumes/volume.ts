@@ -61,6 +61,9 @@ export type VolumeId = Pick<Volume, 'deployment' | 'replica' | 'kind' | 'name' |
 export const getVolumeKey = ({ deployment, replica, kind, name, owner }: VolumeId): string =>
   [deployment, replica, kind, name, owner].join('\0');
 
+/** Whether the operator provides the data, as opposed to the cluster creating the volume. */
+export const isHostData = ({ kind }: VolumeId): boolean => kind === 'bind' || kind === 'external';
+
 export const describeVolume = ({ kind, name, owner }: VolumeId): string =>
   ({
     volume: `volume ${name}`,
