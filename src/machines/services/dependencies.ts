@@ -69,14 +69,33 @@ export function recordProgress(
 ): void {
   const desiredUnit = getDesiredUnit(fleet, instance);
   if (desiredUnit?.version !== instance.version) return;
+  if (!getProgress(fleet, desiredUnit)?.[milestone])
+    updateProgress(fleet, desiredUnit, { [milestone]: true });
+}
+
+/** Forgets a unit's failure when an instance runs again, unless another one may be the failed one. */
+export function clearFailure(fleet: FleetView, instance: Instance): void {
+  const desiredUnit = getDesiredUnit(fleet, instance);
+  if (desiredUnit?.version !== instance.version || !getProgress(fleet, desiredUnit)?.hasFailed)
+    return;
+  const hasStoppedReplica = listInstances(fleet, instance.deployment).some(
+    ({ version, state }) => version === instance.version && state === 'stopped',
+  );
+  if (!hasStoppedReplica) updateProgress(fleet, desiredUnit, { hasFailed: false });
+}
+
+function updateProgress(
+  fleet: FleetView,
+  desiredUnit: DesiredUnit,
+  changes: Partial<UnitProgress>,
+): void {
   const { deployment, version } = desiredUnit;
   const progress = getProgress(fleet, desiredUnit);
-  if (progress?.[milestone]) return;
   const versions = new Set(fleet.deployment(deployment)?.plan.units.map(unit => unit.version));
   const otherUnits = (fleet.progress.get(deployment)?.units ?? []).filter(
     other => other.version !== version && versions.has(other.version),
   );
-  const updated = { version, hasStarted: false, hasFailed: false, ...progress, [milestone]: true };
+  const updated = { version, hasStarted: false, hasFailed: false, ...progress, ...changes };
   fleet.progress = fleet.progress.with(deployment, { deployment, units: [...otherUnits, updated] });
 }
 

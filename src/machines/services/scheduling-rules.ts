@@ -1,5 +1,5 @@
 import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
-import { findUnmetDependency, recordProgress } from './dependencies.ts';
+import { clearFailure, findUnmetDependency, recordProgress } from './dependencies.ts';
 import { type DesiredUnit, type FleetView, getDesiredUnit } from './fleet-view.ts';
 import { type Instance, isTerminating } from './instance.ts';
 import type { PlacementRestriction } from './placement.ts';
@@ -51,6 +51,7 @@ export function observeReport(fleet: FleetView, instance: Instance, report: Repo
   if (!hasEnded || report.isSuccess) {
     markVolumesUsed(fleet, instance);
     recordProgress(fleet, instance, 'hasStarted');
+    clearFailure(fleet, instance);
   }
   if (!hasEnded || (report.isSuccess && !isOverdue)) {
     if (hasEnded || (report.is === 'healthy' && !isOverdue))

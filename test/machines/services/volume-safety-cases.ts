@@ -179,4 +179,19 @@ export const volumeSafetyCases: readonly Case[] = [
       }
     },
   },
+  ...[1, 2].map(replicas => ({
+    title: `a service ${replicas === 1 ? 'starts' : 'still waits'} after a rerun of 1 of ${replicas} failed replicas of its dependency`,
+    run: () => {
+      const { log } = start(
+        createUnit('job', [volumeMount()], {}, { restart: 'never', replicas }),
+        createUnit('web', [], dependsOn('job', 'completed')),
+      );
+      for (const job of log.instances.filter(({ unit }) => unit === 'job'))
+        log.report('ended', '', 'shop', job);
+      log.move('job', 'n2', 'services.moveEmpty');
+      log.runAgents();
+      log.end('job', true);
+      assert.match(log.describe('web'), replicas === 1 ? /^starting/ : /but it has failed$/);
+    },
+  })),
 ];
