@@ -11,11 +11,7 @@ import { findVolume, listDeclaredVolumes } from './groups.ts';
  */
 export function adoptExistingVolumes(fleet: FleetView, decisions: readonly Decision[]): void {
   fleet.volumes.enable();
-  const lastNodes = new Map<string, string | undefined>();
-  for (const { deployment, unit, instance, from, to } of decisions) {
-    for (const key of [instance, `${deployment}\0${unit}`])
-      lastNodes.set(key, to ?? from ?? lastNodes.get(key));
-  }
+  const lastNodes = findLastNodes(decisions);
   // An instance that has run knows best where the data is, so the first record wins.
   const instances = fleet.instances().toSorted((a, b) => getRank(a) - getRank(b));
   for (const instance of instances) {
@@ -37,6 +33,16 @@ export function adoptExistingVolumes(fleet: FleetView, decisions: readonly Decis
     fleet.volumes.markAdopted(deployment.name);
     adoptPreviousPlan(fleet, deployment, lastNodes);
   }
+}
+
+/** Returns the last node of each instance, and of each unit of a deployment. */
+function findLastNodes(decisions: readonly Decision[]): ReadonlyMap<string, string | undefined> {
+  const lastNodes = new Map<string, string | undefined>();
+  for (const { deployment, unit, instance, from, to } of decisions) {
+    for (const key of [instance, `${deployment}\0${unit}`])
+      lastNodes.set(key, to ?? from ?? lastNodes.get(key));
+  }
+  return lastNodes;
 }
 
 /** Records the volumes that only a rollback mounts, if it is known where their one replica ran. */
