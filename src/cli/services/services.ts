@@ -10,12 +10,15 @@ import {
   toPublishedPorts,
 } from '../../api/services/deployment-body.ts';
 import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { toEventMessage } from '../../common/events/messages.ts';
 import type { Instance } from '../../machines/services/instance.ts';
+import type { ServiceNode } from '../../machines/services/node.ts';
+import type { Policy } from '../../machines/services/state.ts';
 import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
@@ -190,11 +193,42 @@ export const removeServices = (name: string, options: ClientOptions): Promise<vo
     printResult(options, { name }, `removing ${name}`);
   });
 
+/** Returns the instances for `node list --json`. Undefined without that option or the permission. */
+export async function readListedInstances(
+  client: Pick<ClusterClient, 'query'>,
+  { json }: Pick<ClientOptions, 'json'>,
+): Promise<readonly Instance[] | undefined> {
+  if (json !== true) return undefined;
+  try {
+    const { answer } = await client.query(
+      'services.instances',
+      { node: undefined },
+      leaseReadOptions,
+      commandTimeoutMs,
+    );
+    return answer.instances;
+  } catch (error) {
+    // The monitor role may list nodes, but not instances.
+    if (isAccessError(error)) return undefined;
+    throw error;
+  }
+}
+
+/** `instances` is null in the result if they are unknown. */
+const toListedNode = (
+  node: ServiceNode,
+  instances: readonly Instance[] | undefined,
+  policy: Policy,
+) => ({
+  ...toNodeBody(node, instances ?? [], policy),
+  ...(instances === undefined && { instances: null }),
+});
+
 export const listNodes = (options: ClientOptions): Promise<void> =>
   withClient(options, async client => {
-    const [{ answer }, placed] = await Promise.all([
+    const [{ answer }, instances] = await Promise.all([
       client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs),
-      client.query('services.instances', { node: undefined }, leaseReadOptions, commandTimeoutMs),
+      readListedInstances(client, options),
     ]);
     for (const node of answer.nodes) {
       const { name, standing: status, isLost, isCordoned, isDraining } = node;
@@ -206,7 +240,7 @@ export const listNodes = (options: ClientOptions): Promise<void> =>
         `load ${status?.level ?? '?'}`,
         drivers,
       );
-      printResult(options, toNodeBody(node, placed.answer.instances, answer.policy), row);
+      printResult(options, toListedNode(node, instances, answer.policy), row);
     }
   });
 
