@@ -11,6 +11,8 @@ import { workloadsSchema } from '../../config/workloads-settings.ts';
 import type { Gateway } from './gateway.ts';
 
 const retryDelayMs = 100;
+/** The response decides which servers get the token, so only the named gateway may send it. */
+const discoveryRequest = { isSameOriginOnly: true };
 
 /**
  * Asks a gateway for the addresses of the servers and connects to them. The returned configuration
@@ -42,10 +44,12 @@ export async function discoverCluster(
 }
 
 async function fetchEndpoints(gateway: Gateway): Promise<EndpointsBody> {
-  const body = await gateway.getJson<EndpointsBody>('/v1/endpoints', 'servers').catch(error => {
-    if (error instanceof RequestProblem && error.code === 'notFound') return readStatus(gateway);
-    throw error;
-  });
+  const body = await gateway
+    .getJson<EndpointsBody>('/v1/endpoints', 'servers', discoveryRequest)
+    .catch(error => {
+      if (error instanceof RequestProblem && error.code === 'notFound') return readStatus(gateway);
+      throw error;
+    });
   const result = endpointsSchema.safeParse(body);
   if (result.success) return result.data;
   throw new StartupError(`${gateway.url} is not a Gossip-Raft gateway; check the URL`);
@@ -53,7 +57,11 @@ async function fetchEndpoints(gateway: Gateway): Promise<EndpointsBody> {
 
 /** A gateway of release 0.3.0 lists the servers only in its status, which needs `cluster:monitor`. */
 async function readStatus(gateway: Gateway): Promise<EndpointsBody> {
-  const status = await gateway.getJson<ReturnType<typeof toStatusBody>>('/v1/cluster', 'members');
+  const status = await gateway.getJson<ReturnType<typeof toStatusBody>>(
+    '/v1/cluster',
+    'members',
+    discoveryRequest,
+  );
   const { cluster, cluster_id, members: servers } = status;
   return { cluster, cluster_id, servers, ca: gateway.access.ca ?? null, workloads: null };
 }

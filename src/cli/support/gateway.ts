@@ -13,6 +13,8 @@ type GatewayRequest = {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
   readonly timeoutMs?: number;
+  /** Rejects a redirect to another origin instead of following it. */
+  readonly isSameOriginOnly?: boolean;
 };
 
 /** The gateway that `--url` names. */
@@ -35,7 +37,9 @@ export class Gateway {
   /** Returns the body of a successful response. Throws a ClusterError or a RequestProblem. */
   async request(path: string, request: GatewayRequest = {}): Promise<string> {
     const { method = 'GET', headers = {}, body = null, timeoutMs = requestTimeoutMs } = request;
-    const attempt = { method, path, headers, body, timeoutMs, signal: undefined, send: this.fetch };
+    const { isSameOriginOnly = false } = request;
+    const send: GatewayFetch = (url, options) => this.fetch(url, { ...options, isSameOriginOnly });
+    const attempt = { method, path, headers, body, timeoutMs, signal: undefined, send };
     try {
       const { status, text } = await exchange(this.url, attempt);
       if (status >= 300) throw toError(status, text);
@@ -45,8 +49,12 @@ export class Gateway {
     }
   }
 
-  async getJson<Body extends object>(path: string, field: keyof Body): Promise<Body> {
-    return this.parse(await this.request(path), field);
+  async getJson<Body extends object>(
+    path: string,
+    field: keyof Body,
+    request?: GatewayRequest,
+  ): Promise<Body> {
+    return this.parse(await this.request(path, request), field);
   }
 
   /** Parses a response. Throws unless it has the member `field`, which shows that it is ours. */

@@ -13,6 +13,8 @@ type GatewayRequest = {
   readonly method?: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: string | null;
+  /** Rejects a redirect to another origin instead of following it. */
+  readonly isSameOriginOnly?: boolean;
   /** Aborts the request and the reading of its response, with the signal's reason. */
   readonly signal: AbortSignal;
 };
@@ -50,6 +52,10 @@ export function createGatewayFetch({ token, ca }: AccessOptions): GatewayFetch {
       }
       response.destroy();
       url = new URL(location, url);
+      if (request.isSameOriginOnly === true && url.origin !== origin) {
+        const advice = 'if you trust that gateway, use its URL';
+        throw new ClusterError('refused', `${origin} redirects to ${url.origin}; ${advice}`);
+      }
     }
   };
 }
