@@ -24,6 +24,8 @@ export type Dialect = {
   chooseName(sources: NameSources): ChosenName;
   /** If set, the user's variables are not read, and warnings and errors give this reason. */
   readonly ignoresVariables: string | undefined;
+  /** Whether `$` is an ordinary character in a variable's default, unless the default has braces. */
+  readonly hasLiteralDefaults: boolean;
   /** Whether `010` is 8. */
   readonly readsOctalNumbers: boolean;
   readonly allowsSeveralDocuments: boolean;
@@ -75,6 +77,7 @@ const standardDialect: Dialect = {
     return name === folderName ? { name } : { name, warning };
   },
   ignoresVariables: undefined,
+  hasLiteralDefaults: false,
   readsOctalNumbers: true,
   allowsSeveralDocuments: true,
   splitCommand: splitLikeCompose,
@@ -99,6 +102,7 @@ const serviceTypeDialect: Dialect = {
     return { name, warning: `${problem}; set "name", or ${switchDialectAdvice}` };
   },
   ignoresVariables: `a file with ServiceType does not read variables; ${switchDialectAdvice}`,
+  hasLiteralDefaults: true,
   readsOctalNumbers: false,
   allowsSeveralDocuments: false,
   splitCommand: splitLikePosix,

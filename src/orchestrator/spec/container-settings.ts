@@ -52,6 +52,9 @@ const inlineFileSchema = z.union([
 ]);
 export type InlineFile = z.output<typeof inlineFileSchema>;
 
+export const isSeed = (file: InlineFile): file is Extract<InlineFile, { entries: unknown }> =>
+  'entries' in file && file.isSeed === true;
+
 export const containerSettingsShape = {
   /**
    * The service comes from a standard Compose file: it gets no `PORT` variables, a higher process

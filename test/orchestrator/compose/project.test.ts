@@ -80,7 +80,7 @@ test('variables come from the environment, then from .env, and ServiceType warns
   t.deepEqual(read('').services['web']?.environment, { WORD: 'mine', PRICE: '$5' });
   t.is(read('', { WORD: 'shell' }).services['web']?.environment['WORD'], 'shell');
   const old = read(serviceType, { PRICE: '6' });
-  t.deepEqual(old.services['web']?.environment, { WORD: 'placeholder', PRICE: '$5' });
+  t.deepEqual(old.services['web']?.environment, { WORD: 'placeholder', PRICE: '$$5' });
   t.regex(
     old.warnings,
     /line 5, column 19: the variable WORD is set but ignored.*\n.*PRICE is set but/,
@@ -296,4 +296,43 @@ test('with ServiceType, keys that 0.3.0 ignored never cause a refusal, also on o
     downgradeUnits(units)?.[0]?.content,
     JSON.stringify({ services: [service], volumes: [], networks: ['default'] }),
   );
+});
+
+test('with ServiceType, the default of a variable is used as written', t => {
+  const keys = 'command: ["%{A:-a$$b}", "%{A-pa$word}", "%{A:-5$}", "$$%{A:-%{B:-c}}"]';
+  const { services } = readFiles(t, web(keys, serviceType));
+  t.deepEqual(services['web']?.command, ['a$$b', 'pa$word', '5$', '$c']);
+});
+
+test('with ServiceType, only the mode of a secret, config or tmpfs is octal', t => {
+  const keys = [
+    'environment: {mode: 0755}',
+    'labels: {mode: 0755}',
+    'secrets: [{source: a, mode: 0440}]',
+    'configs: [{source: a, mode: 0400}]',
+    'volumes: [{type: tmpfs, target: /t, tmpfs: {mode: 0700}}]',
+  ].join('\n    ');
+  const top = `${serviceType}\nsecrets: {a: {file: a}}\nconfigs: {a: {file: a}}`;
+  const service = readFiles(t, { ...web(keys, top), a: 'a' }).services['web'];
+  t.like(service, {
+    ...{ environment: { mode: '755' }, labels: { mode: '755' } },
+    inlineFiles: [{ mode: 0o440 }, { mode: 0o400 }],
+  });
+  t.regex(JSON.stringify(service?.tmpfsOptions), /mode=0?700/);
+});
+
+test('with ServiceType, a service gets extra start time if the health check of its image applies', t => {
+  const read = (keys: string, top: string) => readFiles(t, web(keys, top)).units[0]?.startMaxMs;
+  t.is(read('', ''), 16 * 60_000);
+  t.is(read('', serviceType), 16 * 60_000);
+  const ownCheck = 'healthcheck: {test: [CMD, a], interval: 1s, timeout: 1s, retries: 1}';
+  t.is(read(ownCheck, serviceType), 62_000);
+});
+
+test('settings that the Kubernetes driver refuses are errors of the service that has them', t => {
+  const keys = 'network_mode: none\n    devices: ["/dev/a:/dev/a"]';
+  t.deepEqual(readFiles(t, web(keys)).errors, []);
+  const { errors } = readFiles(t, web(keys, 'x-service-type: Kubernetes'));
+  t.is(errors.length, 2);
+  t.regex(errors.join(), /"services.web" cannot run: .* support devices.* network_mode: none/);
 });

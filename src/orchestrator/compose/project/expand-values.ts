@@ -9,6 +9,8 @@ export type ExpansionContext = {
   readonly diagnostics: Diagnostics;
 };
 
+const fileModeKeys = new Set(['secrets.[].mode', 'configs.[].mode', 'volumes.[].tmpfs.mode']);
+
 /** Replaces the variables in the values of one file, and reads its unquoted numbers. */
 export function expandValues(
   node: TreeNode,
@@ -33,7 +35,7 @@ function expandScalar(
   if (node.tag === 'reset') return null;
   const [section, , key, name] = path;
   const serviceKey = section === 'services' && path.length === 4 ? key : undefined;
-  const readsOctal = dialect.readsOctalNumbers || path.at(-1) === 'mode';
+  const readsOctal = dialect.readsOctalNumbers || isFileMode(path);
   const literal = (readsOctal ? parseYaml11Integer(plainText) : undefined) ?? node.value;
   if (
     (serviceKey === 'environment' || serviceKey === 'labels') &&
@@ -42,11 +44,18 @@ function expandScalar(
     const advice = 'is an unquoted number or date, which YAML may rewrite: put it in quotes';
     diagnostics.warn(position, `"${path.join('.')}" ${advice}`);
   }
-  const value = typeof literal === 'string' ? variables.expand(literal, position) : literal;
+  const { hasLiteralDefaults } = dialect;
+  const value =
+    typeof literal === 'string'
+      ? variables.expand(literal, position, { hasLiteralDefaults })
+      : literal;
   if (serviceKey !== 'environment' || name === undefined) return value;
   if (name !== '[]') return value ?? variables.inherit(name, position) ?? null;
   return typeof value === 'string' ? completeAssignment(value, variables, position) : value;
 }
+
+const isFileMode = (path: readonly string[]): boolean =>
+  path[0] === 'services' && path.at(-1) === 'mode' && fileModeKeys.has(path.slice(2).join('.'));
 
 /** Turns the list item `NAME` into `NAME=value`, if the user has that variable. */
 function completeAssignment(item: string, variables: Variables, position: Position): string {

@@ -116,7 +116,7 @@ function chooseName(
 ): string | undefined {
   const node = documents.map(document => getChild(document, 'name')).findLast(Boolean);
   const text = node?.kind === 'scalar' && node.value !== null ? String(node.value) : '';
-  const declared = (node && variables.expand(text, node.position)) || undefined;
+  const declared = (node && variables.expand(text, node.position, dialect)) || undefined;
   const { name: file, folder = '' } = documents[0]?.position.source ?? {};
   const { name, warning } = dialect.chooseName({
     ...{ requested: input.name, declared },

@@ -12,6 +12,12 @@ export type VariablePolicy = {
   readonly ignored?: { readonly variables: VariableMap; readonly reason: string };
 };
 
+type ExpandOptions = {
+  /** Consulted for names that are not set. */
+  readonly fallback?: VariableMap;
+  readonly hasLiteralDefaults?: boolean;
+};
+
 /** The variables that a project's files can refer to. */
 export class Variables {
   readonly values: VariableMap;
@@ -33,9 +39,11 @@ export class Variables {
     return new Variables(new Map([...defaults, ...this.values]), this.#policy, this.#diagnostics);
   }
 
-  /** Replaces the variables in `text`. `fallback` is consulted for names that are not set. */
-  expand(text: string, position: Position, fallback?: VariableMap): string {
+  /** Replaces the variables in `text`. */
+  expand(text: string, position: Position, options: ExpandOptions = {}): string {
+    const { fallback, hasLiteralDefaults = false } = options;
     return interpolate(text, {
+      hasLiteralDefaults,
       lookUp: name =>
         this.values.get(name) ?? fallback?.get(name) ?? this.#noteIgnored(name, position),
       onUnset: name => this.#reportUnset(name, position, 'an empty string is used'),
@@ -69,7 +77,7 @@ export class Variables {
         const value =
           template === undefined
             ? (this.values.get(name) ?? this.#noteIgnored(name, position))
-            : this.expand(template, position, values);
+            : this.expand(template, position, { fallback: values });
         if (value !== undefined) values.set(name, value);
       }
     }

@@ -1,5 +1,6 @@
 import type { z } from 'zod';
 import type { serviceSpecSchema } from '../../spec/unit-spec.ts';
+import { createFatalError } from '../diagnostics.ts';
 import type { ComposeDocument } from '../keys/document-keys.ts';
 import type { ComposeService } from '../keys/service-keys.ts';
 import type { Project } from '../project/read-project.ts';
@@ -9,6 +10,9 @@ type NetworkFields = Pick<z.input<typeof serviceSpecSchema>, 'aliases'> & {
   readonly networks: string[];
 };
 type Resource = Pick<ComposeDocument['volumes'][string], 'external' | 'name'>;
+
+/** Limit on the total length of a service's aliases. Each counts once for each of its networks. */
+const aliasesMaxLength = 32 * 1024;
 
 /** Returns the engine's name of an external network or volume, and undefined for any other. */
 export function getExternalName(key: string, resource: Resource | undefined): string | undefined {
@@ -42,13 +46,24 @@ export function translateNetworks(
   const linkAliases = Object.values(document.services).flatMap(({ links }) =>
     links.flatMap(link => (getReferencedService(link) === name ? link.split(':').slice(1) : [])),
   );
-  const commonAliases = [service.container_name ?? name, service.hostname ?? name, ...linkAliases];
+  const commonAliases = new Set([
+    service.container_name ?? name,
+    service.hostname ?? name,
+    ...linkAliases,
+  ]);
   const needsNoNetwork =
     dialect.sharingScope === 'unit' && isAloneInUnit && Object.keys(service.networks).length === 0;
   const networks = needsNoNetwork ? [] : listJoinedNetworks(service);
+  let aliasesLength = 0;
   const aliases = networks.flatMap(network => {
     const names = [...(getDefinition(service.networks, network)?.aliases ?? []), ...commonAliases];
     const otherNames = [...new Set(names)].filter(alias => alias !== name);
+    // Stop early, because every network repeats the common aliases.
+    aliasesLength += otherNames.reduce((sum, alias) => sum + alias.length, 0);
+    if (aliasesLength > aliasesMaxLength) {
+      const message = `the aliases of "services.${name}" on all its networks exceed ${aliasesMaxLength / 1024} KiB: use fewer aliases or links`;
+      throw createFatalError('tooLarge', project.report.locate(['services', name]), message);
+    }
     return otherNames.length === 0 ? [] : [[network, otherNames] as const];
   });
   return { networks, ...(aliases.length > 0 && { aliases: Object.fromEntries(aliases) }) };

@@ -4,6 +4,7 @@ import { driverConfigMaxBytes } from '../../../machines/services/unit.ts';
 import type { InlineFile } from '../../spec/container-settings.ts';
 import { absolutePathSchema } from '../../spec/field-rules.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
+import { createFatalError } from '../diagnostics.ts';
 import type { ComposeService } from '../keys/service-keys.ts';
 import type { Project } from '../project/read-project.ts';
 import { noWorkspaceReason } from '../project/workspace.ts';
@@ -23,6 +24,8 @@ export type ServiceStorage = {
   readonly files: ServiceSpec['files'];
   readonly inlineFiles: InlineFile[];
 };
+
+export const mountsPerUnitMax = 100;
 
 const isRelative = (path = '/'): boolean => !/^[/~]|^(?:[A-Za-z]:)?\\/.test(path);
 const defaultFolders = { secrets: '/run/secrets', configs: '/' };
@@ -50,6 +53,8 @@ export class StorageTranslator {
   readonly privateVolumes = new Set<string>();
   readonly #project: Project;
   readonly #localFiles: LocalFiles | undefined;
+  /** The mounts that each service declares itself. */
+  readonly #ownMounts: ReadonlyMap<string, readonly DeclaredMount[]>;
   /** The local paths that some service mounts for writing. */
   readonly #writablePaths: ReadonlySet<string>;
   /** The services that another service names in `volumes_from`. */
@@ -62,8 +67,11 @@ export class StorageTranslator {
     this.#lendingServices = new Set(borrowed.map(getReferencedService));
     this.#project = project;
     this.#localFiles = project.workspace && new LocalFiles(project.workspace);
-    const writableBinds = Object.keys(project.document.services)
-      .flatMap(name => this.#listOwnMounts(name))
+    this.#ownMounts = new Map(
+      Object.keys(project.document.services).map(name => [name, this.#listOwnMounts(name)]),
+    );
+    const writableBinds = [...this.#ownMounts.values()]
+      .flat()
       .filter(mount => mount.type === 'bind' && !mount.read_only && isRelative(mount.source));
     this.#writablePaths = new Set(
       writableBinds.map(({ source = '', path }) => this.#resolveLocalPath(source, path)),
@@ -119,13 +127,20 @@ export class StorageTranslator {
     const inherited = (getService(this.#project, name)?.volumes_from ?? []).flatMap(item => {
       const problem = 'shares only the mounts in this file, not the volumes of the image';
       this.#project.report.warn(['services', name, 'volumes_from'], problem);
-      return this.#listMounts(getReferencedService(item), visited).map(mount => ({
-        ...mount,
-        read_only: mount.read_only || item.endsWith(':ro'),
-      }));
+      const isReadOnly = item.endsWith(':ro');
+      return this.#listMounts(getReferencedService(item), visited).map(mount =>
+        isReadOnly && !mount.read_only ? { ...mount, read_only: true } : mount,
+      );
     });
-    const mounts = [...inherited, ...this.#listOwnMounts(name)];
-    return [...new Map(mounts.map(mount => [mount.target, mount])).values()];
+    const declared = [...inherited, ...(this.#ownMounts.get(name) ?? [])];
+    const mounts = [...new Map(declared.map(mount => [mount.target, mount])).values()];
+    // Stop early, because every service in a chain of `volumes_from` repeats the list.
+    if (inherited.length === 0 || mounts.length <= mountsPerUnitMax) return mounts;
+    throw createFatalError(
+      'wrong',
+      this.#project.report.locate(['services', name, 'volumes_from']),
+      `"services.${name}" has ${mounts.length} mounts with "volumes_from": expected at most ${mountsPerUnitMax}`,
+    );
   }
 
   #addVolume({ mounts }: ServiceStorage, mount: DeclaredMount): void {

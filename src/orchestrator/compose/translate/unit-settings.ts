@@ -133,6 +133,10 @@ function computeStartTimeoutMs(
     return healthcheck === undefined ? sum : sum + startMs + retries * (intervalMs + timeoutMs);
   }, 0);
   const usesImages = project.driver === 'docker' || project.driver === 'kubernetes';
-  const imageMs = usesImages && project.dialect.hasEngineDefaults ? imageTimeoutMs : 0;
+  // This timeout also delays replacing an unhealthy instance, so a file with ServiceType keeps the
+  // shorter one of 0.3.0 unless the image's health check applies.
+  const usesImageHealth = group.some(({ spec }) => spec.imageHealth !== undefined);
+  const needsImageTime = project.dialect.hasEngineDefaults || usesImageHealth;
+  const imageMs = usesImages && needsImageTime ? imageTimeoutMs : 0;
   return Math.min(initServiceTimeoutMs, defaultStartTimeoutMs + healthChecksMs + imageMs);
 }

@@ -8,8 +8,9 @@ import {
   driverConfigMaxBytes,
   type Unit,
 } from '../../../machines/services/unit.ts';
+import { listKubernetesRefusals } from '../../spec/kubernetes-support.ts';
 import { type AllowList, listRequirements, type Requirement } from '../../spec/requirements.ts';
-import { unitSpecSchema } from '../../spec/unit-spec.ts';
+import { type UnitSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
 import { createFatalError } from '../diagnostics.ts';
 import type { Project } from '../project/read-project.ts';
 import { omitUnset } from './container-settings.ts';
@@ -21,7 +22,7 @@ import {
 } from './groups.ts';
 import { describeNetworks, getDefinition, translateNetworks } from './networks.ts';
 import { type TranslatedService, translateService } from './service-spec.ts';
-import { StorageTranslator } from './storage.ts';
+import { mountsPerUnitMax, StorageTranslator } from './storage.ts';
 import { resolveUnitSettings } from './unit-settings.ts';
 
 /* Converts a project into units: groups of services that are placed and run together. */
@@ -29,19 +30,16 @@ import { resolveUnitSettings } from './unit-settings.ts';
 type UnitSpecInput = z.input<typeof unitSpecSchema>;
 export type TranslatedUnit = { readonly unit: Unit; readonly requirements: readonly Requirement[] };
 
-const mountsPerUnitMax = 100;
 const unique = <Value>(values: Iterable<Value>): Value[] => [...new Set(values)];
 
 export function translateProject(project: Project, allow: AllowList | undefined): TranslatedUnit[] {
   const storage = new StorageTranslator(project);
-  let totalBytes = project.source.length;
+  const countServiceBytes = createSizeCounter(project);
   const services = Object.entries(project.document.services).map(entry => {
     const service = translateService(project, entry, { storage, allow });
     // Stop early, because many services can each repeat one large config.
-    totalBytes += Buffer.byteLength(JSON.stringify(service.spec));
-    if (totalBytes <= deploymentMaxBytes) return service;
-    const message = `the deployment is larger than ${deploymentMaxBytes / 1024} KiB`;
-    throw createFatalError('tooLarge', project.report.locate(['services', service.name]), message);
+    countServiceBytes(service.name, Buffer.byteLength(JSON.stringify(service.spec)));
+    return service;
   });
   const groups = groupServices(project, services);
   checkGroups(project, groups);
@@ -50,6 +48,8 @@ export function translateProject(project: Project, allow: AllowList | undefined)
       .flatMap(({ dependencies }) => (project.dialect.sharingScope === 'unit' ? [] : dependencies))
       .flatMap(({ service, condition }) => (condition === 'completed' ? service : [])),
   );
+  // Units also repeat aliases and volume options, which the count of services leaves out.
+  const countUnitBytes = createSizeCounter(project);
   return groups.map(group => {
     const settings = resolveUnitSettings(project, group, awaitedServices);
     const spec = {
@@ -68,9 +68,21 @@ export function translateProject(project: Project, allow: AllowList | undefined)
       },
       ...settings,
     };
+    countUnitBytes(unit.name, unit.content.length);
     checkLimits(project, unit, group);
     return { unit, requirements: listUnitRequirements(project, unit, spec) };
   });
+}
+
+/** Returns a function that adds to the deployment's size, and throws once that exceeds the limit. */
+function createSizeCounter({ source, report }: Project): (service: string, bytes: number) => void {
+  let totalBytes = source.length;
+  return (service, bytes) => {
+    totalBytes += bytes;
+    if (totalBytes <= deploymentMaxBytes) return;
+    const message = `the deployment is larger than ${deploymentMaxBytes / 1024} KiB`;
+    throw createFatalError('tooLarge', report.locate(['services', service]), message);
+  };
 }
 
 const sumOver = (group: ServiceGroup, count: (member: TranslatedService) => number): number =>
@@ -142,14 +154,26 @@ function checkLimits({ report }: Project, unit: Unit, group: ServiceGroup): void
 }
 
 /** Also reports any value that the servers would refuse, so that `--check` is reliable. */
-function listUnitRequirements(
-  { report }: Project,
-  unit: Unit,
-  input: UnitSpecInput,
-): Requirement[] {
+function listUnitRequirements(project: Project, unit: Unit, input: UnitSpecInput): Requirement[] {
   const { data: spec, error } = unitSpecSchema.safeParse(input);
-  if (spec !== undefined) return listRequirements({ ...unit, spec });
+  if (spec !== undefined) {
+    if (unit.driver === 'kubernetes') checkKubernetesSupport(project, spec);
+    return listRequirements({ ...unit, spec });
+  }
   for (const { path, message } of error.issues)
-    report.error(['services', unit.name], `has an invalid ${path.slice(2).join('.')}: ${message}`);
+    project.report.error(
+      ['services', unit.name],
+      `has an invalid ${path.slice(2).join('.')}: ${message}`,
+    );
   return [];
+}
+
+function checkKubernetesSupport({ report }: Project, unit: UnitSpec): void {
+  for (const service of unit.services) {
+    for (const setting of listKubernetesRefusals(service, unit))
+      report.error(
+        ['services', service.name],
+        `cannot run: the Kubernetes driver does not support ${setting}`,
+      );
+  }
 }

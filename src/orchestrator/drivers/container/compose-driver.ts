@@ -12,6 +12,7 @@ import { z } from 'zod';
 import { formatUdpAddress } from '../../../machines/services/instance.ts';
 import { appendLines } from '../../logs/line-writer.ts';
 import { instanceLogPath, readLastLines, rotateLogIfFull } from '../../logs/log-files.ts';
+import { isSeed } from '../../spec/container-settings.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { assertAllowed } from '../../spec/requirements.ts';
 import { serviceSpecSchema, unitSpecSchema } from '../../spec/unit-spec.ts';
@@ -24,7 +25,7 @@ import { buildDeploymentLabels, buildResourceName, withoutSecrets } from './cont
 import { buildCheckedRequest } from './container-start.ts';
 import { describeUnexpectedExit } from './container-unit.ts';
 import type { ContainerOptions } from './engine-driver.ts';
-import { isSeed, removeInlineFiles, writeInlineFiles } from './inline-files.ts';
+import { removeInlineFiles, writeInlineFiles } from './inline-files.ts';
 import { retryForever } from './retry.ts';
 import { type CommandOptions, runCommand } from './run-command.ts';
 import { UnitResources } from './unit-resources.ts';

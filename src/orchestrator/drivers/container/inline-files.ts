@@ -1,7 +1,7 @@
 import { chmodSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { removeInBackground } from '../../logs/discard.ts';
-import type { InlineFile } from '../../spec/container-settings.ts';
+import { type InlineFile, isSeed } from '../../spec/container-settings.ts';
 import type { RunId } from '../../spec/driver.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 
@@ -14,9 +14,6 @@ type InlineMount = { readonly source: string; readonly file: InlineFile };
 
 const getRunDirectory = (folder: string, { instance, epoch }: RunId): string =>
   join(folder, instance, `files-${epoch}`);
-
-export const isSeed = (file: InlineFile): file is Extract<InlineFile, { entries: unknown }> =>
-  'entries' in file && file.isSeed === true;
 
 /** Lists the service's files to mount, each with its path on the server. */
 export const listInlineMounts = (

@@ -5,9 +5,10 @@ import type { Readable, Writable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { Container } from 'dockerode';
+import { isSeed } from '../../spec/container-settings.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { isNotFoundError } from './container-engine.ts';
-import { defaultDirectoryMode, isSeed } from './inline-files.ts';
+import { defaultDirectoryMode } from './inline-files.ts';
 
 /* Copies the files of a writable directory of the project into the volume that replaces it. */
 

@@ -1,22 +1,10 @@
+import { listKubernetesRefusals } from '../../spec/kubernetes-support.ts';
 import type { ServiceSpec, UnitSpec } from '../../spec/unit-spec.ts';
 import { isNoNewPrivileges } from '../container/container-isolation.ts';
-import { isSeed } from '../container/inline-files.ts';
 
 /* Settings that a pod cannot express, by their Compose keys. */
 
 type Checks = Readonly<Record<string, unknown>>;
-
-/** Settings without which the service would misbehave or lose data. */
-const listRefused = (service: ServiceSpec, unit: UnitSpec): Checks => ({
-  devices: service.devices?.length || service.deviceRequests?.length,
-  device_cgroup_rules: service.deviceCgroupRules?.length,
-  driver_opts: service.mounts.some(({ source }) => Object.hasOwn(unit.volumeOptions ?? {}, source)),
-  'external networks': Object.keys(unit.externalNetworks ?? {}).length,
-  'network_mode: none': service.namespaces?.network === 'none',
-  'writable project directories (add ":ro")': service.inlineFiles?.some(isSeed),
-  'an empty entrypoint without a command':
-    service.entrypoint?.length === 0 && service.command.length === 0,
-});
 
 const listIgnored = (service: ServiceSpec, unit: UnitSpec): Checks => ({
   ...{ ulimits: service.ulimits, pids_limit: service.pidsMax, init: service.hasInit },
@@ -39,7 +27,7 @@ const listKeys = (checks: Checks): string =>
 /** Throws if the unit cannot run as a pod. Returns a warning for each service with ignored settings. */
 export function checkSupport(unit: UnitSpec): string[] {
   return unit.services.flatMap(service => {
-    const refused = listKeys(listRefused(service, unit));
+    const refused = listKubernetesRefusals(service, unit).join(', ');
     if (refused !== '')
       throw new Error(`${service.name}: the Kubernetes driver does not support ${refused}`);
     const ignored = listKeys(listIgnored(service, unit));
