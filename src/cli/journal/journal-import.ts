@@ -4,7 +4,7 @@ import { commandTimeoutMs } from '../support/with-client.ts';
 import type { Journal } from './journal.ts';
 import { InputError, type ObjectText } from './object-splitter.ts';
 
-/** Once an import is under way, it waits this long for a failover or a restart. */
+/** How long an import that has started waits for a failover or a restart. */
 const outageTimeoutMs = 30_000;
 const limitCodes: readonly string[] = ['tooLarge', 'wrongShape'];
 

@@ -100,13 +100,13 @@ test('a UDP client stays with one instance until that instance leaves', async t 
 
 test('an agent tunnels empty and large datagrams, and only to the UDP ports of its instances', async t => {
   const [address, foreign] = [await startService(t, 'own'), await startService(t, 'foreign')];
-  const door = await startAgent(t, formatUdpAddress(address));
-  const { port } = await publish(t, [{ address, door }]);
+  const agent = await startAgent(t, formatUdpAddress(address));
+  const { port } = await publish(t, [{ address, door: agent }]);
   const client = await openUdp(t);
   for (const data of ['', 'x'.repeat(65_000)])
     t.true((await exchange(client, port, data)) === `own ${data}`);
-  await t.throwsAsync(dialUdp({ address: foreign, door }), { message: /no such instance/ });
-  await t.throwsAsync(dial({ address, door }), { message: /no such instance/ });
+  await t.throwsAsync(dialUdp({ address: foreign, door: agent }), { message: /no such instance/ });
+  await t.throwsAsync(dial({ address, door: agent }), { message: /no such instance/ });
 });
 
 test('an agent listens on the configured port, or on a later one if that is in use', async t => {

@@ -46,7 +46,7 @@ export const volumeCodec = fields({
   services: list(serviceNameCodec),
   driver: serviceNameCodec,
   ...copyFields,
-  /** Whether an instance has run on it. From then on, a missing volume is never created anew. */
+  /** Whether an instance has used the volume. If so, a missing volume is not recreated. */
   isUsed: flag,
   /** Why the last move failed, or why a drain cannot move it. */
   message: messageCodec,
