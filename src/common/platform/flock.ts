@@ -7,9 +7,10 @@ import { StartupError } from '../errors/startup-error.ts';
 
 export type FileLock = { release(): void };
 
-/** LOCK_SH, LOCK_EX and LOCK_NB have the same values on Linux, macOS and the BSDs. */
+/** LOCK_SH, LOCK_EX, LOCK_NB and LOCK_UN have the same values on Linux, macOS and the BSDs. */
 const flockOperations = { shared: 1, exclusive: 2 } as const;
 const nonBlockingFlag = 4;
+const unlockOperation = 8;
 
 /** Returns 0, or the value of errno. */
 type FlockFunction = (descriptor: number, operation: number) => number;
@@ -29,7 +30,10 @@ export function tryLock(
   let descriptor: number | undefined = openSync(path, openFlags);
   const errno = flock(descriptor, flockOperations[mode] | nonBlockingFlag);
   const release = (): void => {
-    if (descriptor !== undefined) closeSync(descriptor);
+    if (descriptor === undefined) return;
+    // Closing is not enough: a child that another thread has just forked shares the lock until exec.
+    flock?.(descriptor, unlockOperation);
+    closeSync(descriptor);
     descriptor = undefined;
   };
   if (errno === 0) return { release };
