@@ -100,7 +100,13 @@ testUnless(missingRelease('0.3.0'))(
     await cluster.kill('n0');
     cluster.startServer('n0');
     await cluster.waitForHealth('GREEN');
-    await grpc.transferLeadership('n0', 30_000);
+    // The gateway's view may predate the kill, so n0 may still be starting.
+    await until('n0 to lead', () =>
+      grpc.transferLeadership('n0', 30_000).then(
+        () => true,
+        error => /already the leader/.test(error.message),
+      ),
+    );
     const { queue } = new QueueFixture(t, grpc);
     const expected = { code: 'level', message: /n1/ };
     await t.throwsAsync(queue.add('a', 1, { deduplication: { id: 'x' } }), expected);
