@@ -1,7 +1,8 @@
 import type { RequestListener } from 'node:http';
 import Router from '@koa/router';
 import Koa from 'koa';
-import { createFaultRoutes, type FaultInjector } from './console/fault-routes.ts';
+import type { FaultInjector } from './console/fault-injector.ts';
+import { createFaultRoutes } from './console/fault-routes.ts';
 import { createPageRoutes } from './console/page-routes.ts';
 import { identifyCaller } from './http/access.ts';
 import type { GatewayContext } from './http/context.ts';

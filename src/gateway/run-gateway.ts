@@ -23,7 +23,7 @@ import { monitorExpiry } from '../security/expiry.ts';
 import type { ExpectedIdentity } from '../security/identity.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import { createApp } from './app.ts';
-import type { FaultInjector } from './console/fault-routes.ts';
+import type { FaultInjector } from './console/fault-injector.ts';
 import type { GatewayContext } from './http/context.ts';
 import { ConcurrencyLimiter } from './http/guards/concurrency-limiter.ts';
 import {

@@ -6,7 +6,7 @@ import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster
 import { formatHealth } from '../../client/cluster/health.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
-import type { FaultInjector } from '../../gateway/console/fault-routes.ts';
+import type { FaultInjector } from '../../gateway/console/fault-injector.ts';
 import {
   type GatewayOptions,
   type RunningGateway,

@@ -1,4 +1,4 @@
-import type { FaultInjector, Link, ProcessAction } from '../../gateway/console/fault-routes.ts';
+import type { FaultInjector, Link, ProcessAction } from '../../gateway/console/fault-injector.ts';
 import type { LocalServers } from './local-servers.ts';
 
 /** Injects the faults that the console requests into the servers of `gossip-raft dev`. */

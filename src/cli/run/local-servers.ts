@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { EventLevel } from '../../common/events/messages.ts';
-import type { ProcessAction, ProcessState } from '../../gateway/console/fault-routes.ts';
+import type { ProcessAction, ProcessState } from '../../gateway/console/fault-injector.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { mainPath, nodeFlags } from '../node-command.ts';
 import type { ParentMessage, ServerMessage } from '../support/parent-ipc.ts';

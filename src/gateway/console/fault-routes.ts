@@ -1,22 +1,8 @@
 import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { type Route, route } from '../http/route.ts';
+import { type FaultInjector, type Link, processActions } from './fault-injector.ts';
 
-export type ProcessState = 'running' | 'starting' | 'paused' | 'stopped';
-export type ProcessAction = (typeof processActions)[number];
-/** The names of two servers. */
-export type Link = readonly [string, string];
-
-/** Injects faults into the servers of a local cluster. Only `gossip-raft dev` has one. */
-export type FaultInjector = {
-  listProcesses(): readonly { readonly id: string; readonly state: ProcessState }[];
-  listCuts(): readonly Link[];
-  control(server: string, action: ProcessAction): void;
-  /** Drops, or stops dropping, all messages between two servers. */
-  setCut(link: Link, isCut: boolean): void;
-};
-
-const processActions = ['kill', 'pause', 'resume', 'restart'] as const;
 const faultsPath = '/v1/dev/faults';
 
 /** Creates the routes that inject faults. Each responds with the resulting state. */

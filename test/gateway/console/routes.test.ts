@@ -5,7 +5,7 @@ import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { loadConfiguration } from '../../../src/config/load-configuration.ts';
 import { assets } from '../../../src/gateway/console/assets.ts';
-import type { FaultInjector } from '../../../src/gateway/console/fault-routes.ts';
+import type { FaultInjector } from '../../../src/gateway/console/fault-injector.ts';
 import { runGateway, runGatewayWithFaults } from '../../../src/gateway/run-gateway.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 

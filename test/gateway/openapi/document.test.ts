@@ -1,10 +1,8 @@
 import { Validator } from '@seriousme/openapi-schema-validator';
 import test from 'ava';
 import { createApp, routes as productionRoutes } from '../../../src/gateway/app.ts';
-import {
-  createFaultRoutes,
-  type FaultInjector,
-} from '../../../src/gateway/console/fault-routes.ts';
+import type { FaultInjector } from '../../../src/gateway/console/fault-injector.ts';
+import { createFaultRoutes } from '../../../src/gateway/console/fault-routes.ts';
 import { getAcceptedSchema, noBodyReader } from '../../../src/gateway/http/request/bodies.ts';
 import { formatRequest, operationDescriptions } from '../../../src/gateway/openapi/document.ts';
 import { InMemoryGateway } from '../in-memory-gateway.ts';
