@@ -34,8 +34,14 @@ export type Member = {
   readonly hasMoved: boolean;
   /** The ID of the member's data directory. Undefined until an added server first appears. */
   readonly directoryId: DirectoryId | undefined;
-  /** Whether the member counts toward quorums. A non-voter is a learner that is catching up. */
+  /** Whether the member counts toward quorums now. */
   readonly isVoter: boolean;
+  /**
+   * Whether the member is configured with `"voter": false`; absent means false. The leader demotes
+   * such a member if it still votes, and never promotes it. Any other member without a vote is a
+   * learner, which is promoted once it has caught up.
+   */
+  readonly staysNonVoter?: boolean;
   /** Whether the member will be removed as soon as that is safe. */
   readonly isLeaving: boolean;
 };

@@ -3,7 +3,12 @@ import type { ClusterId, DirectoryId, NodeId, Timing } from '../../common/types.
 /* A server's identity and settings, which are constant while it runs. */
 
 /** A server listed in the configuration file. */
-export type ListedServer = { readonly id: NodeId; readonly address: string };
+export type ListedServer = {
+  readonly id: NodeId;
+  readonly address: string;
+  /** Whether the file lists the server with `"voter": false`; absent means false. */
+  readonly staysNonVoter?: boolean;
+};
 
 /** Identifies a replica. Constant until the server restarts. */
 export type Identity = {
