@@ -23,8 +23,10 @@ import { resolvePeerAddresses } from './peer-addresses.ts';
 
 type Storage = ServerStorage<LoadedState>;
 
-/** A peer connection is closed after this many election timeouts without traffic. */
-const idleElectionTimeoutsMax = 3;
+/** A link is reconnected if a heartbeat stays unanswered for this many election timeouts. */
+const silentElectionTimeoutsMax = 3;
+/** A link that opened on demand closes after this many election timeouts without a request. */
+const idleElectionTimeoutsMax = 4;
 
 /** Creates the peer transport and the gRPC service that receives its messages. */
 export function openTransport(
@@ -42,7 +44,8 @@ export function openTransport(
     cluster: () => raftView.cluster,
     isMember,
     self: nodeId as NodeId,
-    silenceMs: idleElectionTimeoutsMax * raftView.timings.electionTimeoutMs,
+    silenceMs: silentElectionTimeoutsMax * raftView.timings.electionTimeoutMs,
+    idleMs: idleElectionTimeoutsMax * raftView.timings.electionTimeoutMs,
     listener,
     security,
     fetchSnapshot: (call, envelope) => snapshotSource.serve(call, envelope),

@@ -3,16 +3,19 @@ import type { GrpcService } from '../grpc/grpc-server.ts';
 import { ServerToServer } from '../grpc/proto-definitions.ts';
 import type { AdmissionContext } from './cluster-id-check.ts';
 import { InboundStreams, type ServeSnapshot } from './inbound-streams.ts';
-import { isRequest, PeerLink } from './peer-link.ts';
+import { isRequest } from './peer-connection.ts';
+import { type LinkTimeouts, PeerLink } from './peer-link.ts';
 import type { Transport, TransportListener } from './transport.ts';
 
-export type GrpcTransportOptions = AdmissionContext & {
-  /** A link that receives nothing for this long is reconnected. */
-  readonly silenceMs: number;
-  readonly listener: TransportListener;
-  /** Handles FetchSnapshot calls, which bypass the consensus core. */
-  readonly fetchSnapshot: ServeSnapshot;
-};
+/** With up to this many peers, every link is always open. With more, links open on demand. */
+const permanentLinksMax = 4;
+
+export type GrpcTransportOptions = AdmissionContext &
+  LinkTimeouts & {
+    readonly listener: TransportListener;
+    /** Handles FetchSnapshot calls, which bypass the consensus core. */
+    readonly fetchSnapshot: ServeSnapshot;
+  };
 
 /**
  * Creates the peer transport. Requests use our outbound links; replies use the streams that peers
@@ -41,10 +44,12 @@ export function createGrpcTransport(options: GrpcTransportOptions): {
         else if (links.delete(id)) link.close();
       }
       for (const [id, peer] of peersById) {
-        if (links.has(id)) continue;
-        links.set(id, new PeerLink(peer, admission, listener, options.silenceMs));
+        const link = links.get(id) ?? new PeerLink(peer, admission, listener, options);
+        links.set(id, link);
+        link.setPermanent(peersById.size <= permanentLinksMax);
       }
     },
+    connect: peer => links.get(peer)?.connect(),
     connectedPeers: () =>
       [...links.values()].filter(({ isConnected }) => isConnected).map(({ peer }) => peer),
     close() {

@@ -1,4 +1,4 @@
-import { type ClientDuplexStream, Metadata, type ServiceError, status } from '@grpc/grpc-js';
+import { type ServiceError, status } from '@grpc/grpc-js';
 import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClusterId, NodeId } from '../../common/types.ts';
 import type { Message } from '../../consensus/state/types.ts';
@@ -6,18 +6,9 @@ import type { CertificateInfo } from '../../security/certificates.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
 import { toGrpcAddress } from '../grpc/channel-options.ts';
-import {
-  describeTlsFailure,
-  isDialingTls,
-  onDialChange,
-  prepareChannel,
-  probeTls,
-} from '../grpc/dialer.ts';
+import { describeTlsFailure, isDialingTls, onDialChange, prepareChannel } from '../grpc/dialer.ts';
 import { ServerToServer } from '../grpc/proto-definitions.ts';
 import { probeTcp } from '../grpc/tcp-probe.ts';
-import { ChunkAssembler, reassembledMaxBytes } from '../wire/chunks.ts';
-import { writeEnvelope } from '../wire/gossip.ts';
-import { readHeartbeatReply, readPullReply } from '../wire/messages.ts';
 import { getMalformedReason } from '../wire/validate.ts';
 import {
   type AdmissionContext,
@@ -25,12 +16,11 @@ import {
   clusterIdMetadataKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
+import { PeerConnection, type PeerRequest } from './peer-connection.ts';
 import { authenticateSender, UnauthenticatedPeer } from './peer-identity.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
 import type { TransportListener } from './transport.ts';
 
-/** The maximum messages buffered per stream for a slow peer. Further ones are dropped. */
-const backlogMaxMessages = 64;
 const retryDelayMs = 100;
 /** The reconnect delay after the peer rejected us, since a quick retry would fail too. */
 const rejectedRetryDelayMs = 5000;
@@ -38,27 +28,18 @@ const rejectedRetryDelayMs = 5000;
 const tlsRetryDelayMs = 1000;
 /** An unchanged TLS failure is reported at most once per interval. */
 const tlsReportIntervalMs = 60_000;
-const voteTimeoutMs = 2000;
 
-type Stream = Pick<ClientDuplexStream<object, object>, 'write' | 'writableLength' | 'cancel'>;
-type Streams = { heartbeat: Stream; pull: Stream; update: Stream };
-
-/** The message types sent on an outbound link. Replies return on the stream of their request. */
-type PeerRequest = Extract<
-  Message['body'],
-  { type: 'heartbeat' | 'requestVote' | 'pullEntries' | 'updatePosition' }
->;
-
-export const isRequest = (body: Message['body']): body is PeerRequest =>
-  body.type === 'heartbeat' ||
-  body.type === 'requestVote' ||
-  body.type === 'pullEntries' ||
-  body.type === 'updatePosition';
+export type LinkTimeouts = {
+  /** A link is reconnected if opening it, or a heartbeat, gets no response for this long. */
+  readonly silenceMs: number;
+  /** A link that opened on demand closes after this long without a request. */
+  readonly idleMs: number;
+};
 
 /**
- * The outbound link to one peer: a long-lived stream per request type, reopened on failure. Entries
- * use a separate connection, so that they never delay heartbeats. A link that stays silent is
- * reconnected, because TCP can take minutes to recover after a partition.
+ * The outbound link to one peer. It opens at the first request, reconnects on failure, and closes
+ * when unused. A link with an unanswered heartbeat is reconnected too, because TCP can take minutes
+ * to recover after a partition.
  */
 export class PeerLink {
   /** The peer's current address, then its previous one, in case it has not moved yet. */
@@ -66,13 +47,16 @@ export class PeerLink {
   #failedAttempts = 0;
   readonly #admission: AdmissionContext;
   readonly #listener: TransportListener;
-  readonly #silenceTimeoutMs: number;
+  readonly #timeouts: LinkTimeouts;
   readonly #reconnectProbe: ReconnectProbe;
-  #client: ServerToServerClient | undefined;
-  #pullClient: ServerToServerClient | undefined;
-  #streams: Streams | undefined;
+  #connection: PeerConnection | undefined;
   #isConnected = false;
+  #isPermanent = false;
   #isClosed = false;
+  /** True from `connected` until the heartbeat with which the core responds to it. */
+  #isFirstHeartbeatDue = false;
+  /** Set while the link is in use: connected, connecting or waiting to reconnect. */
+  #idleTimer: NodeJS.Timeout | undefined;
   #reconnectTimer: NodeJS.Timeout | undefined;
   #watchdog: NodeJS.Timeout | undefined;
   /** The certificates that the peer presented on the current connections, by serial number. */
@@ -84,19 +68,18 @@ export class PeerLink {
     peer: PeerAddress,
     admission: AdmissionContext,
     listener: TransportListener,
-    silenceMs: number,
+    timeouts: LinkTimeouts,
   ) {
     this.#addresses = [peer];
     this.#admission = admission;
     this.#listener = listener;
-    this.#silenceTimeoutMs = silenceMs;
+    this.#timeouts = timeouts;
     this.#reconnectProbe = new ReconnectProbe({
       address: () => this.#address,
-      silentAfterMs: silenceMs / 5,
+      silentAfterMs: timeouts.silenceMs / 5,
       onHealed: () => this.#reconnect(undefined),
     });
     this.#unsubscribe = onDialChange(admission.security?.dial, () => this.#reopen());
-    this.#open();
   }
 
   get peer(): NodeId {
@@ -123,30 +106,60 @@ export class PeerLink {
     return this.#isConnected;
   }
 
+  /** Sets whether the link stays open, with all its streams, even without requests. */
+  setPermanent(isPermanent: boolean): void {
+    if (isPermanent === this.#isPermanent) return;
+    this.#isPermanent = isPermanent;
+    this.connect();
+  }
+
+  /** Opens the link unless it is in use, and restarts its idle timeout. */
+  connect(): void {
+    if (this.#isClosed) return;
+    if (this.#idleTimer !== undefined) {
+      this.#idleTimer.refresh();
+      return;
+    }
+    this.#idleTimer = setTimeout(() => this.#isPermanent || this.#release(), this.#timeouts.idleMs);
+    this.#open();
+  }
+
+  /** Sends a request. If the link is not connected, drops the request and starts to connect. */
   send(envelope: Message['envelope'], body: PeerRequest): void {
-    const streams = this.#streams;
-    if (streams === undefined || !this.#isConnected) return;
-    const wireEnvelope = writeEnvelope(envelope);
-    if (body.type === 'requestVote') this.#requestVote({ envelope: wireEnvelope });
-    else if (body.type === 'heartbeat') {
-      writeOrDrop(streams.heartbeat, { envelope: wireEnvelope, probeMs: body.probeMs });
-    } else if (body.type === 'pullEntries') {
-      const { type: _, ...fields } = body;
-      writeOrDrop(streams.pull, { envelope: wireEnvelope, ...fields });
-    } else writeOrDrop(streams.update, { envelope: wireEnvelope, oneWay: body.isOneWay });
+    const isHeartbeat = body.type === 'heartbeat';
+    // Every reconnect causes a heartbeat. If that counted as use, a link to a peer that accepts
+    // connections and then fails would never close.
+    if (isHeartbeat && this.#isFirstHeartbeatDue) this.#isFirstHeartbeatDue = false;
+    else this.connect();
+    if (!this.#isConnected) return;
+    // Only heartbeats always get a reply.
+    if (isHeartbeat) this.#expectResponse();
+    this.#connection?.send(envelope, body);
   }
 
   close(): void {
     this.#isClosed = true;
     this.#unsubscribe?.();
+    this.#release();
+  }
+
+  /** Releases the link's sockets, streams and timers. The next request opens it again. */
+  #release(): void {
+    clearTimeout(this.#idleTimer);
     clearTimeout(this.#reconnectTimer);
+    this.#idleTimer = undefined;
     this.#reconnectTimer = undefined;
     this.#reconnectProbe.stop();
+    if (this.#isConnected) {
+      this.#failedAttempts = 0;
+      this.#connection?.endStreams();
+    } else this.#failedAttempts += 1;
     this.#tearDown();
   }
 
   /** Reconnects without delay, to use new credentials. */
   #reopen(): void {
+    if (this.#idleTimer === undefined) return;
     clearTimeout(this.#reconnectTimer);
     this.#reconnectTimer = undefined;
     this.#tearDown();
@@ -155,22 +168,21 @@ export class PeerLink {
 
   #open(): void {
     this.#certificates = new Map();
-    const client = this.#connect();
-    this.#client = client;
-    if (isDialingTls(this.#admission.security?.dial)) {
-      probeTls(client, failure => this.#client === client && this.#reportTlsFailure(failure));
-    }
-    const metadata = new Metadata({ waitForReady: true });
-    const heartbeatStream = client.heartbeat(metadata);
-    this.#readReplies(heartbeatStream, client, readHeartbeatReply);
-    // The peer sends its headers immediately, which confirms that the stream is open.
-    heartbeatStream.once('metadata', () => {
-      if (this.#client === client) this.#onConnected(client, heartbeatStream);
+    // The pull channel may open later, and must reach the same address even after `moveTo`.
+    const address = toGrpcAddress(this.#address);
+    this.#connection = new PeerConnection(() => this.#createClient(address), {
+      opened: () => this.#onConnected(),
+      received: (envelope, readBody) => this.#receive(envelope, readBody),
+      // If any stream fails, the entire link reconnects, so that it is never partly open.
+      failed: error => this.#reconnect(error),
     });
-    this.#resetWatchdog();
+    if (isDialingTls(this.#admission.security?.dial)) {
+      this.#connection.probeTls(failure => this.#reportTlsFailure(failure));
+    }
+    this.#expectResponse();
   }
 
-  #connect(): ServerToServerClient {
+  #createClient(address: string): ServerToServerClient {
     const certificates = this.#certificates;
     const channel = prepareChannel(this.peer, this.#admission.security?.dial, certificate => {
       certificates.set(certificate.serial, certificate);
@@ -178,7 +190,7 @@ export class PeerLink {
       if (revocationReason !== undefined) this.#reportTlsFailure(revocationReason);
       return revocationReason;
     });
-    return new ServerToServer(toGrpcAddress(this.#address), ...channel);
+    return new ServerToServer(address, ...channel);
   }
 
   #reportTlsFailure(reason: string): void {
@@ -192,38 +204,12 @@ export class PeerLink {
     this.#listener.tlsFailed?.(this.peer, reason);
   }
 
-  #onConnected(client: ServerToServerClient, heartbeatStream: Stream): void {
-    this.#pullClient = this.#connect();
-    const pullStream = this.#pullClient.pullEntries(new Metadata({ waitForReady: true }));
-    const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
-    this.#readReplies(pullStream, client, reply => readPullReply(reply, assembler));
-    const updateStream = client.updatePosition();
-    this.#readReplies(updateStream, client, () => ({ type: 'updatePositionReply' }));
-    this.#streams = { heartbeat: heartbeatStream, pull: pullStream, update: updateStream };
+  #onConnected(): void {
+    if (this.#isPermanent) this.#connection?.openAllStreams();
     this.#isConnected = true;
-    this.#resetWatchdog();
+    this.#isFirstHeartbeatDue = true;
+    this.#recordResponse();
     this.#listener.connected(this.peer);
-  }
-
-  /**
-   * Receives the stream's replies. If any stream fails, the entire link reconnects, so that it is
-   * never partly open.
-   */
-  #readReplies<Reply extends { envelope: WireEnvelope | null }>(
-    call: ClientDuplexStream<object, Reply>,
-    client: ServerToServerClient,
-    readBody: (reply: Reply) => Message['body'],
-  ): void {
-    const isCurrent = (): boolean => this.#client === client;
-    call.on('data', (reply: Reply) => {
-      if (isCurrent()) this.#receive(reply.envelope, () => readBody(reply));
-    });
-    call.on('error', (error: ServiceError) => {
-      if (isCurrent()) this.#reconnect(error);
-    });
-    call.on('end', () => {
-      if (isCurrent()) this.#reconnect(undefined);
-    });
   }
 
   #reconnect(error: ServiceError | undefined, tlsFailure = error && findTlsFailure(error)): void {
@@ -253,9 +239,9 @@ export class PeerLink {
    */
   #probePeer(): void {
     const [address = this.#address] = this.#addresses;
-    const client = this.#client;
+    const connection = this.#connection;
     void probeTcp(address).then(result => {
-      const isCurrent = this.#client === client && !this.#isConnected;
+      const isCurrent = this.#connection === connection && !this.#isConnected;
       if (isCurrent && result === 'refused') this.#listener.connectionRefused(this.peer);
     });
   }
@@ -278,27 +264,29 @@ export class PeerLink {
 
   #tearDown(): void {
     clearTimeout(this.#watchdog);
+    this.#watchdog = undefined;
     const wasConnected = this.#isConnected;
-    const client = this.#client;
     this.#isConnected = false;
-    this.#streams = undefined;
-    this.#client = undefined;
-    // Open streams end at the next keepalive ping. Do not cancel them here: cancelling from within
-    // a stream's end callback can abort Node.js 20 (`std::bad_alloc`).
-    client?.close();
-    this.#pullClient?.close();
+    this.#isFirstHeartbeatDue = false;
+    this.#connection?.close();
+    this.#connection = undefined;
     if (wasConnected) this.#listener.disconnected(this.peer);
   }
 
-  /** Restarts the timer that reconnects a silent link. */
-  #resetWatchdog(): void {
+  /** Starts the timers that reconnect a silent link, unless an earlier request started them. */
+  #expectResponse(): void {
+    this.#watchdog ??= setTimeout(() => this.#reconnect(undefined), this.#timeouts.silenceMs);
+    this.#reconnectProbe.start();
+  }
+
+  #recordResponse(): void {
     clearTimeout(this.#watchdog);
-    this.#watchdog = setTimeout(() => this.#reconnect(undefined), this.#silenceTimeoutMs);
+    this.#watchdog = undefined;
+    this.#reconnectProbe.stop();
   }
 
   #receive(envelope: WireEnvelope | null, readBody: () => Message['body']): void {
-    this.#watchdog?.refresh();
-    this.#reconnectProbe.recordActivity();
+    this.#recordResponse();
     try {
       const message = admitMessage(this.#admission, envelope, readBody);
       for (const certificate of this.#certificates.values()) {
@@ -316,22 +304,9 @@ export class PeerLink {
       this.#reconnect(undefined);
     }
   }
-
-  #requestVote(wireRequest: object): void {
-    const deadline = Date.now() + voteTimeoutMs;
-    const client = this.#client;
-    client?.requestVote(wireRequest, { deadline }, (error, reply) => {
-      if (error !== null || reply === undefined || this.#client !== client) return;
-      this.#receive(reply.envelope, () => ({ type: 'requestVoteReply' }));
-    });
-  }
 }
 
 const findTlsFailure = (error: ServiceError): string | undefined =>
   error.code === status.UNAUTHENTICATED
     ? `it rejected our certificate: ${error.details}`
     : describeTlsFailure(error);
-
-function writeOrDrop(stream: Stream, message: object): void {
-  if (stream.writableLength < backlogMaxMessages) stream.write(message);
-}

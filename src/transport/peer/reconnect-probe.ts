@@ -3,7 +3,7 @@ import { probeTcp } from '../grpc/tcp-probe.ts';
 
 type ReconnectProbeOptions = {
   readonly address: () => Endpoint;
-  /** How long the link must be silent before probing starts. */
+  /** How long a request must be unanswered before probing starts. */
   readonly silentAfterMs: number;
   readonly onHealed: () => void;
   readonly probe?: typeof probeTcp;
@@ -16,36 +16,34 @@ type ReconnectProbeOptions = {
  */
 export class ReconnectProbe {
   readonly #options: ReconnectProbeOptions;
-  readonly #timer: NodeJS.Timeout;
-  #lastMessageAtMs = performance.now();
-  #isProbing = false;
-  #isPartitioned = false;
+  /** Set from an unanswered request until the next message. Each such period has its own timer. */
+  #timer: NodeJS.Timeout | undefined;
 
   constructor(options: ReconnectProbeOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#probeIfSilent(), options.silentAfterMs / 2);
   }
 
-  /** Records that a message arrived on the link. */
-  recordActivity(): void {
-    this.#lastMessageAtMs = performance.now();
-    this.#isPartitioned = false;
+  /** Starts probing unless `stop` is called within `silentAfterMs`. Does nothing if started. */
+  start(): void {
+    if (this.#timer === undefined) this.#schedule(this.#options.silentAfterMs, false);
   }
 
   stop(): void {
-    clearInterval(this.#timer);
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
   }
 
-  async #probeIfSilent(): Promise<void> {
+  #schedule(delayMs: number, isPartitioned: boolean): void {
+    this.#timer = setTimeout(() => void this.#probe(isPartitioned), delayMs);
+  }
+
+  async #probe(wasPartitioned: boolean): Promise<void> {
     const { silentAfterMs, address, probe = probeTcp, onHealed } = this.#options;
-    const lastMessageAtMs = this.#lastMessageAtMs;
-    if (this.#isProbing || performance.now() - lastMessageAtMs < silentAfterMs) return;
-    this.#isProbing = true;
+    const [timer, startedAtMs] = [this.#timer, performance.now()];
     const result = await probe(address(), silentAfterMs);
-    this.#isProbing = false;
-    if (lastMessageAtMs !== this.#lastMessageAtMs) return;
-    const isHealed = this.#isPartitioned && result === 'open';
-    this.#isPartitioned = result === 'silent' || result === 'unreachable';
-    if (isHealed) onHealed();
+    if (timer !== this.#timer) return;
+    const delayMs = Math.max(0, startedAtMs + silentAfterMs / 2 - performance.now());
+    this.#schedule(delayMs, result === 'silent' || result === 'unreachable');
+    if (wasPartitioned && result === 'open') onHealed();
   }
 }

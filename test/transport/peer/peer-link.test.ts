@@ -52,7 +52,8 @@ function linkTo(
     self: nodeId('n0'),
     isMember: () => true,
   };
-  const link = new PeerLink(address, admission, listener, silenceMs);
+  const link = new PeerLink(address, admission, listener, { silenceMs, idleMs: silenceMs });
+  link.connect();
   t.teardown(() => link.close());
   return { link, connections: () => connections };
 }

@@ -24,6 +24,7 @@ async function healedAfter(
       return Promise.resolve(results[probeCount - 1] ?? 'refused');
     },
   });
+  watch.start();
   t.teardown(() => watch.stop());
   await until('all probe results are consumed', () => probeCount > results.length);
   return healedAt;

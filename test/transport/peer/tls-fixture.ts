@@ -82,6 +82,7 @@ export class TlsPeers extends TeardownScope {
       self: nodeId(name),
       isMember: ({ id }) => !revoked.has(id),
       silenceMs: 60_000,
+      idleMs: 60_000,
       security: {
         dial: { store, hasToken: false },
         findRevocation: ({ identity }) => (revoked.has(identity?.name) ? 'revoked' : undefined),

@@ -1,0 +1,140 @@
+import { type ClientDuplexStream, Metadata, type ServiceError } from '@grpc/grpc-js';
+import type { Message } from '../../consensus/state/types.ts';
+import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
+import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
+import { probeTls } from '../grpc/dialer.ts';
+import { ChunkAssembler, reassembledMaxBytes } from '../wire/chunks.ts';
+import { writeEnvelope } from '../wire/gossip.ts';
+import { readHeartbeatReply, readPullReply } from '../wire/messages.ts';
+
+/** The maximum messages buffered per stream for a slow peer. Further ones are dropped. */
+const backlogMaxMessages = 64;
+const voteTimeoutMs = 2000;
+
+type Stream = Pick<ClientDuplexStream<object, object>, 'write' | 'writableLength' | 'end'>;
+
+/** The message types sent on an outbound link. Replies return on the stream of their request. */
+export type PeerRequest = Extract<
+  Message['body'],
+  { type: 'heartbeat' | 'requestVote' | 'pullEntries' | 'updatePosition' }
+>;
+
+export const isRequest = (body: Message['body']): body is PeerRequest =>
+  body.type === 'heartbeat' ||
+  body.type === 'requestVote' ||
+  body.type === 'pullEntries' ||
+  body.type === 'updatePosition';
+
+/** Receives the events of a connection until it is closed. */
+type ConnectionListener = {
+  opened(): void;
+  received(envelope: WireEnvelope | null, readBody: () => Message['body']): void;
+  /** Called when any stream fails or ends. */
+  failed(error: ServiceError | undefined): void;
+};
+
+/**
+ * The channels and streams of one connection attempt to a peer: a long-lived stream per request
+ * type. Entries use a separate channel, so that they never delay heartbeats. The pull and update
+ * streams open with their first request, which gRPC buffers meanwhile.
+ */
+export class PeerConnection {
+  readonly #createClient: () => ServerToServerClient;
+  readonly #listener: ConnectionListener;
+  readonly #client: ServerToServerClient;
+  readonly #heartbeatStream: Stream;
+  #pullClient: ServerToServerClient | undefined;
+  #pullStream: Stream | undefined;
+  #updateStream: Stream | undefined;
+  #isClosed = false;
+
+  constructor(createClient: () => ServerToServerClient, listener: ConnectionListener) {
+    this.#createClient = createClient;
+    this.#listener = listener;
+    this.#client = createClient();
+    const heartbeatStream = this.#client.heartbeat(new Metadata({ waitForReady: true }));
+    this.#heartbeatStream = this.#readReplies(heartbeatStream, readHeartbeatReply);
+    // The peer sends its headers immediately, which confirms that the stream is open.
+    heartbeatStream.once('metadata', () => {
+      if (!this.#isClosed) listener.opened();
+    });
+  }
+
+  /** Calls `report` with the cause if the TLS handshake fails. */
+  probeTls(report: (failure: string) => void): void {
+    probeTls(this.#client, failure => !this.#isClosed && report(failure));
+  }
+
+  /** Opens the pull and update streams ahead of their first request. */
+  openAllStreams(): void {
+    this.#openPullStream();
+    this.#openUpdateStream();
+  }
+
+  send(envelope: Message['envelope'], body: PeerRequest): void {
+    const wireEnvelope = writeEnvelope(envelope);
+    if (body.type === 'requestVote') this.#requestVote({ envelope: wireEnvelope });
+    else if (body.type === 'heartbeat') {
+      writeOrDrop(this.#heartbeatStream, { envelope: wireEnvelope, probeMs: body.probeMs });
+    } else if (body.type === 'pullEntries') {
+      const { type: _, ...fields } = body;
+      writeOrDrop(this.#openPullStream(), { envelope: wireEnvelope, ...fields });
+    } else writeOrDrop(this.#openUpdateStream(), { envelope: wireEnvelope, oneWay: body.isOneWay });
+  }
+
+  /** Ends the streams. The peer then ends its side, which lets `close` release the sockets. */
+  endStreams(): void {
+    for (const stream of [this.#heartbeatStream, this.#pullStream, this.#updateStream]) {
+      stream?.end();
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    // Open streams end at the next keepalive ping. Do not cancel them here: cancelling from within
+    // a stream's end callback can abort Node.js 20 (`std::bad_alloc`).
+    this.#client.close();
+    this.#pullClient?.close();
+  }
+
+  #openPullStream(): Stream {
+    if (this.#pullStream !== undefined) return this.#pullStream;
+    this.#pullClient = this.#createClient();
+    const call = this.#pullClient.pullEntries(new Metadata({ waitForReady: true }));
+    const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+    this.#pullStream = this.#readReplies(call, reply => readPullReply(reply, assembler));
+    return this.#pullStream;
+  }
+
+  #openUpdateStream(): Stream {
+    this.#updateStream ??= this.#readReplies(this.#client.updatePosition(), () => ({
+      type: 'updatePositionReply',
+    }));
+    return this.#updateStream;
+  }
+
+  #readReplies<Reply extends { envelope: WireEnvelope | null }>(
+    call: ClientDuplexStream<object, Reply>,
+    readBody: (reply: Reply) => Message['body'],
+  ): Stream {
+    call.on('data', (reply: Reply) => {
+      if (!this.#isClosed) this.#listener.received(reply.envelope, () => readBody(reply));
+    });
+    const fail = (error?: ServiceError): void => {
+      if (!this.#isClosed) this.#listener.failed(error);
+    };
+    return call.on('error', fail).on('end', fail);
+  }
+
+  #requestVote(wireRequest: object): void {
+    const deadline = Date.now() + voteTimeoutMs;
+    this.#client.requestVote(wireRequest, { deadline }, (error, reply) => {
+      if (error !== null || reply === undefined || this.#isClosed) return;
+      this.#listener.received(reply.envelope, () => ({ type: 'requestVoteReply' }));
+    });
+  }
+}
+
+function writeOrDrop(stream: Stream, message: object): void {
+  if (stream.writableLength < backlogMaxMessages) stream.write(message);
+}
