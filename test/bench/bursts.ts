@@ -19,6 +19,12 @@ export type BenchOptions = {
   readonly runs: number;
   /** Starts the system to compare against, if any. */
   readonly startBaseline: ((servers: number) => Promise<Target>) | undefined;
+  /** Whether the baseline is etcd, the only one that the `scale` suite supports. */
+  readonly isBaselineEtcd?: boolean;
+  /** Restricts the `scale` suite to these rows, such as `13` or `5+45`. */
+  readonly sizes?: readonly string[] | undefined;
+  /** Replaces the idle period of every row of the `scale` suite. */
+  readonly idleSeconds?: number | undefined;
   /**
    * Called after each benchmark case (one row of the report), with one result per system under
    * test.

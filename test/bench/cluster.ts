@@ -4,12 +4,13 @@ import { benchFailover } from './failover.ts';
 import { benchJobs } from './jobs.ts';
 import { benchManyJobs } from './many-jobs.ts';
 import { benchMoves } from './moves.ts';
-import { benchReport } from './report.ts';
+import { benchReport, benchScale } from './report.ts';
 import { benchServices } from './services.ts';
 
 /*
  * Entry point for the benchmarks that run real clusters: `npm run bench -- jobs`, `-- many-jobs
- * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones` and `-- report`.
+ * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones`, `-- scale` and
+ * `-- report`.
  */
 
 const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>> = {
@@ -18,6 +19,7 @@ const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>>
   'many-jobs': benchManyJobs,
   moves: benchMoves,
   report: benchReport,
+  scale: benchScale,
   services: benchServices,
   zones: benchZones,
 };

@@ -49,7 +49,7 @@ async function readCounters(urls: readonly string[]): Promise<Counters> {
  * Builds the etcd requests for a workload. Single-key requests use etcd's HTTP gateway unless the
  * workload asks for gRPC. Transactions always use gRPC.
  */
-function buildRequests(workload: Workload, url: string): readonly HttpRequest[] | undefined {
+export function buildRequests(workload: Workload, url: string): readonly HttpRequest[] | undefined {
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
   const gateway = (path: string, body: object): readonly HttpRequest[] => [
     {

@@ -26,16 +26,35 @@ type Socket = {
  * connections, or NaN if `ss` is not available.
  */
 export function bytesSent(from: number, to: ReadonlySet<number>): number {
+  return (
+    listConnections(from, to)?.reduce((sum, socket) => sum + socket.bytesSent, 0) ?? Number.NaN
+  );
+}
+
+/**
+ * Returns a function that gives the bytes that `from` has sent to `to` since this call. Unlike a
+ * difference of `bytesSent`, it does not subtract the history of a connection that has closed.
+ */
+export function startCountingBytes(from: number, to: ReadonlySet<number>): () => number {
+  const getKey = ({ local, remote }: Socket): string => `${local} ${remote}`;
+  const before = new Map(
+    listConnections(from, to)?.map(socket => [getKey(socket), socket.bytesSent]),
+  );
+  const getGrowth = (socket: Socket): number =>
+    socket.bytesSent - (before.get(getKey(socket)) ?? 0);
+  return () =>
+    listConnections(from, to)?.reduce((sum, socket) => sum + getGrowth(socket), 0) ?? Number.NaN;
+}
+
+function listConnections(from: number, to: ReadonlySet<number>): readonly Socket[] | undefined {
   const { status, stdout } = spawnSync('ss', ['-tinHOp', 'state', 'established'], {
     encoding: 'utf8',
     maxBuffer: 64 * 1024 * 1024,
   });
-  if (status !== 0) return Number.NaN;
+  if (status !== 0) return undefined;
   const sockets = stdout.split('\n').flatMap(parseSocket);
   const owners = new Map(sockets.map(({ local, pid }) => [local, pid]));
-  return sockets
-    .filter(({ pid, remote }) => pid === from && to.has(owners.get(remote) ?? 0))
-    .reduce((sum, socket) => sum + socket.bytesSent, 0);
+  return sockets.filter(({ pid, remote }) => pid === from && to.has(owners.get(remote) ?? 0));
 }
 
 /** Parses a line of `ss` output, normalising `[::ffff:127.0.0.1]:80` to `127.0.0.1:80`. */

@@ -7,7 +7,7 @@ import type { Plot } from './suites.ts';
 export type Chart = { readonly option: object; readonly heightPx: number };
 
 const colours = ['#2563eb', '#f59e0b', '#10b981', '#8b5cf6', '#ef4444'];
-const [headPx, footPx, rowPx, lineChartPx] = [95, 65, 46, 480];
+const [headPx, footPx, rowPx, lineChartPx, panelPx] = [95, 65, 46, 480, 290];
 const text = { fontSize: 13, color: '#222' };
 const gridLineStyle = { lineStyle: { color: '#e5e5e5' } };
 /** A chart uses a log scale when its largest value is at least this many times its smallest. */
@@ -64,6 +64,8 @@ export function buildChart(plot: Plot, results: readonly Result[]): Chart {
     }
     case 'percentiles':
       return percentileChart(plot, results, targets);
+    case 'sizes':
+      return sizeChart(plot, results, targets);
   }
 }
 
@@ -174,6 +176,48 @@ function percentileChart(
           return values.length === 0 ? '-' : median(values);
         }),
       })),
+    },
+  };
+}
+
+/** Builds one panel per metric, two side by side, with the number of servers on the x axis. */
+function sizeChart(
+  { title, metrics: names }: Plot,
+  results: readonly Result[],
+  targets: readonly string[],
+): Chart {
+  const axisStyle = { axisLabel: text, nameTextStyle: text, splitLine: gridLineStyle };
+  const getSize = (result: Result): number => median(metricValues(result, 'servers'));
+  const sizes = results.map(getSize).filter(Number.isFinite);
+  const sizeTicks = { customValues: [...new Set(sizes)] };
+  const buildLine = (name: MetricName, panel: number, side: string, index: number): object => ({
+    ...{ name: side, type: 'line', xAxisIndex: panel, yAxisIndex: panel, symbolSize: 8 },
+    itemStyle: { color: colours[index % colours.length] },
+    data: results
+      .filter(result => result.side === side && metricValues(result, name).length > 0)
+      .map(result => [getSize(result), median(metricValues(result, name))]),
+  });
+  return {
+    heightPx: headPx + panelPx * Math.ceil(names.length / 2),
+    option: {
+      title: { text: title, left: 'center', textStyle: { fontSize: 17 } },
+      legend: { top: 45, itemGap: 45, textStyle: text },
+      grid: names.map((_, panel) => ({
+        ...{ left: panel % 2 === 0 ? '7%' : '56%', width: '40%' },
+        ...{ top: headPx + 25 + panelPx * Math.floor(panel / 2), height: panelPx - 90 },
+      })),
+      xAxis: names.map((_, gridIndex) => ({
+        ...{ ...axisStyle, gridIndex, type: 'value', min: 0, max: Math.max(...sizes) },
+        ...{ name: 'servers', nameLocation: 'middle', nameGap: 28, splitLine: { show: false } },
+        ...{ axisLabel: { ...text, ...sizeTicks }, axisTick: sizeTicks },
+      })),
+      yAxis: names.map((name, gridIndex) => ({
+        ...{ ...axisStyle, gridIndex, type: 'value', min: 0, name: metricFormats[name].title },
+        nameTextStyle: { ...text, align: 'left' },
+      })),
+      series: names.flatMap((name, panel) =>
+        targets.map((side, index) => buildLine(name, panel, side, index)),
+      ),
     },
   };
 }

@@ -6,16 +6,18 @@ import type { BenchOptions } from './bursts.ts';
 import { startEtcd } from './etcd-target.ts';
 import { startBuild } from './gossip-raft-target.ts';
 import { runSuites } from './run-suites.ts';
-import { defaultSuites, type SuiteName, suiteNames, suites } from './suites.ts';
+import { defaultSuites, formatClusterSize, type SuiteName, suiteNames, suites } from './suites.ts';
 import { writeReport } from './write-report.ts';
 
 /*
  * `npm run bench -- report [FOLDER] [SUITE …]`: measures throughput, latency and resource use,
  * compared with etcd. `--beside ../before` compares with the build in that directory instead, and
- * `--beside nobody` skips the comparison.
+ * `--beside nobody` skips the comparison. `--sizes 3,5+45` and `--idle SECONDS` shorten the `scale`
+ * suite.
  */
 
 const defaultDirectory = 'docs/benchmarks/latest';
+const scaleDirectory = 'results/scale';
 const defaultRuns = 5;
 
 const isSuite = (arg: string): arg is SuiteName => Object.hasOwn(suites, arg);
@@ -41,6 +43,9 @@ export async function benchReport(...args: string[]): Promise<void> {
     scale,
     runs,
     startBaseline: selectBaseline(values.beside),
+    isBaselineEtcd: values.beside === 'etcd',
+    sizes: values.sizes?.split(',').map(parseSize),
+    idleSeconds: values.idle === undefined ? undefined : parsePositiveNumber('idle', values.idle),
   });
   const command = `npm run bench -- report ${args.join(' ')}`.trim();
   await writeReport(folder, results, { command, scale });
@@ -52,11 +57,25 @@ export async function benchReport(...args: string[]): Promise<void> {
   if (problems.length > 0) process.exitCode = 1;
 }
 
+/** `npm run bench -- scale [FOLDER]`: writes a report with only the `scale` suite. */
+export function benchScale(...args: string[]): Promise<void> {
+  const hasFolder = parseOptions(args).positionals.length > 0;
+  return benchReport(...(hasFolder ? [] : [scaleDirectory]), ...args, 'scale');
+}
+
+function parseSize(size: string): string {
+  const sizes = suites.scale.rows.map(formatClusterSize);
+  if (sizes.includes(size)) return size;
+  throw new StartupError(`--sizes ${size}: expected a comma-separated list of ${sizes.join(', ')}`);
+}
+
 function parseOptions(args: string[]) {
   const options = {
     scale: { type: 'string', default: '1' },
     runs: { type: 'string', default: String(defaultRuns) },
     beside: { type: 'string', default: 'etcd' },
+    sizes: { type: 'string' },
+    idle: { type: 'string' },
   } as const;
   try {
     return parseArgs({ args, allowPositionals: true, options });

@@ -38,8 +38,21 @@ export type WatchRow = { readonly name: string; readonly watchers: number };
 /** A load sent to a freshly started cluster. */
 export type StartRow = { readonly name: string; readonly clients: number };
 
+/** A cluster size. A row with non-voters runs without etcd. */
+export type ScaleRow = {
+  readonly name: string;
+  readonly voters: number;
+  readonly nonVoters?: number;
+  readonly idleSeconds: number;
+  readonly hasLoad?: boolean;
+};
+
+/** Returns how `--sizes` names a row: `13`, or `5+45` for voters and non-voters. */
+export const formatClusterSize = ({ voters, nonVoters }: ScaleRow): string =>
+  nonVoters === undefined ? String(voters) : `${voters}+${nonVoters}`;
+
 export type Plot = {
-  readonly type: 'ratios' | 'points' | 'percentiles';
+  readonly type: 'ratios' | 'points' | 'percentiles' | 'sizes';
   readonly title: string;
   readonly metrics: readonly MetricName[];
 };
@@ -49,6 +62,8 @@ export type Suite = {
   readonly about: string;
   readonly tables: readonly (readonly MetricName[])[];
   readonly plots: readonly Plot[];
+  /** The metrics to show as ratios to the baseline. Default: rate, latency and CPU. */
+  readonly ratios?: readonly MetricName[];
 } & (
   | { readonly type: 'load'; readonly rows: readonly LoadRow[] }
   | { readonly type: 'counted'; readonly rows: readonly IntegrityRow[] }
@@ -56,6 +71,7 @@ export type Suite = {
   | { readonly type: 'endurance'; readonly rows: readonly EnduranceRow[] }
   | { readonly type: 'watch'; readonly rows: readonly WatchRow[] }
   | { readonly type: 'start'; readonly rows: readonly StartRow[] }
+  | { readonly type: 'scale'; readonly rows: readonly ScaleRow[] }
 );
 
 const latencies = ['p50', 'p90', 'p99', 'p999', 'max'] as const;
@@ -222,6 +238,38 @@ export const suites = {
     rows: [3, 5, 7, 13].map(servers => ({
       ...{ name: `${servers} servers`, work: put(1, 256), clients: 64, servers },
     })),
+  },
+  scale: {
+    type: 'scale',
+    title: 'Cost against cluster size',
+    about:
+      'Each run starts all servers at once with the default configuration; gossip-raft also starts a gateway. A cluster has converged when every server has applied every entry. The last cluster then idles: CPU and sent messages, which include replies, are sampled for up to 30 s, and elections are counted over the whole period. Finally 64 clients put 256 B objects. Copies are the bytes that the leader sends to its followers per byte of 64 KiB objects. Only one system runs at a time.',
+    tables: [
+      ['firstWrite', 'converged', 'startCpu', 'memory', 'rate', 'copies'],
+      [
+        'idleCpu',
+        'leaderIdleCpu',
+        'followerHeartbeats',
+        'followerMessages',
+        'idleSeconds',
+        'elections',
+      ],
+    ],
+    ratios: ['firstWrite', 'idleCpu', 'rate', 'copies'],
+    plots: [
+      {
+        type: 'sizes',
+        title: 'Cost against cluster size',
+        metrics: ['firstWrite', 'idleCpu', 'leaderIdleCpu', 'followerHeartbeats'],
+      },
+    ],
+    rows: [
+      { name: '3 servers', voters: 3, idleSeconds: 30, hasLoad: true },
+      { name: '5 servers', voters: 5, idleSeconds: 30 },
+      { name: '13 servers', voters: 13, idleSeconds: 30, hasLoad: true },
+      { name: '25 servers', voters: 25, idleSeconds: 600 },
+      { name: '5 voters, 45 non-voters', voters: 5, nonVoters: 45, idleSeconds: 30 },
+    ],
   },
   smoke: {
     type: 'load',

@@ -70,7 +70,8 @@ async function buildSuiteSection(
     await drawCharts(folder, { [file]: option }, heightPx);
     blocks.push({ type: 'picture', title: plot.title, file });
   }
-  if (hasBaseline) blocks.push({ type: 'table', names: 1, rows: ratioTable(results) });
+  if (hasBaseline)
+    blocks.push({ type: 'table', names: 1, rows: ratioTable(results, suite.ratios) });
   for (const table of suite.tables) {
     blocks.push({ type: 'table', names: 2, rows: buildTable(table, results) });
   }
@@ -82,13 +83,17 @@ async function buildSuiteSection(
   return blocks;
 }
 
-function ratioTable(results: readonly Result[]): readonly (readonly string[])[] {
+function ratioTable(
+  results: readonly Result[],
+  comparedMetrics: readonly MetricName[] = ['rate', 'p50', 'p99', 'cpu'],
+): readonly (readonly string[])[] {
   const baseline = results.map(({ side }) => side).find(side => side !== results[0]?.side);
-  const comparedMetrics = ['rate', 'p50', 'p99', 'cpu'] as const;
   return [
     [
       `ratio to ${baseline}`,
-      ...comparedMetrics.map(name => metricFormats[name].title.replace(/, [mµ]s$/, '')),
+      ...comparedMetrics.map(name =>
+        metricFormats[name].title.replace(/, ([mµ]?s|% of a core)$/, ''),
+      ),
     ],
     ...listRows(results).map(row => [
       row,

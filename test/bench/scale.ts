@@ -1,0 +1,193 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
+import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
+import { sendAll } from './http-load.ts';
+import type { Metrics } from './metrics.ts';
+import { residentMiB, startCountingBytes } from './processes.ts';
+import { readCpuTimeUs } from './queue-targets.ts';
+import {
+  type ScaleStatus,
+  type ScaleTarget,
+  type StartScaleTarget,
+  spawnEtcd,
+  spawnGossipRaft,
+} from './scale-targets.ts';
+import type { ScaleRow } from './suites.ts';
+
+const startTimeoutMs = 180_000;
+const writeIntervalMs = 250;
+/** Reading every server's status costs CPU, so the pause between polls grows with the cluster. */
+const pollPausePerServerMs = 20;
+/** Time for JIT compilation to finish and unused links to close. */
+const settleMs = 10_000;
+/** CPU and messages are sampled for the same time at every size, however long the idle period is. */
+const sampleMaxMs = 30_000;
+const loadClients = 64;
+const burstCount = 3;
+const burstSeconds = 2;
+/** Entries this large make headers and heartbeats a negligible part of the leader's traffic. */
+const largePut = { type: 'put', objects: 1, bytes: 65_536 } as const;
+const largePutCount = 100;
+
+type Participant = {
+  readonly side: string;
+  readonly spawn: StartScaleTarget;
+  readonly idleMs: number;
+  readonly runs: Metrics[];
+  problem?: string;
+};
+
+/** Measures how start time, idle cost and throughput depend on the cluster size. */
+export async function runScale(
+  suite: string,
+  rows: readonly ScaleRow[],
+  bench: BenchOptions,
+): Promise<void> {
+  for (const row of rows) {
+    const idleMs = (bench.idleSeconds ?? row.idleSeconds * bench.scale) * 1000;
+    const participants: Participant[] = [
+      { side: 'gossip-raft', spawn: spawnGossipRaft, idleMs, runs: [] },
+    ];
+    if (bench.isBaselineEtcd === true && row.nonVoters === undefined) {
+      const etcdIdleMs = Math.min(idleMs, sampleMaxMs);
+      participants.push({ side: 'etcd', spawn: spawnEtcd, idleMs: etcdIdleMs, runs: [] });
+    }
+    for (let run = 1; run <= bench.runs; run += 1) {
+      for (const participant of participants.filter(({ problem }) => problem === undefined)) {
+        await runCluster(participant, row, bench, run >= bench.runs).catch((error: Error) => {
+          participant.problem = error.message;
+        });
+      }
+    }
+    const command = row.hasLoad ? `h2load -c${loadClients}, as for journal appends` : 'no load';
+    bench.onResults(
+      ...participants.map(({ side, runs, problem }) => ({
+        ...{ suite, row: row.name, side, command, runs },
+        ...(problem === undefined ? {} : { problem }),
+      })),
+    );
+  }
+}
+
+/** Starts a new cluster. Only the last run goes on to the idle period and the load. */
+async function runCluster(
+  { spawn, idleMs, runs }: Participant,
+  row: ScaleRow,
+  bench: BenchOptions,
+  isLastRun: boolean,
+): Promise<void> {
+  const scope = new TeardownScope();
+  try {
+    const target = await spawn(scope, row);
+    runs.push(await measureStart(target));
+    if (!isLastRun) return;
+    await wait(Math.min(settleMs, idleMs / 2));
+    runs.push(await measureIdle(target, idleMs));
+    if (row.hasLoad) runs.push(...(await measureLoad(target, bench)));
+  } finally {
+    await scope.end();
+  }
+}
+
+async function measureStart(target: ScaleTarget): Promise<Metrics> {
+  const getElapsedSeconds = (): number => (performance.now() - target.spawnedAtMs) / 1000;
+  await waitForFirstWrite(target);
+  const firstWrite = getElapsedSeconds();
+  await waitForConvergence(target);
+  const converged = getElapsedSeconds();
+  const startCpu = readCpuTimeUs(target.pids.map(pid => ({ pid }))) / 1e6 / target.pids.length;
+  return { servers: target.pids.length, firstWrite, converged, startCpu };
+}
+
+/** Keeps sending writes without cancelling any, because a system may hold one until it times out. */
+async function waitForFirstWrite(target: ScaleTarget): Promise<void> {
+  const written = new AbortController();
+  const { signal } = written;
+  const deadlineMs = performance.now() + startTimeoutMs;
+  while (!signal.aborted) {
+    if (performance.now() > deadlineMs) {
+      written.abort();
+      throw new Error(`no write succeeded within ${startTimeoutMs / 1000} s`);
+    }
+    for (const { url, method, headers, body = null } of target.requests(singlePut, 0)) {
+      const options = { method, headers, body, signal: AbortSignal.any([signal]) };
+      fetch(url, options).then(
+        ({ ok }) => ok && written.abort(),
+        () => undefined,
+      );
+    }
+    await wait(writeIntervalMs, undefined, { signal }).catch(() => undefined);
+  }
+}
+
+async function waitForConvergence(target: ScaleTarget): Promise<ScaleStatus> {
+  const deadlineMs = performance.now() + startTimeoutMs;
+  while (performance.now() < deadlineMs) {
+    const status = await target.readStatus().catch(() => undefined);
+    if (status?.hasConverged) return status;
+    await wait(pollPausePerServerMs * target.pids.length);
+  }
+  throw new Error(`the servers did not converge within ${startTimeoutMs / 1000} s`);
+}
+
+const mean = (values: readonly number[]): number =>
+  values.reduce((sum, value) => sum + value, 0) / values.length;
+
+async function measureIdle(target: ScaleTarget, idleMs: number): Promise<Metrics> {
+  const { pids } = target;
+  const { leader, term } = await waitForConvergence(target);
+  const sampleMs = Math.min(idleMs, sampleMaxMs);
+  const readMessages = async () => ({
+    sent: await target.readMessages?.(),
+    atMs: performance.now(),
+  });
+  const readCpuUs = (): number[] => pids.map(pid => readCpuTimeUs([{ pid }]));
+  const before = await readMessages();
+  const cpuBeforeUs = readCpuUs();
+  await wait(sampleMs);
+  const cpuPercents = readCpuUs().map(
+    (cpuUs, server) => (cpuUs - (cpuBeforeUs[server] ?? 0)) / 10 / sampleMs,
+  );
+  const after = await readMessages();
+  const getFollowerRate = (kind: 'heartbeats' | 'all'): number => {
+    const counts = pids.map(
+      (_, server) =>
+        (after.sent?.[server]?.[kind] ?? Number.NaN) -
+        (before.sent?.[server]?.[kind] ?? Number.NaN),
+    );
+    return (1000 * mean(counts.toSpliced(leader, 1))) / (after.atMs - before.atMs);
+  };
+  await wait(idleMs - sampleMs);
+  return {
+    idleCpu: mean(cpuPercents),
+    leaderIdleCpu: cpuPercents[leader] ?? Number.NaN,
+    followerHeartbeats: getFollowerRate('heartbeats'),
+    followerMessages: getFollowerRate('all') - getFollowerRate('heartbeats'),
+    memory: Math.max(...pids.map(residentMiB)),
+    idleSeconds: idleMs / 1000,
+    elections: (await waitForConvergence(target)).term - term,
+  };
+}
+
+async function measureLoad(target: ScaleTarget, bench: BenchOptions): Promise<Metrics[]> {
+  const puts = target.requests(singlePut, (await waitForConvergence(target)).leader);
+  const warmUpStartedAtMs = performance.now();
+  let rate = (1000 * (await warmUp(puts, bench))) / (performance.now() - warmUpStartedAtMs);
+  const bursts: Metrics[] = [];
+  for (let burst = 0; burst < burstCount; burst += 1) {
+    const count = Math.max(2 * loadClients, Math.round(rate * burstSeconds));
+    rate = count / (await sendAll(puts, { clients: loadClients, count })).seconds;
+    bursts.push({ rate });
+  }
+  return [...bursts, { copies: await countCopies(target) }];
+}
+
+/** Returns the bytes that the leader sends to its followers per byte written. */
+async function countCopies(target: ScaleTarget): Promise<number> {
+  const { leader } = await waitForConvergence(target);
+  const followers = new Set(target.pids.toSpliced(leader, 1));
+  const countBytes = startCountingBytes(target.pids[leader] ?? 0, followers);
+  await sendAll(target.requests(largePut, leader), { clients: 1, count: largePutCount });
+  await waitForConvergence(target);
+  return countBytes() / (largePutCount * largePut.bytes);
+}
