@@ -36,11 +36,21 @@ export type Timing = {
 
 /** A requested membership change. */
 export type MemberChange =
-  /** Adds a server or updates its address. A new server becomes a voter once it has caught up. */
+  /**
+   * Adds a server or updates its address. A new server becomes a voter once it has caught up,
+   * unless a `setVoter` change follows in the same request.
+   */
   | { readonly type: 'put'; readonly id: NodeId; readonly address: string }
   | { readonly type: 'remove'; readonly id: NodeId }
   /** Declares a data directory lost. It stops voting, and the server may join with a new one. */
-  | { readonly type: 'replace'; readonly id: NodeId; readonly directoryId: DirectoryId };
+  | { readonly type: 'replace'; readonly id: NodeId; readonly directoryId: DirectoryId }
+  /** Promotes a non-voter once it has caught up, or demotes a member to a permanent non-voter. */
+  | { readonly type: 'setVoter'; readonly id: NodeId; readonly isVoter: boolean };
+
+/** Every voter takes part in each election and heartbeat round, so more would slow the cluster. */
+export const votersMax = 31;
+/** The limit on voters and non-voters together. Every server holds the gossip of every member. */
+export const membersMax = 255;
 
 /**
  * Sanity bound for terms, indexes and other counters: 140 years at a million increments per second.
@@ -51,6 +61,8 @@ export const counterMax = 2 ** 52;
 
 /** The feature level at which every cluster starts. */
 export const initialFeatureLevel = 1;
+/** The feature level that introduced non-voting members. */
+export const nonVoterLevel = 8;
 
 export const mebibyte = 1024 * 1024;
 

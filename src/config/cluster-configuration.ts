@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { canonicalHost, formatAddress, isLoopback } from '../common/addresses.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../common/server-name.ts';
-import { leaseMaxMs, mebibyte } from '../common/types.ts';
+import { leaseMaxMs, mebibyte, membersMax, votersMax } from '../common/types.ts';
 import { expandAddress, hostSchema, portSchema } from './address-schemas.ts';
 import { formatObjectError } from './object-error.ts';
 import { securitySchema } from './security-settings.ts';
@@ -21,9 +21,25 @@ const nodeSchema = z.strictObject(
     port: portSchema,
     /** Optional location label, such as a rack or region. Informational only. */
     zone: z.string({ error: 'expected a string' }).optional(),
+    /**
+     * Set to false for a server that replicates but never votes or leads. An edit promotes or
+     * demotes a running member. Defaults to true.
+     */
+    voter: z.boolean({ error: 'expected true or false' }).optional(),
   },
   { error: formatObjectError },
 );
+
+function checkServerCounts(nodes: readonly z.infer<typeof nodeSchema>[]): string | undefined {
+  const voterCount = nodes.filter(({ voter }) => voter !== false).length;
+  if (nodes.length === 0) return 'expected at least one server';
+  if (nodes.length > membersMax)
+    return `expected at most ${membersMax} servers, got ${nodes.length}`;
+  if (voterCount === 0) return 'expected at least one voter, but every server has "voter": false';
+  return voterCount > votersMax
+    ? `expected at most ${votersMax} voters, got ${voterCount}; set "voter": false on the others`
+    : undefined;
+}
 
 /** Raft timing parameters. */
 export type TimingValues = {
@@ -209,7 +225,10 @@ const configurationSchema = z
             error: 'expected an object of servers, {"n0": {"host": "localhost", "port": 50051}}',
           },
         )
-        .refine(nodes => Object.keys(nodes).length > 0, { error: 'expected at least one server' })
+        .superRefine((nodes, context) => {
+          const message = checkServerCounts(Object.values(nodes));
+          if (message !== undefined) context.addIssue({ code: 'custom', message });
+        })
         // Drop the prototype, so that a lookup such as `nodes['constructor']` finds nothing.
         .transform(nodes => Object.assign(Object.create(null) as typeof nodes, nodes)),
       /** New servers join only a cluster with this name. Defaults to `gossip-raft`. */

@@ -162,20 +162,23 @@ function collectWarnings(
     const serverCountText = serverCount === 1 ? '1 server' : `${serverCount} servers`;
     warn('num_nodes', `num_nodes is ${num_nodes}, but nodes lists ${serverCountText}; using nodes`);
   }
-  if (serverCount === 2) {
-    warn('nodes', 'a cluster of 2 servers needs both for a quorum and tolerates no failure; use 3');
+  if (Object.values(nodes).filter(({ voter }) => voter !== false).length === 2) {
+    const noun = serverCount === 2 ? 'servers' : 'voters';
+    warn('nodes', `a cluster of 2 ${noun} needs both for a quorum and tolerates no failure; use 3`);
   }
   return warnings;
 }
 
 /**
  * Hashes the member list, so that servers with different lists never bootstrap a cluster together.
- * Only names are hashed, because a server's address may differ from one peer to another.
+ * Addresses are omitted, because they may differ from one peer to another. A voter contributes only
+ * its name, as in releases without non-voters.
  */
-export const hashMembers = ({ nodes }: ClusterConfiguration): string =>
-  createHash('sha256')
-    .update(Object.keys(nodes).toSorted(byCodeUnits).join('\n'))
-    .digest('hex')
-    .slice(0, 16);
+export function hashMembers({ nodes }: ClusterConfiguration): string {
+  const lines = Object.entries(nodes).map(([id, { voter }]) =>
+    voter === false ? `${id} non-voter` : id,
+  );
+  return createHash('sha256').update(lines.sort(byCodeUnits).join('\n')).digest('hex').slice(0, 16);
+}
 
 const byCodeUnits = (a: string, b: string): number => (a < b ? -1 : 1);

@@ -1,6 +1,6 @@
 import { lastPosition, termAt, totalEntryBytes } from './state/log.ts';
 import { comparePositions } from './state/position.ts';
-import type { Replica } from './state/replica.ts';
+import { isVoter, type Replica } from './state/replica.ts';
 import type { NodeId, Position, Role, Term } from './state/types.ts';
 
 /* Re-exported for the simulation checkers, which inspect the log. */
@@ -41,6 +41,10 @@ export function findViolations(replica: Replica): string[] {
   expect(
     role !== 'leader' || configTerm === replica.term,
     'I12: a leader’s configuration has the leader’s term',
+  );
+  expect(
+    role === 'follower' || role === 'fresh' || isVoter(replica),
+    'I14: only a voter campaigns or leads',
   );
   const termRuns = log.runs;
   expect(

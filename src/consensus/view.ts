@@ -103,7 +103,7 @@ export type View = {
   checkConfig(config: Config, sender: Sender): ConfigRejection | undefined;
   /**
    * Returns the members that are not known to support the feature level. With `isBeginning` (a new
-   * cluster), voters that have not been heard from are assumed to support it.
+   * cluster), voters and non-voters not heard from are assumed to support it.
    */
   membersBelow(
     commandLevel: number,
@@ -225,14 +225,17 @@ class ReplicaView implements View {
 
   membersBelow(commandLevel: number, { isBeginning = false } = {}): readonly NodeId[] {
     const { config, facts, identity } = this.#replica;
-    const outdatedMembers = config?.members.filter(({ id, isVoter }) => {
-      // In a new cluster, assume that voters we have not heard from support the feature level.
-      // Learners were added later and may run another version.
-      const assumedLevel = isBeginning && isVoter ? commandLevel : 0;
-      const { commandLevel: supportedLevel = assumedLevel } =
-        id === identity.id ? identity : (facts.get(id)?.fact ?? {});
-      return supportedLevel < commandLevel;
-    });
+    const outdatedMembers = config?.members.filter(
+      ({ id, isVoter, staysNonVoter, directoryId }) => {
+        // In a new cluster, assume that the members that bootstrapped it support the feature level.
+        // Learners were added later and may run another version.
+        const isEstablished = isVoter || (staysNonVoter === true && directoryId !== undefined);
+        const assumedLevel = isBeginning && isEstablished ? commandLevel : 0;
+        const { commandLevel: supportedLevel = assumedLevel } =
+          id === identity.id ? identity : (facts.get(id)?.fact ?? {});
+        return supportedLevel < commandLevel;
+      },
+    );
     return outdatedMembers?.map(({ id }) => id) ?? [];
   }
 

@@ -42,7 +42,7 @@ export function optionsForSeed(seed: number): SimulationOptions {
       withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(optionsWithDiskFaults)))),
     ),
   );
-  return withSampleMachine(withWorkloads);
+  return withNonVoters(withSampleMachine(withWorkloads));
 }
 
 /**
@@ -149,6 +149,23 @@ function withSampleMachine(options: SimulationOptions): SimulationOptions {
   const random = new Random(mixSeed(options.seed, 1340));
   const isEnabledForSeed = random.chance(options.upgradesAtMs.length > 0 ? 0.2 : 0.04);
   return isEnabledForSeed ? { ...options, machines: [sampleMachine] } : options;
+}
+
+/**
+ * Sometimes bootstraps with non-voters, and lets the operator promote and demote members. Seeds up
+ * to 500 are excluded because mutation tests depend on them.
+ */
+function withNonVoters(options: SimulationOptions): SimulationOptions {
+  const { seed, serverCount, spareCount, upgradesAtMs } = options;
+  // The salt 239 was picked so that the seeds used in regression tests do not get non-voters.
+  const random = new Random(mixSeed(seed, 239));
+  const changesVoters = spareCount > 0;
+  const isIncompatible = options.neighbour !== 'none' || options.faultKinds.includes('olderDisk');
+  if (seed <= 500 || isIncompatible || !random.chance(changesVoters ? 0.3 : 0.1)) return options;
+  if (!changesVoters) return { ...options, nonVoterCount: 1 + random.below(serverCount - 1) };
+  // An upgrade to the first version with non-voters starts without them.
+  const nonVoterCount = upgradesAtMs.length > 0 ? 0 : random.below(serverCount);
+  return { ...options, nonVoterCount, changesVoters };
 }
 
 /** Sometimes schedules a rolling upgrade. */

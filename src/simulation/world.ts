@@ -10,7 +10,7 @@ import { Coverage } from './core/coverage.ts';
 import { EventQueue } from './core/event-queue.ts';
 import { assertInvariant } from './core/failure.ts';
 import { Network, type NetworkTotals } from './core/network.ts';
-import { getInitialLevel, type SimulationOptions } from './core/options.ts';
+import { getInitialLevel, isListedAsNonVoter, type SimulationOptions } from './core/options.ts';
 import { mixSeed, Random } from './core/random.ts';
 import { FaultInjector } from './faults/fault-injector.ts';
 import type { Fault } from './faults/fault-plan.ts';
@@ -281,13 +281,18 @@ export class World {
   }
 
   #leavePermanentFault(): void {
-    const majority = Math.floor(this.#servers.length / 2) + 1;
+    const isVoter = ({ id }: SimulatedServer): boolean => !isListedAsNonVoter(this.#options, id);
+    const majority = Math.floor(this.#servers.filter(isVoter).length / 2) + 1;
     const wipedServers = this.#servers.filter(({ hasLostData }) => hasLostData);
     const intactServers = this.#shuffle(this.#servers.filter(({ hasLostData }) => !hasLostData));
-    const downCount = this.#random.below(intactServers.length - majority + 1);
-    const downServers = intactServers.slice(0, downCount);
-    const connectedServers = intactServers.slice(downCount);
-    if (wipedServers.length + downCount > 0) this.#coverage.increment('liveness with servers lost');
+    const intactVoters = intactServers.filter(isVoter);
+    const downServers = [
+      ...intactVoters.slice(0, this.#random.below(intactVoters.length - majority + 1)),
+      ...intactServers.filter(server => !isVoter(server) && this.#random.chance(0.3)),
+    ];
+    const connectedServers = intactServers.filter(server => !downServers.includes(server));
+    if (wipedServers.length + downServers.length > 0)
+      this.#coverage.increment('liveness with servers lost');
     for (const server of downServers) server.crash(true);
     this.#sparsifyNetwork(connectedServers);
   }

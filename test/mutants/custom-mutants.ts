@@ -99,6 +99,6 @@ export const customMutants: readonly Mutant[] = [
   ),
   mutant(
     'custom: a server joins although it lacks an active machine',
-    inFile('consensus/membership/reconfigure.ts', ' ||\n      !hasMachines(replica, fact)', ''),
+    inFile('consensus/membership/admission.ts', '  hasMachines(replica, fact) &&\n', ''),
   ),
 ];

@@ -1,5 +1,6 @@
 import { inFile, type Mutant, memberMutant } from './mutant.ts';
 
+const admission = 'consensus/membership/admission.ts';
 const election = 'consensus/election/election.ts';
 const reconfigure = 'consensus/membership/reconfigure.ts';
 const removal = 'consensus/membership/removal.ts';
@@ -9,9 +10,9 @@ export const memberMutants: readonly Mutant[] = [
   memberMutant(
     'a server with an older version joins while a newer command is in flight',
     inFile(
-      reconfigure,
-      '!isFeatureLevelKnown(replica, config) ||',
-      '(isFeatureLevelKnown(replica, config), false) ||',
+      admission,
+      'isFeatureLevelKnown(replica, config, now) &&',
+      '(isFeatureLevelKnown(replica, config, now), true) &&',
     ),
   ),
   memberMutant(
@@ -46,15 +47,11 @@ export const memberMutants: readonly Mutant[] = [
   ),
   memberMutant(
     'the directory ID of a joining server is taken from stale gossip',
-    inFile(
-      reconfigure,
-      "fact?.role === 'fresh' && compareConfigIds(fact.configId, config.id) === 0;",
-      "fact?.role === 'fresh';",
-    ),
+    inFile(admission, '  compareConfigIds(fact.configId, config.id) === 0 &&\n', ''),
   ),
   memberMutant(
     'a server joins although it does not support the feature level',
-    inFile(reconfigure, 'fact.commandLevel >= replica.commandLevel;', 'fact.commandLevel > 0;'),
+    inFile(admission, 'fact.commandLevel >= replica.commandLevel;', 'fact.commandLevel > 0;'),
   ),
   memberMutant(
     'a removed server rejoins through a stale configuration',

@@ -31,6 +31,7 @@ const memberChangeSchema = z.discriminatedUnion('type', [
   optionsSchema({ type: z.literal('put'), id: idSchema, address: stringSchema }),
   optionsSchema({ type: z.literal('remove'), id: idSchema }),
   optionsSchema({ type: z.literal('replace'), id: idSchema, directoryId: stringSchema }),
+  optionsSchema({ type: z.literal('setVoter'), id: idSchema, isVoter: z.boolean() }),
 ]);
 
 /** Returns a function that checks the arguments of `call` against `parameters`, in their order. */

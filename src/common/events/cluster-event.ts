@@ -51,6 +51,8 @@ export type ClusterEvent =
   /** A new server has connected and is replicating the log as a learner. */
   | { readonly type: 'learnerAdded'; readonly id: NodeId }
   | { readonly type: 'voterAdded'; readonly id: NodeId; readonly voters: readonly NodeId[] }
+  | { readonly type: 'nonVoterAdded'; readonly id: NodeId }
+  | { readonly type: 'voterDemoted'; readonly id: NodeId; readonly voters: readonly NodeId[] }
   | { readonly type: 'memberGone'; readonly id: NodeId; readonly voters: readonly NodeId[] }
   /** The leader accepted a membership change and has started to carry it out. */
   | { readonly type: 'memberChangeAccepted'; readonly change: MemberChange }

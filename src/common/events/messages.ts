@@ -62,6 +62,8 @@ const eventFormatters: EventFormatters = {
     ),
   learnerAdded: ({ id }) => info(`${id} joined as a learner and will vote once it has caught up`),
   voterAdded: ({ id, voters }) => info(`${id} is now a voter; voters: ${voters.join(', ')}`),
+  nonVoterAdded: ({ id }) => info(`${id} joined as a non-voter`),
+  voterDemoted: ({ id, voters }) => info(`${id} is now a non-voter; voters: ${voters.join(', ')}`),
   memberGone: ({ id, voters }) => info(`${id} left the cluster; voters: ${voters.join(', ')}`),
   memberChangeAccepted: ({ change }) => info(formatMemberChange(change)),
   notNamed: ({ isReplaced, voters }) =>
@@ -209,6 +211,8 @@ function formatMemberChange(change: MemberChange): string {
       return `membership change accepted: remove ${change.id}`;
     case 'replace':
       return `membership change accepted: replace the data directory of ${change.id}`;
+    case 'setVoter':
+      return `membership change accepted: make ${change.id} a ${change.isVoter ? 'voter' : 'non-voter'}`;
   }
 }
 

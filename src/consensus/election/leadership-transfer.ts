@@ -1,7 +1,7 @@
 import { broadcastHeartbeat } from '../gossip/heartbeat.ts';
 import { lastPosition } from '../state/log.ts';
 import { comparePositions, isSamePosition } from '../state/position.ts';
-import { getVoters } from '../state/quorum.ts';
+import { getVoters, isDesiredVoter } from '../state/quorum.ts';
 import { isLinkUp, type Replica } from '../state/replica.ts';
 import type { LeaderState } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
@@ -46,7 +46,7 @@ function startTransfer(
   emit(step, { type: 'transferStarted', to });
 }
 
-/** Starts a leadership transfer because this leader is being removed. Attempts are rate-limited. */
+/** Transfers leadership because this leader is being removed or demoted. Rate-limited. */
 export function transferBeforeRemoval(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;
   if (leadership === undefined || leadership.transfer !== undefined) return;
@@ -83,7 +83,7 @@ function findTransferProblem(
 function chooseTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined {
   const getRoundTripMs = (id: NodeId): number => replica.peers.get(id)?.roundTripMs ?? 0;
   const [bestVoter] = getVoters(replica.config)
-    .filter(({ id, isLeaving }) => id !== replica.identity.id && !isLeaving)
+    .filter(voter => voter.id !== replica.identity.id && isDesiredVoter(voter))
     .filter(({ id }) => isLinkUp(replica, id, now))
     .flatMap(({ id }) => replica.facts.get(id)?.fact ?? [])
     // A recovering server does not campaign, so writes would block until the transfer times out.

@@ -18,19 +18,20 @@ export function tryBootstrap(replica: Replica, step: StepContext): void {
   if (replica.role !== 'fresh' || clusterExists) return;
   const { identity } = replica;
   const listedIds = identity.listedServers.map(({ id }) => id);
-  const bootstrapServer = chooseBootstrapServer(listedIds);
+  const bootstrapServer = chooseBootstrapServer(identity.listedServers);
   if (bootstrapServer === undefined || !listedIds.includes(identity.id)) return;
   acceptBootstrapServer(replica, bootstrapServer);
   reportMissingServers(replica, step);
   if (bootstrapServer !== identity.id) return;
 
-  const members = identity.listedServers.map(({ id, address }) => ({
+  const members = identity.listedServers.map(({ id, address, staysNonVoter }) => ({
     id,
     address,
     hasMoved: false,
     directoryId: getReadyDirectoryId(replica, id),
-    isVoter: true,
+    isVoter: staysNonVoter !== true,
     isLeaving: false,
+    ...(staysNonVoter === true && { staysNonVoter }),
   }));
   if (members.some(({ directoryId }) => directoryId === undefined)) return;
   adoptConfig(replica, step, {

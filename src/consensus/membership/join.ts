@@ -2,16 +2,19 @@ import { compareConfigIds } from '../state/position.ts';
 import { findMember } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
-import type { Config, ConfigId, NodeId, Term } from '../state/types.ts';
+import type { Config, ConfigId, ListedServer, NodeId, Term } from '../state/types.ts';
 
 /* Decides which cluster a server may join when it is not yet a member of any. */
 
 /** The ID of a cluster's first configuration. */
 export const bootstrapConfigId: ConfigId = { term: 0 as Term, version: 1 };
 
-/** Returns the server that bootstraps the cluster: the one with the lowest ID. */
-export const chooseBootstrapServer = (servers: readonly NodeId[]): NodeId | undefined =>
-  [...servers].sort((a, b) => (a < b ? -1 : 1))[0];
+/** Returns the server that bootstraps the cluster: the voter with the lowest ID. */
+export const chooseBootstrapServer = (servers: readonly ListedServer[]): NodeId | undefined =>
+  servers
+    .filter(({ staysNonVoter }) => staysNonVoter !== true)
+    .map(({ id }) => id)
+    .sort((a, b) => (a < b ? -1 : 1))[0];
 
 /**
  * Whether a new server may join the configuration, which must list its data directory.
@@ -46,7 +49,7 @@ export function mayJoin(
     return false;
   }
   if (compareConfigIds(config.id, bootstrapConfigId) > 0) return true;
-  const bootstrapServer = chooseBootstrapServer(config.members.map(member => member.id));
+  const bootstrapServer = chooseBootstrapServer(config.members);
   if (
     bootstrapServer === undefined ||
     from !== bootstrapServer ||

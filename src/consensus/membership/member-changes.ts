@@ -1,10 +1,8 @@
-import { findMember } from '../state/quorum.ts';
+import { membersMax, votersMax } from '../../common/types.ts';
+import { findMember, isDesiredVoter } from '../state/quorum.ts';
 import type { Config, Member, MemberChange, NodeId } from '../state/types.ts';
 
 /* Applies requested changes to a member list. Quorum checks are in reconfigure.ts. */
-
-/** Every server gossips every member's state, which becomes too expensive in larger clusters. */
-const membersMax = 31;
 
 export type MemberChangeResult =
   | { readonly type: 'changed'; readonly members: readonly Member[] }
@@ -19,7 +17,11 @@ export function applyMemberChanges(
   const problem = checkReplacement(members, changes, leader);
   if (problem !== undefined) return { type: 'refused', problem };
   let newMembers = members;
-  for (const change of changes) newMembers = applyChange(newMembers, change);
+  for (const change of changes) {
+    if (change.type === 'setVoter' && !newMembers.some(({ id }) => id === change.id))
+      return { type: 'refused', problem: `there is no member ${change.id}` };
+    newMembers = applyChange(newMembers, change);
+  }
   const listError = newMembers === members ? undefined : checkMemberList(newMembers);
   return listError === undefined
     ? { type: 'changed', members: newMembers }
@@ -59,8 +61,16 @@ function applyChange(members: readonly Member[], change: MemberChange): readonly
       return members.map(other =>
         other === member ? { ...other, directoryId: undefined, isVoter: false } : other,
       );
+    case 'setVoter':
+      if (member === undefined || (member.staysNonVoter !== true) === change.isVoter)
+        return members;
+      return members.map(other => (other === member ? withVoting(other, change.isVoter) : other));
   }
 }
+
+/** Records whether the member should vote. The leader changes `isVoter` later, when that is safe. */
+const withVoting = ({ staysNonVoter: _, ...member }: Member, shouldVote: boolean): Member =>
+  shouldVote ? member : { ...member, staysNonVoter: true };
 
 function putMember(
   members: readonly Member[],
@@ -78,9 +88,15 @@ function putMember(
 }
 
 function checkMemberList(members: readonly Member[]): string | undefined {
-  if (members.length > membersMax) return `a cluster has at most ${membersMax} members`;
+  if (members.length > membersMax)
+    return `a cluster has at most ${membersMax} members, but this change needs ${members.length}`;
+  // A voter that is being demoted counts, because promotions happen first.
+  const voters = members.filter(({ isVoter, staysNonVoter }) => isVoter || staysNonVoter !== true);
+  if (voters.length > votersMax)
+    return `a cluster has at most ${votersMax} voters, but this change needs ${voters.length}; add further servers as non-voters`;
   if (members.every(({ isLeaving }) => isLeaving))
     return 'cannot remove every server: no member would be left';
+  if (!members.some(isDesiredVoter)) return 'no voter would be left; promote another member first';
   const idsByAddress = new Map<string, NodeId>();
   for (const { id, address } of members) {
     const existingId = idsByAddress.get(address);

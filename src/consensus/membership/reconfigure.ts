@@ -4,10 +4,10 @@ import { startRound } from '../election/rounds.ts';
 import { broadcastHeartbeat } from '../gossip/heartbeat.ts';
 import { invalidateLease } from '../reads/leader-lease.ts';
 import { getMatchIndex } from '../replication/commit.ts';
-import type { Fact } from '../state/facts.ts';
 import { compareConfigIds } from '../state/position.ts';
 import {
   getVoters,
+  isDesiredVoter,
   isMembershipStable,
   isQuorum,
   quorumSize,
@@ -17,6 +17,12 @@ import type { Replica } from '../state/replica.ts';
 import type { LeaderState, MemberRequest } from '../state/replica-state.ts';
 import { emit, respond, type StepContext } from '../state/step-context.ts';
 import type { Config, Event, Member, MonotonicMs, NodeId, RequestResult } from '../state/types.ts';
+import {
+  checkNonVoterSupport,
+  chooseJoiners,
+  hasMachines,
+  supportsFeatureLevel,
+} from './admission.ts';
 import { installConfig } from './configuration.ts';
 import { applyMemberChanges, diffVoters, type MemberChangeResult } from './member-changes.ts';
 import { hasConfigInTerm } from './removal.ts';
@@ -123,7 +129,9 @@ function evaluateRequest(
   const result = applyMemberChanges(config, changes, replica.identity.id);
   if (result.type === 'refused') return unsafeChangeRefusal(result.problem);
   if (result.members === config.members) return { type: 'membersAccepted' };
-  const problem = checkMajority(replica, result.members, now);
+  const problem =
+    checkNonVoterSupport(replica, config, result.members) ??
+    checkMajority(replica, result.members, now);
   return problem === undefined ? result : unsafeChangeRefusal(problem);
 }
 
@@ -133,8 +141,8 @@ function checkMajority(
   members: readonly Member[],
   now: MonotonicMs,
 ): string | undefined {
-  const remainingMembers = members.filter(({ isLeaving }) => !isLeaving);
-  // Count non-voters as alive, because they are promoted only after they catch up.
+  const remainingMembers = members.filter(isDesiredVoter);
+  // Count learners as alive, because they are promoted only after they catch up.
   const liveMembers = remainingMembers.filter(
     member => !member.isVoter || isAlive(replica, member, now),
   );
@@ -147,7 +155,7 @@ function checkMajority(
   const formatIds = (list: readonly Member[]): string =>
     list.map(({ id }) => id).join(', ') || 'none';
   return (
-    `there would be no majority after this change (members: ${formatIds(remainingMembers)}; ` +
+    `there would be no majority after this change (voters: ${formatIds(remainingMembers)}; ` +
     `reachable voters: ${formatIds(liveMembers.filter(isVotingMember))}); start the other servers first`
   );
 }
@@ -161,80 +169,47 @@ function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs
   return now - memberGossip.writtenAt < replica.timings.electionTimeoutMs;
 }
 
-/** Makes at most one configuration change. Voters are removed only after all new members vote. */
+/** Makes at most one configuration change. No voter loses its vote before all learners vote. */
 function reconcileMembers(replica: Replica, step: StepContext, config: Config): void {
   const hasChangedConfig =
-    admitLearner(replica, step, config) ||
-    dropNonVoter(replica, step, config) ||
+    admitJoiners(replica, step, config) ||
+    dropLeavingNonVoters(replica, step, config) ||
     promoteLearner(replica, step, config);
-  if (hasChangedConfig || config.members.some(({ isVoter, isLeaving }) => !isVoter && !isLeaving))
-    return;
-  removeVoter(replica, step, config);
+  if (!hasChangedConfig && !config.members.some(isLearner)) retireVoter(replica, step, config);
 }
 
-/**
- * Makes an added server a learner once it appears, by recording its data directory. Its gossip must
- * refer to the current configuration, or stale gossip could bring back a directory that has since
- * been replaced. A server that does not support the cluster's feature level must be upgraded first.
- */
-function admitLearner(replica: Replica, step: StepContext, config: Config): boolean {
-  for (const member of config.members) {
-    if (member.directoryId !== undefined) continue;
-    const fact = replica.facts.get(member.id)?.fact;
-    const isReadyToJoin =
-      fact?.role === 'fresh' && compareConfigIds(fact.configId, config.id) === 0;
-    if (
-      !isReadyToJoin ||
-      !isFeatureLevelKnown(replica, config) ||
-      !supportsFeatureLevel(replica, fact) ||
-      !hasMachines(replica, fact)
-    )
-      continue;
-    const { directoryId } = fact;
-    installNextConfig(
-      replica,
-      step,
-      config,
-      replaceMember(config, member, { ...member, directoryId }),
-    );
-    emit(step, { type: 'learnerAdded', id: member.id });
-    return true;
-  }
-  return false;
+const isLearner = (member: Member): boolean => !member.isVoter && isDesiredVoter(member);
+
+/** Lets added servers replicate once they appear, by recording their data directories. */
+function admitJoiners(replica: Replica, step: StepContext, config: Config): boolean {
+  const joiners = chooseJoiners(replica, config, step.now);
+  if (joiners.length === 0) return false;
+  const members = config.members.map(
+    member => joiners.find(({ id }) => id === member.id) ?? member,
+  );
+  installNextConfig(replica, step, config, members);
+  for (const { id, staysNonVoter } of joiners)
+    emit(step, { type: staysNonVoter === true ? 'nonVoterAdded' : 'learnerAdded', id });
+  return true;
 }
 
-/**
- * Whether the leader has applied all entries appended before a joining server appeared. Those
- * entries may raise the cluster's feature level, which the new server must support.
- */
-function isFeatureLevelKnown({ leadership, log, appliedIndex }: Replica, { id }: Config): boolean {
-  if (leadership === undefined) return false;
-  if (leadership.joinerSeenAt?.version !== id.version) {
-    leadership.joinerSeenAt = { version: id.version, index: log.lastIndex };
-  }
-  return appliedIndex >= leadership.joinerSeenAt.index;
-}
-
-function dropNonVoter(replica: Replica, step: StepContext, config: Config): boolean {
-  const member = config.members.find(({ isVoter, isLeaving }) => isLeaving && !isVoter);
-  if (member === undefined) return false;
-  removeMember(replica, step, config, member);
+/** Removes one leaving learner, and all leaving non-voters with it: no quorum changes. */
+function dropLeavingNonVoters(replica: Replica, step: StepContext, config: Config): boolean {
+  const leavingMembers = config.members
+    .filter(({ isVoter, isLeaving }) => isLeaving && !isVoter)
+    .filter(({ staysNonVoter }, index) => index === 0 || staysNonVoter === true);
+  if (leavingMembers.length === 0) return false;
+  removeMembers(replica, step, config, leavingMembers);
   return true;
 }
 
 function promoteLearner(replica: Replica, step: StepContext, config: Config): boolean {
-  const learner = config.members.find(
-    member => !member.isVoter && !member.isLeaving && hasCaughtUp(replica, member),
-  );
+  const learner = config.members.find(member => isLearner(member) && hasCaughtUp(replica, member));
   if (learner === undefined) return false;
   const members = replaceMember(config, learner, { ...learner, isVoter: true });
   if (!hasHealthyMajority(replica, members, step.now)) return false;
   const nextConfig = installNextConfig(replica, step, config, members);
-  emit(step, {
-    type: 'voterAdded',
-    id: learner.id,
-    voters: getVoters(nextConfig).map(({ id }) => id),
-  });
+  emit(step, { type: 'voterAdded', id: learner.id, voters: getVoterIds(nextConfig) });
   return true;
 }
 
@@ -253,19 +228,6 @@ function hasCaughtUp(replica: Replica, { id, directoryId }: Member): boolean {
   return isCurrentTerm && fact.durable.index >= (replica.leadership?.catchUpIndex ?? 0);
 }
 
-/**
- * Whether the server supports the feature level in use. If not, it would halt on an unknown
- * command.
- */
-const supportsFeatureLevel = (replica: Replica, fact: Fact): boolean =>
-  fact.commandLevel >= replica.commandLevel;
-
-/** Whether the server has the code of the active custom state machines. If not, it would halt. */
-const hasMachines = (replica: Replica, fact: Fact): boolean =>
-  (replica.ownFact.machines?.required ?? []).every(label =>
-    fact.machines?.split(' ').includes(label),
-  );
-
 /** Whether a majority of the voters in `members` is alive and caught up. */
 function hasHealthyMajority(
   replica: Replica,
@@ -281,27 +243,39 @@ function hasHealthyMajority(
   return healthyVoters.length >= quorumSize(voters.length);
 }
 
-function removeVoter(replica: Replica, step: StepContext, config: Config): void {
-  const leavingMembers = config.members.filter(({ isLeaving }) => isLeaving);
-  const leavingPeer = leavingMembers.find(({ id }) => id !== replica.identity.id);
-  if (leavingPeer === undefined) {
-    if (leavingMembers.length > 0) transferBeforeRemoval(replica, step);
+/**
+ * Removes or demotes one voter. Both shrink the voter set, so the same rules apply. The leader goes
+ * last, and transfers leadership instead: only a voter may lead.
+ */
+function retireVoter(replica: Replica, step: StepContext, config: Config): void {
+  const retiringVoters = getVoters(config).filter(voter => !isDesiredVoter(voter));
+  const voter = retiringVoters.find(({ id }) => id !== replica.identity.id);
+  if (voter === undefined) {
+    if (retiringVoters.length > 0) transferBeforeRemoval(replica, step);
     return;
   }
-  const remainingMembers = config.members.filter(member => member !== leavingPeer);
-  if (hasHealthyMajority(replica, remainingMembers, step.now))
-    removeMember(replica, step, config, leavingPeer);
+  const members = replaceMember(config, voter, { ...voter, isVoter: false });
+  if (!hasHealthyMajority(replica, members, step.now)) return;
+  if (voter.isLeaving) {
+    removeMembers(replica, step, config, [voter]);
+    return;
+  }
+  const voters = getVoterIds(installNextConfig(replica, step, config, members));
+  emit(step, { type: 'voterDemoted', id: voter.id, voters });
 }
 
-function removeMember(replica: Replica, step: StepContext, config: Config, member: Member): void {
-  const remainingMembers = config.members.filter(other => other !== member);
-  const nextConfig = installNextConfig(replica, step, config, remainingMembers);
-  emit(step, {
-    type: 'memberGone',
-    id: member.id,
-    voters: getVoters(nextConfig).map(({ id }) => id),
-  });
+function removeMembers(
+  replica: Replica,
+  step: StepContext,
+  config: Config,
+  leavingMembers: readonly Member[],
+): void {
+  const remainingMembers = config.members.filter(member => !leavingMembers.includes(member));
+  const voters = getVoterIds(installNextConfig(replica, step, config, remainingMembers));
+  for (const { id } of leavingMembers) emit(step, { type: 'memberGone', id, voters });
 }
+
+const getVoterIds = (config: Config): NodeId[] => getVoters(config).map(({ id }) => id);
 
 const replaceMember = ({ members }: Config, member: Member, replacement: Member): Member[] =>
   members.map(other => (other === member ? replacement : other));

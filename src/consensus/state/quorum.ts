@@ -16,9 +16,22 @@ export const isMember = (
   { id, directoryId }: Pick<Identity, 'id' | 'directoryId'>,
 ): boolean => findMember(config, id)?.directoryId === directoryId;
 
-/** Whether no membership change is in progress: all members vote and none is leaving. */
+/** Whether the member is to vote once all pending changes are complete. */
+export const isDesiredVoter = ({ isLeaving, staysNonVoter }: Member): boolean =>
+  !isLeaving && staysNonVoter !== true;
+
+/** Whether any member is configured with `"voter": false`. */
+export const hasNonVoters = (members: readonly Member[]): boolean =>
+  members.some(({ staysNonVoter }) => staysNonVoter === true);
+
+/** Whether no member is joining, leaving, or about to be promoted or demoted. */
 export const isMembershipStable = ({ members }: Config): boolean =>
-  members.every(({ isVoter, isLeaving }) => isVoter && !isLeaving);
+  members.every(
+    member =>
+      !member.isLeaving &&
+      member.directoryId !== undefined &&
+      member.isVoter === isDesiredVoter(member),
+  );
 
 export function isQuorum(config: Config | undefined, supporters: ReadonlySet<NodeId>): boolean {
   const voters = getVoters(config);

@@ -128,8 +128,10 @@ export type LeaderState = {
   /** The sum of the other live voters' durable indexes. A change indicates replication progress. */
   durableIndexSum: number;
   progressAt: MonotonicMs;
-  /** The configuration version and the last log index when a joining server appeared. */
-  joinerSeenAt: { readonly version: number; readonly index: LogIndex } | undefined;
+  /** The configuration version, the last log index and the time when a joining server appeared. */
+  joinerSeenAt:
+    | { readonly version: number; readonly index: LogIndex; readonly at: MonotonicMs }
+    | undefined;
   /** The earliest time at which a leader that is being removed may attempt another transfer. */
   nextTransferAt: MonotonicMs;
 };

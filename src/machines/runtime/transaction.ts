@@ -10,6 +10,7 @@ import {
   text,
   type Variant,
 } from '../../common/codec/codecs.ts';
+import { nonVoterLevel } from '../../common/types.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { quotaLevel } from '../contract/memory-estimate.ts';
@@ -144,6 +145,7 @@ export function requiredFeatureLevel({ compare, success, failure }: Transaction)
 /** The highest feature level that this version supports. */
 export const supportedFeatureLevel = Math.max(
   quotaLevel,
+  nonVoterLevel,
   ...machines.map(({ since }) => since),
   ...[...operationRules.values(), ...conditionRules.values()].map(({ since }) => since),
 );

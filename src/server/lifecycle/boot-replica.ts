@@ -27,6 +27,7 @@ export function bootReplica(
   const listedServers = Object.entries(configuration.nodes).map(([id, node]) => ({
     id: id as NodeId,
     address: encodeAddress(node),
+    staysNonVoter: node.voter === false,
   }));
   return createReplica({
     identity: {

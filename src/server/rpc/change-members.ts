@@ -1,5 +1,5 @@
 import { parseAddress } from '../../common/addresses.ts';
-import type { MemberChange } from '../../common/types.ts';
+import { type MemberChange, membersMax } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
 import type { ChangeMembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
@@ -15,7 +15,8 @@ import { RequestAuditor } from './audit.ts';
 import type { UnaryHandler } from './handlers.ts';
 import { coreRejectionToRefusal, createRefusal } from './rejections.ts';
 
-const changesPerRequestMax = 64;
+/** Enough to add a whole cluster of non-voters, each with a `put` and a `setVoter` change. */
+const changesPerRequestMax = 2 * membersMax;
 
 /** Handles ChangeMembers: validates a membership change and proposes it on the leader. */
 export function changeMembers(
@@ -67,8 +68,11 @@ export function changeMembers(
   };
 }
 
-const formatChange = (change: MemberChange): string =>
-  `${change.type} ${change.id}${change.type === 'put' ? `=${change.address}` : ''}`;
+function formatChange(change: MemberChange): string {
+  if (change.type === 'put') return `put ${change.id}=${change.address}`;
+  if (change.type === 'setVoter') return `${change.isVoter ? 'promote' : 'demote'} ${change.id}`;
+  return `${change.type} ${change.id}`;
+}
 
 /**
  * Checks that the leader can listen on its own new address. After a typo it would keep leading over

@@ -1,4 +1,5 @@
 import { assert } from '../../common/assert.ts';
+import { nonVoterLevel } from '../../common/types.ts';
 import {
   findRegressions,
   findViolations,
@@ -8,7 +9,7 @@ import {
   termAt,
 } from '../../consensus/invariants.ts';
 import { compareConfigIds, comparePositions, noPosition } from '../../consensus/state/position.ts';
-import { getVoters, isMember, quorumSize } from '../../consensus/state/quorum.ts';
+import { getVoters, hasNonVoters, isMember, quorumSize } from '../../consensus/state/quorum.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type {
   Config,
@@ -126,6 +127,10 @@ export class InvariantChecker {
     if (replica.config !== undefined) {
       this.#checkConfig(replica.config);
       this.#recordRejoin(server, replica.config);
+      assertInvariant(
+        replica.identity.commandLevel >= nonVoterLevel || !hasNonVoters(replica.config.members),
+        `I14: ${id} has a configuration with non-voters, which its version does not support`,
+      );
     }
     this.#checkCommit(server, replica);
   }

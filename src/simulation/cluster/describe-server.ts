@@ -16,11 +16,11 @@ export function describeServer({ id, replica, appliedIndex, isPaused }: Simulate
   );
 }
 
-/** Formats a configuration as `2.5: n0 n1 (n2) -n3`, where n2 is a learner and n3 is leaving. */
+/** Formats as `2.5: n0 (n1) -n2 (n3)*`: n1 is a learner, n2 is leaving, and n3 is a non-voter. */
 function formatConfig(config: Config | undefined): string {
   if (config === undefined) return 'none';
-  const members = config.members.map(({ id, isVoter, isLeaving }) => {
-    const name = isVoter ? id : `(${id})`;
+  const members = config.members.map(({ id, isVoter, isLeaving, staysNonVoter }) => {
+    const name = `${isVoter ? id : `(${id})`}${staysNonVoter === true ? '*' : ''}`;
     return isLeaving ? `-${name}` : name;
   });
   return `${config.id.term}.${config.id.version}: ${members.join(' ')}`;

@@ -20,7 +20,7 @@ import {
 import { StateBuilder } from '../../machines/runtime/snapshot-records.ts';
 import { emptyLog, type LogContent, toRecoveredLog } from '../../storage/log/memory-store.ts';
 import type { HardState, MetadataStore, RecoveredLog } from '../../storage/log-store.ts';
-import type { SimulationOptions } from '../core/options.ts';
+import { isListedAsNonVoter, type SimulationOptions } from '../core/options.ts';
 import type { Random } from '../core/random.ts';
 import { SimulatedArchive } from './archive.ts';
 
@@ -200,7 +200,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   /** Creates the replica state that a server has after starting from this disk. */
   boot(
     listedServers: readonly NodeId[],
-    { timings, limits }: SimulationOptions,
+    options: SimulationOptions,
     { seed, now, commandLevel }: { seed: number; now: MonotonicMs; commandLevel: number },
   ): Replica {
     const { directoryId, incarnation } = this;
@@ -212,7 +212,11 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
         id: this.#serverId,
         directoryId,
         incarnation,
-        listedServers: listedServers.map(id => ({ id, address: `${id}:1` })),
+        listedServers: listedServers.map(id => ({
+          id,
+          address: `${id}:1`,
+          staysNonVoter: isListedAsNonVoter(options, id),
+        })),
         membersHash: listedServers.join(),
         commandLevel,
       },
@@ -224,8 +228,8 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
         applied: this.snapshotPosition,
         log: this.#recoverLog(),
       },
-      timings,
-      limits,
+      timings: options.timings,
+      limits: options.limits,
       seed,
       now,
     });

@@ -1,3 +1,4 @@
+import { nonVoterLevel } from '../../common/types.ts';
 import type { Limits, NodeId, Timings } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
@@ -5,8 +6,23 @@ import { supportedFeatureLevel } from '../../machines/runtime/transaction.ts';
 import { mixSeed, Random } from './random.ts';
 
 /** Returns the feature level that servers support initially. An upgrade adds one level. */
-export const getInitialLevel = (options: SimulationOptions): number =>
-  options.machines === undefined ? getWorkloadLevel(options) : supportedFeatureLevel;
+export function getInitialLevel(options: SimulationOptions): number {
+  const { machines, nonVoterCount = 0, changesVoters = false, upgradesAtMs } = options;
+  if (machines !== undefined || nonVoterCount > 0) return supportedFeatureLevel;
+  if (!changesVoters) return getWorkloadLevel(options);
+  // With an upgrade, the operator requests non-voters while some servers do not support them.
+  const level = upgradesAtMs.length > 0 ? nonVoterLevel - 1 : nonVoterLevel;
+  return Math.max(level, getWorkloadLevel(options));
+}
+
+/** Whether configuration files list the server with `"voter": false`. */
+export function isListedAsNonVoter(
+  { serverCount, nonVoterCount = 0 }: SimulationOptions,
+  id: NodeId,
+): boolean {
+  const index = Number(id.slice(1));
+  return index >= serverCount - nonVoterCount && index < serverCount;
+}
 
 /**
  * Returns the feature level of random transactions and queries. Without a workload that removes
@@ -92,6 +108,10 @@ export type SimulationOptions = {
   readonly seed: number;
   /** The number of servers that bootstrap the cluster. */
   readonly serverCount: number;
+  /** How many of those `serverCount` servers, the last ones, are non-voters. Defaults to 0. */
+  readonly nonVoterCount?: number;
+  /** Whether membership changes include promotions, demotions and new non-voters. */
+  readonly changesVoters?: boolean;
   /** The number of extra servers that may join later. */
   readonly spareCount: number;
   readonly timings: Timings;

@@ -252,12 +252,13 @@ export class FaultInjector {
 
   /**
    * Partitions the servers into two groups. The bits of `randomFraction` assign each server to a
-   * group.
+   * group. In a large cluster, the pattern repeats.
    */
   #partition(randomFraction: number): () => void {
-    const groupBitmask = Math.floor(randomFraction * 2 ** this.#servers.length);
+    const bitCount = Math.min(this.#servers.length, 31);
+    const groupBitmask = Math.floor(randomFraction * 2 ** bitCount);
     const isInSecondGroup = (server: SimulatedServer): boolean =>
-      ((groupBitmask >> this.#servers.indexOf(server)) & 1) === 1;
+      ((groupBitmask >> (this.#servers.indexOf(server) % bitCount)) & 1) === 1;
     const firstGroup = this.#servers.filter(server => !isInSecondGroup(server));
     const secondGroup = this.#servers.filter(isInSecondGroup);
     return this.#blockLinks(
@@ -297,13 +298,13 @@ export class FaultInjector {
   }
 
   /**
-   * Returns whether the server may lose data. At most one of three or more servers may do so at a
-   * time.
+   * Returns whether the server may lose data. At most one server may do so at a time, and only if
+   * there are three or more voters.
    */
   #mayLoseData(server: SimulatedServer): boolean {
     if (this.#hasUnusableDisk) return false;
     const isSafe = server.hasJoined && this.#servers.every(({ hasLostData }) => !hasLostData);
-    return isSafe && this.#servers.length >= 3;
+    return isSafe && this.#servers.length - (this.#env.options.nonVoterCount ?? 0) >= 3;
   }
 
   #wipe(server: SimulatedServer): (() => void) | undefined {

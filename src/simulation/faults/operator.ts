@@ -1,5 +1,10 @@
 import { view } from '../../consensus/index.ts';
-import { findMember, isMember, isMembershipStable } from '../../consensus/state/quorum.ts';
+import {
+  findMember,
+  getVoters,
+  isMember,
+  isMembershipStable,
+} from '../../consensus/state/quorum.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type { Config, MemberChange } from '../../consensus/state/types.ts';
 import type { Environment } from '../cluster/environment.ts';
@@ -20,12 +25,15 @@ export class SimulatedOperator {
   readonly #servers: readonly SimulatedServer[];
   readonly #env: Environment;
   readonly #random: Random;
+  /** Chooses promotions and demotions, which leaves the main generator's sequence intact. */
+  readonly #voterRandom: Random;
   #addressChangeCount = 0;
 
   constructor(servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
     this.#env = env;
     this.#random = new Random(mixSeed(env.options.seed, 7));
+    this.#voterRandom = new Random(mixSeed(env.options.seed, 88));
   }
 
   start(): void {
@@ -53,6 +61,8 @@ export class SimulatedOperator {
   #chooseChange(server: SimulatedServer, config: Config, randomFraction: number): MemberChange[] {
     const { id } = server;
     const member = findMember(config, id);
+    if (this.#env.options.changesVoters === true && this.#voterRandom.chance(0.6))
+      return this.#chooseVoterChanges(server, config);
     if (member === undefined || member.isLeaving || randomFraction < 0.1) {
       this.#addressChangeCount += 1;
       return [{ type: 'put', id, address: `${id}:${this.#addressChangeCount}` }];
@@ -60,6 +70,18 @@ export class SimulatedOperator {
     if (randomFraction < 0.7 || member.directoryId === undefined) return [{ type: 'remove', id }];
     if (this.#isSafeToWipe(server)) this.#wipe(server);
     return [{ type: 'replace', id, directoryId: member.directoryId }];
+  }
+
+  /** Promotes, demotes or adds as a non-voter `server`, and sometimes others in the same request. */
+  #chooseVoterChanges(server: SimulatedServer, config: Config): MemberChange[] {
+    const isBatch = this.#voterRandom.chance(0.3);
+    return this.#servers
+      .filter(other => other === server || (isBatch && this.#voterRandom.chance(0.5)))
+      .flatMap(({ id }): MemberChange[] => {
+        const member = findMember(config, id);
+        const change = { type: 'setVoter', id, isVoter: member?.staysNonVoter === true } as const;
+        return member === undefined ? [{ type: 'put', id, address: `${id}:0` }, change] : [change];
+      });
   }
 
   /** Periodically restarts, wipes or replaces the servers that need it. */
@@ -120,14 +142,14 @@ export class SimulatedOperator {
     // Pending membership changes must finish first, or another server could leave at the same time.
     const hasNoPendingChange =
       isMembershipStable(config) && leadership?.memberRequests.length === 0;
-    return hasNoPendingChange && config.members.length >= 3;
+    return hasNoPendingChange && getVoters(config).length >= 3;
   }
 
-  /** Returns whether every voter still has its data directory. */
+  /** Returns whether every voter, and every non-voter that could be promoted, has its directory. */
   #areVotersIntact({ members }: Config): boolean {
     return members.every(
-      ({ id, directoryId, isVoter }) =>
-        !isVoter ||
+      ({ id, directoryId, isVoter, staysNonVoter }) =>
+        !(isVoter || (staysNonVoter === true && directoryId !== undefined)) ||
         this.#servers.some(
           candidate => candidate.id === id && candidate.directoryId === directoryId,
         ),

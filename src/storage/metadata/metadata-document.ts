@@ -5,6 +5,12 @@ import { leaseMaxMs } from '../../common/types.ts';
 
 /** The format version of metadata.json. Version 1 files lack a checksum; startup upgrades them. */
 export const formatVersion = 2;
+/**
+ * The format version of a file that lists a non-voter. Releases up to 0.3.0 would read such a
+ * member as a learner, so they must refuse the file. Other files keep version 2, which lets a
+ * server be rolled back during an upgrade.
+ */
+const nonVoterFormatVersion = 3;
 
 const counterSchema = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
 const memberSchema = z.object({
@@ -15,6 +21,7 @@ const memberSchema = z.object({
   isVoter: z.boolean(),
   isLeaving: z.boolean().default(false),
   hasMoved: z.boolean().default(false),
+  staysNonVoter: z.boolean().exactOptional(),
 });
 const positionSchema = z.object({ term: counterSchema, index: counterSchema });
 /** The log watermark: the range known to be durable, used to detect lost entries. */
@@ -104,7 +111,11 @@ export const newDocument = (
  * produce identical text.
  */
 export function encodeMetadata(document: MetadataDocument): string {
-  const { data: content, error } = documentSchema.safeParse({ ...document, formatVersion });
+  const hasNonVoters = document.config?.members.some(({ staysNonVoter }) => staysNonVoter);
+  const { data: content, error } = documentSchema.safeParse({
+    ...document,
+    formatVersion: hasNonVoters ? nonVoterFormatVersion : formatVersion,
+  });
   // Never write a file that the next startup would reject.
   if (error !== undefined) {
     throw new Error(`refusing to write an invalid metadata.json: ${describeIssue(error)}`);
@@ -116,9 +127,9 @@ export function encodeMetadata(document: MetadataDocument): string {
 export function decodeMetadata(text: string, path: string): MetadataDocument {
   const { checksum, ...content } = parseJsonObject(text, path);
   const version = content['formatVersion'];
-  if (typeof version === 'number' && version > formatVersion) {
+  if (typeof version === 'number' && version > nonVoterFormatVersion) {
     throw new StartupError(
-      `${path} has format version ${version}, but this release reads up to ${formatVersion}; ` +
+      `${path} has format version ${version}, but this release reads up to ${nonVoterFormatVersion}; ` +
         'run the newer release that wrote it',
     );
   }

@@ -412,6 +412,10 @@ export const schema: object = {
             "hasMoved": {
               "type": "bool",
               "id": 6
+            },
+            "staysNonVoter": {
+              "type": "bool",
+              "id": 7
             }
           }
         },
@@ -1571,7 +1575,8 @@ export const schema: object = {
               "oneof": [
                 "putAddress",
                 "remove",
-                "replaceDirectoryId"
+                "replaceDirectoryId",
+                "setVoter"
               ]
             }
           },
@@ -1591,6 +1596,10 @@ export const schema: object = {
             "replaceDirectoryId": {
               "type": "string",
               "id": 4
+            },
+            "setVoter": {
+              "type": "bool",
+              "id": 5
             }
           }
         },

@@ -1,3 +1,4 @@
+import { membersMax } from '../../common/types.ts';
 import type {
   Config,
   ConfigId,
@@ -24,6 +25,7 @@ import type { Position__Output as WirePosition } from '../generated/gossipraft/P
 import { readFact, writeFact } from './fact.ts';
 import {
   asWireMessage,
+  MalformedMessage,
   optionalName,
   requireCount,
   requireDuration,
@@ -75,6 +77,11 @@ export const writeConfig = ({ clusterId, id, members }: Config): WireConfig => (
 });
 
 export function readConfig({ clusterId, id, members }: WireConfigRead): Config {
+  if (members.length > membersMax) {
+    throw new MalformedMessage(
+      `config.members: expected at most ${membersMax}, got ${members.length}`,
+    );
+  }
   return {
     clusterId: optionalName(clusterId, 'config.clusterId'),
     id: readConfigId(id, 'config.id'),
@@ -85,6 +92,7 @@ export function readConfig({ clusterId, id, members }: WireConfigRead): Config {
       isVoter: member.isVoter,
       isLeaving: member.isLeaving,
       hasMoved: member.hasMoved,
+      ...(member.staysNonVoter && { staysNonVoter: true }),
     })),
   };
 }

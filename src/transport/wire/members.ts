@@ -16,6 +16,8 @@ export function writeMemberChange(change: MemberChange): WireChange {
       return { id, remove: true };
     case 'replace':
       return { id, replaceDirectoryId: change.directoryId };
+    case 'setVoter':
+      return { id, setVoter: change.isVoter };
   }
 }
 
@@ -28,6 +30,8 @@ export function readMemberChange(wireChange: WireChangeRead): MemberChange {
     return { type: 'put', id, address: normalizeAddress(address) };
   }
   if (wireChange.change === 'remove' && wireChange.remove === true) return { type: 'remove', id };
+  if (wireChange.change === 'setVoter')
+    return { type: 'setVoter', id, isVoter: wireChange.setVoter === true };
   if (wireChange.change !== 'replaceDirectoryId') {
     throw new MalformedMessage(`${id}: unknown type of membership change`);
   }

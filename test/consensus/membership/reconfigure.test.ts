@@ -152,7 +152,7 @@ test('the leader refuses a membership change that would leave no reachable major
   t.is(outcome?.type, 'refused');
   t.regex(
     outcome !== undefined && 'problem' in outcome ? outcome.problem : '',
-    /members: n0, n2; reachable voters: n0\)/,
+    /voters: n0, n2; reachable voters: n0\)/,
   );
   t.is(
     firstResponse(change(server, 2502, remove('n0'), remove('n1'), remove('n2')))?.type,

@@ -8,6 +8,7 @@ export interface Member {
   'address'?: (string);
   'isLeaving'?: (boolean);
   'hasMoved'?: (boolean);
+  'staysNonVoter'?: (boolean);
   '_directoryId'?: "directoryId";
 }
 
@@ -18,5 +19,6 @@ export interface Member__Output {
   'address': (string);
   'isLeaving': (boolean);
   'hasMoved': (boolean);
+  'staysNonVoter': (boolean);
   '_directoryId'?: "directoryId";
 }

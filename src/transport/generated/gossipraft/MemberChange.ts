@@ -6,7 +6,8 @@ export interface MemberChange {
   'putAddress'?: (string);
   'remove'?: (boolean);
   'replaceDirectoryId'?: (string);
-  'change'?: "putAddress"|"remove"|"replaceDirectoryId";
+  'setVoter'?: (boolean);
+  'change'?: "putAddress"|"remove"|"replaceDirectoryId"|"setVoter";
 }
 
 export interface MemberChange__Output {
@@ -14,5 +15,6 @@ export interface MemberChange__Output {
   'putAddress'?: (string);
   'remove'?: (boolean);
   'replaceDirectoryId'?: (string);
-  'change'?: "putAddress"|"remove"|"replaceDirectoryId";
+  'setVoter'?: (boolean);
+  'change'?: "putAddress"|"remove"|"replaceDirectoryId"|"setVoter";
 }
