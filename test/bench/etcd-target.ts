@@ -29,8 +29,34 @@ export async function startEtcd(count = 3): Promise<Target> {
     },
     requests: workload => buildRequests(workload, leaderUrl),
     readCounters: () => readCounters(servers.indexes.map(index => servers.clientUrl(index))),
+    putKeys: async keys => {
+      const success = keys.map(key => ({ requestPut: { key: base64(key), value: base64(value) } }));
+      await post(`${leaderUrl}/v3/kv/txn`, { success });
+    },
+    hasKey: async key => {
+      // Any server may recover first, and each can serve a linearizable read.
+      const reads = servers.indexes.map(index =>
+        post(`${servers.clientUrl(index)}/v3/kv/range`, { key: base64(key) }),
+      );
+      return (await Promise.any(reads).catch(() => '')).includes(base64(value));
+    },
+    crash: async () => {
+      await Promise.all(servers.indexes.map(index => servers.kill(index)));
+      return () => {
+        for (const index of servers.indexes) servers.startServer(index);
+      };
+    },
     stop: () => servers.stop(),
   };
+}
+
+const base64 = (text: string): string => Buffer.from(text).toString('base64');
+
+async function post(url: string, body: object): Promise<string> {
+  const response = await fetch(url, { method: 'POST', body: JSON.stringify(body) });
+  const text = await response.text();
+  if (!response.ok) throw new Error(`${url} failed: ${response.status} ${text}`);
+  return text;
 }
 
 async function readCounters(urls: readonly string[]): Promise<Counters> {
@@ -50,7 +76,6 @@ async function readCounters(urls: readonly string[]): Promise<Counters> {
  * workload asks for gRPC. Transactions always use gRPC.
  */
 export function buildRequests(workload: Workload, url: string): readonly HttpRequest[] | undefined {
-  const base64 = (text: string): string => Buffer.from(text).toString('base64');
   const gateway = (path: string, body: object): readonly HttpRequest[] => [
     {
       ...{ method: 'POST', url: `${url}/v3/kv/${path}` },

@@ -29,11 +29,14 @@ export async function startBuild(
 ): Promise<Target> {
   const scope = new TeardownScope();
   try {
-    const cluster = await startCluster(scope, folder, servers);
+    // Older builds have no bundled `dist/main.js`.
+    const programs = ['dist/main.js', 'dist/src/cli/main.js'].map(file => resolve(folder, file));
+    const program = programs.find(path => existsSync(path));
+    const cluster = await startCluster(scope, program, servers);
     const client = connect({ config: join(cluster.folder, 'client.json') });
     scope.teardown(async () => client.close());
     const keys = new TextKeys(client, { timeoutMs: requestTimeoutMs });
-    return createTarget(name, cluster, keys, () => scope.end());
+    return createTarget(name, { cluster, program }, keys, () => scope.end());
   } catch (error) {
     await scope.end();
     throw error;
@@ -42,12 +45,9 @@ export async function startBuild(
 
 async function startCluster(
   scope: TeardownScope,
-  folder: string,
+  program: string | undefined,
   servers: number,
 ): Promise<TestCluster> {
-  // Older builds have no bundled `dist/main.js`.
-  const programs = ['dist/main.js', 'dist/src/cli/main.js'].map(file => resolve(folder, file));
-  const program = programs.find(path => existsSync(path));
   const cluster = await TestCluster.create(scope, { timing: 'default', count: servers });
   for (const id of cluster.ids) cluster.startServer(id, [], program);
   cluster.startGateway(program);
@@ -62,12 +62,21 @@ const usesSdk = (workload: Workload): workload is KeyWorkload =>
 
 function createTarget(
   name: string,
-  cluster: TestCluster,
+  build: NonNullable<Target['build']>,
   keys: TextKeys,
   stop: Target['stop'],
 ): Target {
+  const { cluster, program } = build;
   return {
-    ...{ name, stop },
+    ...{ name, build, stop },
+    putKeys: names => putKeys(cluster, names),
+    hasKey: key => responseHasValue(`${cluster.url}/v1/kv/${key}`),
+    crash: async () => {
+      await cluster.kill(...cluster.ids);
+      return () => {
+        for (const id of cluster.ids) cluster.startServer(id, [], program);
+      };
+    },
     members: async () => {
       const leader = await cluster.leader();
       const roleOf = (id: string) => (id === leader ? 'leader' : 'follower');
@@ -94,6 +103,23 @@ function createTarget(
       };
     },
   };
+}
+
+/** Writes the default value to each key in one transaction. `ttl` is in seconds. */
+export async function putKeys(
+  cluster: TestCluster,
+  keys: readonly string[],
+  expiry: { readonly ttl?: number; readonly lease?: number } = {},
+): Promise<void> {
+  const then = keys.map(key => ({ op: 'put', key, value, ...expiry }));
+  const { status, body } = await cluster.put({ then }, deadlineHeaders, '/v1/txn');
+  if (status !== 200) throw new Error(`writing keys failed: ${status} ${JSON.stringify(body)}`);
+}
+
+/** Whether a GET succeeds and returns the default value. */
+export async function responseHasValue(url: string): Promise<boolean> {
+  const response = await fetch(url).catch(() => undefined);
+  return response?.status === 200 && (await response.text()).includes(value);
 }
 
 export function buildRequests(workload: Workload, url: string): readonly HttpRequest[] {

@@ -29,6 +29,8 @@ export const metricFormats = {
   phantoms: { title: 'phantoms', digits: 0 },
   restart: { title: 'restart to first read, s', digits: 2 },
   restartCpu: { title: 'restart CPU per server, s', digits: 2 },
+  expiry: { title: 'deadline to last expiry, s', digits: 2 },
+  expiryCpu: { title: 'expiry CPU per server, s', digits: 2 },
   elections: { title: 'elections', digits: 0 },
   pause: { title: 'max event-loop stall, ms', digits: 0 },
   usualPause: { title: 'p99 event-loop stall, ms', digits: 1 },

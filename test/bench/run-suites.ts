@@ -1,6 +1,7 @@
 import { Presets, SingleBar } from 'cli-progress';
 import { type BenchOptions, runLoads } from './bursts.ts';
 import { runEndurance } from './endurance.ts';
+import { runExpiry } from './expiry.ts';
 import { runIntegrity } from './integrity.ts';
 import type { Result } from './metrics.ts';
 import { runRestarts } from './restarts.ts';
@@ -54,6 +55,8 @@ function runSuite(name: string, suite: Suite, bench: BenchOptions): Promise<void
       return runScale(name, suite.rows, bench);
     case 'restart':
       return runRestarts(name, suite.rows, bench);
+    case 'expiry':
+      return runExpiry(name, suite.rows, bench);
     case 'endurance':
       return runEndurance(name, suite.rows, bench);
   }

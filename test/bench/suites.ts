@@ -29,6 +29,13 @@ export type RestartRow = {
   readonly count: number;
 };
 
+/** Keys that expire at the same time. Each has its own TTL, unless all share one lease. */
+export type ExpiryRow = {
+  readonly name: string;
+  readonly count: number;
+  readonly sharesLease: boolean;
+};
+
 /** One interval of a sustained put load. */
 export type EnduranceRow = { readonly name: string; readonly seconds: number };
 
@@ -68,6 +75,7 @@ export type Suite = {
   | { readonly type: 'load'; readonly rows: readonly LoadRow[] }
   | { readonly type: 'counted'; readonly rows: readonly IntegrityRow[] }
   | { readonly type: 'restart'; readonly rows: readonly RestartRow[] }
+  | { readonly type: 'expiry'; readonly rows: readonly ExpiryRow[] }
   | { readonly type: 'endurance'; readonly rows: readonly EnduranceRow[] }
   | { readonly type: 'watch'; readonly rows: readonly WatchRow[] }
   | { readonly type: 'start'; readonly rows: readonly StartRow[] }
@@ -204,12 +212,26 @@ export const suites = {
     type: 'restart',
     title: 'Restart',
     about:
-      'All servers are killed with kill -9 and restarted. Then one follower is wiped and replaced, and catches up from the others. Values are 256 B.',
+      'All servers are killed with kill -9 right after the last write, and restarted. Then one follower is wiped and replaced, and catches up from the others. Values are 256 B. Memory excludes mapped files, such as the database of etcd.',
+    ratios: ['restart', 'restartCpu', 'memory'],
     tables: [['restart', 'restartCpu', 'catchUp', 'memory']],
-    plots: [{ type: 'points', title: 'Seconds', metrics: ['restart', 'catchUp'] }],
+    plots: [{ type: 'points', title: 'Restart to first read, s', metrics: ['restart'] }],
     rows: [
       { name: '1,000,000 journal entries', holds: 'objects', count: 1_000_000 },
       { name: '1,000,000 keys', holds: 'keys', count: 1_000_000 },
+    ],
+  },
+  expiry: {
+    type: 'expiry',
+    title: 'Mass expiry',
+    about:
+      'Keys with 256 B values expire at the same time, while another client puts a key every 10 ms. Latencies are those of these puts. The keys of one lease are deleted atomically, so puts wait for all of them. The baseline is measured only if it is another build.',
+    ratios: ['expiry', 'expiryCpu', 'max'],
+    tables: [['expiry', 'expiryCpu', 'p50', 'p90', 'max']],
+    plots: [],
+    rows: [
+      { name: '200,000 keys with their own TTLs', count: 200_000, sharesLease: false },
+      { name: '200,000 keys on one lease', count: 200_000, sharesLease: true },
     ],
   },
   endurance: {

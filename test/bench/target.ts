@@ -1,3 +1,4 @@
+import type { TestCluster } from '../fixtures/test-cluster.ts';
 import type { HttpLoad, HttpRequest, LoadResult } from './http-load.ts';
 
 /** A system-independent workload. Each target translates it into its own requests. */
@@ -48,6 +49,14 @@ export type Target = {
   /** Returns a sender if the workload goes through the target's own SDK. */
   sdkSender?(workload: Workload): Sender | undefined;
   readCounters(): Promise<Counters>;
+  /** Writes the default value to each key, in one transaction. */
+  putKeys(keys: readonly string[]): Promise<void>;
+  /** Whether a linearizable read finds the key. False while the cluster is unavailable. */
+  hasKey(key: string): Promise<boolean>;
+  /** Kills all servers with SIGKILL, and returns a function that starts them again. */
+  crash(): Promise<() => void>;
+  /** Set if the target is a build of Gossip-Raft. */
+  readonly build?: { readonly cluster: TestCluster; readonly program: string | undefined };
   stop(): Promise<void>;
 };
 

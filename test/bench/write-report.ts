@@ -92,7 +92,7 @@ function ratioTable(
     [
       `ratio to ${baseline}`,
       ...comparedMetrics.map(name =>
-        metricFormats[name].title.replace(/, ([mµ]?s|% of a core)$/, ''),
+        metricFormats[name].title.replace(/, ([mµ]?s|MiB|% of a core)$/, ''),
       ),
     ],
     ...listRows(results).map(row => [

@@ -13,7 +13,7 @@ const scale = 0.001;
 test('the benchmark suites run without lost, duplicate, phantom or rejected writes', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-report-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
-  const names = ['smoke', 'sizes', 'watch', 'start', 'restart', 'endurance'] as const;
+  const names = ['smoke', 'sizes', 'watch', 'start', 'restart', 'expiry', 'endurance'] as const;
   const results = await runSuites(names, { scale, runs: 1, startBaseline: undefined });
   for (const { suite, row, runs, problem } of results) {
     t.is(problem, undefined, `${suite}: ${row}`);
