@@ -23,6 +23,10 @@ export const keyMutants: readonly Mutant[] = [
     inFile(state, '?.place === changeIndex', ' !== undefined'),
   ),
   keyMutant(
+    'a large compaction drops the tombstone of the oldest retained change',
+    inFile(state, 'changeIndex >= end', 'changeIndex > end'),
+  ),
+  keyMutant(
     'historical lookups do not use skip pointers',
     inFile(
       history,

@@ -44,6 +44,10 @@ export const leaderMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'a mass expiry fills the log ahead of other writes',
+    inFile(leaseManager, 'leasesPerExpiryMax > expiringLeasesMax', 'leasesPerExpiryMax < 0'),
+  ),
+  mutant(
     'a failed lease expiry is never retried',
     inFile(leaseManager, 'this.#sleepUntil(this.#context.host.now() + retryDelayMs);', ''),
   ),

@@ -1,16 +1,14 @@
+import { InnerNodeEditor } from './btree-children.ts';
 import {
   type Branch,
-  buildParents,
   createLeaf,
   findChildIndex,
   type InnerNode,
   type Leaf,
   lowerBound,
   nodeEntriesMax,
-  nodeEntriesMin,
   splitEvenly,
 } from './btree-node.ts';
-import { mergeNodes } from './btree-update.ts';
 
 /* Bulk B+ tree operations, which copy each affected node only once. */
 
@@ -25,56 +23,61 @@ export function insertAll<Value>(
   inserts: KeySlice,
   values: readonly Value[],
 ): Branch<Value>[] {
-  if (inserts.first === inserts.end) return [branch];
   const { from, node } = branch;
-  if (node.children === undefined) return buildLeaves(from, mergeEntries(node, inserts, values));
-  const children: Branch<Value>[] = [];
-  for (const { subtree, slice } of partitionByChild(from, node, inserts)) {
-    for (const child of insertAll(subtree, slice, values)) children.push(child);
-  }
-  return buildParents(children);
+  if (node.children === undefined) return insertInLeaf(from, node, inserts, values);
+  return updateChildren(from, node, inserts, (child, slice) => insertAll(child, slice, values));
 }
 
-/** Yields each child of a node with the slice of keys that belongs in it. */
-function* partitionByChild<Value>(
+/** Replaces each child in which some of the keys belong with the result of `update`. */
+function updateChildren<Value>(
   from: string,
   node: InnerNode<Value>,
   { keys, first, end }: KeySlice,
-): Generator<{ readonly subtree: Branch<Value>; readonly slice: KeySlice }> {
-  let sliceStart = first;
-  for (const [index, child] of node.children.entries()) {
+  update: (child: Branch<Value>, slice: KeySlice) => readonly Branch<Value>[],
+): Branch<Value>[] {
+  const editor = new InnerNodeEditor(from, node);
+  for (let sliceStart = first; sliceStart < end; ) {
+    const index = findChildIndex(node, keys[sliceStart] ?? '');
     const nextLowerBound = node.keys[index + 1];
     const sliceEnd =
-      nextLowerBound === undefined
-        ? end
-        : Math.min(end, gallopLowerBound(keys, nextLowerBound, sliceStart));
-    const subtree = { from: index === 0 ? from : (node.keys[index] ?? ''), node: child };
-    yield { subtree, slice: { keys, first: sliceStart, end: sliceEnd } };
+      nextLowerBound === undefined ? end : lowerBound(keys, nextLowerBound, sliceStart + 1, end);
+    const slice = { keys, first: sliceStart, end: sliceEnd };
+    editor.replaceChild(index, update(editor.getChild(index), slice));
     sliceStart = sliceEnd;
   }
+  return editor.finish();
 }
 
-function mergeEntries<Value>(
+/** Merges entries into a leaf, and distributes the result evenly over as many leaves as needed. */
+function insertInLeaf<Value>(
+  from: string,
   leaf: Leaf<Value>,
   { keys, first, end }: KeySlice,
   values: readonly Value[],
-): TreeEntry<Value>[] {
-  const mergedEntries: TreeEntry<Value>[] = [];
-  let index = 0;
-  for (let insertIndex = first; insertIndex < end; insertIndex += 1) {
-    const key = keys[insertIndex] ?? '';
-    for (; (leaf.keys[index] ?? key) < key; index += 1) mergedEntries.push(entryAt(leaf, index));
-    if (leaf.keys[index] === key) index += 1;
-    mergedEntries.push([key, values[insertIndex] as Value]);
+): Branch<Value>[] {
+  const mergedKeys: string[] = [];
+  const mergedValues: Value[] = [];
+  let leafIndex = 0;
+  const keepEntriesBefore = (endIndex: number): void => {
+    for (; leafIndex < endIndex; leafIndex += 1) {
+      mergedKeys.push(leaf.keys[leafIndex] ?? '');
+      mergedValues.push(leaf.values[leafIndex] as Value);
+    }
+  };
+  for (let index = first; index < end; index += 1) {
+    const key = keys[index] ?? '';
+    keepEntriesBefore(lowerBound(leaf.keys, key, leafIndex));
+    if (leaf.keys[leafIndex] === key) leafIndex += 1;
+    mergedKeys.push(key);
+    mergedValues.push(values[index] as Value);
   }
-  for (; index < leaf.keys.length; index += 1) mergedEntries.push(entryAt(leaf, index));
-  return mergedEntries;
+  keepEntriesBefore(leaf.keys.length);
+  const valueParts = splitEvenly(mergedValues);
+  return splitEvenly(mergedKeys).map((part, index) => ({
+    from: index === 0 ? from : (part[0] ?? ''),
+    node: createLeaf(part, valueParts[index] ?? []),
+  }));
 }
-
-const entryAt = <Value>({ keys, values }: Leaf<Value>, index: number): TreeEntry<Value> => [
-  keys[index] ?? '',
-  values[index] as Value,
-];
 
 /** Packs sorted entries into full leaves, without buffering the input. */
 export function packLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<Value>[] {
@@ -95,18 +98,6 @@ export function packLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<V
   return leaves;
 }
 
-/** Distributes entries evenly over leaves. `from` is the lower bound of the first leaf. */
-function buildLeaves<Value>(from: string, entries: readonly TreeEntry<Value>[]): Branch<Value>[] {
-  return splitEvenly(entries).map((part, index) => {
-    const keys = part.map(([key]) => key);
-    const node = createLeaf(
-      keys,
-      part.map(([, value]) => value),
-    );
-    return { from: index === 0 ? from : (keys[0] ?? ''), node };
-  });
-}
-
 /**
  * Removes sorted keys, ignoring missing ones, and appends their entries to `removedEntries`.
  * Returns the remaining branches, if any.
@@ -116,14 +107,11 @@ export function removeAll<Value>(
   removals: KeySlice,
   removedEntries: TreeEntry<Value>[],
 ): Branch<Value>[] {
-  if (removals.first === removals.end) return [branch];
   const { from, node } = branch;
   if (node.children === undefined) return removeFromLeaf(from, node, removals, removedEntries);
-  const children: Branch<Value>[] = [];
-  for (const { subtree, slice } of partitionByChild(from, node, removals)) {
-    for (const child of removeAll(subtree, slice, removedEntries)) appendOrMerge(children, child);
-  }
-  return buildParents(children);
+  return updateChildren(from, node, removals, (child, slice) =>
+    removeAll(child, slice, removedEntries),
+  );
 }
 
 function removeFromLeaf<Value>(
@@ -132,31 +120,45 @@ function removeFromLeaf<Value>(
   { keys, first, end }: KeySlice,
   removedEntries: TreeEntry<Value>[],
 ): Branch<Value>[] {
-  const remainingKeys: string[] = [];
-  const values: Value[] = [];
-  let index = first;
-  for (let leafIndex = 0; leafIndex < leaf.keys.length; leafIndex += 1) {
-    const key = leaf.keys[leafIndex] ?? '';
-    while (index < end && keys[index] !== key && (keys[index] ?? key) < key) index += 1;
-    if (index < end && keys[index] === key) {
-      removedEntries.push([key, leaf.values[leafIndex] as Value]);
-      index += 1;
-    } else {
-      remainingKeys.push(key);
-      values.push(leaf.values[leafIndex] as Value);
+  const remainingKeys = leaf.keys.slice();
+  const values = leaf.values.slice();
+  let length = 0;
+  let leafIndex = 0;
+  const keepEntriesBefore = (endIndex: number): void => {
+    for (; leafIndex < endIndex; leafIndex += 1, length += 1) {
+      remainingKeys[length] = leaf.keys[leafIndex] ?? '';
+      values[length] = leaf.values[leafIndex] as Value;
     }
+  };
+  for (let index = first; index < end; index += 1) {
+    const key = keys[index] ?? '';
+    if (leaf.keys[leafIndex] !== key) keepEntriesBefore(lowerBound(leaf.keys, key, leafIndex));
+    if (leaf.keys[leafIndex] !== key) continue;
+    removedEntries.push([key, leaf.values[leafIndex] as Value]);
+    leafIndex += 1;
   }
-  return remainingKeys.length === 0 ? [] : [{ from, node: createLeaf(remainingKeys, values) }];
+  keepEntriesBefore(leaf.keys.length);
+  if (length === 0) return [];
+  return [{ from, node: createLeaf(remainingKeys.slice(0, length), values.slice(0, length)) }];
 }
 
-/**
- * Returns the first index whose key is at least `key`. Uses exponential search, which beats binary
- * search when the result is close to `from`.
- */
-function gallopLowerBound(keys: readonly string[], key: string, from: number): number {
-  let step = 1;
-  while ((keys[from + step] ?? key) < key) step *= 2;
-  return lowerBound(keys, key, from, Math.min(keys.length, from + step));
+/** Keeps only the entries whose value satisfies `isKept`. Returns the remaining branches. */
+export function filterAll<Value>(
+  branch: Branch<Value>,
+  isKept: (value: Value) => boolean,
+): Branch<Value>[] {
+  const { from, node } = branch;
+  if (node.children === undefined) {
+    const values = node.values.filter(isKept);
+    if (values.length === node.size) return [branch];
+    if (values.length === 0) return [];
+    const keys = node.keys.filter((_, index) => isKept(node.values[index] as Value));
+    return [{ from, node: createLeaf(keys, values) }];
+  }
+  const editor = new InnerNodeEditor(from, node);
+  for (let index = 0; index < node.children.length; index += 1)
+    editor.replaceChild(index, filterAll(editor.getChild(index), isKept));
+  return editor.finish();
 }
 
 /** Removes the keys in `[start, end)`. Returns the remaining branches, if any. */
@@ -166,18 +168,14 @@ export function removeRange<Value>(
   end: string,
 ): Branch<Value>[] {
   if (node.children === undefined) return trimLeaf(from, node, start, end);
-  const children: Branch<Value>[] = [];
+  const editor = new InnerNodeEditor(from, node);
   // Trim the children at both ends of the range, and drop those in between.
-  const boundaryIndexes = [findChildIndex(node, start), findChildIndex(node, end)] as const;
-  for (const [index, child] of node.children.entries()) {
-    if (index > boundaryIndexes[0] && index < boundaryIndexes[1]) continue;
-    const subtree = { from: index === 0 ? from : (node.keys[index] ?? ''), node: child };
-    const remainingBranches = boundaryIndexes.includes(index)
-      ? removeRange(subtree, start, end)
-      : [subtree];
-    for (const child of remainingBranches) appendOrMerge(children, child);
+  const [first, last] = [findChildIndex(node, start), findChildIndex(node, end)];
+  for (let index = first; index <= last; index += 1) {
+    const isBoundary = index === first || index === last;
+    editor.replaceChild(index, isBoundary ? removeRange(editor.getChild(index), start, end) : []);
   }
-  return buildParents(children);
+  return editor.finish();
 }
 
 function trimLeaf<Value>(
@@ -187,22 +185,7 @@ function trimLeaf<Value>(
   end: string,
 ): Branch<Value>[] {
   const [first, last] = [lowerBound(leaf.keys, start), lowerBound(leaf.keys, end)];
-  const keys = [...leaf.keys.slice(0, first), ...leaf.keys.slice(last)];
-  const values = [...leaf.values.slice(0, first), ...leaf.values.slice(last)];
+  const keys = leaf.keys.toSpliced(first, last - first);
+  const values = leaf.values.toSpliced(first, last - first);
   return keys.length === 0 ? [] : [{ from, node: createLeaf(keys, values) }];
-}
-
-/** Appends a branch, merging it with the previous one if either is underfull and both fit. */
-function appendOrMerge<Value>(branches: Branch<Value>[], branch: Branch<Value>): void {
-  const previousBranch = branches.at(-1);
-  const lengths = [branch, previousBranch ?? branch].map(({ node }) => node.keys.length);
-  const [length = 0, lastLength = 0] = lengths;
-  if (
-    previousBranch !== undefined &&
-    Math.min(length, lastLength) < nodeEntriesMin &&
-    length + lastLength <= nodeEntriesMax
-  ) {
-    const node = mergeNodes(previousBranch.node, branch.from, branch.node);
-    branches[branches.length - 1] = { from: previousBranch.from, node };
-  } else branches.push(branch);
 }

@@ -1,4 +1,11 @@
-import { insertAll, packLeaves, removeAll, removeRange, type TreeEntry } from './btree-bulk.ts';
+import {
+  filterAll,
+  insertAll,
+  packLeaves,
+  removeAll,
+  removeRange,
+  type TreeEntry,
+} from './btree-bulk.ts';
 import { type Difference, diffTrees } from './btree-diff.ts';
 import { leavesBefore, leavesFrom } from './btree-iterate.ts';
 import {
@@ -88,8 +95,8 @@ export class PersistentMap<Value extends object> {
     const [first] = entries;
     if (first === undefined) return this;
     if (entries.length === 1) return this.with(...first);
-    const keys = entries.map(([key]) => key);
-    const values = entries.map(([, value]) => value);
+    const keys = entries.map(entry => entry[0]);
+    const values = entries.map(entry => entry[1]);
     const inserts = { keys, first: 0, end: keys.length };
     return new PersistentMap(buildRoot(insertAll(this.#rootBranch, inserts, values)));
   }
@@ -105,6 +112,12 @@ export class PersistentMap<Value extends object> {
     readonly rest: PersistentMap<Value>;
     readonly taken: readonly TreeEntry<Value>[];
   } {
+    const [first] = keys;
+    if (first === undefined) return { rest: this, taken: [] };
+    if (keys.length === 1) {
+      const value = this.get(first);
+      return { rest: this.without(first), taken: value === undefined ? [] : [[first, value]] };
+    }
     const removedEntries: TreeEntry<Value>[] = [];
     const remainingBranches = removeAll(
       this.#rootBranch,
@@ -121,6 +134,11 @@ export class PersistentMap<Value extends object> {
   withoutRange(start: string, end: string): PersistentMap<Value> {
     if (this.count(start, end) === 0) return this;
     return new PersistentMap(buildRoot(removeRange(this.#rootBranch, start, end)));
+  }
+
+  /** Returns a map with only the values that satisfy `isKept`. Visits every entry. */
+  filter(isKept: (value: Value) => boolean): PersistentMap<Value> {
+    return new PersistentMap(buildRoot(filterAll(this.#rootBranch, isKept)));
   }
 
   /** Counts the keys in `[start, end)`. Without `end`, there is no upper bound. */

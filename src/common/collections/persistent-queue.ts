@@ -57,6 +57,23 @@ export class PersistentQueue<Item> {
     return new PersistentQueue(bounds, this.#chunks.with(-1, copiedChunk));
   }
 
+  /** Appends several items, without creating a queue version for each. */
+  withAll(items: readonly Item[]): PersistentQueue<Item> {
+    let queue: PersistentQueue<Item> = this;
+    for (let index = 0; index < items.length; ) {
+      // After `with`, no other version uses slots of the last chunk beyond the new item.
+      queue = queue.with(items[index] as Item);
+      index += 1;
+      if (index === items.length) break;
+      const lastChunk = queue.#chunks.at(-1) ?? [];
+      for (; index < items.length && lastChunk.length < chunkLength; index += 1)
+        lastChunk.push(items[index] as Item);
+      const bounds = { first: this.first, end: this.end + index, base: this.#baseIndex };
+      queue = new PersistentQueue(bounds, queue.#chunks);
+    }
+    return queue;
+  }
+
   /** Returns a queue without the items before `index`. */
   from(index: number): PersistentQueue<Item> {
     const first = Math.min(Math.max(index, this.first), this.end);

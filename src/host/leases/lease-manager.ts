@@ -9,7 +9,6 @@ import {
   parseLeaseKey,
   readDeadlineMs,
 } from '../../machines/leases/lease-table.ts';
-import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { LeaseCheckpointer } from './lease-checkpointer.ts';
@@ -31,6 +30,15 @@ const stallGraceMs = 60_000;
 
 /** The heap is rebuilt when its stale deadlines outnumber the live ones by more than this. */
 const staleDeadlinesMax = 1000;
+
+/**
+ * Maximum number of leases in one expiry entry, and in all that are not yet applied. A client's
+ * write waits for the entries before it, so a mass expiry must not fill the log ahead of it.
+ */
+export const leasesPerExpiryMax = 500;
+export const expiringLeasesMax = 2 * leasesPerExpiryMax;
+/** Maximum number of deadlines, including stale ones, that one update takes from the heap. */
+export const deadlinesPerUpdateMax = 5000;
 
 type TrackedLease = {
   readonly lease: Lease;
@@ -228,18 +236,25 @@ export class LeaseManager {
   }
 
   #expireDueLeases(): void {
+    // Applying a pending expiry triggers the next update.
+    if (this.#expiringLeases.size + leasesPerExpiryMax > expiringLeasesMax) return;
+    const expiredLeases = this.#takeDueLeases();
+    if (expiredLeases.length > 0) this.#proposeExpiry(expiredLeases);
+    else this.#sleepUntil(this.#deadlines.first?.atMs);
+  }
+
+  /** Takes the leases for one expiry entry from the heap, and requeues those kept alive. */
+  #takeDueLeases(): readonly { readonly lease: number; readonly renewals: number }[] {
     const now = this.#context.host.now();
     const expiredLeases: { lease: number; renewals: number }[] = [];
-    for (
-      let nextDeadline = this.#deadlines.first;
-      nextDeadline !== undefined;
-      nextDeadline = this.#deadlines.first
-    ) {
+    for (let count = 0; count < deadlinesPerUpdateMax; count += 1) {
+      const nextDeadline = this.#deadlines.first;
+      if (nextDeadline === undefined) break;
       const { lease, atMs } = nextDeadline;
       const trackedLease = this.#trackedLeases.get(lease);
       const isCurrentDeadline = trackedLease?.queuedAtMs === atMs;
       const isExpired = isCurrentDeadline && trackedLease.deadlineMs <= atMs;
-      if (isExpired && (atMs > now || expiredLeases.length >= leasesPerOperationMax)) break;
+      if (isExpired && (atMs > now || expiredLeases.length >= leasesPerExpiryMax)) break;
       this.#deadlines.removeFirst();
       if (!isCurrentDeadline) continue;
       trackedLease.queuedAtMs = undefined;
@@ -247,8 +262,7 @@ export class LeaseManager {
       else if (!this.#expiringLeases.has(lease))
         expiredLeases.push({ lease, renewals: trackedLease.lease.renewals });
     }
-    if (expiredLeases.length > 0) this.#proposeExpiry(expiredLeases);
-    else this.#sleepUntil(this.#deadlines.first?.atMs);
+    return expiredLeases;
   }
 
   #proposeExpiry(leases: readonly { readonly lease: number; readonly renewals: number }[]): void {

@@ -169,7 +169,7 @@ export function deleteLeaseKeys(draft: Draft, lease: number): DeletedKeys {
   const removedEntries = extractedEntries as DeletedKeys;
   writeTombstones(draft, removedEntries, {
     keys: remainingKeys,
-    attached: withoutLease(leaseIndex, lease),
+    attached: withoutLease(leaseIndex, lease, attachedKeys),
   });
   return removedEntries;
 }

@@ -53,14 +53,11 @@ const estimateChangeBytes = ({ key, before }: Change): number =>
 export function appendRevision(
   { sets: changeSets, changes, bytes }: History,
   nowMs: number,
-  newChanges: Iterable<Change>,
+  newChanges: readonly Change[],
 ): History {
-  let allChanges = changes;
+  const allChanges = changes.withAll(newChanges);
   let changeSetBytes = changeSetOverheadBytes;
-  for (const change of newChanges) {
-    allChanges = allChanges.with(change);
-    changeSetBytes += estimateChangeBytes(change);
-  }
+  for (const change of newChanges) changeSetBytes += estimateChangeBytes(change);
   const changeSet = { nowMs, end: allChanges.end, bytes: changeSetBytes };
   return { sets: changeSets.with(changeSet), changes: allChanges, bytes: bytes + changeSetBytes };
 }
@@ -157,30 +154,14 @@ export function findCompactionRevision(
 const getRevisionBytes = ({ sets: changeSets }: History, revision: number): number =>
   changeSets.get(revision)?.bytes ?? 0;
 
-/**
- * Drops the revisions up to and including `oldestRevision`. Also returns the key deletions they
- * contained, so that the caller can drop the tombstones.
- */
-export function compactHistory(
-  history: History,
-  oldestRevision: number,
-): { readonly history: History; readonly deletes: readonly (readonly [ByteString, number])[] } {
+/** Drops the revisions up to and including `oldestRevision`. */
+export function compactHistory(history: History, oldestRevision: number): History {
   const { sets: changeSets, changes } = history;
   const { end } = getChangeRange(history, oldestRevision);
-  const deletions: (readonly [ByteString, number])[] = [];
   let { bytes } = history;
   for (let revision = changeSets.first; revision <= oldestRevision; revision += 1)
     bytes -= getRevisionBytes(history, revision);
-  for (let changeIndex = changes.first; changeIndex < end; changeIndex += 1) {
-    const change = changes.get(changeIndex);
-    if (change?.isDelete) deletions.push([change.key, changeIndex]);
-  }
-  const compactedHistory = {
-    sets: changeSets.from(oldestRevision + 1),
-    changes: changes.from(end),
-    bytes,
-  };
-  return { history: compactedHistory, deletes: deletions };
+  return { sets: changeSets.from(oldestRevision + 1), changes: changes.from(end), bytes };
 }
 
 /**

@@ -49,9 +49,18 @@ export function* iterateLeaseKeys(
 export const listLeaseKeys = (leaseIndex: LeaseIndex, lease: number): ByteString[] =>
   leaseIndex.valuesIn(leaseKey(lease), leaseKey(lease + 1)).map(({ key }) => key);
 
-/** Removes all of a lease's keys from the index. */
-export const withoutLease = (leaseIndex: LeaseIndex, lease: number): LeaseIndex =>
-  leaseIndex.withoutRange(leaseKey(lease), leaseKey(lease + 1));
+/** Removes a lease from the index. `attachedKeys` must be all of its keys. */
+export function withoutLease(
+  leaseIndex: LeaseIndex,
+  lease: number,
+  attachedKeys: readonly ByteString[],
+): LeaseIndex {
+  const [firstKey] = attachedKeys;
+  // Each key with its own TTL has a lease, so a single key is the common case.
+  return attachedKeys.length === 1 && firstKey !== undefined
+    ? leaseIndex.without(toIndexKey(lease, firstKey))
+    : leaseIndex.withoutRange(leaseKey(lease), leaseKey(lease + 1));
+}
 
 export const countLeaseKeys = (leaseIndex: LeaseIndex, lease: number): number =>
   leaseIndex.count(leaseKey(lease), leaseKey(lease + 1));

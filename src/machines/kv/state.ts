@@ -55,12 +55,31 @@ export const oldestRevision = ({ history }: KeysState): number => getOldestRevis
 /** Compacts the history so that `targetRevision` is the oldest readable revision. */
 export function compactToRevision(state: KeysState, targetRevision: number): KeysState {
   if (targetRevision <= oldestRevision(state)) return state;
-  const { history, deletes: deletions } = compactHistory(state.history, targetRevision);
-  const staleTombstones = deletions
-    .filter(([key, changeIndex]) => state.deleted.get(key)?.place === changeIndex)
-    .map(([key]) => key)
-    .sort(compareKeys);
-  return { ...state, history, deleted: state.deleted.withoutAll(staleTombstones) };
+  const history = compactHistory(state.history, targetRevision);
+  return { ...state, history, deleted: dropTombstones(state, history.changes.first) };
+}
+
+/**
+ * Scanning all tombstones costs about a sixteenth of looking one up, per tombstone. Below
+ * `scanChangesMin` dropped changes, lookups are cheap enough.
+ */
+const lookupToScanCostRatio = 16;
+const scanChangesMin = 1000;
+
+/** Returns the tombstones without those that the changes before index `end` created. */
+function dropTombstones({ deleted, history }: KeysState, end: number): KeysState['deleted'] {
+  if (deleted.size === 0) return deleted;
+  const { changes } = history;
+  const droppedCount = end - changes.first;
+  if (droppedCount >= scanChangesMin && deleted.size <= lookupToScanCostRatio * droppedCount)
+    return deleted.filter(({ place: changeIndex }) => changeIndex >= end);
+  const staleKeys: ByteString[] = [];
+  for (let changeIndex = changes.first; changeIndex < end; changeIndex += 1) {
+    const change = changes.get(changeIndex);
+    if (change?.isDelete && deleted.get(change.key)?.place === changeIndex)
+      staleKeys.push(change.key);
+  }
+  return deleted.withoutAll(staleKeys.sort(compareKeys));
 }
 
 /** Compacts the history if it exceeds its count or size limit. */

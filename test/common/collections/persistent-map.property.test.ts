@@ -155,5 +155,46 @@ test('PersistentMap.withoutRange returns a map without the keys in the range and
   fc.assert(property, { numRuns: 60 });
 });
 
+test('PersistentMap keeps lookups and counts right through a series of bulk updates of a deep tree', t => {
+  const total = 3000;
+  const toKey = (number: number): string => String(number).padStart(4, '0');
+  const step = fc.record({
+    type: fc.constantFrom('withAll', 'withAll', 'withoutAll', 'withoutRange', 'filter'),
+    start: fc.nat(total),
+    length: fc.oneof(fc.nat(40), fc.constant(total / 2)),
+    stride: fc.integer({ min: 1, max: 3 }),
+  });
+  const property = fc.property(fc.array(step, { minLength: 10, maxLength: 10 }), steps => {
+    const numbers = Array.from({ length: total }, (_, number) => number);
+    const toEntries = (selection: number[]) =>
+      selection.map(n => [toKey(n), { number: n }] as const);
+    const model = new Set(numbers.slice(total / 2));
+    let map = PersistentMap.fromSorted<Item>(toEntries([...model]));
+    for (const { type, start, length, stride } of steps) {
+      const isSelected = (n: number): boolean =>
+        n >= start && n < start + length && (type === 'withoutRange' || n % stride === 0);
+      const selection = numbers.filter(isSelected);
+      map = {
+        withAll: () => map.withAll(toEntries(selection)),
+        withoutAll: () => map.withoutAll(selection.map(toKey)),
+        withoutRange: () => map.withoutRange(toKey(start), toKey(start + length)),
+        filter: () => map.filter(({ number }) => !isSelected(number)),
+      }[type]();
+      for (const n of selection) model[type === 'withAll' ? 'add' : 'delete'](n);
+      const expected = numbers.filter(n => model.has(n));
+      t.is(
+        map
+          .values()
+          .map(({ number }) => number)
+          .join(),
+        expected.join(),
+      );
+      t.is(numbers.filter(n => map.has(toKey(n))).join(), expected.join());
+      t.is(map.count(toKey(start)), expected.filter(n => n >= start).length);
+    }
+  });
+  fc.assert(property, { numRuns: 12 });
+});
+
 const sortedPairs = <Value>(pairs: ReadonlyMap<string, Value>): [string, Value][] =>
   [...pairs].sort(([a], [b]) => (a < b ? -1 : 1));

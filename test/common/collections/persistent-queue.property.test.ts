@@ -18,11 +18,12 @@ function buildVersions(plan: readonly Step[], start: number): Version[] {
   const versions = [last];
   for (const { append = 0, dropShare = 0, back = 0 } of plan) {
     let { sequence, items } = versions.at(-1 - back) ?? last;
-    for (let count = 0; count < append; count += 1) {
-      sequence = sequence.with(number);
-      items = [...items, number];
-      number += 1;
-    }
+    const firstNumber = number;
+    const newItems = Array.from({ length: append }, (_, offset) => firstNumber + offset);
+    if (append % 2 === 0) sequence = sequence.withAll(newItems);
+    else for (const item of newItems) sequence = sequence.with(item);
+    items = [...items, ...newItems];
+    number += append;
     const dropCount = Math.floor(dropShare * items.length);
     last = { sequence: sequence.from(sequence.first + dropCount), items: items.slice(dropCount) };
     versions.push(last);

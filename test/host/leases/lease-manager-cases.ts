@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { DeadlineHeap } from '../../../src/common/collections/deadline-heap.ts';
-import { LeaseManager } from '../../../src/host/leases/lease-manager.ts';
+import {
+  deadlinesPerUpdateMax,
+  expiringLeasesMax,
+  LeaseManager,
+  leasesPerExpiryMax,
+} from '../../../src/host/leases/lease-manager.ts';
 import type { KeysState } from '../../../src/machines/kv/state.ts';
 import { decodeCommand, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
@@ -25,6 +30,7 @@ function createLeader(startAtMs = 1000) {
   };
   const timers = new Set<{ atMs: number; run: () => void }>();
   const endedLeases: number[] = [];
+  const expirySizes: number[] = [];
   const deferredTasks: (() => void)[] = [];
   const terms: number[] = [];
   let notifyApplied = (): void => undefined;
@@ -37,8 +43,10 @@ function createLeader(startAtMs = 1000) {
     applyEntry(state, { ...entry, index, payload });
     const command = decodeCommand(payload);
     const [operation] = command.type === 'tick' ? command.operations : [];
-    if (operation?.op === 'leases.expire')
+    if (operation?.op === 'leases.expire') {
       endedLeases.push(...operation.leases.map(item => item.lease));
+      expirySizes.push(operation.leases.length);
+    }
     notifyApplied();
   };
   const context = {
@@ -83,6 +91,7 @@ function createLeader(startAtMs = 1000) {
     state,
     manager,
     ended: endedLeases,
+    expirySizes,
     deferred: deferredTasks,
     write(...operations: Operation[]): void {
       sequence += 1;
@@ -346,4 +355,59 @@ export const leaseManagerCases: readonly Case[] = [
       assert.equal(endedLeases.length, 2500);
     },
   },
+  {
+    title: 'a mass expiry keeps few leases in unapplied entries, however many writes are applied',
+    run: () => {
+      const { world, write, advance, advanceTo, manager, deferred, expirySizes } = createLeader();
+      const leases = Array.from({ length: 3000 }, (_, index) => index + 1);
+      for (let count = 0; count < 3; count += 1)
+        write(...Array.from({ length: 1000 }, () => grant(500)));
+      world.defersApply = true;
+      advanceTo(1500);
+      for (let count = 0; count < 10; count += 1) advance();
+      const expiring = leases.filter(lease => manager.expiryIndex(lease) !== undefined);
+      assert.equal(expiring.length, expiringLeasesMax);
+      while (deferred.length > 0) deferred.shift()?.();
+      assert.ok(leases.every(lease => manager.hasEnded(lease)));
+      assert.equal(Math.max(...expirySizes), leasesPerExpiryMax);
+    },
+  },
+  {
+    title:
+      'stale deadlines are discarded in bounded steps, and a later lease still expires on time',
+    run: () => {
+      const { write, advanceTo, manager, ended: endedLeases } = createLeader();
+      const count = deadlinesPerUpdateMax + 1000;
+      write(grant(100));
+      for (let first = 0; first < count; first += 1000)
+        write(...Array.from({ length: 1000 }, () => grant(500)));
+      write(grant(700));
+      for (let first = 2; first < count; first += 1000) {
+        const leases = Array.from({ length: 1000 }, (_, offset) => first + offset);
+        write({ op: 'leases.revoke', leases });
+      }
+      const removals = countHeapRemovals(() => write({ op: 'leases.revoke', leases: [1] }));
+      assert.equal(removals, deadlinesPerUpdateMax);
+      advanceTo(1699);
+      assert.equal(manager.hasEnded(count + 2), false);
+      advanceTo(1700);
+      assert.deepEqual(endedLeases, [count + 2]);
+    },
+  },
 ];
+
+/** Returns how many deadlines are taken from any heap while `run` runs. */
+function countHeapRemovals(run: () => void): number {
+  const { removeFirst } = DeadlineHeap.prototype;
+  let count = 0;
+  DeadlineHeap.prototype.removeFirst = function (this: DeadlineHeap) {
+    count += 1;
+    return removeFirst.call(this);
+  };
+  try {
+    run();
+  } finally {
+    DeadlineHeap.prototype.removeFirst = removeFirst;
+  }
+  return count;
+}

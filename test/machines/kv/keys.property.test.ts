@@ -1,5 +1,6 @@
 import test from 'ava';
 import { checkCompaction } from './compaction-check.ts';
+import { checkMassCompaction } from './mass-deletion-check.ts';
 import {
   checkAborts,
   checkEncoding,
@@ -35,4 +36,8 @@ test('compaction preserves the later versions of a key that is repeatedly delete
 
 test('the key history is compacted to stay within its count, size and age limits', t => {
   t.is(checkHistoryRetention(), undefined);
+});
+
+test('compacting a mass deletion keeps exactly the tombstones of the retained revisions', t => {
+  t.is(checkMassCompaction(), undefined);
 });

@@ -7,6 +7,7 @@ import { checkDrafts } from '../../machines/custom/draft-check.ts';
 import { jobsCases } from '../../machines/jobs/jobs-cases.ts';
 import { checkJobs } from '../../machines/jobs/jobs-check.ts';
 import { checkCompaction } from '../../machines/kv/compaction-check.ts';
+import { checkMassCompaction } from '../../machines/kv/mass-deletion-check.ts';
 import {
   checkAborts,
   checkEncoding,
@@ -53,6 +54,7 @@ export const checkers: readonly Checker[] = [
   { name: 'idempotency table model', focus: 'machines', run: () => checkIdempotencyTable(40) },
   { name: 'state machine runtime model', focus: 'machines', run: () => checkRuntime(3000) },
   { name: 'history compaction', focus: 'keys', run: checkCompaction },
+  { name: 'mass compaction', focus: 'keys', run: checkMassCompaction },
   { name: 'history retention', focus: 'keys', run: checkHistoryRetention },
   { name: 'range count model', focus: 'keys', run: () => checkCounts(5) },
   { name: 'keys below a bulk-loaded map', focus: 'keys', run: checkKeysBelowFirst },
