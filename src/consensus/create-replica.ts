@@ -3,7 +3,7 @@ import { comparePositions, noPosition } from './state/position.ts';
 import { isMember } from './state/quorum.ts';
 import { nextRandomBetween } from './state/random.ts';
 import { distantPast, type Replica, syncPeers } from './state/replica.ts';
-import type { LeaseState, PullState, RecoveryState } from './state/replica-state.ts';
+import type { ContactState, LeaseState, PullState, RecoveryState } from './state/replica-state.ts';
 import { addMs } from './state/time.ts';
 import type {
   ConfigId,
@@ -73,9 +73,11 @@ export function createReplica(options: ReplicaOptions): Replica {
     pullers: new Map(),
     earlyPullers: new Map(),
     isReportDue: false,
+    reportHeldUntil: undefined,
     readRounds: 0,
     lastEmittedAt: new Map(),
     ownFact: { sequence: 0, mustRepublish: false, note: undefined },
+    contacts: initContactState(),
     election: {
       deadline: addMs(now, nextRandomBetween(random, electionTimeoutMs, 2 * electionTimeoutMs)),
       lostCount: 0,
@@ -95,6 +97,14 @@ export function createReplica(options: ReplicaOptions): Replica {
   syncPeers(replica);
   return replica;
 }
+
+const initContactState = (): ContactState => ({
+  rotating: [],
+  rotatedAt: distantPast,
+  rotationCount: 0,
+  searchingSince: undefined,
+  leaderKeepaliveAt: distantPast,
+});
 
 const initPullState = (now: MonotonicMs): PullState => ({
   stream: undefined,

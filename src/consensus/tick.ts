@@ -4,7 +4,7 @@ import { expirePreVote } from './election/pre-vote.ts';
 import { checkQuorum, startRound } from './election/rounds.ts';
 import { stepDownIfStalled } from './election/stalled-leader.ts';
 import { expireJoinerFacts, publishOwnFact } from './gossip/gossip.ts';
-import { sendHeartbeat, setReachable } from './gossip/heartbeat.ts';
+import { probeContacts } from './gossip/heartbeat.ts';
 import { tryBootstrap } from './membership/bootstrap.ts';
 import { advanceRemoval } from './membership/removal.ts';
 import { shrinkPersistedLease } from './reads/leader-lease.ts';
@@ -13,7 +13,7 @@ import { keepPullAlive } from './replication/pull-entries.ts';
 import { nextCommitUpdateDeadline } from './replication/serve-entries.ts';
 import { reevaluateSource } from './replication/sync-source.ts';
 import { lastPosition } from './state/log.ts';
-import { isLinkUp, mayVote, type Replica } from './state/replica.ts';
+import { mayVote, type Replica } from './state/replica.ts';
 import { emit, type StepContext } from './state/step-context.ts';
 import { addMs } from './state/time.ts';
 import type { MonotonicMs } from './state/types.ts';
@@ -24,6 +24,7 @@ export function nextDeadline(replica: Replica): MonotonicMs {
   return Math.min(
     heartbeatDeadline,
     nextCommitUpdateDeadline(replica),
+    replica.reportHeldUntil ?? Number.POSITIVE_INFINITY,
     mayCampaign(replica) ? election.deadline : Number.POSITIVE_INFINITY,
     // Deferred entries can commit as soon as the previous leader's lease ends.
     (replica.role === 'leader' ? leases.deferCommitUntil : undefined) ?? Number.POSITIVE_INFINITY,
@@ -72,10 +73,7 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   if (replica.leadership !== undefined) replica.leadership.catchUpIndex = replica.commit.index;
   if (replica.role === 'leader' && startRound(replica, step)) emit(step, { type: 'roundStarted' });
   expirePreVote(replica, step.now);
-  for (const peer of replica.peers.values()) {
-    if (!isLinkUp(replica, peer.id, step.now)) setReachable(step, peer, false);
-    sendHeartbeat(step, peer.id);
-  }
+  probeContacts(replica, step);
   // Our gossiped state is normally refreshed when a message is sent. A single-server cluster sends
   // none, but local callers still read that state.
   if (replica.peers.size === 0) publishOwnFact(replica, step.now);

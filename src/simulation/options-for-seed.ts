@@ -35,7 +35,7 @@ export function optionsForSeed(seed: number): SimulationOptions {
   // Configure the servers with the actual bound on clock drift.
   const timings = { ...chosenOptions.timings, clockDriftMax: chosenOptions.clockDrift };
   const optionsWithDiskFaults = withDiskRollback(
-    withForeignCluster(withLogLoss({ ...chosenOptions, timings })),
+    withForeignCluster(withLogLoss(withLargerCluster({ ...chosenOptions, timings }))),
   );
   const withWorkloads = withServices(
     withJobs(
@@ -119,6 +119,13 @@ function chooseWorkload(seed: number, electionTimeoutMs: number): Workload {
     holderCount: random.pick([0, 1, 2] as const),
     historySetsMax: random.pick([defaultHistoryLimits.setsMax, 30, 100] as const),
   };
+}
+
+/** Enlarges some clusters until a quorum needs followers that the leader does not feed itself. */
+function withLargerCluster(options: SimulationOptions): SimulationOptions {
+  if (options.serverCount < 7) return options;
+  const serverCount = new Random(mixSeed(options.seed, 3401)).pick([7, 7, 7, 7, 9, 11] as const);
+  return { ...options, serverCount };
 }
 
 /**

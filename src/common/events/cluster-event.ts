@@ -24,7 +24,9 @@ export type SourceReason =
   | 'cycle'
   | 'removed'
   | 'logCut'
-  | 'closer';
+  | 'closer'
+  /** Servers nearer to the leader already feed as many followers as they should. */
+  | 'fanOut';
 
 /** Events that a server emits for its log. */
 export type ClusterEvent =

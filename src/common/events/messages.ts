@@ -14,10 +14,12 @@ const sourceChosenReasons: Readonly<Record<SourceReason, string>> = {
   removed: 'the previous sync source was removed from the cluster',
   logCut: 'the previous sync source compacted the required entries',
   closer: 'it is the closest server with the required entries',
+  fanOut: 'it has a free place in the replication tree',
 };
 const sourceDroppedReasons: Readonly<Record<SourceReason, string>> = {
   leader: 'the leader can be reached directly',
   leaderUnreachable: 'another server can reach the leader',
+  fanOut: 'another server has a better place in the replication tree',
   noLeader: 'there is no leader',
   sourceSilent: 'it stopped responding',
   sourceBehind: 'it has no newer entries',

@@ -6,10 +6,11 @@ import { deriveClusterId } from '../state/cluster-identity.ts';
 import { lastPosition } from '../state/log.ts';
 import { findMember, isQuorum } from '../state/quorum.ts';
 import { nextRandomBetween } from '../state/random.ts';
-import { mayVote, type Replica } from '../state/replica.ts';
+import { mayVote, type Replica, usesTree } from '../state/replica.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import { addMs, restartElectionTimer } from '../state/time.ts';
-import type { Fact, KnownFact, MonotonicMs, WallMs } from '../state/types.ts';
+import { baseFanOut, getRank } from '../state/topology.ts';
+import type { Fact, KnownFact, MonotonicMs, NodeId, WallMs } from '../state/types.ts';
 import {
   considerPreVote,
   isEligibleCandidate,
@@ -49,16 +50,32 @@ export function startPreVote(replica: Replica, step: StepContext): void {
   countVotes(replica, step);
 }
 
-/** Sends RequestVote to every member that has not yet granted its vote or pre-vote. */
+/** Sends RequestVote to the members that have not yet granted their vote or pre-vote. */
 export function requestVotes(replica: Replica, step: StepContext): void {
   if (replica.role === 'preCandidate') preVoteForSelf(replica, step);
   // Gossip our state again, so that voters without a direct link to us also see the vote request.
   replica.ownFact.mustRepublish = true;
-  for (const peer of replica.peers.keys()) {
+  for (const peer of chooseVoteRecipients(replica, step.now)) {
     if (replica.election.tally.has(peer) || findMember(replica.config, peer) === undefined)
       continue;
     send(step, peer, { type: 'requestVote' });
   }
+}
+
+/**
+ * In a large cluster, the voters nearest to the leader request pre-votes first, because they have
+ * the newest entries. A voter that supports another one contacts only that server. Otherwise all
+ * voters would connect to each other at once.
+ */
+function chooseVoteRecipients(replica: Replica, now: MonotonicMs): NodeId[] {
+  const { peers, config, election, identity, role, timings } = replica;
+  if (!usesTree(replica)) return [...peers.keys()];
+  const voters = [...peers.keys()].filter(id => findMember(config, id)?.isVoter === true);
+  if (role === 'candidate') return voters;
+  if (election.preVote !== identity.id) return voters.filter(id => id === election.preVote);
+  const turn = Math.floor(getRank(config, identity.id) / (baseFanOut + 1));
+  const delayMs = Math.min(turn * timings.heartbeatIntervalMs, timings.electionTimeoutMs / 2);
+  return now - election.preVotedAt >= delayMs ? voters : [];
 }
 
 /** Becomes a candidate: increments the term, votes for itself and requests votes. */

@@ -1,6 +1,6 @@
 import type { SourceReason } from '../../common/events/cluster-event.ts';
 import { getChoiceReason } from '../replication/sync-source.ts';
-import { isLinkUp, type Replica } from '../state/replica.ts';
+import { isLinkUp, type Replica, usesTree } from '../state/replica.ts';
 import type {
   Config,
   GossipEntry,
@@ -11,6 +11,7 @@ import type {
   Term,
 } from '../state/types.ts';
 import { buildOwnFact, toGossipEntry } from './gossip.ts';
+import { isUnresponsive } from './heartbeat.ts';
 
 /** A replica's status for operators, including the gossiped state of every known server. */
 export type ReplicaDescription = {
@@ -46,11 +47,21 @@ export type LinkDescriptions = {
   readonly links: readonly {
     readonly peer: NodeId;
     readonly factAgeMs: number;
+    /** Whether this server sends the peer heartbeats. If not, `isUp` says nothing. */
+    readonly isProbed: boolean;
     /** False if the peer's state arrives only through other servers, or not at all. */
     readonly isUp: boolean;
     readonly roundTripMs: number;
   }[];
 };
+
+/** A link that has only just become a contact has no result yet. */
+function isLinkProbed(replica: Replica, id: NodeId, now: MonotonicMs): boolean {
+  const peer = replica.peers.get(id);
+  if (!usesTree(replica) || peer === undefined) return true;
+  if (peer.probedSince === undefined) return false;
+  return isLinkUp(replica, id, now) || isUnresponsive(replica, peer, now);
+}
 
 export function describeLinks(replica: Replica, now: MonotonicMs): LinkDescriptions {
   const source = replica.pulling.stream?.source;
@@ -61,6 +72,7 @@ export function describeLinks(replica: Replica, now: MonotonicMs): LinkDescripti
     links: peerFacts.map(({ fact: { owner }, ageMs }) => ({
       peer: owner,
       factAgeMs: ageMs,
+      isProbed: isLinkProbed(replica, owner, now),
       isUp: isLinkUp(replica, owner, now),
       roundTripMs: replica.peers.get(owner)?.roundTripMs ?? 0,
     })),

@@ -7,7 +7,7 @@ import { markRolledBack, provesRollback } from '../recovery/rollback-detection.t
 import { adoptCommit } from '../replication/commit.ts';
 import { isSameCluster } from '../state/cluster-identity.ts';
 import { compareConfigIds } from '../state/position.ts';
-import { getCluster, type Replica } from '../state/replica.ts';
+import { getCluster, type Replica, usesTree } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import { emitThrottled } from '../state/throttle-event.ts';
@@ -29,10 +29,12 @@ import {
   isFromMemberOrJoiner,
   isKnownServer,
   isNewerFact,
+  markRelayedFacts,
   mergeFact,
   takeUnsentFacts,
 } from './gossip.ts';
 import { isFromSupersededBoot, recordIncarnation } from './peer-incarnations.ts';
+import { takeDigestTurn } from './relay.ts';
 
 /** How far the sender of a message is trusted. */
 export type SenderTrust =
@@ -75,11 +77,14 @@ export function onEnvelope(replica: Replica, step: StepContext, message: Message
   const senderTrust = replica.role === 'fresh' ? 'outsider' : 'member';
   if (senderTrust === 'member') observeTerm(replica, step, envelope.term);
   for (const entry of envelope.facts) receiveFact(replica, step, entry, envelope.from);
-  if (envelope.digest !== undefined && peer !== undefined) {
-    applyDigest(replica, peer, envelope.digest);
-  }
-  if (peer !== undefined) updateRollbackCheck(replica, peer, envelope.facts);
+  if (peer !== undefined) recordPeerKnowledge(replica, peer, envelope);
   return senderTrust;
+}
+
+function recordPeerKnowledge(replica: Replica, peer: Peer, envelope: Envelope): void {
+  if (usesTree(replica)) markRelayedFacts(peer, envelope.facts);
+  if (envelope.digest !== undefined) applyDigest(replica, peer, envelope.digest);
+  updateRollbackCheck(replica, peer, envelope.facts);
 }
 
 /** Reports a dropped message from another cluster. Processing it could merge the two clusters. */
@@ -222,8 +227,8 @@ export function buildEnvelope(
     fromDirectoryId: identity.directoryId,
     to,
     term: replica.term,
-    facts: isNonMember ? getAllFacts(replica, step.now) : takeUnsentFacts(replica, peer, step.now),
-    digest: body.type === 'heartbeat' ? buildDigest(replica) : undefined,
+    facts: isNonMember ? getAllFacts(replica, step.now) : takeUnsentFacts(replica, peer, body, step.now),
+    digest: body.type === 'heartbeat' && takeDigestTurn(replica, peer, step.now) ? buildDigest(replica) : undefined,
     config: getConfigToSend(replica, to),
   };
 }

@@ -31,6 +31,7 @@ const isSameLogState = (a: Fact, b: Fact): boolean =>
   a.source === b.source &&
   a.depth === b.depth &&
   a.pullerCount === b.pullerCount &&
+  a.cutoffPuller === b.cutoffPuller &&
   a.firstIndex === b.firstIndex &&
   a.logGeneration === b.logGeneration &&
   a.commandLevel === b.commandLevel &&

@@ -1,8 +1,9 @@
 import { oldLeaseRemainingMs } from '../reads/leader-lease.ts';
+import { getCutoffPuller } from '../replication/tree.ts';
 import { lastPosition, positionAt } from '../state/log.ts';
 import { noPosition } from '../state/position.ts';
 import { findMember, isMember } from '../state/quorum.ts';
-import type { Replica } from '../state/replica.ts';
+import { type Replica, usesTree } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
 import type {
   Config,
@@ -11,11 +12,13 @@ import type {
   Fact,
   GossipEntry,
   KnownFact,
+  MessageBody,
   MonotonicMs,
   NodeId,
 } from '../state/types.ts';
 import { hasSameContent } from './fact-equality.ts';
 import { buildIncarnationFact } from './peer-incarnations.ts';
+import { selectRelayedFacts } from './relay.ts';
 
 type FactVersion = Pick<Fact, 'incarnation' | 'sequence'>;
 
@@ -139,6 +142,7 @@ export function buildOwnFact(
     source: pullStream?.source,
     depth: pullStream?.path.length ?? 0,
     pullerCount: replica.pullers.size,
+    cutoffPuller: usesTree(replica) ? getCutoffPuller(replica) : undefined,
     isDiskStalled: replica.disk.isStalled,
     isRecovering: replica.recovery.isRecovering,
     timing: replica.timings,
@@ -176,14 +180,14 @@ export function getAllFacts({ facts, identity }: Replica, now: MonotonicMs): Gos
 }
 
 /**
- * Returns the gossiped server states (facts) to send to the peer: ours, and all that it has not
- * been sent yet. Marks them as sent.
+ * Returns the gossiped server states (facts) to send to the peer: ours, and those of other
+ * servers that are due. Marks them as sent.
  *
  * Also includes the peer's own fact (after our restart, its persisted incarnation) until the peer
  * shows that it is at least that recent. This lets a peer with a rolled-back data directory detect
  * the rollback before it votes a second time.
  */
-export function takeUnsentFacts(replica: Replica, peer: Peer, now: MonotonicMs): GossipEntry[] {
+export function takeUnsentFacts(replica: Replica, peer: Peer, body: MessageBody, now: MonotonicMs): GossipEntry[] {
   const unsentFacts: GossipEntry[] = [];
   const ownFact = replica.facts.get(replica.identity.id);
   if (ownFact !== undefined) {
@@ -191,15 +195,10 @@ export function takeUnsentFacts(replica: Replica, peer: Peer, now: MonotonicMs):
     unsentFacts.push(toGossipEntry(ownFact, now));
   }
   if (!replica.facts.has(peer.id)) unsentFacts.push(...buildIncarnationFact(replica, peer.id));
-  for (const storedFact of replica.facts.values()) {
-    const { owner } = storedFact.fact;
-    if (owner === replica.identity.id) continue;
-    if (owner === peer.id) {
-      if (!peer.isRollbackChecked) unsentFacts.push(toGossipEntry(storedFact, now));
-      continue;
-    }
-    if (peer.sentFacts.get(owner) === storedFact.fact) continue;
-    peer.sentFacts.set(owner, storedFact.fact);
+  const peerFact = replica.facts.get(peer.id);
+  if (peerFact !== undefined && !peer.isRollbackChecked) unsentFacts.push(toGossipEntry(peerFact, now));
+  for (const storedFact of selectRelayedFacts(replica, peer, body, now)) {
+    peer.sentFacts.set(storedFact.fact.owner, storedFact.fact);
     unsentFacts.push(toGossipEntry(storedFact, now));
   }
   return unsentFacts;
@@ -222,5 +221,12 @@ export function applyDigest(replica: Replica, peer: Peer, digest: readonly Diges
   for (const { fact } of replica.facts.values()) {
     if (isNewerFact(fact, peerVersions.get(fact.owner))) peer.sentFacts.delete(fact.owner);
     else peer.sentFacts.set(fact.owner, fact);
+  }
+}
+
+/** Records that the peer has the facts that it relayed to us, so that we do not send them back. */
+export function markRelayedFacts(peer: Peer, entries: readonly GossipEntry[]): void {
+  for (const { fact } of entries) {
+    if (isNewerFact(fact, peer.sentFacts.get(fact.owner))) peer.sentFacts.set(fact.owner, fact);
   }
 }

@@ -1,22 +1,47 @@
 import { getFreshnessBound, getStalenessMs } from '../reads/bounded-staleness.ts';
 import { noPosition } from '../state/position.ts';
-import type { Replica } from '../state/replica.ts';
+import { distantPast, isLinkUp, linkTimeoutMs, type Replica } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
-import type { Heartbeat, HeartbeatReply, NodeId } from '../state/types.ts';
+import type { Heartbeat, HeartbeatReply, MonotonicMs, NodeId } from '../state/types.ts';
+import { chooseContacts, getLeaderContacts, takeLeaderKeepalive } from './contacts.ts';
 
 /** Weight of a new sample in the moving average of the round-trip time. */
 const rttSmoothingFactor = 0.2;
+/** The base round-trip time falls at once but rises this slowly, so that load does not count. */
+const baseRttRiseFactor = 0.002;
 
 /** Sends a heartbeat. The gossip is attached later, as it is to every message. */
 export function sendHeartbeat(step: StepContext, peer: NodeId): void {
   send(step, peer, { type: 'heartbeat', probeMs: step.now });
 }
 
-/** Sends a heartbeat to every peer now, so that a change need not wait for the next interval. */
-export function broadcastHeartbeat({ peers }: Replica, step: StepContext): void {
-  for (const peer of peers.keys()) sendHeartbeat(step, peer);
+/** Sends the leader's heartbeats now, so that a change need not wait for the next interval. */
+export function broadcastHeartbeat(replica: Replica, step: StepContext): void {
+  for (const peer of getLeaderContacts(replica)) sendHeartbeat(step, peer);
 }
+
+/** Sends the heartbeats of one interval, and notes which of their receivers stopped responding. */
+export function probeContacts(replica: Replica, step: StepContext): void {
+  const contacts = chooseContacts(replica, step.now);
+  const keepaliveTarget = takeLeaderKeepalive(replica, step.now);
+  for (const peer of replica.peers.values()) {
+    const isContact = contacts.has(peer.id);
+    // Judge the last interval before ending it: a contact is replaced because it has timed out.
+    if (isUnresponsive(replica, peer, step.now)) {
+      peer.failedAt = step.now;
+      setReachable(step, peer, false);
+    }
+    peer.probedSince = isContact ? (peer.probedSince ?? step.now) : undefined;
+    if (isContact || peer.id === keepaliveTarget) sendHeartbeat(step, peer.id);
+  }
+}
+
+/** Whether the peer has been sent heartbeats for long enough, but has not replied. */
+export const isUnresponsive = (replica: Replica, peer: Peer, now: MonotonicMs): boolean =>
+  peer.probedSince !== undefined &&
+  now - peer.probedSince >= linkTimeoutMs(replica.timings) &&
+  !isLinkUp(replica, peer.id, now);
 
 export function onHeartbeat(
   replica: Replica,
@@ -40,6 +65,8 @@ export function onHeartbeatReply(step: StepContext, peer: Peer, { probeMs }: Hea
   peer.roundTripMs = peer.isReachable
     ? peer.roundTripMs + rttSmoothingFactor * (roundTripMs - peer.roundTripMs)
     : roundTripMs;
+  const baseMs = Math.min(peer.baseRoundTripMs ?? roundTripMs, roundTripMs);
+  peer.baseRoundTripMs = baseMs + baseRttRiseFactor * (roundTripMs - baseMs);
   peer.confirmedAt = step.now;
   setReachable(step, peer, true);
 }
@@ -55,6 +82,7 @@ export function onConnected(replica: Replica, step: StepContext, id: NodeId): vo
   const peer = replica.peers.get(id);
   if (peer === undefined) return;
   peer.sentFacts.clear();
+  peer.digestSentAt = distantPast;
   // The peer may have restarted from a rolled-back data directory.
   peer.isRollbackChecked = false;
   peer.reportedAt = undefined;

@@ -5,7 +5,7 @@ import {
   readTail,
   totalEntryBytes,
 } from '../state/log.ts';
-import type { Replica } from '../state/replica.ts';
+import { type Replica, usesTree } from '../state/replica.ts';
 import type { Puller } from '../state/replica-state.ts';
 import { type StepContext, send } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
@@ -130,9 +130,14 @@ export function servePullers(replica: Replica, step: StepContext): void {
       replica.pullers.delete(puller.id);
       continue;
     }
-    servePuller(replica, step, puller);
+    if (hasSwitchedSource(replica, puller)) replica.pullers.delete(puller.id);
+    else servePuller(replica, step, puller);
   }
 }
+
+/** In a replication tree, a follower's place must be free as soon as it has left. */
+const hasSwitchedSource = (replica: Replica, { id }: Puller): boolean =>
+  usesTree(replica) && replica.facts.get(id)?.fact.source !== replica.identity.id;
 
 function servePuller(replica: Replica, step: StepContext, puller: Puller): void {
   if (puller.sent.index < replica.log.base.index) {

@@ -2,11 +2,13 @@ import type { SourceReason } from '../../common/events/cluster-event.ts';
 import { lastPosition } from '../state/log.ts';
 import { comparePositions } from '../state/position.ts';
 import { isMember } from '../state/quorum.ts';
-import { isLinkUp, linkTimeoutMs, type Replica } from '../state/replica.ts';
+import { isLinkUp, linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
+import { getGossipTimeoutMs } from '../state/topology.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { getPullTimeoutMs, startLatencySample } from './pull-timeout.ts';
+import { getDistanceMs, getTreeCost, hasFailedRecently, treeCosts } from './tree.ts';
 
 /*
  * Sync source selection. The choice affects only liveness and cost; log matching keeps any source
@@ -28,6 +30,8 @@ const pullerCostMs = 1;
 const pullersWithoutPenalty = 4;
 const leaderBonusMs = 20;
 const lastResortCostMs = 1000;
+/** How many possible sources a follower in a large cluster probes at a time. */
+const probedSourcesMax = 2;
 
 export type SourceChoice = { readonly source: NodeId; readonly reason: SourceReason };
 
@@ -43,13 +47,44 @@ export function chooseSource(replica: Replica, now: MonotonicMs): SourceChoice |
     if (!isEligibleSource(replica, fact, now)) continue;
     if (
       bestSource === undefined ||
-      getSourceCost(replica, fact) < getSourceCost(replica, bestSource)
+      getSourceCost(replica, fact, now) < getSourceCost(replica, bestSource, now)
     )
       bestSource = fact;
   }
   return bestSource === undefined
     ? undefined
     : { source: bestSource.owner, reason: getChoiceReason(replica, bestSource, now) };
+}
+
+/**
+ * Returns the servers that, according to gossip, would be clearly better than our source. They are
+ * probed, because only a server that responds can be chosen.
+ */
+export function findBetterSources(replica: Replica, now: MonotonicMs): NodeId[] {
+  const { facts, pulling, identity, timings, peers } = replica;
+  const sourceFact = pulling.stream && facts.get(pulling.stream.source)?.fact;
+  const isFed = sourceFact !== undefined && receivesEntries(replica, sourceFact);
+  const costToBeat = isFed ? getCostToBeat(replica, sourceFact, now) : Number.POSITIVE_INFINITY;
+  if (!mayPull(replica) || costToBeat < 0) return [];
+  const oldestAt = now - getGossipTimeoutMs(timings, peers.size + 1);
+  return [...facts.values()]
+    .filter(({ fact, writtenAt }) => writtenAt > oldestAt && fact.owner !== identity.id)
+    .filter(({ fact }) => receivesEntries(replica, fact))
+    .map(({ fact }) => ({ fact, cost: getTreeCost(replica, fact, now) }))
+    .filter(({ fact, cost }) => cost < costToBeat && !pullsThroughUs(replica, fact))
+    .sort((a, b) => a.cost - b.cost)
+    .slice(0, probedSourcesMax)
+    .map(({ fact }) => fact.owner);
+}
+
+/**
+ * Returns the cost below which another source replaces ours in the tree. A misplaced follower moves
+ * soon; one that would only gain latency waits longer.
+ */
+function getCostToBeat(replica: Replica, source: Fact, now: MonotonicMs): number {
+  const cost = getTreeCost(replica, source, now);
+  const waitMs = cost >= treeCosts.lowerRank ? linkTimeoutMs(replica.timings) : sourceSwitchIntervalMs;
+  return now - replica.pulling.sourceChangedAt < waitMs ? -1 : cost - treeCosts.hysteresis;
 }
 
 /** Whether the link to the source is up and the source is not temporarily denied. */
@@ -92,7 +127,8 @@ const receivesEntries = (replica: Replica, fact: Fact): boolean =>
   fact.leader === replica.leader &&
   (fact.owner === replica.leader || fact.source !== undefined);
 
-function getSourceCost(replica: Replica, fact: Fact): number {
+function getSourceCost(replica: Replica, fact: Fact, now: MonotonicMs): number {
+  if (usesTree(replica)) return getTreeCost(replica, fact, now);
   const roundTripMs = replica.peers.get(fact.owner)?.roundTripMs ?? 0;
   const loadCost = Math.max(0, fact.pullerCount - pullersWithoutPenalty) * pullerCostMs;
   const hopCost = fact.depth * hopCostMs;
@@ -107,7 +143,9 @@ export function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs):
   const { leader } = replica;
   if (leader === undefined) return 'noLeader';
   if (fact.owner === leader) return 'leader';
-  return isLinkUp(replica, leader, now) ? 'closer' : 'leaderUnreachable';
+  if (!usesTree(replica)) return isLinkUp(replica, leader, now) ? 'closer' : 'leaderUnreachable';
+  if (hasFailedRecently(replica, leader, now)) return 'leaderUnreachable';
+  return getDistanceMs(replica, leader) > getDistanceMs(replica, fact.owner) ? 'closer' : 'fanOut';
 }
 
 /** Closes the pull stream. `ensureSyncSource` picks another source in the same step. */
@@ -116,7 +154,9 @@ export function dropSource(replica: Replica, step: StepContext, reason: SourceRe
   if (pullStream === undefined) return;
   emit(step, { type: 'sourceDropped', source: pullStream.source, reason });
   replica.pulling.stream = undefined;
-  if (reason === 'closer' || reason === 'leader' || reason === 'logCut') return;
+  if (['closer', 'leader', 'fanOut', 'logCut'].includes(reason)) return;
+  const peer = replica.peers.get(pullStream.source);
+  if (peer !== undefined) peer.failedAt = step.now;
   excludeSourceBriefly(replica, step, pullStream.source);
 }
 
@@ -154,7 +194,8 @@ export function reevaluateSource(replica: Replica, step: StepContext): void {
     canReturnToLeader ||
     isWorthSwitching(replica, fact, betterSource, step.now)
   ) {
-    dropSource(replica, step, sourceChoice.reason === 'leader' ? 'leader' : 'closer');
+    const { reason } = sourceChoice;
+    dropSource(replica, step, reason === 'leader' || reason === 'fanOut' ? reason : 'closer');
   }
 }
 
@@ -166,6 +207,8 @@ export function dropIdleSource(replica: Replica, step: StepContext): void {
   const { leader, facts, log, timings } = replica;
   const pullStream = replica.pulling.stream;
   if (pullStream === undefined || leader === undefined || pullStream.source === leader) return;
+  // In a tree, falling back to the leader after a short delay would overload it under load.
+  if (usesTree(replica)) return;
   const leaderFact = facts.get(leader)?.fact;
   if (leaderFact === undefined || comparePositions(leaderFact.last, lastPosition(log)) <= 0) return;
   startLatencySample(replica, pullStream.source, step.now);
@@ -187,10 +230,13 @@ function isWorthSwitching(
   betterSource: Fact,
   now: MonotonicMs,
 ): boolean {
+  if (usesTree(replica)) {
+    return getTreeCost(replica, betterSource, now) < getCostToBeat(replica, currentSource, now);
+  }
   const waitMs = (shouldDelaySwitch(replica, betterSource) ? 2 : 1) * sourceSwitchIntervalMs;
   if (now - replica.pulling.sourceChangedAt < waitMs) return false;
-  const currentCostMs = getSourceCost(replica, currentSource);
-  const gainMs = currentCostMs - getSourceCost(replica, betterSource);
+  const currentCostMs = getSourceCost(replica, currentSource, now);
+  const gainMs = currentCostMs - getSourceCost(replica, betterSource, now);
   return gainMs > Math.max(hysteresisMs, hysteresisFraction * Math.abs(currentCostMs));
 }
 

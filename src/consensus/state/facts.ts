@@ -121,6 +121,11 @@ export type Fact = {
   /** The number of hops to the root of the replication chain; 0 without a sync source. */
   readonly depth: number;
   readonly pullerCount: number;
+  /**
+   * In a large cluster, set if the server feeds as many followers as it should: the lowest-ranked
+   * follower that may stay.
+   */
+  readonly cutoffPuller?: NodeId | undefined;
   readonly isDiskStalled: boolean;
   /**
    * Whether the server has lost part of its log. If so, it neither votes nor acknowledges entries.

@@ -22,6 +22,13 @@ export type Peer = {
   readonly id: NodeId;
   /** For each server, the latest gossiped state that we have sent to this peer. */
   sentFacts: Map<NodeId, Fact>;
+  /** For each server, the number of the message that last carried a routine update of its state. */
+  readonly refreshOrder: { turn: number; readonly turns: Map<NodeId, number> };
+  digestSentAt: MonotonicMs;
+  /** Since when we have sent the peer a heartbeat in every interval; undefined if we do not. */
+  probedSince: MonotonicMs | undefined;
+  /** When the peer last failed to respond or, as our sync source, to deliver entries. */
+  failedAt: MonotonicMs;
   /** Whether the peer's last message came from an ID or data directory that is not a member. */
   isOutsider: boolean;
   /** When the peer last replied to a heartbeat, which proves that the link works both ways. */
@@ -29,6 +36,8 @@ export type Peer = {
   isReachable: boolean;
   /** Smoothed round trip time. */
   roundTripMs: number;
+  /** The round trip time without queueing delays; undefined until it has been measured. */
+  baseRoundTripMs: number | undefined;
   /** When the unanswered UpdatePosition was sent, if there is one. At most one is in flight. */
   reportedAt: MonotonicMs | undefined;
   /** The last term in which we denied the peer a vote, so that each denial is logged once. */
@@ -41,6 +50,17 @@ export type Peer = {
   /** Whether we have logged that the peer's timing settings differ from ours. */
   hasOtherTiming: boolean;
   readonly latency: SourceLatency;
+};
+
+/** The state of bounded gossip in a large cluster (see contacts.ts). */
+export type ContactState = {
+  /** The peers that we probe in addition to those that we need. */
+  rotating: readonly NodeId[];
+  rotatedAt: MonotonicMs;
+  rotationCount: number;
+  /** Since when we have lacked a sync source or recent news of the leader. */
+  searchingSince: MonotonicMs | undefined;
+  leaderKeepaliveAt: MonotonicMs;
 };
 
 /** A peer's measured latency as a sync source (see pull-timeout.ts). */

@@ -4,6 +4,7 @@ import type { Log } from './log.ts';
 import { findMember, isMember } from './quorum.ts';
 import type { RandomState } from './random.ts';
 import type {
+  ContactState,
   DeferredPull,
   DiskState,
   ElectionState,
@@ -19,6 +20,7 @@ import type {
   RecoveryState,
   RemovalState,
 } from './replica-state.ts';
+import { isLargeCluster } from './topology.ts';
 import type {
   Config,
   GossipMap,
@@ -82,12 +84,15 @@ export type Replica = {
   readonly earlyPullers: Map<NodeId, DeferredPull>;
   /** Whether there may be durable positions, ours or relayed, to report to the leader. */
   isReportDue: boolean;
+  /** The time until which a due report waits for the positions of the servers that we feed. */
+  reportHeldUntil: MonotonicMs | undefined;
   /** The number of extra heartbeat rounds sent for ReadIndex reads since startup. */
   readRounds: number;
   /** When each rate-limited event type was last emitted. */
   readonly lastEmittedAt: Map<ClusterEvent['type'], MonotonicMs>;
 
   readonly ownFact: OwnGossipState;
+  readonly contacts: ContactState;
   readonly election: ElectionState;
   readonly evidence: LeaderEvidence;
   readonly leases: LeaseState;
@@ -123,10 +128,15 @@ export function syncPeers(replica: Replica): void {
     replica.peers.set(id, {
       id,
       sentFacts: new Map(),
+      refreshOrder: { turn: 0, turns: new Map() },
+      digestSentAt: distantPast,
+      probedSince: undefined,
+      failedAt: distantPast,
       isOutsider: false,
       confirmedAt: distantPast,
       isReachable: false,
       roundTripMs: 0,
+      baseRoundTripMs: undefined,
       reportedAt: undefined,
       deniedTerm: 0 as Term,
       isRollbackChecked: false,
@@ -135,6 +145,9 @@ export function syncPeers(replica: Replica): void {
     });
   }
 }
+
+/** Whether the cluster is large enough to use bounded gossip and a replication tree. */
+export const usesTree = ({ peers }: Replica): boolean => isLargeCluster(peers.size + 1);
 
 /** A link counts as down after this long without a heartbeat reply. */
 export const linkTimeoutMs = ({ heartbeatIntervalMs, electionTimeoutMs }: Timings): number =>

@@ -1,7 +1,7 @@
 /* The parts of the HTTP API's cluster responses that the console reads. */
 
 export type Health = 'GREEN' | 'YELLOW' | 'RED';
-export type SyncReason = 'leader' | 'closer' | 'leaderUnreachable' | 'noLeader';
+export type SyncReason = 'leader' | 'closer' | 'fanOut' | 'leaderUnreachable' | 'noLeader';
 
 /** `counts` has one item per bound and one for larger samples. */
 export type Histogram = {

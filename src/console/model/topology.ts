@@ -75,6 +75,8 @@ export function explainSource(member: Member, { leader }: Cluster): string {
       return `Pulls from ${source}, the leader`;
     case 'closer':
       return `Pulls from ${source}, which is closer than the leader`;
+    case 'fanOut':
+      return `Pulls from ${source}, which spreads the leader's load`;
     case 'leaderUnreachable':
       return `Pulls from ${source}: its link to the leader is down`;
     case 'noLeader':

@@ -535,6 +535,11 @@ export const schema: object = {
               "oneof": [
                 "machineNote"
               ]
+            },
+            "_cutoffPuller": {
+              "oneof": [
+                "cutoffPuller"
+              ]
             }
           },
           "fields": {
@@ -704,6 +709,13 @@ export const schema: object = {
             "machineNote": {
               "type": "bytes",
               "id": 35,
+              "options": {
+                "proto3_optional": true
+              }
+            },
+            "cutoffPuller": {
+              "type": "string",
+              "id": 36,
               "options": {
                 "proto3_optional": true
               }

@@ -40,6 +40,7 @@ export function writeFact(fact: Fact): Buffer {
   writer.count(33, fact.memoryBudgetBytes);
   writer.latin1(34, fact.machines);
   writer.latin1(35, fact.machineNote);
+  writer.text(36, fact.cutoffPuller);
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -130,6 +131,7 @@ const createBlankFact = (): PartialFact => ({
   source: undefined,
   depth: 0,
   pullerCount: 0,
+  cutoffPuller: undefined,
   isDiskStalled: false,
   isRecovering: false,
   commandLevel: 0,
@@ -315,5 +317,8 @@ const factReaders: FieldReaders<PartialFact> = {
   },
   [makeTag(35, 'bytes')]: (reader, fact) => {
     fact.machineNote = readOpaque(reader, 'fact.machineNote', noteMaxBytes);
+  },
+  [makeTag(36, 'bytes')]: (reader, fact) => {
+    fact.cutoffPuller = readName(reader, 'fact.cutoffPuller');
   },
 };

@@ -22,7 +22,7 @@ const detail = (schema: z.ZodType, description: string) =>
 
 const memberDetails = {
   sync_reason: detail(
-    z.enum(['leader', 'closer', 'leaderUnreachable', 'noLeader']),
+    z.enum(['leader', 'closer', 'fanOut', 'leaderUnreachable', 'noLeader']),
     'Why the server pulls from its sync source.',
   ),
   gossip: detail(

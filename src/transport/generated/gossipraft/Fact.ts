@@ -43,6 +43,7 @@ export interface Fact {
   'memoryBudgetBytes'?: (number | string | Long);
   'machines'?: (Buffer | Uint8Array | string);
   'machineNote'?: (Buffer | Uint8Array | string);
+  'cutoffPuller'?: (string);
   '_leader'?: "leader";
   '_vote'?: "vote";
   '_support'?: "support";
@@ -53,6 +54,7 @@ export interface Fact {
   '_note'?: "note";
   '_machines'?: "machines";
   '_machineNote'?: "machineNote";
+  '_cutoffPuller'?: "cutoffPuller";
 }
 
 export interface Fact__Output {
@@ -91,6 +93,7 @@ export interface Fact__Output {
   'memoryBudgetBytes': (number);
   'machines'?: (Buffer);
   'machineNote'?: (Buffer);
+  'cutoffPuller'?: (string);
   '_leader'?: "leader";
   '_vote'?: "vote";
   '_support'?: "support";
@@ -101,4 +104,5 @@ export interface Fact__Output {
   '_note'?: "note";
   '_machines'?: "machines";
   '_machineNote'?: "machineNote";
+  '_cutoffPuller'?: "cutoffPuller";
 }

@@ -1,0 +1,98 @@
+import { chooseReportTarget } from '../replication/update-position.ts';
+import { compareConfigIds } from '../state/position.ts';
+import { linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
+import type { Peer } from '../state/replica-state.ts';
+import { isTracked } from '../state/topology.ts';
+import type { Fact, KnownFact, MessageBody, MonotonicMs } from '../state/types.ts';
+import { isSearching } from './contacts.ts';
+
+/*
+ * Chooses the facts that a message relays. Every fact changes in each heartbeat round, so relaying
+ * all changes would make messages grow with the cluster. A large cluster relays at once only what
+ * others act on, and refreshes the rest a few at a time along the replication tree. Withholding a
+ * fact is equivalent to losing a message, so no safety rule depends on this choice.
+ */
+
+/** The most routine updates in one heartbeat or reply. */
+const refreshesMax = 8;
+/** How often a settled server sends a digest to one peer, in election timeouts. */
+const digestElectionTimeouts = 10;
+
+/** Returns the facts of third servers to send to the peer. */
+export function selectRelayedFacts(
+  replica: Replica,
+  peer: Peer,
+  body: MessageBody,
+  now: MonotonicMs,
+): KnownFact[] {
+  const { facts, identity, config, leader } = replica;
+  const relaysAll = !usesTree(replica);
+  // Acknowledgements travel toward the leader. Without one, votes must travel everywhere.
+  const relaysVoters =
+    !relaysAll && (isSearching(replica, now) || chooseReportTarget(replica, now) === peer.id);
+  const urgentFacts: KnownFact[] = [];
+  const routineFacts: KnownFact[] = [];
+  for (const knownFact of facts.values()) {
+    const { fact } = knownFact;
+    const sentFact = peer.sentFacts.get(fact.owner);
+    if (sentFact === fact || fact.owner === identity.id || fact.owner === peer.id) continue;
+    const isUrgent =
+      relaysAll ||
+      sentFact === undefined ||
+      fact.owner === leader ||
+      (relaysVoters && isTracked(config, fact.owner)) ||
+      hasStructuralChange(sentFact, fact);
+    (isUrgent ? urgentFacts : routineFacts).push(knownFact);
+  }
+  if (routineFacts.length === 0 || !carriesRefreshes(replica, peer, body)) return urgentFacts;
+  return [...urgentFacts, ...takeRefreshes(peer, routineFacts)];
+}
+
+const carriesRefreshes = ({ pulling, pullers }: Replica, { id }: Peer, { type }: MessageBody): boolean =>
+  (type === 'heartbeat' && pulling.stream?.source === id) ||
+  (type === 'heartbeatReply' && pullers.has(id));
+
+/** Returns the facts that have gone the longest without a refresh. */
+function takeRefreshes({ refreshOrder }: Peer, facts: KnownFact[]): KnownFact[] {
+  const getTurn = ({ fact }: KnownFact): number => refreshOrder.turns.get(fact.owner) ?? 0;
+  const dueFacts = facts.sort((a, b) => getTurn(a) - getTurn(b)).slice(0, refreshesMax);
+  refreshOrder.turn += 1;
+  for (const { fact } of dueFacts) refreshOrder.turns.set(fact.owner, refreshOrder.turn);
+  return dueFacts;
+}
+
+/** Whether the server has restarted, changed its part in an election or moved in the tree. */
+const hasStructuralChange = (before: Fact, after: Fact): boolean =>
+  hasElectionChange(before, after) ||
+  before.source !== after.source ||
+  before.depth !== after.depth ||
+  before.cutoffPuller !== after.cutoffPuller ||
+  before.incarnation !== after.incarnation ||
+  before.directoryId !== after.directoryId ||
+  before.sponsor !== after.sponsor ||
+  (after.role === 'fresh' && compareConfigIds(before.configId, after.configId) !== 0);
+
+const hasElectionChange = (before: Fact, after: Fact): boolean =>
+  before.term !== after.term ||
+  before.role !== after.role ||
+  before.leader !== after.leader ||
+  before.vote !== after.vote ||
+  before.support !== after.support ||
+  before.isDiskStalled !== after.isDiskStalled ||
+  before.isRecovering !== after.isRecovering;
+
+/**
+ * Whether the next heartbeat to the peer carries a digest, which lists every server. Records that
+ * it was sent.
+ */
+export function takeDigestTurn(replica: Replica, peer: Peer | undefined, now: MonotonicMs): boolean {
+  if (peer === undefined || !usesTree(replica)) return true;
+  const { role, timings } = replica;
+  const intervalMs =
+    role === 'fresh' || isSearching(replica, now)
+      ? linkTimeoutMs(timings)
+      : digestElectionTimeouts * timings.electionTimeoutMs;
+  if (now - peer.digestSentAt < intervalMs) return false;
+  peer.digestSentAt = now;
+  return true;
+}

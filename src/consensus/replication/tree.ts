@@ -1,0 +1,90 @@
+import { getVoters } from '../state/quorum.ts';
+import type { Replica } from '../state/replica.ts';
+import { getFanOut, getRank, planDepth, planParent } from '../state/topology.ts';
+import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
+
+/*
+ * The replication tree of a large cluster. Each follower chooses its own source by cost, and no
+ * source refuses a follower, so the fan-out limit never cuts a server off. Conflicts are decided
+ * by rank, which makes the tree converge: a server's choice depends only on higher-ranked ones.
+ */
+
+/** Sources that are closer than this count as being in the same zone. */
+const zoneRoundTripMs = 20;
+/** How long a source is avoided after it failed, in election timeouts. */
+const avoidanceElectionTimeouts = 5;
+
+/** Weights for ranking sources, in milliseconds added to the round-trip time. */
+export const treeCosts = {
+  /** The smallest gain that justifies a switch. It exceeds the tie-break and is below a hop. */
+  hysteresis: 5,
+  hop: 6,
+  lowerRank: 400,
+  full: 800,
+  lastResort: 1600,
+  failed: 3200,
+} as const;
+
+const getOwnFanOut = ({ peers, limits }: Replica): number =>
+  getFanOut(peers.size + 1, limits.depthMax);
+
+/**
+ * If this server feeds as many followers as it should, returns the lowest-ranked one that is
+ * entitled to stay. Followers ranked below it look for another source.
+ */
+export function getCutoffPuller(replica: Replica): NodeId | undefined {
+  const { pullers, config } = replica;
+  const fanOut = getOwnFanOut(replica);
+  if (pullers.size < fanOut) return undefined;
+  return [...pullers.keys()].sort((a, b) => getRank(config, a) - getRank(config, b))[fanOut - 1];
+}
+
+/** Whether the source recently failed to respond or to deliver entries. */
+export function hasFailedRecently(replica: Replica, source: NodeId, now: MonotonicMs): boolean {
+  const failedAt = replica.peers.get(source)?.failedAt;
+  const avoidanceMs = avoidanceElectionTimeouts * replica.timings.electionTimeoutMs;
+  return failedAt !== undefined && now - failedAt < avoidanceMs;
+}
+
+/** Returns the round-trip time to another zone, and 0 within our zone or if it is unknown. */
+export function getDistanceMs({ peers }: Replica, source: NodeId): number {
+  const roundTripMs = peers.get(source)?.baseRoundTripMs ?? 0;
+  return roundTripMs < zoneRoundTripMs ? 0 : roundTripMs;
+}
+
+/** Returns a member's index among the followers, or -1 for the leader. */
+function getFollowerIndex({ config, leader }: Replica, id: NodeId): number {
+  if (id === leader) return -1;
+  const rank = getRank(config, id);
+  return leader !== undefined && getRank(config, leader) < rank ? rank - 1 : rank;
+}
+
+export function getTreeCost(replica: Replica, fact: Fact, now: MonotonicMs): number {
+  const { identity, limits, log } = replica;
+  const { owner, depth, cutoffPuller } = fact;
+  const fanOut = getOwnFanOut(replica);
+  const ownIndex = getFollowerIndex(replica, identity.id);
+  const sourceIndex = getFollowerIndex(replica, owner);
+  const distanceMs = getDistanceMs(replica, owner);
+  // Within a zone, a place above the planned depth gains nothing. Otherwise all followers would
+  // compete for every free place near the leader.
+  const hops = distanceMs > 0 ? depth : Math.max(depth, planDepth(ownIndex, fanOut) - 1);
+  const isPlanned = sourceIndex === planParent(ownIndex, fanOut);
+  // Differs between followers, so that those whose planned parent is down spread out.
+  const tieBreak = isPlanned ? 0 : 1 + ((ownIndex + sourceIndex + 1) % fanOut) / fanOut;
+  const isFull = cutoffPuller !== undefined && getFollowerIndex(replica, cutoffPuller) < ownIndex;
+  const isLastResort = depth >= limits.depthMax || fact.firstIndex > log.lastIndex + 1;
+  return (
+    distanceMs +
+    hops * treeCosts.hop +
+    tieBreak +
+    (sourceIndex > ownIndex ? treeCosts.lowerRank : 0) +
+    (isFull ? treeCosts.full : 0) +
+    (isLastResort ? treeCosts.lastResort : 0) +
+    (hasFailedRecently(replica, owner, now) ? treeCosts.failed : 0)
+  );
+}
+
+/** Whether the leader and the followers that it feeds are too few to commit an entry. */
+export const needsDeepQuorum = (replica: Replica): boolean =>
+  getVoters(replica.config).length > 2 * getOwnFanOut(replica) + 1;
