@@ -180,6 +180,7 @@ export function fact(
     source: undefined,
     depth: 0,
     pullerCount: 0,
+    cutoffPuller: undefined,
     memoryBudgetBytes: 0,
     isDiskStalled: false,
     isRecovering: false,

@@ -28,6 +28,7 @@ export type Mutant = {
     | 'discovery'
     | 'legacy'
     | 'tls'
+    | 'tree'
     | 'gateway';
 };
 

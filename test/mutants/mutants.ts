@@ -28,6 +28,7 @@ import { serviceMutants } from './service-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
 import { textFileMutants } from './text-file-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
+import { treeMutants } from './tree-mutants.ts';
 import { validationMutants } from './validation-mutants.ts';
 import { volumeMutants } from './volume-mutants.ts';
 
@@ -61,6 +62,7 @@ export const mutants: readonly Mutant[] = [
   ...serviceMutants,
   ...volumeMutants,
   ...livenessMutants,
+  ...treeMutants,
   ...optimizationMutants,
   ...storageMutants,
   ...transportMutants,

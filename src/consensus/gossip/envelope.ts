@@ -227,8 +227,13 @@ export function buildEnvelope(
     fromDirectoryId: identity.directoryId,
     to,
     term: replica.term,
-    facts: isNonMember ? getAllFacts(replica, step.now) : takeUnsentFacts(replica, peer, body, step.now),
-    digest: body.type === 'heartbeat' && takeDigestTurn(replica, peer, step.now) ? buildDigest(replica) : undefined,
+    facts: isNonMember
+      ? getAllFacts(replica, step.now)
+      : takeUnsentFacts(replica, peer, body, step.now),
+    digest:
+      body.type === 'heartbeat' && takeDigestTurn(replica, peer, step.now)
+        ? buildDigest(replica)
+        : undefined,
     config: getConfigToSend(replica, to),
   };
 }

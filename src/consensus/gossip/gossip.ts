@@ -187,7 +187,12 @@ export function getAllFacts({ facts, identity }: Replica, now: MonotonicMs): Gos
  * shows that it is at least that recent. This lets a peer with a rolled-back data directory detect
  * the rollback before it votes a second time.
  */
-export function takeUnsentFacts(replica: Replica, peer: Peer, body: MessageBody, now: MonotonicMs): GossipEntry[] {
+export function takeUnsentFacts(
+  replica: Replica,
+  peer: Peer,
+  body: MessageBody,
+  now: MonotonicMs,
+): GossipEntry[] {
   const unsentFacts: GossipEntry[] = [];
   const ownFact = replica.facts.get(replica.identity.id);
   if (ownFact !== undefined) {
@@ -196,7 +201,8 @@ export function takeUnsentFacts(replica: Replica, peer: Peer, body: MessageBody,
   }
   if (!replica.facts.has(peer.id)) unsentFacts.push(...buildIncarnationFact(replica, peer.id));
   const peerFact = replica.facts.get(peer.id);
-  if (peerFact !== undefined && !peer.isRollbackChecked) unsentFacts.push(toGossipEntry(peerFact, now));
+  if (peerFact !== undefined && !peer.isRollbackChecked)
+    unsentFacts.push(toGossipEntry(peerFact, now));
   for (const storedFact of selectRelayedFacts(replica, peer, body, now)) {
     peer.sentFacts.set(storedFact.fact.owner, storedFact.fact);
     unsentFacts.push(toGossipEntry(storedFact, now));

@@ -13,8 +13,12 @@ import { isSearching } from './contacts.ts';
  * fact is equivalent to losing a message, so no safety rule depends on this choice.
  */
 
-/** The most routine updates in one heartbeat or reply. */
-const refreshesMax = 8;
+/**
+ * The most routine updates in a heartbeat to the sync source, and in its reply. The leader needs
+ * news of every server about once a second to keep placing services on it.
+ */
+const upwardRefreshesMax = 16;
+const downwardRefreshesMax = 8;
 /** How often a settled server sends a digest to one peer, in election timeouts. */
 const digestElectionTimeouts = 10;
 
@@ -44,18 +48,20 @@ export function selectRelayedFacts(
       hasStructuralChange(sentFact, fact);
     (isUrgent ? urgentFacts : routineFacts).push(knownFact);
   }
-  if (routineFacts.length === 0 || !carriesRefreshes(replica, peer, body)) return urgentFacts;
-  return [...urgentFacts, ...takeRefreshes(peer, routineFacts)];
+  const refreshCount = routineFacts.length === 0 ? 0 : countRefreshes(replica, peer, body);
+  if (refreshCount === 0) return urgentFacts;
+  return [...urgentFacts, ...takeRefreshes(peer, routineFacts, refreshCount)];
 }
 
-const carriesRefreshes = ({ pulling, pullers }: Replica, { id }: Peer, { type }: MessageBody): boolean =>
-  (type === 'heartbeat' && pulling.stream?.source === id) ||
-  (type === 'heartbeatReply' && pullers.has(id));
+function countRefreshes({ pulling, pullers }: Replica, { id }: Peer, body: MessageBody): number {
+  if (body.type === 'heartbeat' && pulling.stream?.source === id) return upwardRefreshesMax;
+  return body.type === 'heartbeatReply' && pullers.has(id) ? downwardRefreshesMax : 0;
+}
 
 /** Returns the facts that have gone the longest without a refresh. */
-function takeRefreshes({ refreshOrder }: Peer, facts: KnownFact[]): KnownFact[] {
+function takeRefreshes({ refreshOrder }: Peer, facts: KnownFact[], count: number): KnownFact[] {
   const getTurn = ({ fact }: KnownFact): number => refreshOrder.turns.get(fact.owner) ?? 0;
-  const dueFacts = facts.sort((a, b) => getTurn(a) - getTurn(b)).slice(0, refreshesMax);
+  const dueFacts = facts.sort((a, b) => getTurn(a) - getTurn(b)).slice(0, count);
   refreshOrder.turn += 1;
   for (const { fact } of dueFacts) refreshOrder.turns.set(fact.owner, refreshOrder.turn);
   return dueFacts;
@@ -85,7 +91,11 @@ const hasElectionChange = (before: Fact, after: Fact): boolean =>
  * Whether the next heartbeat to the peer carries a digest, which lists every server. Records that
  * it was sent.
  */
-export function takeDigestTurn(replica: Replica, peer: Peer | undefined, now: MonotonicMs): boolean {
+export function takeDigestTurn(
+  replica: Replica,
+  peer: Peer | undefined,
+  now: MonotonicMs,
+): boolean {
   if (peer === undefined || !usesTree(replica)) return true;
   const { role, timings } = replica;
   const intervalMs =

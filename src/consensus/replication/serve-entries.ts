@@ -153,10 +153,19 @@ function servePuller(replica: Replica, step: StepContext, puller: Puller): void 
     }
     sendBatch(replica, step, puller, entries);
   }
-  const isKeepaliveDue = step.now - puller.sentAt >= replica.timings.heartbeatIntervalMs;
+  const isKeepaliveDue = step.now - puller.sentAt >= getKeepaliveIntervalMs(replica, puller);
   // Batches carry the commit position, so an empty one is needed only when no entries are flowing.
   const isCommitUpdateDue = step.now >= commitUpdateDeadline(replica, puller);
   if (isCommitUpdateDue || isKeepaliveDue) sendBatch(replica, step, puller, []);
+}
+
+/**
+ * In a replication tree, a new heartbeat round brings the keepalive forward. The round then reaches
+ * the deepest followers at once instead of aging by an interval at each hop.
+ */
+function getKeepaliveIntervalMs(replica: Replica, { sentAt }: Puller): number {
+  const hasNewRound = usesTree(replica) && replica.evidence.seenAt > sentAt;
+  return replica.timings.heartbeatIntervalMs / (hasNewRound ? 2 : 1);
 }
 
 /** Returns when the follower must be sent the new commit position, even without new entries. */

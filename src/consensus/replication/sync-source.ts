@@ -83,7 +83,8 @@ export function findBetterSources(replica: Replica, now: MonotonicMs): NodeId[] 
  */
 function getCostToBeat(replica: Replica, source: Fact, now: MonotonicMs): number {
   const cost = getTreeCost(replica, source, now);
-  const waitMs = cost >= treeCosts.lowerRank ? linkTimeoutMs(replica.timings) : sourceSwitchIntervalMs;
+  const waitMs =
+    cost >= treeCosts.lowerRank ? linkTimeoutMs(replica.timings) : sourceSwitchIntervalMs;
   return now - replica.pulling.sourceChangedAt < waitMs ? -1 : cost - treeCosts.hysteresis;
 }
 

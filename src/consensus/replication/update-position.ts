@@ -24,7 +24,8 @@ export function reportPositions(replica: Replica, step: StepContext): void {
     peer.reportedAt !== undefined && step.now - peer.reportedAt < linkTimeoutMs(replica.timings);
   if (isAwaitingReply) return;
   if (step.now < (heldUntil ?? Number.POSITIVE_INFINITY) && expectsMorePositions(replica)) {
-    replica.reportHeldUntil = heldUntil ?? addMs(step.now, replica.timings.heartbeatIntervalMs / 20);
+    replica.reportHeldUntil =
+      heldUntil ?? addMs(step.now, replica.timings.heartbeatIntervalMs / 20);
     return;
   }
   replica.isReportDue = false;
@@ -60,7 +61,7 @@ function hasUnsentPositions(replica: Replica, peer: Peer): boolean {
   const isOwnPositionSent =
     !isReported(replica, replica.identity.id) ||
     (ownSentPosition?.index === replica.durableIndex &&
-    ownSentPosition.term === termAt(replica.log, ownSentPosition.index));
+      ownSentPosition.term === termAt(replica.log, ownSentPosition.index));
   // A recovering server does not report its own position.
   if (!isOwnPositionSent && !replica.recovery.isRecovering) return true;
   return [...replica.facts.values()].some(({ fact: { owner, durable } }) => {

@@ -55,7 +55,10 @@ test('a server gossips a third server’s state to a peer once, and again only i
   const peer = server.peers.get('n1' as never);
   if (peer === undefined) throw new Error('expected n1 to be a peer');
   // The heartbeat reply went to n2, so n1 has not been sent the fact yet.
-  const owners = () => takeUnsentFacts(server, peer, { type: 'requestVote' }, monotonicMs(2)).map(entry => entry.fact.owner);
+  const owners = () =>
+    takeUnsentFacts(server, peer, { type: 'requestVote' }, monotonicMs(2)).map(
+      entry => entry.fact.owner,
+    );
   t.deepEqual(owners(), ['n0', 'n2']);
   t.deepEqual(owners(), ['n0']);
   applyDigest(server, peer, [{ owner: 'n2' as never, incarnation: 1, sequence: 4 }]);
@@ -70,7 +73,9 @@ test('a server that relays gossiped state adds the time it held that state to th
   const peer = server.peers.get('n1' as never);
   if (peer === undefined) throw new Error('expected n1 to be a peer');
   t.is(
-    takeUnsentFacts(server, peer, { type: 'requestVote' }, monotonicMs(140)).find(entry => entry.fact.owner === 'n2')?.ageMs,
+    takeUnsentFacts(server, peer, { type: 'requestVote' }, monotonicMs(140)).find(
+      entry => entry.fact.owner === 'n2',
+    )?.ageMs,
     70,
   );
 });

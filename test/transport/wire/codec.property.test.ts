@@ -112,6 +112,7 @@ const anyFact = fc.record({
   note: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
   machines: fc.option(fc.constant('bank@1 bank@2'), { nil: undefined }),
   machineNote: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
+  cutoffPuller: fc.option(name, { nil: undefined }),
   membersHash: fc.option(name, { nil: undefined }),
 }) as unknown as fc.Arbitrary<Fact>;
 const anyEnvelope = fc.record({

@@ -1,0 +1,46 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const treeMutant = withFocus('tree');
+const tree = 'consensus/replication/tree.ts';
+const contacts = 'consensus/gossip/contacts.ts';
+const relay = 'consensus/gossip/relay.ts';
+
+/** Mutants of bounded gossip and the replication tree. They break liveness or the cost bounds. */
+export const treeMutants: readonly Mutant[] = [
+  treeMutant(
+    'a follower stays with a source that feeds too many',
+    inFile(tree, '(isFull ? treeCosts.full : 0)', '(isFull ? -2 : 0)'),
+  ),
+  treeMutant(
+    'a follower in a tree ignores the distance to its source',
+    inFile(tree, 'roundTripMs < zoneRoundTripMs ? 0 : roundTripMs', 'roundTripMs < zoneRoundTripMs ? 0 : 1'),
+  ),
+  treeMutant(
+    'a source keeps feeding a follower that has switched',
+    inFile('consensus/replication/serve-entries.ts', 'if (hasSwitchedSource(replica, puller))', 'if (hasSwitchedSource(replica, puller) === null)'),
+  ),
+  treeMutant(
+    'position reports are forwarded one by one',
+    inFile('consensus/replication/update-position.ts', 'pullers.size === 0 || !needsDeepQuorum', 'pullers.size >= 0 || !needsDeepQuorum'),
+  ),
+  treeMutant(
+    'the leader sends heartbeats to all non-voters',
+    inFile(contacts, '|| isJoining(id)', '|| isJoining(id) || true'),
+  ),
+  treeMutant(
+    'a follower without a source probes no other server',
+    inFile(contacts, '...findBetterSources(replica, now)]', '...findBetterSources(replica, now).slice(2)]'),
+  ),
+  treeMutant(
+    'routine gossip is never refreshed',
+    inFile(relay, 'const downwardRefreshesMax = 8;', 'const downwardRefreshesMax = 0;'),
+  ),
+  treeMutant(
+    'every change is relayed at once in a large cluster',
+    inFile(relay, 'const relaysAll = !usesTree(replica);', 'const relaysAll = true;'),
+  ),
+  treeMutant(
+    'all voters of a large cluster request pre-votes from each other',
+    inFile('consensus/election/election.ts', "if (role === 'candidate') return voters;", "if (role !== 'fresh') return voters;"),
+  ),
+];

@@ -1,0 +1,160 @@
+import type { Message, NodeId } from '../../../src/consensus/state/types.ts';
+import { SimulatedCluster } from './simulated-cluster.ts';
+
+/** Like `Scenario`, for checks that run a simulated cluster. */
+type ClusterScenario = { readonly title: string; readonly holds: () => Promise<boolean> };
+
+const countSources = ({ replicas }: SimulatedCluster): number =>
+  replicas.reduce((sum, { pulling }) => sum + pulling.streamCount, 0);
+
+const isFed = (cluster: SimulatedCluster): boolean =>
+  cluster.replicas.every(({ role, pulling }) => role === 'leader' || pulling.stream?.isMatched);
+
+async function startSettled(voters: number, nonVoters = 0): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({ voters, nonVoters });
+  await cluster.run(2500);
+  return cluster;
+}
+
+const countByType = (messages: readonly Message[], type: Message['body']['type']): number =>
+  messages.filter(({ body }) => body.type === type).length;
+
+/** Kills the leader, and returns the time until its successor commits and the links that carried vote requests. */
+async function measureFailover(voters: number): Promise<{ durationMs: number; links: number }> {
+  const cluster = await startSettled(voters);
+  const { identity, term } = cluster.leader;
+  const startMs = cluster.nowMs;
+  cluster.get(identity.id).crash(false);
+  const hasCommitted = (): boolean => cluster.replicas.some(({ commit }) => commit.term > term);
+  const messages = await cluster.record(5000, hasCommitted);
+  const links = messages
+    .filter(({ body }) => body.type === 'requestVote')
+    .map(({ envelope: { from, to } }) => `${from} ${to}`);
+  return { durationMs: cluster.nowMs - startMs, links: new Set(links).size };
+}
+
+const getZone = (id: NodeId): number => Number(id.slice(1)) % 3;
+
+function spreadOverZones({ servers, env }: SimulatedCluster): void {
+  for (const { id: from } of servers) {
+    for (const { id: to } of servers) {
+      if (getZone(from) !== getZone(to)) env.network.degrade(from, to, { loss: 0, delayMs: 30 });
+    }
+  }
+}
+
+export const treeScenarios: readonly ClusterScenario[] = [
+  {
+    title: '13 servers form a stable tree of depth 2 in which each feeds at most 4',
+    async holds() {
+      const cluster = await startSettled(13);
+      const sourcesBefore = countSources(cluster);
+      await cluster.run(6000);
+      const isStable = countSources(cluster) === sourcesBefore;
+      return isStable && isFed(cluster) && cluster.fanOut === 4 && cluster.depth === 2;
+    },
+  },
+  {
+    title: 'the leader feeds the voters, and sends no heartbeats to non-voters',
+    async holds() {
+      const cluster = await startSettled(5, 9);
+      const { id } = cluster.leader.identity;
+      const receivers = (await cluster.record(1000))
+        .filter(({ envelope, body }) => envelope.from === id && body.type !== 'heartbeatReply')
+        .map(({ envelope }) => envelope.to);
+      return [...new Set(receivers)].sort().join() === 'n1,n2,n3,n4';
+    },
+  },
+  {
+    title: 'an idle follower sends to a bounded number of peers, and still knows every server',
+    async holds() {
+      const cluster = await startSettled(5, 15);
+      const { peersMax, facts } = await cluster.measureTraffic(3);
+      const knowsAll = cluster.replicas.every(replica =>
+        [...replica.facts.values()].every(({ fact }) => fact.seen.round >= cluster.leader.evidence.seen.round - 12),
+      );
+      return knowsAll && peersMax <= 7 && facts < 110;
+    },
+  },
+  {
+    title: 'the leader receives about one position report per subtree and entry',
+    async holds() {
+      const cluster = await startSettled(13);
+      const { identity, log } = cluster.leader;
+      const firstIndex = log.lastIndex;
+      cluster.startClient();
+      const messages = (await cluster.record(3000)).filter(({ envelope }) => envelope.to === identity.id);
+      const entryCount = log.lastIndex - firstIndex;
+      return entryCount > 5 && countByType(messages, 'updatePosition') < 7 * entryCount;
+    },
+  },
+  {
+    title: 'followers of a server that dies find other sources within the fan-out limit',
+    async holds() {
+      const cluster = await startSettled(13);
+      const [inner = ''] = cluster.leader.pullers.keys();
+      cluster.get(inner).crash(false);
+      const client = cluster.startClient();
+      await cluster.run(5000);
+      client.stop();
+      const hasConverged = await cluster.run(1000, () => cluster.isConverged);
+      return hasConverged && isFed(cluster) && cluster.fanOut === 4 && cluster.leader.term === 1;
+    },
+  },
+  {
+    title: 'a leader that can reach only one follower keeps its term and commits',
+    async holds() {
+      const cluster = await startSettled(11);
+      const { identity, commit } = cluster.leader;
+      const [bridge] = cluster.leader.pullers.keys();
+      for (const { id } of cluster.servers) if (id !== bridge) cluster.cut(identity.id, id);
+      cluster.startClient();
+      await cluster.run(5000);
+      return cluster.leader.term === 1 && cluster.leader.commit.index > commit.index + 5;
+    },
+  },
+  {
+    title: 'a source feeds more than 4 followers if they can reach no other server',
+    async holds() {
+      const cluster = await startSettled(7);
+      const followers = cluster.servers.filter(({ isLeader }) => !isLeader);
+      for (const a of followers) for (const b of followers) cluster.cut(a.id, b.id);
+      await cluster.run(3000);
+      return isFed(cluster) && cluster.leader.pullers.size === 6;
+    },
+  },
+  {
+    title: 'with a depth limit of 1, all followers pull from the leader',
+    async holds() {
+      const cluster = await SimulatedCluster.start({ voters: 9, depthMax: 1 });
+      await cluster.run(3000);
+      return cluster.leader.pullers.size === 8;
+    },
+  },
+  {
+    title: 'each entry crosses into each remote zone once',
+    async holds() {
+      const cluster = await SimulatedCluster.start({ voters: 12 }, spreadOverZones);
+      const countCrossings = (): number =>
+        cluster.replicas.filter(
+          ({ identity: { id }, pulling }) => getZone(id) !== getZone(pulling.stream?.source ?? id),
+        ).length;
+      return cluster.run(30_000, () => countCrossings() === 2 && isFed(cluster) && cluster.fanOut <= 4);
+    },
+  },
+  {
+    title: '17 voters fail over within an election timeout, without all asking each other',
+    async holds() {
+      const { durationMs, links } = await measureFailover(17);
+      return durationMs < 1050 && links <= 5 * 17;
+    },
+  },
+];
+
+/** Returns the title of the first scenario that does not hold. */
+export async function checkTree(): Promise<string | undefined> {
+  for (const { title, holds } of treeScenarios) {
+    if (!(await holds().catch(() => false))) return title;
+  }
+  return undefined;
+}
