@@ -7,6 +7,7 @@ const suites = {
   access: () => import('./checkers/access.ts'),
   core: () => import('./checkers/core.ts'),
   tls: () => import('./checkers/tls.ts'),
+  tree: () => import('./checkers/tree.ts'),
   discovery: () => import('./checkers/discovery.ts'),
   agentAccess: () => import('./checkers/agent-access.ts'),
   etcd: () => import('./checkers/etcd.ts'),
@@ -38,6 +39,7 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
   discovery: 'discovery',
   legacy: 'machines',
   tls: 'tls',
+  tree: 'tree',
   textFiles: 'gateway',
   gateway: 'gateway',
 };

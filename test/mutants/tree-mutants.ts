@@ -13,15 +13,27 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'a follower in a tree ignores the distance to its source',
-    inFile(tree, 'roundTripMs < zoneRoundTripMs ? 0 : roundTripMs', 'roundTripMs < zoneRoundTripMs ? 0 : 1'),
+    inFile(
+      tree,
+      'roundTripMs < zoneRoundTripMs ? 0 : roundTripMs',
+      'roundTripMs < zoneRoundTripMs ? 0 : 1',
+    ),
   ),
   treeMutant(
     'a source keeps feeding a follower that has switched',
-    inFile('consensus/replication/serve-entries.ts', 'if (hasSwitchedSource(replica, puller))', 'if (hasSwitchedSource(replica, puller) === null)'),
+    inFile(
+      'consensus/replication/serve-entries.ts',
+      'if (hasSwitchedSource(replica, puller))',
+      'if (hasSwitchedSource(replica, puller) === null)',
+    ),
   ),
   treeMutant(
     'position reports are forwarded one by one',
-    inFile('consensus/replication/update-position.ts', 'pullers.size === 0 || !needsDeepQuorum', 'pullers.size >= 0 || !needsDeepQuorum'),
+    inFile(
+      'consensus/replication/update-position.ts',
+      'pullers.size === 0 || !needsDeepQuorum',
+      'pullers.size >= 0 || !needsDeepQuorum',
+    ),
   ),
   treeMutant(
     'the leader sends heartbeats to all non-voters',
@@ -29,7 +41,11 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'a follower without a source probes no other server',
-    inFile(contacts, '...findBetterSources(replica, now)]', '...findBetterSources(replica, now).slice(2)]'),
+    inFile(
+      contacts,
+      '...findBetterSources(replica, now)]',
+      '...findBetterSources(replica, now).slice(2)]',
+    ),
   ),
   treeMutant(
     'routine gossip is never refreshed',
@@ -41,6 +57,10 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'all voters of a large cluster request pre-votes from each other',
-    inFile('consensus/election/election.ts', "if (role === 'candidate') return voters;", "if (role !== 'fresh') return voters;"),
+    inFile(
+      'consensus/election/election.ts',
+      "if (role === 'candidate') return voters;",
+      "if (role !== 'fresh') return voters;",
+    ),
   ),
 ];

@@ -5,7 +5,6 @@ import { checkLeaseScenarios } from '../../consensus/reads/lease-scenarios.ts';
 import { checkSources } from '../../consensus/replication/sync-source-scenarios.ts';
 import { checkSafetyScenarios } from '../../consensus/safety-scenarios.ts';
 import { findFailingCase } from '../../fixtures/cases.ts';
-import { checkTree } from '../../simulation/scale/tree-scenarios.ts';
 import { checkPullStreams, checkTailBytes } from '../../transport/peer/pull-streams.ts';
 import { checkStreamOwners } from '../../transport/peer/stream-owner-scenarios.ts';
 import { factCases } from '../../transport/wire/fact-cases.ts';
@@ -33,7 +32,6 @@ export const checkers: readonly Checker[] = [
   },
   { name: 'gossip fact encoding', modules: ['transport'], run: () => findFailingCase(factCases) },
   { name: 'inbound stream ownership', modules: ['transport'], run: () => checkStreamOwners()[0] },
-  { name: 'replication tree', modules: ['consensus'], focus: 'tree', run: checkTree },
   { name: 'explorer', modules: ['consensus'], run: exploreAll },
 ];
 

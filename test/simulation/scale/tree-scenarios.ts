@@ -62,7 +62,7 @@ export const treeScenarios: readonly ClusterScenario[] = [
       const receivers = (await cluster.record(1000))
         .filter(({ envelope, body }) => envelope.from === id && body.type !== 'heartbeatReply')
         .map(({ envelope }) => envelope.to);
-      return [...new Set(receivers)].sort().join() === 'n1,n2,n3,n4';
+      return new Set(receivers).size === 4 && receivers.every(to => /^n[1-4]$/.test(to));
     },
   },
   {
@@ -71,7 +71,9 @@ export const treeScenarios: readonly ClusterScenario[] = [
       const cluster = await startSettled(5, 15);
       const { peersMax, facts } = await cluster.measureTraffic(3);
       const knowsAll = cluster.replicas.every(replica =>
-        [...replica.facts.values()].every(({ fact }) => fact.seen.round >= cluster.leader.evidence.seen.round - 12),
+        [...replica.facts.values()].every(
+          ({ fact }) => fact.seen.round >= cluster.leader.evidence.seen.round - 12,
+        ),
       );
       return knowsAll && peersMax <= 7 && facts < 110;
     },
@@ -83,7 +85,9 @@ export const treeScenarios: readonly ClusterScenario[] = [
       const { identity, log } = cluster.leader;
       const firstIndex = log.lastIndex;
       cluster.startClient();
-      const messages = (await cluster.record(3000)).filter(({ envelope }) => envelope.to === identity.id);
+      const messages = (await cluster.record(3000)).filter(
+        ({ envelope }) => envelope.to === identity.id,
+      );
       const entryCount = log.lastIndex - firstIndex;
       return entryCount > 5 && countByType(messages, 'updatePosition') < 7 * entryCount;
     },
@@ -139,7 +143,10 @@ export const treeScenarios: readonly ClusterScenario[] = [
         cluster.replicas.filter(
           ({ identity: { id }, pulling }) => getZone(id) !== getZone(pulling.stream?.source ?? id),
         ).length;
-      return cluster.run(30_000, () => countCrossings() === 2 && isFed(cluster) && cluster.fanOut <= 4);
+      return cluster.run(
+        30_000,
+        () => countCrossings() === 2 && isFed(cluster) && cluster.fanOut <= 4,
+      );
     },
   },
   {
