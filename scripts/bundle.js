@@ -6,6 +6,7 @@ import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
 import { assetsModule, embedConsole } from './bundle-console.js';
 import './bundle-grpc.js';
+import { resolvePackages } from './bundle-packages.js';
 
 const folder = 'dist';
 /** Entry points of threads and child processes. */
@@ -35,14 +36,15 @@ const { metafile } = await build({
   outdir: folder,
   bundle: true,
   splitting: true,
-  packages: 'external',
   // Node.js loads the external packages, so the default `module` condition must not apply.
   conditions: [],
-  plugins: [embedConsole, importGrpc],
+  plugins: [embedConsole, importGrpc, resolvePackages],
   platform: 'node',
   target: 'node20',
   format: 'esm',
   sourcemap: true,
+  // Node.js parses every source map at startup, and can read the sources from disk.
+  sourcesContent: false,
   metafile: true,
   logLevel: 'warning',
 });

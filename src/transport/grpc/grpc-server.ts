@@ -4,7 +4,6 @@ import {
   type ServiceDefinition,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
-import { ReflectionService } from '@grpc/reflection';
 import { HealthImplementation, type ServingStatus } from 'grpc-health-check';
 import type { Endpoint } from '../../common/addresses.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
@@ -12,7 +11,7 @@ import type { Connection } from '../../security/tls-acceptor.ts';
 import { ConnectionIndex } from './call-security.ts';
 import { serverOptions, toGrpcAddress } from './channel-options.ts';
 import { Listener } from './listener.ts';
-import { reflectionDefinition } from './proto-definitions.ts';
+import { reflectionServices } from './reflection.ts';
 
 export type GrpcService = {
   readonly definition: ServiceDefinition;
@@ -79,13 +78,10 @@ export async function startGrpcServer(
   }
   const health = new HealthImplementation({ '': 'NOT_SERVING' });
   health.addToServer(server);
-  new ReflectionService(reflectionDefinition).addToServer({
-    addService: (definition, implementation) => {
-      const unprotectedService = { definition, implementation };
-      const service = options.protectReflection?.(unprotectedService) ?? unprotectedService;
-      server.addService(service.definition, service.implementation);
-    },
-  });
+  for (const reflection of reflectionServices) {
+    const { definition, implementation } = options.protectReflection?.(reflection) ?? reflection;
+    server.addService(definition, implementation);
+  }
   const listeners = new Map<string, Awaited<ReturnType<typeof listenAt>>>();
   const listen = async (address: Endpoint): Promise<void> => {
     listeners.set(toGrpcAddress(address), await listenAt(server, address, connections, options));
