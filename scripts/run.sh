@@ -1,6 +1,7 @@
 #!/bin/sh
 # Starts N servers in the background: scripts/run.sh [N]
 # An existing cluster is resized to N and keeps its data. N defaults to its last size, or else 3.
+# The first 31 servers vote, and any others are non-voters.
 # The servers run in containers if setup.sh has built the image, otherwise as processes. Each one
 # serves HTTP and writes raft.db. RAFT_UNRELIABLE_RPC and RAFT_FORCE_MORE_REELECTION are passed on.
 #
@@ -33,7 +34,8 @@ run=$(cd "$run" && pwd)
 nodes=
 index=0
 while [ "$index" -lt "$count" ]; do
-  nodes="$nodes${nodes:+, }\"n$index\": {\"host\": \"localhost\", \"port\": $((port + index))}"
+  [ "$index" -lt 31 ] && role= || role=', "voter": false'
+  nodes="$nodes${nodes:+, }\"n$index\": {\"host\": \"localhost\", \"port\": $((port + index))$role}"
   index=$((index + 1))
 done
 echo "{\"dataDirectory\": \".\", \"nodes\": {$nodes}}" > "$run/cluster-configuration.json"

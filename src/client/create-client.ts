@@ -6,11 +6,13 @@ import type { ServerAddress } from './connection/server-connection.ts';
 
 /** Returns the server addresses in the configuration file. */
 export const listSeedServers = ({ nodes, localServer }: LoadedConfiguration): ServerAddress[] =>
-  Object.entries(nodes).map(([id, { host, port }]) =>
-    id === localServer?.id
-      ? { id, ...resolveLocalAddress({ host, port }, localServer.bind), advertised: { host, port } }
-      : { id, host, port },
-  );
+  Object.entries(nodes).map(([id, { host, port, voter }]) => ({
+    id,
+    ...(id === localServer?.id
+      ? { ...resolveLocalAddress({ host, port }, localServer.bind), advertised: { host, port } }
+      : { host, port }),
+    ...(voter === false && { isNonVoter: true }),
+  }));
 
 /** Combines a client's own credentials with the security settings of the configuration. */
 export const buildClientSecurity = (

@@ -34,7 +34,7 @@ import {
 } from './lifecycle/event-handlers.ts';
 import { toHostLimits } from './lifecycle/host-limits.ts';
 import { ListenAddresses } from './lifecycle/listen-addresses.ts';
-import { resolvePeerAddresses } from './lifecycle/peer-addresses.ts';
+import { markNonVoters, resolvePeerAddresses } from './lifecycle/peer-addresses.ts';
 import { createSnapshotStore, openTransport } from './lifecycle/peer-io.ts';
 import { handOverLeadership, stopConsensus } from './lifecycle/shutdown.ts';
 import { prepareUpgrade } from './lifecycle/upgrade-events.ts';
@@ -196,7 +196,10 @@ const createHandle = (
   eventLog: EventLog,
 ): Omit<RunningServer, 'stop'> => ({
   say: (level, text) => eventLog.log(level, text),
-  addresses: () => [endpoint, ...resolvePeerAddresses(context.host.view())],
+  addresses: () => {
+    const view = context.host.view();
+    return markNonVoters(view, [endpoint, ...resolvePeerAddresses(view)]);
+  },
   showOpenChanges: descriptions => {
     context.openChanges = descriptions;
   },

@@ -3,11 +3,13 @@ import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
 import * as currentSdk from '../../src/sdk/client.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
+import { runCli } from '../security/run-cli.ts';
 import { RecordingClient, writeRound } from './scenario.ts';
 
 const releasedLevel = 3;
@@ -37,6 +39,13 @@ function startCounter(
   };
   t.teardown(() => client.close());
   return { count: () => count, stop };
+}
+
+/** Checks that the cluster refuses to add a non-voter, with a message that matches `message`. */
+async function expectNoNonVoters(t: ExecutionContext, cluster: TestCluster, message: RegExp) {
+  const [port] = await freePorts(1);
+  const line = `member add n3 localhost:${port} --non-voter --no-wait --config client.json`;
+  await t.throwsAsync(runCli(cluster.folder, line), { message });
 }
 
 testUnless(missingRelease('0.3.0'))(
@@ -90,12 +99,14 @@ testUnless(missingRelease('0.3.0'))(
 
     await restart('n0');
     await lead('n0', 'new-leader');
+    await expectNoNonVoters(t, cluster, /upgrade n1, .*upgrade n2, /);
     // Until the last server is upgraded, a downgrade must work: 0.3.0 can still read the data that
     // the new build wrote.
     await restart('n0', main);
     await restart('n0');
     await restart('n1');
     await lead('n2', 'old-leader');
+    await expectNoNonVoters(t, cluster, /upgrade n2/);
     t.true(await hasLevel(releasedLevel));
     await restart('n2');
     await until('the new feature level', () => hasLevel(supportedFeatureLevel));

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
 import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
-import { loadConfiguration } from '../../src/config/load-configuration.ts';
+import { hashMembers, loadConfiguration } from '../../src/config/load-configuration.ts';
 import { checkFlawedFile, flawedFiles } from './flawed-files.ts';
 
 const node = { host: 'localhost', port: 50_051 };
@@ -19,10 +19,38 @@ test('the bundled cluster-configuration.json loads without warnings, and a confi
   });
 });
 
+/** Builds `nodes` with the given numbers of voters and non-voters. */
+const listServers = (voterCount: number, nonVoterCount: number) =>
+  Object.fromEntries(
+    Array.from({ length: voterCount + nonVoterCount }, (_, index) => [
+      `n${index}`,
+      { ...node, port: 1 + index, voter: index < voterCount },
+    ]),
+  );
+
+test('the members hash of a file with only voters is that of 0.3.0, and a non-voter changes it', t => {
+  const hash = (voterCount: number, nonVoterCount: number): string => {
+    const parsed = parseConfiguration({ nodes: listServers(voterCount, nonVoterCount) });
+    return parsed.type === 'valid' ? hashMembers(parsed.configuration) : t.fail(parsed.problem);
+  };
+  t.is(hash(3, 0), 'fd9fc5705fdbb736');
+  t.not(hash(2, 1), hash(3, 0));
+  t.not(hash(31, 224), hash(30, 225));
+});
+
 const invalidCases: readonly (readonly [string, unknown, string, RegExp])[] = [
   ['a non-object document', 7, '', /expected an object/],
   ['a missing server list', {}, 'nodes', /expected an object of servers/],
   ['an empty server list', { nodes: {} }, 'nodes', /at least one server/],
+  ['only non-voters', { nodes: listServers(0, 3) }, 'nodes', /at least one voter/],
+  ['32 voters', { nodes: listServers(32, 0) }, 'nodes', /at most 31 voters, got 32/],
+  ['256 servers', { nodes: listServers(5, 251) }, 'nodes', /at most 255 servers, got 256/],
+  [
+    'a quoted voter flag',
+    { nodes: { n0: { ...node, voter: 'false' } } },
+    'nodes.n0.voter',
+    /true or false/,
+  ],
   ['a non-numeric port', { nodes: { n0: { ...node, port: 'x' } } }, 'nodes.n0.port', /port number/],
   [
     'a port above 65535',

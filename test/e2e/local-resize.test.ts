@@ -42,12 +42,21 @@ test.serial(
 );
 
 test.serial(
-  'the dev command applies configuration edits made while it was stopped, and re-adds a removed server',
+  'the dev command applies configuration edits made while it was stopped, re-adds a removed server and demotes one',
   async t => {
     const cluster = await TestCluster.create(t, { count: 0 });
     const config = join(cluster.folder, 'dev.json');
-    const servers = (await freePorts(2)).map((port, index) => [`n${index}`, `localhost:${port}`]);
-    for (const size of [2, 1, 2]) {
+    const ports = await freePorts(2);
+    for (const [size, voterCount] of [
+      [2, 2],
+      [1, 1],
+      [2, 2],
+      [2, 1],
+    ] as const) {
+      const servers = ports.map((port, index) => [
+        `n${index}`,
+        { host: 'localhost', port, voter: index < voterCount },
+      ]);
       writeFileSync(config, JSON.stringify({ nodes: Object.fromEntries(servers.slice(0, size)) }));
       const args = ['dist/main.js', 'dev', '-c', config, '--port', String(cluster.gatewayPort)];
       const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -62,7 +71,7 @@ test.serial(
         90_000,
       );
       t.is(Number(reported), size, output);
-      t.is(await countVoters(cluster), size, output);
+      t.is(await countVoters(cluster), voterCount, output);
       await stopChild(child);
     }
   },

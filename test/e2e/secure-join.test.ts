@@ -107,6 +107,16 @@ test.serial(
   },
 );
 
+test.serial('init and a join invitation pass on which servers are non-voters', async t => {
+  const readNodes = (directory: string) => JSON.parse(read(`${directory}/${config}`)).nodes;
+  await runCli(cwd, `init --dir other a=${address(3)} b=${address(4)} --non-voter b`);
+  t.deepEqual([readNodes('other').a.voter, readNodes('other').b.voter], [undefined, false]);
+  await runCli(cwd, 'join --dir n4', await asAdmin(`member invite n4=${address(4)} --non-voter`));
+  t.false(readNodes('n4').n4.voter);
+  start(`server n4 --config n4/${config}`);
+  await until('n4 to join', async () => /^n4 +nonVoter/m.test(await asAdmin('member list')));
+});
+
 test.serial(
   'dev --secure runs a secured cluster from a copy of the configuration and leaves the original unchanged',
   async t => {

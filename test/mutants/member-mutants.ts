@@ -1,9 +1,10 @@
-import { inFile, type Mutant, memberMutant } from './mutant.ts';
+import { inFile, type Mutant, memberMutant, withFocus } from './mutant.ts';
 
 const admission = 'consensus/membership/admission.ts';
 const election = 'consensus/election/election.ts';
 const reconfigure = 'consensus/membership/reconfigure.ts';
 const removal = 'consensus/membership/removal.ts';
+const nonVoterMutant = withFocus('nonVoters');
 
 /** Mutants of membership changes, such as those that allow disjoint majorities. */
 export const memberMutants: readonly Mutant[] = [
@@ -84,6 +85,46 @@ export const memberMutants: readonly Mutant[] = [
       removal,
       'hasConfigInTerm(config, fact) && coversLog(config, fact.durable, lastLogPosition)',
       'hasConfigInTerm(config, fact)',
+    ),
+  ),
+  nonVoterMutant(
+    'a non-voter counts toward the commit quorum',
+    inFile(
+      'consensus/state/quorum.ts',
+      'const descendingValues = getVoters(config)',
+      'const descendingValues = (config?.members ?? []).filter(m => m.isVoter || m.staysNonVoter)',
+    ),
+  ),
+  nonVoterMutant(
+    'a non-voter campaigns',
+    inFile(
+      'consensus/state/replica.ts',
+      '!replica.recovery.isRecovering && isVoter(replica);',
+      '!replica.recovery.isRecovering && (isVoter(replica) || findMember(replica.config, replica.identity.id)?.staysNonVoter === true);',
+    ),
+  ),
+  nonVoterMutant(
+    'a leader becomes a non-voter without transferring leadership',
+    inFile(
+      reconfigure,
+      'retiringVoters.find(({ id }) => id !== replica.identity.id)',
+      'retiringVoters.find(({ id, isLeaving }) => id !== replica.identity.id || !isLeaving)',
+    ),
+  ),
+  nonVoterMutant(
+    'a voter becomes a non-voter as soon as that is requested',
+    inFile(
+      'consensus/membership/member-changes.ts',
+      '{ ...member, staysNonVoter: true }',
+      '{ ...member, staysNonVoter: true, isVoter: false }',
+    ),
+  ),
+  nonVoterMutant(
+    'a non-voter is accepted while a member runs an older version',
+    inFile(
+      admission,
+      'commandLevel >= nonVoterLevel || hasNonVoters(',
+      'commandLevel > 0 || hasNonVoters(',
     ),
   ),
 ];

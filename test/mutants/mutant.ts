@@ -14,6 +14,7 @@ export type Mutant = {
     | 'access'
     | 'leases'
     | 'members'
+    | 'nonVoters'
     | 'logLoss'
     | 'rollback'
     | 'sleep'

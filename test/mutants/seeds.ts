@@ -8,6 +8,7 @@ const hasFault = (seed: number, kind: FaultKind): boolean =>
 const seedFilters: Readonly<Record<string, (seed: number) => boolean>> = {
   leases: targetsLeaderLeases,
   members: seed => optionsForSeed(seed).spareCount > 0,
+  nonVoters: seed => optionsForSeed(seed).changesVoters === true,
   logLoss: seed => hasFault(seed, 'loseLog'),
   rollback: seed => hasFault(seed, 'olderDisk'),
   sleep: seed => hasFault(seed, 'sleep'),

@@ -120,6 +120,8 @@ const requiredCoverage = [
   'snapshot not fetched',
   'learnerAdded',
   'voterAdded',
+  'nonVoterAdded',
+  'voterDemoted',
   'memberGone',
   'notNamed',
   'removed',

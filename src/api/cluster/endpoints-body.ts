@@ -4,7 +4,13 @@ import { z } from 'zod';
 export const endpointsSchema = z.object({
   cluster: z.string().describe('The cluster name.'),
   cluster_id: z.string().nullable().describe('Null until the gateway has reached a member.'),
-  servers: z.array(z.object({ id: z.string(), address: z.string().describe('gRPC HOST:PORT.') })),
+  servers: z.array(
+    z.object({
+      id: z.string(),
+      address: z.string().describe('gRPC HOST:PORT.'),
+      voter: z.boolean().optional().describe('False for a non-voter, and otherwise omitted.'),
+    }),
+  ),
   election_timeout_ms: z.number().optional(),
   ca: z.string().nullable().describe("The cluster's CAs in PEM format. Null if security is off."),
   workloads: z

@@ -88,7 +88,11 @@ async function formatReport(
   const { metadata, snapshot, log, position, sources, problems } = inspection;
   const metrics = collectMachineMetrics(sources.state);
   const [keys, locks] = ['keys', 'locks'].map(name => findMetric(metrics, 'keys', name));
-  const otherMemberIds = getMemberIds(inspection).filter(id => id !== nodeId);
+  const isNonVoter = (id: string): boolean =>
+    metadata?.config?.members.find(member => member.id === id)?.staysNonVoter === true;
+  const otherMemberIds = getMemberIds(inspection)
+    .filter(id => id !== nodeId)
+    .map(id => (isNonVoter(id) ? `${id} (non-voter)` : id));
   const name = metadata?.clusterName ?? 'unknown';
   const id = metadata?.config?.clusterId ?? 'no cluster ID';
   const logRangeText = log === undefined ? 'none' : `${log.firstIndex} to ${log.lastIndex}`;
@@ -112,6 +116,7 @@ async function formatReport(
     `  - any writes that the other servers committed after entry ${position.index} are lost; ` +
       'only those servers can show whether there are any',
     `  - ${uncommittedNotice}`,
+    ...(isNonVoter(nodeId) ? [`  - ${describePromotion(nodeId)}`] : []),
     '  - client sessions end, and watches fail because their history is compacted',
     ...describeRevivedTokens(sources.state.states, `entry ${position.index}`).map(
       warning => `  - ${warning}`,
@@ -119,6 +124,10 @@ async function formatReport(
     ...problems.map(problem => `  - ${problem}`),
   ].join('\n');
 }
+
+const describePromotion = (nodeId: string): string =>
+  `${nodeId} is a non-voter, so it may lag behind the voters; it becomes the only voter, so ` +
+  'remove its "voter": false from the configuration';
 
 async function describeJournal(inspection: DirectoryInspection): Promise<string> {
   let count = 0;

@@ -38,7 +38,7 @@ export function addClusterCommands(program: Command): void {
 function addMemberCommands(program: Command): void {
   const member = program
     .command('member')
-    .description('list, add, remove and replace cluster members');
+    .description('list, add, remove, replace, promote and demote cluster members');
   member
     .command('list')
     .description('list members and pending membership changes')
@@ -52,6 +52,7 @@ function addMemberCommands(program: Command): void {
     .description('add a server, or change the address of a member')
     .argument('<name>', 'server name')
     .argument('[address]', 'host:port (default: the address in the configuration)')
+    .option('--non-voter', 'replicate without voting (default: as in the configuration)')
     .addOption(configOption())
     .addOption(waitOption())
     .addOption(timeoutOption())
@@ -87,7 +88,23 @@ function addMemberCommands(program: Command): void {
       const { replaceMember } = await import('./member.ts');
       await replaceMember(name, options);
     });
+  addVotingCommand(member, 'promote', 'make a non-voter a voter once it has caught up');
+  addVotingCommand(member, 'demote', 'make a member a non-voter, which replicates but never votes');
   addInvitationCommands(program, member);
+}
+
+function addVotingCommand(member: Command, verb: 'promote' | 'demote', description: string): void {
+  member
+    .command(verb)
+    .description(description)
+    .argument('<name>', 'server name')
+    .addOption(configOption())
+    .addOption(waitOption())
+    .addOption(timeoutOption())
+    .action(async (name: string, options) => {
+      const { setVoter } = await import('./member.ts');
+      await setVoter(name, verb === 'promote', options);
+    });
 }
 
 const waitOption = (): Option =>

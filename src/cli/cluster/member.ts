@@ -1,7 +1,12 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { canReplace } from '../../client/write/change-members.ts';
+import {
+  type PutChange,
+  planAddition,
+  planReplacement,
+  planVoting,
+} from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
@@ -25,13 +30,14 @@ export async function listMembers(options: ClientOptions): Promise<void> {
     await client.currentConfig(timeoutMs);
     const { members, leader, changes } = await fetchClusterView(client);
     const idColumnWidth = Math.max(...members.map(({ id }) => id.length));
+    const roleColumnWidth = Math.max(7, ...members.map(({ standing }) => standing.length));
     for (const { id, address, standing, reachable, isLeaving } of members) {
       const role = id === leader ? 'leader' : standing;
       const unreachableSuffix = reachable ? '' : '  (cannot be reached)';
       printResult(
         options,
         { id, address, standing, leader: id === leader, reachable, leaving: isLeaving },
-        `${id.padEnd(idColumnWidth)}  ${role.padEnd(7)}  ${address}${unreachableSuffix}`,
+        `${id.padEnd(idColumnWidth)}  ${role.padEnd(roleColumnWidth)}  ${address}${unreachableSuffix}`,
       );
     }
     for (const change of changes) printProgress(options, change);
@@ -42,12 +48,24 @@ export async function listMembers(options: ClientOptions): Promise<void> {
 export async function addMember(
   id: string,
   address: string | undefined,
-  options: ChangeOptions,
+  options: ChangeOptions & { readonly nonVoter?: boolean },
 ): Promise<void> {
-  await submitMemberChanges(options, (_client, configuration) =>
-    Promise.resolve([buildPutChange(configuration, id, address)]),
+  await submitMemberChanges(options, (client, configuration) =>
+    planAddition(
+      buildPutChange(configuration, id, address),
+      options.nonVoter === true ? false : undefined,
+      configuration.nodes[id],
+      () => client.currentConfig(timeoutMs),
+    ),
   );
 }
+
+/** `gossip-raft member promote NAME` and `member demote NAME` */
+export const setVoter = (name: string, isVoter: boolean, options: ChangeOptions): Promise<void> =>
+  submitMemberChanges(options, async client => {
+    const { id } = await client.member(name, timeoutMs);
+    return planVoting(id, isVoter);
+  });
 
 /** `gossip-raft member remove NAME` */
 export const removeMember = (name: string, options: ChangeOptions): Promise<void> =>
@@ -83,16 +101,12 @@ export async function replaceMember(
   await submitMemberChanges(options, async (client, configuration) => {
     const member = await client.member(name, timeoutMs);
     if (replacement !== undefined) {
-      if (!canReplace(await client.currentConfig(timeoutMs), member, replacement)) {
-        throw new StartupError(
-          `${replacement} is already a voting member and cannot replace ${name}; name a new ` +
-            `server, or use "gossip-raft member remove ${name}"`,
-        );
-      }
-      return [
-        buildPutChange(configuration, replacement, address),
-        { type: 'remove', id: member.id },
-      ];
+      const put = buildPutChange(configuration, replacement, address);
+      const plan = planReplacement(await client.currentConfig(timeoutMs), member, put);
+      if (typeof plan !== 'string') return plan;
+      throw new StartupError(
+        `${plan}; name a new server, or use "gossip-raft member remove ${name}"`,
+      );
     }
     if (options.force !== true && (await client.hasDataDirectory(member))) {
       throw new StartupError(
@@ -110,7 +124,7 @@ function buildPutChange(
   { nodes, path }: LoadedConfiguration,
   id: string,
   address: string | undefined,
-): MemberChange {
+): PutChange {
   if (!serverNamePattern.test(id)) {
     throw new StartupError(`${invalidServerNameMessage}, got ${JSON.stringify(id.slice(0, 64))}`);
   }

@@ -3,7 +3,7 @@ import { ServerCalls } from '../../client/connection/server-calls.ts';
 import type { ServerAddress } from '../../client/connection/server-connection.ts';
 import { ServerDirectory } from '../../client/connection/server-directory.ts';
 import { buildClientSecurity } from '../../client/create-client.ts';
-import { changeMembers } from '../../client/write/change-members.ts';
+import { changeMembers, planVoting } from '../../client/write/change-members.ts';
 import { encodeAddress, formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -26,18 +26,19 @@ type ServerList = LoadedConfiguration['nodes'];
 
 /** Returns the membership changes that turn the server list `before` into `after`. */
 function diffMembers(before: ServerList, after: ServerList): MemberChange[] {
-  const putChanges = Object.entries(after)
-    .filter(([id, node]) => {
-      const oldAddress = before[id];
-      return oldAddress === undefined || encodeAddress(oldAddress) !== encodeAddress(node);
-    })
-    .map(([id, node]) => ({
-      type: 'put' as const,
-      id: id as NodeId,
-      address: formatAddress(node),
-    }));
+  const updates = Object.entries(after).flatMap(([name, node]): MemberChange[] => {
+    const id = name as NodeId;
+    const put = { type: 'put', id, address: formatAddress(node) } as const;
+    const oldNode = before[id];
+    if (oldNode === undefined) return [put, ...planVoting(id, node.voter)];
+    const isVoter = node.voter !== false;
+    return [
+      ...(encodeAddress(oldNode) === encodeAddress(node) ? [] : [put]),
+      ...planVoting(id, isVoter === (oldNode.voter !== false) ? undefined : isVoter),
+    ];
+  });
   const removedIds = Object.keys(before).filter(id => after[id] === undefined);
-  return [...putChanges, ...removedIds.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
+  return [...updates, ...removedIds.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
 }
 
 /** Returns a warning about changed settings that need a restart, or undefined if there are none. */
@@ -193,5 +194,9 @@ export class ConfigReloader {
 
 type PendingChange = { readonly message: string; readonly pauseMs: number };
 
-const formatChange = (change: MemberChange): string =>
-  change.type === 'put' ? `${change.id} at ${change.address}` : `removal of ${change.id}`;
+function formatChange(change: MemberChange): string {
+  if (change.type === 'put') return `${change.id} at ${change.address}`;
+  if (change.type === 'setVoter')
+    return `${change.id} as a ${change.isVoter ? 'voter' : 'non-voter'}`;
+  return `removal of ${change.id}`;
+}

@@ -7,6 +7,7 @@ import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster
 import type { MemberView } from '../../client/cluster/member-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { createClusterClient } from '../../client/create-client.ts';
+import { planVoting } from '../../client/write/change-members.ts';
 import { encodeAddress, isSameEndpoint, parseAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -123,10 +124,10 @@ export class LocalMembership {
     }
     for (const member of view.members) this.#retireIfUnlisted(member);
     if (view.leader === undefined) return view.reason;
-    const voters = view.members.filter(member => member.standing === 'voter' && !member.isLeaving);
     const isDone =
-      Object.keys(configuration.nodes).every(id => voters.some(voter => voter.id === id)) &&
-      !view.members.some(({ id }) => this.#retiringServers.has(id));
+      Object.entries(configuration.nodes).every(([id, { voter }]) =>
+        view.members.some(member => member.id === id && hasRole(member, voter !== false)),
+      ) && !view.members.some(({ id }) => this.#retiringServers.has(id));
     return isDone ? undefined : this.#proposeChanges(view);
   }
 
@@ -138,17 +139,18 @@ export class LocalMembership {
     const retiringMembers = members.filter(({ id }) => this.#retiringServers.has(id));
     const changes: MemberChange[] = [
       ...Object.entries(configuration.nodes)
-        .filter(([id]) => !remainingIds.includes(id as NodeId))
         // A renamed server can join only after the old name has released the address.
         .filter(
           ([, node]) =>
             !retiringMembers.some(old => isSameEndpoint(parseAddress(old.address), node)),
         )
-        .map(([id, node]) => ({
-          type: 'put' as const,
-          id: id as NodeId,
-          address: encodeAddress(node),
-        })),
+        .flatMap(([id, node]) =>
+          planListedServer(
+            id as NodeId,
+            node,
+            members.find(member => member.id === id),
+          ),
+        ),
       ...remainingIds
         .filter(id => this.#retiringServers.has(id))
         .map(id => ({ type: 'remove' as const, id })),
@@ -160,10 +162,7 @@ export class LocalMembership {
       if (error instanceof ClusterError) return error.message;
       throw error;
     }
-    const summary = changes.map(
-      ({ type, id }) => `${type === 'put' ? 'adding' : 'removing'} ${id}`,
-    );
-    log(`resizing the cluster: ${summary.join(', ')}`);
+    log(`resizing the cluster: ${changes.map(formatChange).join(', ')}`);
     return reason;
   }
 
@@ -214,4 +213,27 @@ export class LocalMembership {
       `cannot match the membership to ${path}: ${reason}. See ${join(dataRoot, 'logs')}`,
     );
   }
+}
+
+const hasRole = ({ standing, isLeaving, staysNonVoter }: MemberView, isVoter: boolean): boolean =>
+  !isLeaving &&
+  standing === (isVoter ? 'voter' : 'nonVoter') &&
+  (staysNonVoter !== true) === isVoter;
+
+/** Returns the changes that make a listed server a member with its configured role. */
+function planListedServer(
+  id: NodeId,
+  node: LoadedConfiguration['nodes'][string],
+  member: MemberView | undefined,
+): MemberChange[] {
+  const isVoter = node.voter !== false;
+  const voting = planVoting(id, (member?.staysNonVoter !== true) === isVoter ? undefined : isVoter);
+  if (member !== undefined && !member.isLeaving) return voting;
+  return [{ type: 'put', id, address: encodeAddress(node) }, ...voting];
+}
+
+function formatChange(change: MemberChange): string {
+  if (change.type === 'setVoter')
+    return `${change.isVoter ? 'promoting' : 'demoting'} ${change.id}`;
+  return `${change.type === 'put' ? 'adding' : 'removing'} ${change.id}`;
 }

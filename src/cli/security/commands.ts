@@ -13,6 +13,7 @@ export function addSecurityCommands(program: Command): void {
     .argument('<servers...>', 'servers as NAME=HOST:PORT, such as n0=10.0.0.1:7051')
     .requiredOption('--dir <dir>', 'directory to write to')
     .option('--name <name>', 'cluster name', 'gossip-raft')
+    .option('--non-voter <names...>', 'listed servers that replicate without voting')
     .addOption(certificateHostOption())
     .addOption(caCertOption())
     .addOption(caKeyOption('private key of --ca-cert'))

@@ -39,12 +39,26 @@ type InitOptions = {
  */
 export async function initCluster(
   servers: readonly string[],
-  options: InitOptions & { readonly dir: string; readonly name: string },
+  options: InitOptions & {
+    readonly dir: string;
+    readonly name: string;
+    readonly nonVoter?: readonly string[];
+  },
 ): Promise<void> {
-  const nodes = new Map<string, Endpoint>();
+  const nodes = new Map<string, Endpoint & { readonly voter?: boolean }>();
   for (const [name, endpoint] of servers.map(parseServerArgument)) {
     if (nodes.has(name)) throw new StartupError(`the server ${name} is listed twice`);
     nodes.set(name, endpoint);
+  }
+  for (const name of options.nonVoter ?? []) {
+    const endpoint = nodes.get(name);
+    if (endpoint === undefined) {
+      const names = [...nodes.keys()].join(', ');
+      throw new StartupError(
+        `--non-voter: expected one of ${names}, got ${JSON.stringify(name.slice(0, 64))}`,
+      );
+    }
+    nodes.set(name, { ...endpoint, voter: false });
   }
   const hosts = [...[...nodes.values()].map(({ host }) => host), ...(options.host ?? [])];
   const document = {

@@ -16,6 +16,7 @@ export function addInvitationCommands(program: Command, member: Command): void {
       integerParser(1, weekSeconds),
       3600,
     )
+    .option('--non-voter', 'let the server replicate without voting')
     .addOption(certificateHostOption())
     .addOption(caKeyOption())
     .addOption(configOption())

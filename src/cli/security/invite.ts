@@ -35,6 +35,7 @@ import { assertValidName, parseServerArgument } from './server-argument.ts';
 type InviteOptions = ClientOptions & {
   /** Seconds until the invitation expires. */
   readonly ttl: number;
+  readonly nonVoter?: boolean;
   readonly host?: readonly string[];
   readonly caKey?: string;
 };
@@ -59,6 +60,7 @@ export async function inviteMember(server: string, options: InviteOptions): Prom
   await withClient(options, async client => {
     const servers = await listMembers(client, configuration);
     assertNameAndAddressFree(servers, name, endpoint);
+    const isNonVoter = options.nonVoter === true || configuration.nodes[name]?.voter === false;
     const secret = createInvitationSecret();
     const sealedFiles = sealJoinFiles(secret, {
       ...keyPair,
@@ -66,7 +68,7 @@ export async function inviteMember(server: string, options: InviteOptions): Prom
       address: formatAddress(endpoint),
       configuration: deriveConfiguration(
         configuration,
-        [...servers, { id: name, ...endpoint }],
+        [...servers, { id: name, ...endpoint, ...(isNonVoter && { voter: false }) }],
         hosts,
       ),
     });
@@ -80,7 +82,9 @@ export async function inviteMember(server: string, options: InviteOptions): Prom
     // Keep a copy in the TLS directory, so that a later CA rotation reissues this certificate too.
     writeFiles(toKeyPairFiles(security.tls, identity, keyPair));
     const ca = formatCertificates(readCaBundle(security.tls));
-    const invitation = formatInvitation({ clusterName, servers, ca, secret });
+    // Only a voter can lead, and the line must stay short enough to paste.
+    const voters = servers.filter(({ voter }) => voter !== false);
+    const invitation = formatInvitation({ clusterName, servers: voters, ca, secret });
     const expiresAt = new Date(expiresAtMs).toISOString();
     printResult(options, { name, invitation, expires_at: expiresAt }, invitation);
     process.stderr.write(
@@ -105,6 +109,7 @@ async function listMembers(client: ClusterClient, { nodes }: SecuredConfiguratio
   return members.map(member => ({
     id: member.id,
     ...resolveMemberAddress(member, nodes[member.id]),
+    ...(member.staysNonVoter === true && { voter: false }),
   }));
 }
 
@@ -127,7 +132,7 @@ function assertNameAndAddressFree(
  */
 function deriveConfiguration(
   configuration: SecuredConfiguration,
-  servers: Invitation['servers'],
+  servers: readonly (Invitation['servers'][number] & { readonly voter?: boolean })[],
   hosts: readonly string[],
 ): string {
   const { mode, adminTokenHash } = configuration.security;

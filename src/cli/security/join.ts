@@ -2,9 +2,11 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import { ClusterClient } from '../../client/cluster-client.ts';
+import { planVoting } from '../../client/write/change-members.ts';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { mebibyte, type NodeId } from '../../common/types.ts';
+import { loadConfiguration } from '../../config/load-configuration.ts';
 import {
   deriveProof,
   type Invitation,
@@ -37,12 +39,18 @@ export async function joinCluster({ dir }: { readonly dir: string }): Promise<vo
   ].filter(({ path, content }) => !existsSync(path) || readText(path) !== content);
   assertAbsent(files);
   writeFiles(files);
+  const id = name as NodeId;
+  const { voter } = loadConfiguration(configPath).nodes[name] ?? {};
   const addSelfToCluster = async (client: ClusterClient): Promise<void> => {
-    await client.changeMembers([{ type: 'put', id: name as NodeId, address }], commandTimeoutMs);
+    await client.changeMembers(
+      [{ type: 'put', id, address }, ...planVoting(id, voter)],
+      commandTimeoutMs,
+    );
     await runOperation(client, { op: 'auth.removeInvitation', name });
   };
   await withClient({ config: configPath }, addSelfToCluster, { identity });
-  print(`${name} was added at ${address}. It becomes a voter after you start it:`);
+  const role = voter === false ? 'non-voter' : 'voter';
+  print(`${name} was added at ${address}. It becomes a ${role} after you start it:`);
   print(`  gossip-raft server ${name} --config ${configPath}`);
 }
 

@@ -4,6 +4,7 @@ import type { toStatusBody } from '../../api/cluster/status-body.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
 import { listSeedServers } from '../../client/create-client.ts';
+import { findAddressError, parseAddress } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { parseConfiguration } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
@@ -62,14 +63,21 @@ async function readStatus(gateway: Gateway): Promise<EndpointsBody> {
     'members',
     discoveryRequest,
   );
-  const { cluster, cluster_id, members: servers } = status;
+  const { cluster, cluster_id, members } = status;
+  const servers = members.map(({ id, address }) => ({ id, address }));
   return { cluster, cluster_id, servers, ca: gateway.access.ca ?? null, workloads: null };
+}
+
+function toNodeEntry({ id, address, voter }: EndpointsBody['servers'][number]): [string, unknown] {
+  // A malformed address stays a string, which `parseConfiguration` then reports.
+  const isNonVoter = voter === false && findAddressError(address) === undefined;
+  return [id, isNonVoter ? { ...parseAddress(address), voter } : address];
 }
 
 function toConfiguration(url: string, endpoints: EndpointsBody): LoadedConfiguration {
   const result = parseConfiguration({
     clusterName: endpoints.cluster,
-    nodes: Object.fromEntries(endpoints.servers.map(({ id, address }) => [id, address])),
+    nodes: Object.fromEntries(endpoints.servers.map(toNodeEntry)),
     // The servers enforce these settings, so a client that cannot parse them can do without.
     workloads: workloadsSchema.safeParse(endpoints.workloads).data,
   });

@@ -125,26 +125,38 @@ const findNewestConfig = (descriptions: readonly ServerDescription[]): Config | 
     .flatMap(({ config }) => (config === undefined ? [] : [config]))
     .sort((a, b) => compareConfigIds(b.id, a.id))[0];
 
-/** Describes each member that is joining or leaving. */
+/** Describes each member that is joining, leaving, or being promoted or demoted. */
 const describeChanges = (members: readonly MemberView[]): string[] =>
   members.flatMap(member => {
-    if (member.isLeaving) return [describeRemoval(member, members)];
+    if (isRetiring(member)) return [describeRetirement(member, members)];
     if (member.standing === 'awaited') return [describePendingJoin(member, members)];
     return member.standing === 'learner' ? [describeCatchUp(member, members)] : [];
   });
 
-function describeRemoval({ id }: MemberView, members: readonly MemberView[]): string {
-  const joiningMembers = members.filter(
-    ({ standing, isLeaving }) => !isLeaving && (standing === 'awaited' || standing === 'learner'),
+/** Whether the member is about to leave or to lose its vote. */
+const isRetiring = ({ isLeaving, standing, staysNonVoter }: MemberView): boolean =>
+  isLeaving || (standing === 'voter' && staysNonVoter === true);
+
+function describeRetirement(
+  { id, isLeaving, standing }: MemberView,
+  members: readonly MemberView[],
+): string {
+  if (standing === 'nonVoter') return `${id} is leaving`;
+  const action = isLeaving ? 'removed' : 'demoted';
+  const desiredVoters = members.filter(
+    member => !member.isLeaving && member.staysNonVoter !== true,
+  );
+  const joiningMembers = desiredVoters.filter(
+    member => member.standing === 'awaited' || member.standing === 'learner',
   );
   if (joiningMembers.length > 0)
-    return `${id} will be removed once ${joinNames(joiningMembers)} can vote`;
-  const disconnectedVoters = members.filter(
-    member => member.standing === 'voter' && !member.isLeaving && !member.isFollowing,
+    return `${id} will be ${action} once ${joinNames(joiningMembers)} can vote`;
+  const disconnectedVoters = desiredVoters.filter(
+    member => member.standing === 'voter' && !member.isFollowing,
   );
   if (disconnectedVoters.length > 0)
-    return `${id} will be removed once ${joinNames(disconnectedVoters)} can reach the leader`;
-  return `${id} is leaving`;
+    return `${id} will be ${action} once ${joinNames(disconnectedVoters)} can reach the leader`;
+  return `${id} is ${isLeaving ? 'leaving' : 'being demoted'}`;
 }
 
 function describePendingJoin(

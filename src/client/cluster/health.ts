@@ -1,5 +1,5 @@
 import { quorumSize } from '../../consensus/state/quorum.ts';
-import type { MemberView } from './member-view.ts';
+import { isEstablished, type MemberView } from './member-view.ts';
 import { listQuotaWarnings } from './memory-status.ts';
 
 /** GREEN: healthy. YELLOW: available but degraded. RED: unavailable. */
@@ -13,8 +13,8 @@ export type HealthReport = {
 };
 
 /**
- * The cluster is healthy if every configured member is reachable, votes and follows the leader. The
- * quorum is assessed from the leader's view, because this client may itself be partitioned.
+ * The cluster is healthy if every configured member is reachable, has its role and follows the
+ * leader. The quorum is assessed from the leader's view, because this client may be partitioned.
  */
 export function assessHealth(
   members: readonly MemberView[],
@@ -40,8 +40,15 @@ export function assessHealth(
   const healthyVoters = followingVoters.filter(canVoteAndStore);
   const tolerableFailures = Math.max(0, healthyVoters.length - quorumSize(voters.length));
   if (problems.length > 0) return { health: 'YELLOW', reason, survives: tolerableFailures };
-  const serversPhrase = voters.length === 1 ? 'the server is' : `all ${voters.length} servers are`;
-  return { health: 'GREEN', reason: `${serversPhrase} healthy`, survives: tolerableFailures };
+  const subject = describeServers(voters.length, members.length - voters.length);
+  return { health: 'GREEN', reason: `${subject} healthy`, survives: tolerableFailures };
+}
+
+function describeServers(voterCount: number, nonVoterCount: number): string {
+  if (nonVoterCount === 0)
+    return voterCount === 1 ? 'the server is' : `all ${voterCount} servers are`;
+  const count = (n: number, noun: string): string => `${n} ${noun}${n === 1 ? '' : 's'}`;
+  return `${count(voterCount, 'voter')} and ${count(nonVoterCount, 'non-voter')} are`;
 }
 
 /** A voter adds fault tolerance only if it can both vote and persist entries. */
@@ -86,7 +93,7 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
     ...(member.machineProblems ?? []),
     ...(member.timingProblem === undefined ? [] : [member.timingProblem]),
   ];
-  if (problems.length > 0 || standing === 'voter') return problems;
+  if (problems.length > 0 || isEstablished(standing)) return problems;
   return [standing === 'awaited' ? `has not started yet at ${address}` : 'is catching up'];
 }
 
@@ -109,7 +116,7 @@ function describeConnectivity(member: MemberView, leader: string | undefined): s
   }
   if (standing === 'awaited') return [];
   if (!reachable) return [isFollowing ? 'cannot be reached from here' : 'cannot be reached'];
-  const isPartitioned = leader !== undefined && standing === 'voter' && !isFollowing;
+  const isPartitioned = leader !== undefined && isEstablished(standing) && !isFollowing;
   return isPartitioned ? [`is partitioned from the leader ${leader}`] : [];
 }
 

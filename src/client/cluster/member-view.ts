@@ -6,6 +6,8 @@ import type { ServerAddress } from '../connection/server-connection.ts';
 
 export type MembershipStatus =
   | 'voter'
+  /** Replicates the log and is configured not to vote. */
+  | 'nonVoter'
   /** Replicates the log and becomes a voter once it has caught up. */
   | 'learner'
   /** Was added to the cluster but has not connected yet. */
@@ -14,6 +16,10 @@ export type MembershipStatus =
   | 'outside'
   /** Is unreachable, and no reachable server knows the membership. */
   | 'unknown';
+
+/** Whether the member has joined and has the role that it keeps. */
+export const isEstablished = (standing: MembershipStatus): boolean =>
+  standing === 'voter' || standing === 'nonVoter';
 
 export type MemberView = {
   readonly id: string;
@@ -34,6 +40,8 @@ export type MemberView = {
   readonly timingProblem: string | undefined;
   /** The server will be removed as soon as that is safe. */
   readonly isLeaving: boolean;
+  /** The server is configured not to vote. If it is still a voter, it is being demoted. */
+  readonly staysNonVoter?: boolean;
   readonly fact: Fact | undefined;
   /**
    * Age in milliseconds of the server's gossiped status (`fact`); 0 if the server responded
@@ -80,6 +88,7 @@ export function buildMemberView(
       leader?.facts[0]?.fact.timing,
     ),
     isLeaving: member?.isLeaving ?? false,
+    staysNonVoter: member?.staysNonVoter ?? false,
     fact: entry?.fact,
     ageMs: description === undefined ? Math.round(entry?.ageMs ?? 0) : 0,
     counters: description?.counters,
@@ -93,7 +102,8 @@ export function buildMemberView(
 function getMembershipStatus(member: Member | undefined): MembershipStatus {
   if (member === undefined) return 'outside';
   if (member.isVoter) return 'voter';
-  return member.directoryId === undefined ? 'awaited' : 'learner';
+  if (member.directoryId === undefined) return 'awaited';
+  return member.staysNonVoter === true ? 'nonVoter' : 'learner';
 }
 
 /** Whether the server acknowledged a heartbeat round of the leader within the election timeout. */

@@ -81,7 +81,7 @@ export class LeaderFinder {
   }
 
   async #searchForLeader(): Promise<ServerConnection | undefined> {
-    const { connections } = this.#directory;
+    const connections = this.#directory.voterConnections;
     const results = await probeAll(connections, this.#nextBackoffMs());
     const [leader] = results
       .filter(({ leadsTerm: leaderTerm }) => leaderTerm !== undefined)
@@ -121,7 +121,7 @@ export class LeaderFinder {
 }
 
 /**
- * Probes all servers. Resolves shortly after one claims leadership, or else after at least
+ * Probes the servers. Resolves shortly after one claims leadership, or else after at least
  * `minDurationMs`. Repeated probes are long polls, so an election winner responds immediately.
  */
 function probeAll(

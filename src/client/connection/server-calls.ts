@@ -14,6 +14,9 @@ const retryDelayMs = 50;
 /** How long a server that failed to respond stays at the end of the round-robin order. */
 const unresponsivePenaltyMs = 10_000;
 
+/** A client spreads its reads over this many servers, so that it need not connect to all. */
+const readServersMax = 7;
+
 /** Sends a request to one server, or with retries to any server or to the leader. */
 export class ServerCalls {
   readonly #directory: ServerDirectory;
@@ -22,6 +25,8 @@ export class ServerCalls {
   #leader: string | undefined;
   readonly #getLeaderHint: () => string | undefined;
   #roundRobinIndex = 0;
+  /** Selects this client's read servers in a large cluster, as a fraction of the member list. */
+  readonly #readOffset = Math.random();
   /** For each unresponsive server, the time until which it is tried last. */
   readonly #unresponsiveUntil = new Map<string, number>();
 
@@ -85,11 +90,11 @@ export class ServerCalls {
   /** Orders the servers round-robin to spread load, with unresponsive servers last. */
   #rotateServers(): readonly ServerConnection[] {
     const { connections } = this.#directory;
-    this.#roundRobinIndex = (this.#roundRobinIndex + 1) % connections.length;
-    const rotatedServers = [
-      ...connections.slice(this.#roundRobinIndex),
-      ...connections.slice(0, this.#roundRobinIndex),
-    ];
+    const { length } = connections;
+    this.#roundRobinIndex = (this.#roundRobinIndex + 1) % Math.min(length, readServersMax);
+    const offset = length > readServersMax ? Math.floor(this.#readOffset * length) : 0;
+    const first = (offset + this.#roundRobinIndex) % length;
+    const rotatedServers = [...connections.slice(first), ...connections.slice(0, first)];
     if (this.#unresponsiveUntil.size === 0) return rotatedServers;
     const nowMs = performance.now();
     const isUnresponsive = ({ id }: ServerConnection): boolean =>

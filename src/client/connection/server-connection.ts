@@ -39,6 +39,8 @@ export type ServerAddress = Endpoint & {
   readonly id: string;
   /** The address to show in status output, if this client connects to a local one instead. */
   readonly advertised?: Endpoint;
+  /** Whether the server is a non-voter, which the client skips when it looks for the leader. */
+  readonly isNonVoter?: boolean;
 };
 
 type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;

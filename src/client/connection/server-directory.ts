@@ -31,6 +31,8 @@ export class ServerDirectory {
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
   #pollIndex = 0;
+  /** Polls since the last one that got a response. */
+  #failedPollCount = 0;
   #clusterIdLookup: Promise<void> | undefined;
   #pollTimer: NodeJS.Timeout | undefined;
   #isClosed = false;
@@ -54,6 +56,12 @@ export class ServerDirectory {
 
   get connections(): readonly ServerConnection[] {
     return this.#entries.map(({ connection }) => connection);
+  }
+
+  /** The connections to servers that may lead: all but the non-voters. */
+  get voterConnections(): readonly ServerConnection[] {
+    const voters = this.#entries.filter(({ address }) => address.isNonVoter !== true);
+    return (voters.length > 0 ? voters : this.#entries).map(({ connection }) => connection);
   }
 
   get(serverId: string | undefined): ServerConnection | undefined {
@@ -92,7 +100,7 @@ export class ServerDirectory {
   async identify(): Promise<void> {
     if (this.#isClosed) throw closedError();
     if (this.#clusterIdentity.isKnown) return;
-    this.#clusterIdLookup ??= this.#pollAll().finally(() => {
+    this.#clusterIdLookup ??= this.#lookUpClusterId().finally(() => {
       this.#clusterIdLookup = undefined;
     });
     await this.#clusterIdLookup;
@@ -143,10 +151,10 @@ export class ServerDirectory {
     const previousEntries = this.#entries;
     this.#entries = this.#resolveAddresses().map(address => {
       const existingEntry = previousEntries.find(entry => isSameServer(entry.address, address));
-      return existingEntry ?? this.#connect(address);
+      return existingEntry === undefined ? this.#connect(address) : { ...existingEntry, address };
     });
     for (const entry of previousEntries) {
-      if (this.#entries.includes(entry)) continue;
+      if (this.get(entry.address.id) === entry.connection) continue;
       setTimeout(() => entry.connection.close(), closeGraceMs).unref();
     }
   }
@@ -161,34 +169,49 @@ export class ServerDirectory {
           member,
           this.#seedServers.find(server => server.id === id),
         ),
+        ...(!member.isVoter && member.staysNonVoter === true && { isNonVoter: true }),
       };
     });
   }
 
   async #pollNext(): Promise<void> {
-    const { connections } = this;
+    const voters = this.voterConnections;
     this.#pollIndex += 1;
-    const connection = connections[this.#pollIndex % connections.length];
-    if (connection !== undefined) await this.#poll(connection);
+    // While no voter responds, ask the non-voters too: they may have been promoted.
+    const candidates = this.#failedPollCount < voters.length ? voters : this.connections;
+    const connection = candidates[this.#pollIndex % candidates.length];
+    if (connection === undefined) return;
+    this.#failedPollCount += 1;
+    await this.#poll(connection, voters);
+    this.#failedPollCount = 0;
   }
 
-  /** Polls all servers. Resolves as soon as a majority agrees on the cluster ID. */
-  #pollAll(): Promise<void> {
+  /** Asks the voters for the cluster ID, and all servers only if no voter knows it. */
+  async #lookUpClusterId(): Promise<void> {
+    const voters = this.voterConnections;
+    await this.#pollAll(voters);
+    if (!this.#clusterIdentity.isKnown && voters.length < this.#entries.length)
+      await this.#pollAll(this.connections);
+  }
+
+  /** Polls the servers. Resolves as soon as a majority of them agrees on the cluster ID. */
+  #pollAll(servers: readonly ServerConnection[]): Promise<void> {
     return new Promise(resolve => {
-      const polls = this.connections.map(connection =>
-        this.#poll(connection).then(
+      const polls = servers.map(connection =>
+        this.#poll(connection, servers).then(
           () => this.#clusterIdentity.isKnown && resolve(),
           () => undefined,
         ),
       );
       Promise.all(polls).then(() => {
-        this.#updateClusterId(true);
+        this.#updateClusterId(servers, true);
         resolve();
       }, resolve);
     });
   }
 
-  async #poll(connection: ServerConnection): Promise<void> {
+  /** Polls one server. A majority of `deciders` determines the cluster ID. */
+  async #poll(connection: ServerConnection, deciders: readonly ServerConnection[]): Promise<void> {
     // If a server refuses a request that carried no cluster ID, its cluster name differs from ours.
     // Its cluster ID must then not count towards the majority.
     const hasIdentity = this.#clusterIdentity.isKnown;
@@ -196,12 +219,12 @@ export class ServerDirectory {
     const config = description?.config ? readConfig(description.config) : undefined;
     const clusterId = config?.clusterId ?? (hasIdentity ? refused?.clusterId : undefined);
     if (clusterId !== undefined) this.#clusterIdentity.record(connection.id, clusterId);
-    this.#updateClusterId(false);
+    this.#updateClusterId(deciders, false);
     if (config !== undefined) this.updateConfig(config);
   }
 
-  #updateClusterId(isFinal: boolean): void {
-    const servers = this.connections.map(({ id }) => id);
+  #updateClusterId(deciders: readonly ServerConnection[], isFinal: boolean): void {
+    const servers = deciders.map(({ id }) => id);
     if (!this.#clusterIdentity.decide(servers, isFinal)) return;
     // The cluster ID changed, so the previous membership no longer applies.
     this.#config = undefined;

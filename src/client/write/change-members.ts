@@ -1,7 +1,12 @@
-import type { MemberChange } from '../../common/types.ts';
+import { type MemberChange, type NodeId, nonVoterLevel } from '../../common/types.ts';
+import { findMember } from '../../consensus/state/quorum.ts';
 import type { Config, Member } from '../../consensus/state/types.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
+import { readFact } from '../../transport/wire/fact.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
+import type { ServerConnection } from '../connection/server-connection.ts';
+
+export type PutChange = Extract<MemberChange, { type: 'put' }>;
 
 /**
  * Sends membership changes to the leader and resolves once a majority has them. The request is
@@ -13,16 +18,63 @@ export async function changeMembers(
   timeoutMs: number,
   token?: ForwardedToken,
 ): Promise<void> {
-  await calls.callLeader(
-    timeoutMs,
-    (connection, attemptMs) => connection.changeMembers(changes, attemptMs, token),
-    { isChange: true },
-  );
+  const hasVoterChange = changes.some(({ type }) => type === 'setVoter');
+  const send = async (connection: ServerConnection, attemptMs: number) => {
+    const reply = await connection.changeMembers(changes, attemptMs, token);
+    // Releases up to 0.3.0 refuse `setVoter` as malformed, which would not tell the caller why.
+    if (!hasVoterChange || reply.refused?.reason !== 'REFUSAL_INVALID') return reply;
+    if (!(await lacksNonVoters(connection, attemptMs))) return reply;
+    const detail = `non-voting members need feature level ${nonVoterLevel}: upgrade ${connection.id}`;
+    return { refused: { ...reply.refused, reason: 'REFUSAL_UNSAFE' as const, detail } };
+  };
+  await calls.callLeader(timeoutMs, send, { isChange: true });
+}
+
+/** Whether the server is known to run a version without non-voters. */
+async function lacksNonVoters(connection: ServerConnection, timeoutMs: number): Promise<boolean> {
+  const reply = await connection.describe(timeoutMs, {}).catch(() => undefined);
+  const [ownEntry] = reply?.description?.facts ?? [];
+  return ownEntry !== undefined && readFact(ownEntry.fact).commandLevel < nonVoterLevel;
+}
+
+/** Returns the change that promotes or demotes a member, or none if `isVoter` is undefined. */
+export const planVoting = (id: NodeId, isVoter: boolean | undefined): MemberChange[] =>
+  isVoter === undefined ? [] : [{ type: 'setVoter', id, isVoter }];
+
+/**
+ * Returns the changes that add a server or update its address. `isVoter` defaults to the `voter`
+ * setting of `listed` for a new server. An existing member keeps its role, so that an outdated file
+ * cannot demote it.
+ */
+export async function planAddition(
+  put: PutChange,
+  isVoter: boolean | undefined,
+  listed: { readonly voter?: boolean | undefined } | undefined,
+  fetchConfig: () => Promise<Config>,
+): Promise<MemberChange[]> {
+  if (isVoter !== undefined || listed?.voter !== false)
+    return [put, ...planVoting(put.id, isVoter)];
+  const isMember = findMember(await fetchConfig(), put.id) !== undefined;
+  return [put, ...planVoting(put.id, isMember ? undefined : false)];
 }
 
 /**
- * Whether a server can take the place of `member`. An existing voter cannot, because the cluster
- * would only shrink. On a retry, `member` is already leaving and its replacement may be a voter.
+ * Returns the changes that give `member`'s place and role to the server in `put`, or an error
+ * message if the cluster would only shrink. On a retry, `member` is already leaving and its
+ * replacement may be a voter.
  */
-export const canReplace = ({ members }: Config, member: Member, replacement: string): boolean =>
-  member.isLeaving || !members.some(({ id, isVoter }) => id === replacement && isVoter);
+export function planReplacement(
+  config: Config,
+  member: Member,
+  put: PutChange,
+): MemberChange[] | string {
+  const replacement = findMember(config, put.id);
+  const isVoter = member.staysNonVoter !== true;
+  if (replacement !== undefined && !member.isLeaving && (replacement.isVoter || !isVoter)) {
+    const role = replacement.isVoter ? 'a voting member' : 'a member';
+    return `${put.id} is already ${role} and cannot replace ${member.id}`;
+  }
+  const hasSameRole = (replacement?.staysNonVoter !== true) === isVoter;
+  const voting = planVoting(put.id, hasSameRole ? undefined : isVoter);
+  return [put, ...voting, { type: 'remove', id: member.id }];
+}

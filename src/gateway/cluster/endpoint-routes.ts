@@ -19,6 +19,7 @@ export const endpointRoutes: readonly Route[] = [
         servers: gatewayClient.servers.map(server => ({
           id: server.id,
           address: formatAddress(server.advertised ?? server),
+          ...(server.isNonVoter === true && { voter: false }),
         })),
         election_timeout_ms: electionTimeoutMs,
         ca: gatewayClient.credentials?.current.tls?.ca ?? null,

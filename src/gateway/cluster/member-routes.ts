@@ -2,7 +2,12 @@ import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { canReplace } from '../../client/write/change-members.ts';
+import {
+  type PutChange,
+  planAddition,
+  planReplacement,
+  planVoting,
+} from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import type { DirectoryId, MemberChange, NodeId } from '../../common/types.ts';
@@ -18,13 +23,20 @@ const serverNameSchema = z
   .transform(id => id as NodeId);
 const memberParamsSchema = z.strictObject({ id: serverNameSchema });
 
-const addressSchema = z
-  .string({ error: 'expected an address like "localhost:50054"' })
-  .superRefine((address, context) => {
-    const problem = findAddressError(address);
-    if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
+const addressExpectation = 'expected an address like "localhost:50054"';
+const addressSchema = z.string({ error: addressExpectation }).superRefine((address, context) => {
+  const problem = findAddressError(address);
+  if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
+});
+const memberSchema = z
+  .strictObject({
+    address: addressSchema.optional(),
+    voter: z.boolean({ error: 'expected true or false' }).optional(),
+  })
+  .superRefine(({ address, voter }, context) => {
+    if (address !== undefined || voter !== undefined) return;
+    context.addIssue({ code: 'custom', path: ['address'], message: addressExpectation });
   });
-const memberSchema = z.strictObject({ address: addressSchema });
 
 const replaceSchema = z
   .strictObject({
@@ -53,8 +65,17 @@ export const memberRoutes: readonly Route[] = [
     params: memberParamsSchema,
     retryHint,
     body: jsonBody(memberSchema, '{"address":"localhost:50054"}'),
-    handle: (ctx, context, { params: { id }, body: { address }, deadlineMs }) =>
-      submitChanges(ctx, context, id, [{ type: 'put', id, address }], Date.now() + deadlineMs),
+    async handle(ctx, context, { params: { id }, body: { address, voter }, deadlineMs }) {
+      const deadline = Date.now() + deadlineMs;
+      const { client, nodes } = context;
+      const changes =
+        address === undefined
+          ? planVoting((await client.member(id, deadlineMs)).id, voter)
+          : await planAddition({ type: 'put', id, address }, voter, nodes[id], () =>
+              client.currentConfig(deadlineMs),
+            );
+      await submitChanges(ctx, context, id, changes, deadline);
+    },
   }),
   route({
     method: 'delete',
@@ -89,9 +110,8 @@ export const memberRoutes: readonly Route[] = [
 ];
 
 /**
- * Returns the changes that replace a member with another server. The member leaves once its
- * replacement is a voter. An existing voter is rejected as the replacement, because the member
- * would leave immediately.
+ * Returns the changes that replace a member with another server. A voter leaves once its
+ * replacement votes.
  */
 async function planServerReplacement(
   context: GatewayContext,
@@ -102,10 +122,10 @@ async function planServerReplacement(
   const { id } = member;
   const putChange = toPutChange(context, id, replacement.id, replacement.address);
   const config = await context.client.currentConfig(deadlineMs);
-  if (canReplace(config, member, replacement.id)) return [putChange, { type: 'remove', id }];
-  const detail = `${replacement.id} is already a voting member and cannot replace ${id}`;
+  const plan = planReplacement(config, member, putChange);
+  if (typeof plan !== 'string') return plan;
   const hint = `Specify a new server, or remove ${id} with DELETE /v1/members/${id}.`;
-  throw new RequestProblem('alreadyMember', detail, hint);
+  throw new RequestProblem('alreadyMember', plan, hint);
 }
 
 function toPutChange(
@@ -113,7 +133,7 @@ function toPutChange(
   id: NodeId,
   replacementId: NodeId,
   address: string | undefined,
-): MemberChange {
+): PutChange {
   const configuredNode = nodes[replacementId];
   const resolvedAddress =
     address ?? (configuredNode === undefined ? undefined : encodeAddress(configuredNode));

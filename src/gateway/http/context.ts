@@ -47,7 +47,10 @@ export type GatewayContext = {
   readonly workloads: Workloads | undefined;
   /** The configured servers, by name. */
   readonly nodes: Readonly<
-    Record<string, { host: string; port: number; zone?: string | undefined }>
+    Record<
+      string,
+      { host: string; port: number; zone?: string | undefined; voter?: boolean | undefined }
+    >
   >;
   /** The server whose process hosts this gateway. Undefined for a standalone gateway. */
   readonly ownServer: string | undefined;

@@ -19,6 +19,15 @@ export function resolvePeerAddresses({ peers, newestConfig, identity }: View): P
   });
 }
 
+/** Marks the non-voters among `addresses`, which a client need not ask for the leader. */
+export const markNonVoters = ({ newestConfig }: View, addresses: readonly PeerAddress[]) =>
+  addresses.map(address => {
+    const member = findMember(newestConfig, address.id as NodeId);
+    return member?.staysNonVoter === true && !member.isVoter
+      ? { ...address, isNonVoter: true }
+      : address;
+  });
+
 /** Returns this server's new address if a membership change has moved it, or else undefined. */
 export function findMovedAddress(
   { newestConfig, identity }: View,

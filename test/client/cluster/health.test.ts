@@ -37,6 +37,20 @@ test('the health report names the servers that block a pending member removal', 
   t.deepEqual(buildView({ n0: {}, n1: { member: leaving }, n2: {} }).changes, ['n1 is leaving']);
 });
 
+test('non-voters are healthy members that add no fault tolerance, and a demotion is a pending change', t => {
+  const member = { isVoter: false, staysNonVoter: true };
+  const view = buildView({ n0: {}, n1: { member }, n2: { member } });
+  t.is(formatHealth(view), 'GREEN: 1 voter and 2 non-voters are healthy; no server may fail');
+  t.deepEqual(view.changes, []);
+  const down = { member, factAgeMs: 600_000, isReachable: false };
+  t.like(buildView({ n0: {}, n1: down, n2: down }), {
+    health: 'YELLOW',
+    reason: 'n1, n2 cannot be reached',
+  });
+  const demotion = buildView({ n0: {}, n1: { member: { staysNonVoter: true } }, n2: {} });
+  t.deepEqual(demotion.changes, ['n1 is being demoted']);
+});
+
 test("the health report asks to upgrade a joining server that does not support the cluster's feature level (command format version)", t => {
   const notStarted = { isVoter: false, directoryId: undefined };
   const outdatedJoinerView = buildView({

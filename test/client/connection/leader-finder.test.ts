@@ -19,7 +19,10 @@ function createFinder(ids: readonly string[]): {
         probes.set(id, { leadsWithinMs, reply });
       }),
   }));
-  return { finder: new LeaderFinder({ connections } as never), probes };
+  return {
+    finder: new LeaderFinder({ connections, voterConnections: connections } as never),
+    probes,
+  };
 }
 
 test('after a failed search, LeaderFinder long-polls the servers and returns a new leader immediately', async t => {

@@ -1,43 +1,29 @@
 import test from 'ava';
 import { leaseRemainingMs } from '../../../src/consensus/reads/leader-lease.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
-import type { Effect, Fact, Member, MemberChange } from '../../../src/consensus/state/types.ts';
 import {
   applyAll,
   at,
   directoryIdFor,
   fact,
-  getResponses,
   makeLeader,
   monotonicMs,
   nodeId,
   persistAll,
   receiveFacts,
   replica,
-  stepAt,
   threeServers,
 } from '../fixtures.ts';
-
-let sequence = 1000;
-
-/**
- * Makes server `id` acknowledge n0's heartbeat round, log and configuration. `fields` overrides
- * parts of the state that the server gossips.
- */
-function acknowledge(
-  server: Replica,
-  nowMs: number,
-  id: string,
-  fields: Partial<Fact> = {},
-): Effect[] {
-  const { term, log, leadership, config } = server;
-  sequence += 1;
-  const seen = { term, round: leadership?.round ?? 0 };
-  const durable = at(term, log.lastIndex);
-  const configId = config?.id as Fact['configId'];
-  const current = { term, sequence, leader: nodeId('n0'), seen, durable, configId };
-  return receiveFacts(server, nowMs, fact(id, { ...current, ...fields } as never));
-}
+import {
+  acknowledge,
+  change,
+  firstResponse,
+  freshFact,
+  memberIds,
+  put,
+  remove,
+  voterIds,
+} from './leader-fixtures.ts';
 
 /** Returns n0 as a leader that has committed an entry of its term with both followers. */
 function establishedLeader(): Replica {
@@ -48,26 +34,6 @@ function establishedLeader(): Replica {
   applyAll(server, 1020);
   return server;
 }
-
-const change = (server: Replica, nowMs: number, ...changes: MemberChange[]): Effect[] =>
-  stepAt(server, nowMs, { type: 'changeMembers', id: 7, changes });
-const put = (id: string, address = `${id}:1`): MemberChange => ({
-  type: 'put',
-  id: nodeId(id),
-  address,
-});
-const remove = (id: string): MemberChange => ({ type: 'remove', id: nodeId(id) });
-const firstResponse = (effects: readonly Effect[]) => getResponses(effects)[0];
-const memberIds = (server: Replica, predicate: (member: Member) => boolean): string[] =>
-  (server.config?.members ?? []).filter(predicate).map(({ id }) => id);
-const voterIds = (server: Replica): string[] => memberIds(server, ({ isVoter }) => isVoter);
-
-const freshFact = (id: string): Partial<Fact> => ({
-  role: 'fresh',
-  term: 0 as never,
-  durable: at(0, 0),
-  directoryId: directoryIdFor(id),
-});
 
 test('a newly elected leader sets the term of the membership configuration to its own term', t => {
   const server = establishedLeader();

@@ -41,6 +41,22 @@ test('a metadata.json in format version 1 is readable, and the first write upgra
   t.is(open(disk).vote, 'n2' as NodeId);
 });
 
+test('metadata.json has format version 3, which 0.3.0 refuses, only while it lists a non-voter', t => {
+  const disk = diskWith(version1);
+  const metadata = open(disk);
+  const { config } = metadata;
+  if (config === undefined) return t.fail('the file has a configuration');
+  const members = config.members.map(member =>
+    member.id === 'n2' ? { ...member, isVoter: false, staysNonVoter: true } : member,
+  );
+  metadata.persistConfig({ ...config, members });
+  t.is(readDocument(disk).formatVersion, 3);
+  t.deepEqual(open(disk).config?.members, members);
+  metadata.persistConfig(config);
+  t.is(readDocument(disk).formatVersion, 2);
+  t.false(disk.content(path).includes('staysNonVoter'));
+});
+
 test('loading metadata.json fails as corrupt if a field was edited or the checksum was removed', t => {
   const disk = diskWith(version1);
   open(disk).beginIncarnation(0);

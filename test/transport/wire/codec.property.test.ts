@@ -136,14 +136,18 @@ const anyEnvelope = fc.record({
       clusterId: fc.option(name, { nil: undefined }),
       id: fc.record({ term: anyCount, version: anyCount }),
       members: fc.array(
-        fc.record({
-          id: name,
-          address: name,
-          hasMoved: fc.boolean(),
-          directoryId: fc.option(name, { nil: undefined }),
-          isVoter: fc.boolean(),
-          isLeaving: fc.boolean(),
-        }),
+        fc.record(
+          {
+            staysNonVoter: fc.constant(true),
+            id: name,
+            address: name,
+            hasMoved: fc.boolean(),
+            directoryId: fc.option(name, { nil: undefined }),
+            isVoter: fc.boolean(),
+            isLeaving: fc.boolean(),
+          },
+          { requiredKeys: ['id', 'address', 'hasMoved', 'directoryId', 'isVoter', 'isLeaving'] },
+        ),
       ),
     }),
     { nil: undefined },

@@ -1,6 +1,6 @@
 import { quorumSize } from '../../../consensus/state/quorum.ts';
 import type { ClusterView } from '../cluster-view.ts';
-import type { MemberView } from '../member-view.ts';
+import { isEstablished, type MemberView } from '../member-view.ts';
 import { type Check, error, type Finding, warning } from './finding.ts';
 
 /** Checks that there is a leader with a quorum, and that every member takes part. */
@@ -68,7 +68,7 @@ function findMemberProblems(member: MemberView, leader: string | undefined): Fin
     const cause = `${id} lost log entries and does not vote until it has caught up`;
     return [error('recovering', [id], cause, `Check the disk of ${id}. It recovers by itself.`)];
   }
-  if (leader === undefined || standing !== 'voter' || isFollowing) return [];
+  if (leader === undefined || !isEstablished(standing) || isFollowing) return [];
   const cause = `${id} is partitioned from the leader ${leader}`;
   return [error('partitioned', [id], cause, `Restore the network between ${id} and its peers.`)];
 }

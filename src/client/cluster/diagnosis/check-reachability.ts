@@ -68,7 +68,8 @@ function listBrokenLinks(
 ): Link[] {
   // A server outside the membership gets no heartbeat replies, which is reported as such.
   const members = reachable.filter(
-    ({ standing, fact }) => ['voter', 'learner'].includes(standing) && fact?.role !== 'fresh',
+    ({ standing, fact }) =>
+      ['voter', 'nonVoter', 'learner'].includes(standing) && fact?.role !== 'fresh',
   );
   if (description === undefined || !members.some(({ id }) => id === from)) return [];
   return members.flatMap(({ id: to }) => {

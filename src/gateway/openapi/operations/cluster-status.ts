@@ -51,7 +51,7 @@ const member = named(
     zone: text.nullable(),
     reachable: flag.describe('The server responded to the gateway.'),
     voter: flag,
-    standing: z.enum(['voter', 'learner', 'awaited', 'outside', 'unknown']),
+    standing: z.enum(['voter', 'nonVoter', 'learner', 'awaited', 'outside', 'unknown']),
     following: flag.describe('The server leads, or recently acknowledged the leader.'),
     recovering: flag,
     damaged_files: texts,

@@ -56,9 +56,15 @@ export const cluster: OperationGroup = {
     },
     'PUT /v1/members/{id}': {
       id: 'putMember',
-      summary: 'Add a member or change its address',
+      summary: 'Add a member, change its address, or promote or demote it',
+      inputs: {
+        address: 'The `host:port` of the server. Optional when promoting or demoting a member.',
+        voter:
+          'Whether the member votes. By default, a member keeps its role, and a new server ' +
+          'votes unless the configuration file lists it as a non-voter.',
+      },
       responses: { 202: accepted },
-      errors: ['unsafeChange'],
+      errors: ['unknownServer', 'unsafeChange'],
     },
     'DELETE /v1/members/{id}': {
       id: 'removeMember',

@@ -1,0 +1,63 @@
+import test from 'ava';
+import { LeaderFinder } from '../../../src/client/connection/leader-finder.ts';
+import { ServerCalls } from '../../../src/client/connection/server-calls.ts';
+import { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
+import { writeConfig } from '../../../src/transport/wire/gossip.ts';
+import { threeServers } from '../../consensus/fixtures.ts';
+
+/** Creates a directory of 3 voters and 47 non-voters, whose status requests are recorded. */
+function createDirectory(isUp: (id: string) => boolean) {
+  const [template] = threeServers.members;
+  const members = Array.from({ length: 50 }, (_, index) => ({
+    ...template,
+    ...{ id: `n${index}`, isVoter: index < 3, staysNonVoter: index >= 3 },
+  }));
+  const config = writeConfig({ ...threeServers, members } as never);
+  const seeds = members.map(({ id, isVoter }) => ({
+    id,
+    host: 'localhost',
+    port: 1,
+    isNonVoter: !isVoter,
+  }));
+  const directory = new ServerDirectory('test', seeds);
+  const asked = new Set<string>();
+  for (const connection of directory.connections) {
+    connection.describe = () => {
+      asked.add(connection.id);
+      const description = { config, facts: [], leadsTerm: connection.id === 'n1' ? 1 : undefined };
+      return isUp(connection.id)
+        ? Promise.resolve({ description } as never)
+        : Promise.reject(new Error('down'));
+    };
+  }
+  return { directory, asked };
+}
+
+test('a client asks only the voters for the cluster ID and the leader', async t => {
+  const { directory, asked } = createDirectory(() => true);
+  t.teardown(() => directory.close());
+  await directory.identify();
+  t.is((await new LeaderFinder(directory).find())?.id, 'n1');
+  t.deepEqual([...asked], ['n0', 'n1', 'n2']);
+});
+
+test('a client learns the cluster ID from a non-voter if no voter responds', async t => {
+  const { directory } = createDirectory(id => id === 'n7');
+  t.teardown(() => directory.close());
+  await directory.identify();
+  t.is(directory.cluster.clusterId, 'cluster');
+});
+
+test('a client spreads its reads over 7 of 50 servers', async t => {
+  const { directory } = createDirectory(() => true);
+  t.teardown(() => directory.close());
+  const calls = new ServerCalls(directory);
+  const used = new Set<string>();
+  for (let count = 0; count < 100; count += 1) {
+    await calls.callAny(1000, ({ id }) => {
+      used.add(id);
+      return Promise.resolve({});
+    });
+  }
+  t.is(used.size, 7);
+});
