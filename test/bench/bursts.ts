@@ -18,7 +18,7 @@ export type BenchOptions = {
   readonly scale: number;
   readonly runs: number;
   /** Starts the system to compare against, if any. */
-  readonly startBaseline: ((servers: number) => Promise<Target>) | undefined;
+  readonly startBaseline: ((servers: number, isEmbedded?: boolean) => Promise<Target>) | undefined;
   /** Whether the baseline is etcd, the only one that the `scale` suite supports. */
   readonly isBaselineEtcd?: boolean;
   /** Restricts the `scale` suite to these rows, such as `13` or `5+45`. */
@@ -67,11 +67,13 @@ export async function runLoads(
   rows: readonly LoadRow[],
   bench: BenchOptions,
 ): Promise<void> {
+  const isEmbedded = rows.every(row => row.isEmbedded);
   for (const servers of new Set(rows.map(row => row.servers ?? 3))) {
     const targets: Target[] = [];
     try {
-      targets.push(await startBuild('gossip-raft', { servers }));
-      if (bench.startBaseline !== undefined) targets.push(await bench.startBaseline(servers));
+      targets.push(await startBuild('gossip-raft', { servers, isEmbedded }));
+      if (bench.startBaseline !== undefined)
+        targets.push(await bench.startBaseline(servers, isEmbedded));
       for (const target of targets) await warmUp(target.requests(singlePut) ?? [], bench);
       const capacity = rows.some(row => row.capacityFraction)
         ? await measureCapacity(targets, bench)

@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { binarySearch } from '../../src/common/collections/binary-search.ts';
 import { connect, TextKeys } from '../../src/sdk/client.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { sendWithSdk } from './client-load.ts';
@@ -22,21 +23,31 @@ const jsonHeaders = { ...headers, 'content-type': 'application/json' };
 const keyCount = 1000;
 const sampleCount = 10_000;
 
+type BuildOptions = {
+  readonly folder?: string;
+  readonly servers?: number;
+  /** Send the load to a gateway in the leader's process. */
+  readonly isEmbedded?: boolean;
+};
+
+/** The cluster under test, and the URL of the gateway that receives the load. */
+type RunningBuild = { readonly cluster: TestCluster; readonly url: string };
+
 /** Starts a Gossip-Raft cluster from this build, or from the build in another directory. */
 export async function startBuild(
   name: string,
-  { folder = '.', servers = 3 }: { readonly folder?: string; readonly servers?: number } = {},
+  { folder = '.', servers = 3, isEmbedded = false }: BuildOptions = {},
 ): Promise<Target> {
   const scope = new TeardownScope();
   try {
     // Older builds have no bundled `dist/main.js`.
     const programs = ['dist/main.js', 'dist/src/cli/main.js'].map(file => resolve(folder, file));
     const program = programs.find(path => existsSync(path));
-    const cluster = await startCluster(scope, program, servers);
+    const { cluster, url } = await startCluster(scope, program, servers, isEmbedded);
     const client = connect({ config: join(cluster.folder, 'client.json') });
     scope.teardown(async () => client.close());
     const keys = new TextKeys(client, { timeoutMs: requestTimeoutMs });
-    return createTarget(name, { cluster, program }, keys, () => scope.end());
+    return createTarget(name, { cluster, program }, url, keys, () => scope.end());
   } catch (error) {
     await scope.end();
     throw error;
@@ -47,14 +58,19 @@ async function startCluster(
   scope: TeardownScope,
   program: string | undefined,
   servers: number,
-): Promise<TestCluster> {
+  isEmbedded: boolean,
+): Promise<RunningBuild> {
   const cluster = await TestCluster.create(scope, { timing: 'default', count: servers });
+  const httpPorts = isEmbedded ? await freePorts(servers) : [];
+  for (const [index, port] of httpPorts.entries()) {
+    cluster.extraFlags.set(`n${index}`, ['--http', String(port)]);
+  }
   for (const id of cluster.ids) cluster.startServer(id, [], program);
   cluster.startGateway(program);
-  await cluster.leader();
+  const leaderPort = httpPorts[cluster.ids.indexOf(await cluster.leader())];
   const keys = { method: 'PUT', url: cluster.url, headers, body: Buffer.from(value) } as const;
   await sendAll([{ ...keys, paths: allKeys }], { clients: 1, count: keyCount });
-  return cluster;
+  return { cluster, url: leaderPort ? `http://127.0.0.1:${leaderPort}` : cluster.url };
 }
 
 const usesSdk = (workload: Workload): workload is KeyWorkload =>
@@ -63,6 +79,7 @@ const usesSdk = (workload: Workload): workload is KeyWorkload =>
 function createTarget(
   name: string,
   build: NonNullable<Target['build']>,
+  url: string,
   keys: TextKeys,
   stop: Target['stop'],
 ): Target {
@@ -83,14 +100,14 @@ function createTarget(
       const pidOf = (id: string): number => cluster.process(id).pid ?? 0;
       return [
         ...cluster.ids.map(id => ({ role: roleOf(id), pid: pidOf(id) }) as const),
-        { role: 'gateway', pid: pidOf('client') },
+        ...(url === cluster.url ? [{ role: 'gateway', pid: pidOf('client') } as const] : []),
       ];
     },
-    requests: workload => (usesSdk(workload) ? undefined : buildRequests(workload, cluster.url)),
+    requests: workload => (usesSdk(workload) ? undefined : buildRequests(workload, url)),
     sdkSender: workload =>
       usesSdk(workload) ? load => sendWithSdk(keys, workload, load) : undefined,
     readCounters: async () => {
-      const read = await readMetrics(cluster.url);
+      const read = await readMetrics(url);
       const sum = (metric: string, label?: string): number =>
         sumOrNaN(read(`gossip_raft_${metric}`, label));
       return {

@@ -92,7 +92,9 @@ function parsePositiveNumber(option: string, text: string): number {
 
 function selectBaseline(baseline: string): BenchOptions['startBaseline'] {
   if (baseline === 'nobody') return undefined;
-  if (baseline !== 'etcd') return servers => startBuild(baseline, { folder: baseline, servers });
+  if (baseline !== 'etcd')
+    return (servers, isEmbedded = false) =>
+      startBuild(baseline, { folder: baseline, servers, isEmbedded });
   if (etcdVersion() !== undefined) return startEtcd;
   throw new StartupError(
     'etcd is not installed (Debian: etcd-server); pass --beside nobody to skip the comparison',

@@ -4,6 +4,7 @@ import { runEndurance } from './endurance.ts';
 import { runExpiry } from './expiry.ts';
 import { runIntegrity } from './integrity.ts';
 import type { Result } from './metrics.ts';
+import { runOverloads } from './overload.ts';
 import { runRestarts } from './restarts.ts';
 import { runScale } from './scale.ts';
 import { runStarts } from './starts.ts';
@@ -53,6 +54,8 @@ function runSuite(name: string, suite: Suite, bench: BenchOptions): Promise<void
       return runStarts(name, suite.rows, bench);
     case 'scale':
       return runScale(name, suite.rows, bench);
+    case 'overload':
+      return runOverloads(name, suite.rows, bench);
     case 'restart':
       return runRestarts(name, suite.rows, bench);
     case 'expiry':

@@ -11,6 +11,8 @@ export type LoadRow = {
    */
   readonly capacityFraction?: number;
   readonly servers?: number;
+  /** Send to the gateway in the leader's process instead of a standalone one. */
+  readonly isEmbedded?: boolean;
 };
 
 /** A benchmark case that appends objects with unique IDs and then verifies the journal. */
@@ -58,6 +60,17 @@ export type ScaleRow = {
 export const formatClusterSize = ({ voters, nonVoters }: ScaleRow): string =>
   nonVoters === undefined ? String(voters) : `${voters}+${nonVoters}`;
 
+/** Far more clients than the cluster can serve within their deadline. */
+export type OverloadRow = {
+  readonly name: string;
+  readonly clients: number;
+  readonly deadlineMs: number;
+  /** How long a client waits after a refusal. */
+  readonly retryDelayMs: number;
+  /** The setting `limits.httpConnectionsMax`, unless it has its default. */
+  readonly connectionsMax?: number;
+};
+
 export type Plot = {
   readonly type: 'ratios' | 'points' | 'percentiles' | 'sizes';
   readonly title: string;
@@ -74,6 +87,7 @@ export type Suite = {
 } & (
   | { readonly type: 'load'; readonly rows: readonly LoadRow[] }
   | { readonly type: 'counted'; readonly rows: readonly IntegrityRow[] }
+  | { readonly type: 'overload'; readonly rows: readonly OverloadRow[] }
   | { readonly type: 'restart'; readonly rows: readonly RestartRow[] }
   | { readonly type: 'expiry'; readonly rows: readonly ExpiryRow[] }
   | { readonly type: 'endurance'; readonly rows: readonly EnduranceRow[] }
@@ -155,6 +169,41 @@ export const suites = {
         keyRow('100-write transaction', { type: 'transaction', writes: 100 }, clients),
       ),
     ],
+  },
+  embedded: {
+    type: 'load',
+    title: 'Embedded gateway',
+    about:
+      'The servers run with `--http`, and requests go to the leader, as they do for etcd. The CPU time of the leader includes its gateway.',
+    tables: [speedMetrics, ['cpu', 'leaderCpu', 'followerCpu', 'memory']],
+    plots: comparisonPlots,
+    rows: [1, 64]
+      .flatMap(clients => [putRow(1, 256, clients), keyRow('lease read', read('lease'), clients)])
+      .map(row => ({ ...row, isEmbedded: true })),
+  },
+  overload: {
+    type: 'overload',
+    title: 'Overload',
+    about:
+      '8,000 keep-alive clients put single 256 B objects for 12 s with `X-Deadline-Ms: 300`, directly after 3 s with 64 clients. A refused client either waits 1 s, as `Retry-After` asks, or retries at once. The first request on each connection is reported separately, because it includes the wait to be accepted. The load generator is a Node.js thread on the same machine.',
+    tables: [
+      ['rate', 'normalShare', 'p50', 'p99'],
+      ['refused', 'unknown', 'refusalP50', 'refusalP99', 'firstResponseP99'],
+    ],
+    plots: [],
+    rows: [
+      {
+        name: 'limit of 10,000 connections, retry after 1 s',
+        connectionsMax: 10_000,
+        retryDelayMs: 1000,
+      },
+      {
+        name: 'limit of 10,000 connections, retry at once',
+        connectionsMax: 10_000,
+        retryDelayMs: 0,
+      },
+      { name: 'default limit of 4,096 connections, retry after 1 s', retryDelayMs: 1000 },
+    ].map(row => ({ ...row, clients: 8000, deadlineMs: 300 })),
   },
   open: {
     type: 'load',

@@ -16,6 +16,10 @@ export type LoadOptions = {
   readonly rate: number | undefined;
   /** Maximum number of connections. Each has at most one request in flight. */
   readonly clientsMax: number;
+  /** The value of X-Deadline-Ms. By default the header is omitted. */
+  readonly deadlineMs?: number;
+  /** In a closed loop, how long a client waits after a failed request. Defaults to 0. */
+  readonly retryDelayMs?: number;
 };
 export type LoadStats = {
   readonly seconds: number;
@@ -28,7 +32,7 @@ export type LoadStats = {
   readonly latenciesMs: Readonly<Record<ResponseKind, Uint32Array>>;
 };
 /** A client's first request is counted separately because it includes the time to connect. */
-export type ResponseKind = 'accepted' | 'accepted, new connection' | 'failed';
+export type ResponseKind = 'accepted' | 'failed' | 'new connection';
 
 const histogramMaxMs = 120_000;
 /** A request without a response after this time counts as failed. */
@@ -76,6 +80,7 @@ class Client {
     const status = head.slice(9, 12);
     const body = status === '200' ? '' : this.#received.toString('latin1', headBytes);
     this.#received = Buffer.alloc(0);
+    if (head.includes('\nConnection: close')) this.isClosed = true;
     const code = /"code":"(\w+)"/.exec(body)?.[1];
     this.#finishRequest(code === undefined ? status : `${status} ${code}`);
   }
@@ -89,25 +94,26 @@ class Client {
   }
 }
 
-function buildRequest({ port, bodyBytes }: LoadOptions): Buffer {
+function buildRequest({ port, bodyBytes, deadlineMs }: LoadOptions): Buffer {
   const body = JSON.stringify([{ text: 'x'.repeat(bodyBytes) }]);
   const head = [
     'POST /put_all HTTP/1.1',
     `Host: 127.0.0.1:${port}`,
     'Content-Type: application/json',
     `Content-Length: ${body.length}`,
+    ...(deadlineMs === undefined ? [] : [`X-Deadline-Ms: ${deadlineMs}`]),
   ];
   return Buffer.from(`${head.join('\r\n')}\r\n\r\n${body}`);
 }
 
 function run(options: LoadOptions, onFinished: (stats: LoadStats) => void): void {
-  const { port, seconds, rate, clientsMax } = options;
+  const { port, seconds, rate, clientsMax, retryDelayMs = 0 } = options;
   const request = buildRequest(options);
   const responses: Record<string, number> = {};
   const histograms: LoadStats['latenciesMs'] = {
     accepted: new Uint32Array(histogramMaxMs),
-    'accepted, new connection': new Uint32Array(histogramMaxMs),
     failed: new Uint32Array(histogramMaxMs),
+    'new connection': new Uint32Array(histogramMaxMs),
   };
   const clients = new Set<Client>();
   const idleClients: Client[] = [];
@@ -117,16 +123,20 @@ function run(options: LoadOptions, onFinished: (stats: LoadStats) => void): void
   const onResponse = (client: Client, outcome: string, latencyMs: number): void => {
     responses[outcome] = (responses[outcome] ?? 0) + 1;
     const bucket = Math.min(histogramMaxMs - 1, Math.ceil(latencyMs));
-    const kind = client.responseCount === 1 ? 'accepted, new connection' : 'accepted';
-    const histogram = histograms[outcome === '200' ? kind : 'failed'];
+    const kind = outcome === '200' ? 'accepted' : 'failed';
+    const histogram = histograms[client.responseCount === 1 ? 'new connection' : kind];
     histogram[bucket] = (histogram[bucket] ?? 0) + 1;
+    if (kind === 'failed' && retryDelayMs > 0) setTimeout(reuse, retryDelayMs, client);
+    else reuse(client);
+  };
+  const reuse = (client: Client): void => {
     if (client.isClosed) clients.delete(client);
     else idleClients.push(client);
     if (rate === undefined && !isOver()) send();
   };
   const send = (): void => {
     let client = idleClients.pop();
-    while (client?.isClosed === true) client = idleClients.pop();
+    for (; client?.isClosed === true; client = idleClients.pop()) clients.delete(client);
     if (client === undefined && clients.size < clientsMax) {
       client = new Client(port, onResponse);
       clients.add(client);

@@ -1,10 +1,8 @@
-import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
-import { Worker } from 'node:worker_threads';
 import { processMemoryMiB } from '../bench/processes.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
-import type { LoadOptions, LoadStats } from './load-generator.ts';
+import { generateLoad, quantile } from './load-thread.ts';
 
 /*
  * `npm run soak:overload -- 120 10`: measures the capacity of three servers and a gateway for small
@@ -20,23 +18,6 @@ const clientsMax = 4000;
 /** The cluster has recovered after this many consecutive puts within this latency. */
 const recoveryTarget = { puts: 20, latencyMaxMs: 250 };
 
-async function send(options: LoadOptions): Promise<LoadStats> {
-  const worker = new Worker(new URL('./load-generator.js', import.meta.url), {
-    workerData: options,
-  });
-  const [stats] = (await once(worker, 'message')) as [LoadStats];
-  await worker.terminate();
-  return stats;
-}
-
-function quantile(histogram: Uint32Array, share: number): number {
-  const rank = share * histogram.reduce((sum, count) => sum + count, 0);
-  let sum = 0;
-  return histogram.findIndex(count => {
-    sum += count;
-    return sum >= rank;
-  });
-}
 const formatLatencies = (histogram: Uint32Array): string =>
   [0.5, 0.99, 1].map(share => quantile(histogram, share)).join(', ');
 
@@ -80,15 +61,15 @@ async function measureRecovery(cluster: TestCluster): Promise<number> {
 async function overload(cluster: TestCluster, bodyBytes: number): Promise<void> {
   const options = { port: cluster.gatewayPort, bodyBytes, clientsMax: capacityClients };
   // Warm-up.
-  await send({ ...options, seconds: 10, rate: undefined });
-  const baseline = await send({ ...options, seconds: 10, rate: undefined });
+  await generateLoad({ ...options, seconds: 10, rate: undefined });
+  const baseline = await generateLoad({ ...options, seconds: 10, rate: undefined });
   const capacity = (baseline.responses['200'] ?? 0) / baseline.seconds;
   console.log(
     `${bodyBytes} bytes: ${capacity.toFixed(0)} per second; ms: ${formatLatencies(baseline.latenciesMs.accepted)}`,
   );
   const stop = new AbortController();
   const observed = observe(cluster, stop.signal);
-  const stats = await send({ ...options, clientsMax, seconds, rate: factor * capacity });
+  const stats = await generateLoad({ ...options, clientsMax, seconds, rate: factor * capacity });
   const recoveryMs = await measureRecovery(cluster);
   stop.abort();
   await observed;
