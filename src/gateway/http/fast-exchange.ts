@@ -13,6 +13,12 @@ function toHeaderKey(name: string): string {
   return key;
 }
 
+/**
+ * Node.js joins the headers with a string body, but not with a Buffer. Up to this size, converting
+ * a Buffer to a string costs less than passing two chunks through the socket and TLS.
+ */
+const joinedBodyMaxBytes = 4096;
+
 const ignoreError = (): void => undefined;
 
 /** A minimal replacement for Koa's context, built directly on `node:http` for the fast path. */
@@ -100,6 +106,8 @@ export class FastExchange implements Exchange {
     const content = isSerialized ? body : JSON.stringify(body);
     if (!isSerialized) this.type = 'application/json; charset=utf-8';
     this.length = Buffer.byteLength(content);
-    this.res.writeHead(this.status, this.#headers).end(content);
+    this.res.writeHead(this.status, this.#headers);
+    if (typeof content === 'string' || content.length > joinedBodyMaxBytes) this.res.end(content);
+    else this.res.end(content.toString('latin1'), 'latin1');
   }
 }
