@@ -25,6 +25,12 @@ export type GatewayState = {
   permit?: WritePermit;
 };
 
+/** Allocated once, because under overload it is needed thousands of times per second. */
+export const queueTimeoutError = new ClusterError(
+  'overloaded',
+  'the gateway could not start the request in time for its deadline',
+);
+
 /**
  * Returns the time until the request's deadline. Throws `overloaded` if it has passed, so call this
  * only before the request can have had an effect.
@@ -36,5 +42,5 @@ export function requireTimeLeftMs({
 }): number {
   const timeLeftMs = endsAtMs - performance.now();
   if (timeLeftMs > 0) return Math.ceil(timeLeftMs);
-  throw new ClusterError('overloaded', 'the request timed out before the gateway could start it');
+  throw queueTimeoutError;
 }

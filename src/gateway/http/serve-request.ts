@@ -10,8 +10,8 @@ import { formatChallenge } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkHostAndOrigin, setSecurityHeaders } from './guards/origin-check.ts';
-import { getArrivalTimeMs } from './guards/request-scheduler.ts';
-import type { GatewayState } from './request-state.ts';
+import { getArrivalTimeMs, isShed } from './guards/request-scheduler.ts';
+import { type GatewayState, queueTimeoutError } from './request-state.ts';
 
 const retryAfterSeconds = 1;
 
@@ -36,7 +36,8 @@ export async function serveRequest(
   try {
     // DNS rebinding gains nothing once every request needs a token.
     checkHostAndOrigin(ctx, context.securityMode === 'require' ? 'any' : context.allowedHosts);
-    await route.run();
+    if (isShed(ctx.req)) shed(ctx, context);
+    else await route.run();
   } catch (error) {
     const problem = toProblem(error, ctx.state);
     if (problem.code === 'internal') context.onError(ctx.state.requestId, error as Error);
@@ -51,6 +52,12 @@ export async function serveRequest(
     performance.now() - arrivedAtMs,
   );
   context.slowRequests.observe(ctx, routeName, arrivedAtMs, startedAtMs);
+}
+
+/** Rejects a request without running its route or throwing, which keeps overload cheap. */
+function shed(ctx: Exchange, { limiter }: GatewayContext): void {
+  if (ctx.method !== 'GET' && ctx.method !== 'HEAD') limiter.countRefusal();
+  sendProblem(ctx, toProblem(queueTimeoutError, ctx.state));
 }
 
 function toProblem(error: unknown, { requestId: request, retryHint }: GatewayState): Problem {

@@ -9,6 +9,10 @@ const targetLatencyMs = 2000;
 const lowLatencyMs = 500;
 /** The minimum and the initial concurrency limit. */
 const [concurrencyLimitMin, initialLimit] = [16, 1024];
+/** A write needs this multiple of the recent latency before its deadline. */
+const deadlineMargin = 1.5;
+/** The weight of one write in the moving average of latency. */
+const latencyWeight = 1 / 16;
 /** Matches the Retry-After header of a rejection. */
 const retryAfterMs = 1000;
 /** The longest delay imposed on a client that keeps retrying too early. */
@@ -34,7 +38,7 @@ type AdmittedWrite = {
 /**
  * Adaptive concurrency limit for writes, which applies backpressure to clients. The limit shrinks
  * when latency stays above 2 s and grows while busy and below 500 ms. Excess writes are rejected
- * with `overloaded` (HTTP 429).
+ * with `overloaded` (HTTP 429), and so are writes whose deadline is too close for the recent latency.
  */
 export class ConcurrencyLimiter {
   readonly #concurrencyLimitMax: number;
@@ -44,6 +48,7 @@ export class ConcurrencyLimiter {
   #limit: number;
   #writesInFlight = 0;
   #rejectedCount = 0;
+  #recentLatencyMs = 0;
   /** Every write has missed the latency target since this time. */
   #slowSinceMs: number | undefined;
   /** Body bytes received so far, summed over all writes in flight. */
@@ -77,14 +82,19 @@ export class ConcurrencyLimiter {
     return this.#rejectedCount;
   }
 
-  /** Runs a write, or rejects with `overloaded` if the count or byte limit is reached. */
+  /** Counts a write that was rejected due to overload before it reached the limiter. */
+  countRefusal(): void {
+    this.#rejectedCount += 1;
+  }
+
+  /** Runs a write, or rejects with `overloaded` if a limit is reached or it would time out. */
   async run(ctx: Exchange, run: () => Promise<void>): Promise<void> {
     const { req, state } = ctx;
     const backoffMs = this.#backoffBySocket.has(req.socket) ? await this.#delayEarlyRetry(ctx) : 0;
     const contentLength = Number(req.headers['content-length'] ?? 0);
     const exceedsByteLimit =
       this.#bytesInFlight > 0 && this.#bytesInFlight + contentLength > this.#inFlightBytesMax;
-    if (exceedsByteLimit || this.#writesInFlight >= this.#limit) {
+    if (exceedsByteLimit || this.#writesInFlight >= this.#limit || this.#wouldTimeOut(ctx)) {
       const nextBackoffMs = Math.min(Math.max(retryAfterMs, 2 * backoffMs), backoffMaxMs);
       this.#backoffBySocket.set(req.socket, {
         untilMs: this.#nowMs() + nextBackoffMs,
@@ -105,12 +115,22 @@ export class ConcurrencyLimiter {
     } finally {
       const latencyMs = this.#nowMs() - write.receivedAtMs;
       // Incomplete uploads, long polls and fast failures do not reflect the cluster's latency.
-      const isValidSample =
-        req.complete && !write.isReleased && (hasSucceeded || latencyMs > targetLatencyMs);
-      if (isValidSample)
+      const isMeasured = req.complete && !write.isReleased;
+      if (isMeasured && (hasSucceeded || latencyMs > this.#recentLatencyMs))
+        this.#recentLatencyMs += latencyWeight * (latencyMs - this.#recentLatencyMs);
+      if (isMeasured && (hasSucceeded || latencyMs > targetLatencyMs))
         this.#adjustLimit(Math.max(write.concurrency, this.#writesInFlight), latencyMs);
       this.#release(write);
     }
+  }
+
+  /**
+   * A write that times out costs as much as one that succeeds, and leaves its outcome unknown. A few
+   * writes are always admitted, so that the latency estimate can recover.
+   */
+  #wouldTimeOut({ state: { endsAtMs = Number.POSITIVE_INFINITY } }: Exchange): boolean {
+    if (this.#writesInFlight < concurrencyLimitMin) return false;
+    return endsAtMs - this.#nowMs() < deadlineMargin * this.#recentLatencyMs;
   }
 
   /**

@@ -1,14 +1,27 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
+import { peekDeadlineMs } from '../request/parameters.ts';
+import { RequestQueue } from './request-queue.ts';
 
 /** The time budget for starting requests in one event-loop iteration. */
 const timeSliceMs = 2;
+/** The fraction of its deadline that a request may spend in a long queue. */
+const queueTimeFraction = 0.5;
 
 const arrivalTimeKey = Symbol('request arrival time');
-type TimedRequest = IncomingMessage & { [arrivalTimeKey]?: number };
+const isShedKey = Symbol('request is shed');
+type TimedRequest = IncomingMessage & { [arrivalTimeKey]?: number; [isShedKey]?: boolean };
+type Entry = {
+  readonly request: TimedRequest;
+  readonly response: ServerResponse;
+  readonly lateAtMs: number;
+};
 
 /** Returns the `performance.now()` time at which the headers arrived, before any queueing. */
 export const getArrivalTimeMs = (request: TimedRequest): number =>
   request[arrivalTimeKey] ?? performance.now();
+
+/** Whether the request must be rejected as `overloaded`, because it was queued for too long. */
+export const isShed = (request: TimedRequest): boolean => request[isShedKey] === true;
 
 /**
  * Spreads request handling over short event-loop iterations.
@@ -22,7 +35,7 @@ export const getArrivalTimeMs = (request: TimedRequest): number =>
  * even a body from the same packet would need a timer and listeners.
  */
 export function scheduleRequests(server: Server, handle: RequestListener): RequestListener {
-  const queuedRequests: (readonly [IncomingMessage, ServerResponse])[] = [];
+  const queue = new RequestQueue<Entry>();
   let isScheduled = false;
   let hasNewConnection = false;
   const scheduleTimeSlice = (): void => {
@@ -30,13 +43,17 @@ export function scheduleRequests(server: Server, handle: RequestListener): Reque
     isScheduled = true;
   };
   const runTimeSlice = (): void => {
-    const endsAtMs = hasNewConnection ? 0 : performance.now() + timeSliceMs;
+    let nowMs = performance.now();
+    const endsAtMs = hasNewConnection ? 0 : nowMs + timeSliceMs;
     [isScheduled, hasNewConnection] = [false, false];
     do {
-      const next = queuedRequests.shift();
+      const next = queue.take(nowMs);
       if (next === undefined) return;
-      handle(...next);
-    } while (performance.now() < endsAtMs);
+      const { request, response } = next.request;
+      request[isShedKey] = next.isShed;
+      handle(request, response);
+      nowMs = performance.now();
+    } while (nowMs < endsAtMs);
     scheduleTimeSlice();
   };
   server.on('connection', () => {
@@ -44,8 +61,9 @@ export function scheduleRequests(server: Server, handle: RequestListener): Reque
     scheduleTimeSlice();
   });
   return (request: TimedRequest, response) => {
-    request[arrivalTimeKey] = performance.now();
-    queuedRequests.push([request, response]);
+    const nowMs = performance.now();
+    request[arrivalTimeKey] = nowMs;
+    queue.add({ request, response, lateAtMs: nowMs + queueTimeFraction * peekDeadlineMs(request) });
     scheduleTimeSlice();
   };
 }

@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http';
 import { z } from 'zod';
 import { integerParam } from '../../../api/core/fields.ts';
 import { RequestProblem } from '../../../api/core/problem.ts';
@@ -238,6 +239,10 @@ export const deadlineHeaderSchema = z.object({
   [deadlineHeader]: integerParam({ min: 1, max: deadlineMaxMs }).default(defaultDeadlineMs),
 });
 const parseDeadlineHeader = createHeaderParser(deadlineHeaderSchema);
+
+/** Returns the request timeout before validation. `readDeadlineMs` rejects an invalid one later. */
+export const peekDeadlineMs = ({ headers }: IncomingMessage): number =>
+  Number(headers['x-deadline-ms']) || defaultDeadlineMs;
 
 /** Returns the request timeout from X-Deadline-Ms, or the default. */
 export const readDeadlineMs = memoize(

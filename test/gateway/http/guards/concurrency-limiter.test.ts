@@ -13,6 +13,7 @@ async function flood(
   count: number,
   advanceClock: () => void,
   outcome: Outcome = 'answered',
+  endsAtMs?: number,
 ): Promise<number> {
   let admittedCount = 0;
   let end = (): void => undefined;
@@ -21,7 +22,7 @@ async function flood(
   });
   const writes = Array.from({ length: count }, () => {
     const req = { socket: {}, headers: {}, complete: outcome !== 'incompleteBody' };
-    const ctx = { req, state: {} } as unknown as Exchange;
+    const ctx = { req, state: { endsAtMs } } as unknown as Exchange;
     return limiter.run(ctx, () => {
       admittedCount += 1;
       if (outcome === 'longPoll') ctx.state.permit?.release();
@@ -77,4 +78,23 @@ test('stalled uploads do not lower the limit on concurrent writes, and long poll
     await flood(limiter, 1, latency(1), 'longPoll');
   }
   t.true(limiter.limit < 300, `the limit is ${limiter.limit} after 1000 writes took 10 s`);
+});
+
+test('a busy limiter rejects writes whose deadline is too close for the recent latency, until latency falls', async t => {
+  let nowMs = 0;
+  const limiter = new ConcurrencyLimiter({
+    ...{ writesMax: 4000, bytesMax: 1, hasLeader: () => true, nowMs: () => nowMs },
+  });
+  const send = (latencyMs: number, deadlineMs: number, outcome: Outcome = 'answered') => {
+    const advanceClock = (): void => {
+      nowMs += latencyMs;
+    };
+    return flood(limiter, 100, advanceClock, outcome, nowMs + deadlineMs);
+  };
+  t.is(await send(100, 300), 100);
+  t.is(await send(300, 300, 'refused'), 100, 'a latency of 100 ms fits the deadline');
+  t.is(await send(1, 300, 'refused'), 16, 'timeouts count as latency');
+  t.is(await send(300, 5000), 100, 'a longer deadline is not affected');
+  t.is(await send(10, 300), 16);
+  t.is(await send(10, 300), 100, 'the writes that are always admitted correct the estimate');
 });

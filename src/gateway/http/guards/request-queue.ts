@@ -1,0 +1,46 @@
+export type QueuedRequest = {
+  /** From this time on, the request is late: too little of its deadline is left to serve it. */
+  readonly lateAtMs: number;
+};
+
+/** A shorter queue drains within milliseconds, so a late request in it is due to a pause, not load. */
+export const backlogMin = 128;
+/** Under overload, this many late requests are shed for each request that is served. */
+export const shedPerServed = 3;
+
+/**
+ * Requests that wait for the gateway's CPU. They are served in arrival order until the gateway
+ * falls so far behind that the oldest is late. The queue then sheds late requests and serves the
+ * newest in between (adaptive LIFO).
+ *
+ * In arrival order alone, overload makes every request wait until its deadline. Clients that retry
+ * then keep the queue full, and the gateway does nothing but reject them.
+ */
+export class RequestQueue<Request extends QueuedRequest> {
+  #requests: Request[] = [];
+  /** The index of the oldest request. `shift` would copy a long array on every call. */
+  #head = 0;
+  #shedCount = 0;
+
+  add(request: Request): void {
+    this.#requests.push(request);
+  }
+
+  /** Removes the next request, and says whether to reject it instead of serving it. */
+  take(nowMs: number): { readonly request: Request; readonly isShed: boolean } | undefined {
+    const oldest = this.#requests[this.#head];
+    if (oldest === undefined) return undefined;
+    const isShed = nowMs >= oldest.lateAtMs && this.#requests.length - this.#head >= backlogMin;
+    if (isShed && this.#shedCount >= shedPerServed) {
+      this.#shedCount = 0;
+      return { request: this.#requests.pop() as Request, isShed: false };
+    }
+    this.#shedCount = isShed ? this.#shedCount + 1 : 0;
+    this.#head += 1;
+    if (2 * this.#head >= this.#requests.length) {
+      this.#requests = this.#requests.slice(this.#head);
+      this.#head = 0;
+    }
+    return { request: oldest, isShed };
+  }
+}
