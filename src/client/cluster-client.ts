@@ -9,6 +9,7 @@ import type { QueryFields, QueryName, WatchName } from '../machines/runtime/regi
 import type { Transaction } from '../machines/runtime/transaction.ts';
 import type { CredentialStore } from '../security/credential-store.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
+import type { LocalServer } from '../transport/local/local-server.ts';
 import type { ForwardedToken, PermissionName } from '../transport/wire/access.ts';
 import { getMalformedReason } from '../transport/wire/validate.ts';
 import { clientArgumentChecks } from './arguments/client-arguments.ts';
@@ -37,10 +38,12 @@ export type TransactOptions = {
   readonly idempotency?: Idempotency | undefined;
 };
 
-type DerivedClientOptions = {
-  readonly shared: ClusterClient;
-  readonly token: ForwardedToken;
-  readonly isChecked: boolean;
+type InternalOptions = {
+  /** The client whose connections to share. */
+  readonly shared?: ClusterClient;
+  readonly token?: ForwardedToken;
+  readonly isChecked?: boolean;
+  readonly localServer?: LocalServer | undefined;
 };
 
 const transferPollMs = 5;
@@ -63,16 +66,13 @@ export class ClusterClient {
   readonly #forwardedToken: ForwardedToken;
   readonly #argumentChecks: typeof clientArgumentChecks | undefined;
 
-  /**
-   * The `view` parameter is internal. `withToken` and `uncheckedClient` use it to create a client
-   * that shares another client's connections.
-   */
-  constructor(options: ClusterClientOptions, view?: DerivedClientOptions) {
-    const { shared, token, isChecked = true } = view ?? {};
+  /** The `view` parameter is internal. */
+  constructor(options: ClusterClientOptions, view?: InternalOptions) {
+    const { shared, token, isChecked = true, localServer } = view ?? {};
     if (shared === undefined) clientArgumentChecks.create(options);
     this.#argumentChecks = isChecked ? clientArgumentChecks : undefined;
     this.#options = options;
-    this.#links = shared === undefined ? new ClusterLinks(options) : shared.#links;
+    this.#links = shared === undefined ? new ClusterLinks(options, localServer) : shared.#links;
     this.#selectedLink = this.#links.select(token);
     this.#forwardedToken = token;
   }

@@ -1,3 +1,4 @@
+import type { LocalServer } from '../transport/local/local-server.ts';
 import type { ForwardedToken } from '../transport/wire/access.ts';
 import { assertForwardable, type ClientSecurity } from './connection/client-credentials.ts';
 import { LeaderFinder } from './connection/leader-finder.ts';
@@ -47,9 +48,11 @@ export class ClusterLinks {
   readonly main: ClusterLink;
   readonly all: ClusterLink[] = [];
   readonly #options: ClusterClientOptions;
+  readonly #localServer: LocalServer | undefined;
   #forwardingLink: ClusterLink | undefined;
 
-  constructor(options: ClusterClientOptions) {
+  constructor(options: ClusterClientOptions, localServer?: LocalServer) {
+    this.#localServer = localServer;
     this.#options = options;
     this.main = this.#openLink(false);
     if (options.connectsAtOnce) this.main.pipeline.start();
@@ -90,7 +93,13 @@ export class ClusterLinks {
     // The seed servers may have left the cluster since the main link was opened.
     const seeds = forwardsTokens ? this.main.directory.addresses : this.#options.servers;
     const credentialStore = forwardsTokens ? this.main.directory.credentials?.store : undefined;
-    const directory = new ServerDirectory(clusterName, seeds, security, credentialStore);
+    const directory = new ServerDirectory(
+      clusterName,
+      seeds,
+      security,
+      credentialStore,
+      this.#localServer,
+    );
     const finder = new LeaderFinder(directory);
     const pipeline = new CommandPipeline({ directory, finder, pendingMaxBytes, stallMs });
     const calls = new ServerCalls(directory, finder, () => this.leader);

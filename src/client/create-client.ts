@@ -1,5 +1,6 @@
 import { resolveLocalAddress } from '../config/bind-address.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
+import type { LocalServer } from '../transport/local/local-server.ts';
 import { ClusterClient, type ClusterClientOptions, uncheckedClient } from './cluster-client.ts';
 import type { ClientAccess, ClientSecurity } from './connection/client-credentials.ts';
 import type { ServerAddress } from './connection/server-connection.ts';
@@ -24,16 +25,20 @@ export const buildClientSecurity = (
 export const createCheckedClient = (
   configuration: LoadedConfiguration,
   { connectsAtOnce, ...access }: Pick<ClusterClientOptions, 'connectsAtOnce'> & ClientAccess,
+  localServer?: LocalServer,
 ): ClusterClient =>
-  new ClusterClient({
-    connectsAtOnce,
-    clusterName: configuration.clusterName,
-    servers: listSeedServers(configuration),
-    pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
-    stallMs: configuration.timing.electionMs,
-    security: buildClientSecurity(configuration, access),
-  });
+  new ClusterClient(
+    {
+      connectsAtOnce,
+      clusterName: configuration.clusterName,
+      servers: listSeedServers(configuration),
+      pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
+      stallMs: configuration.timing.electionMs,
+      security: buildClientSecurity(configuration, access),
+    },
+    { localServer },
+  );
 
 /** Creates a client without argument checks, for code in this package. */
-export const createClusterClient: typeof createCheckedClient = (configuration, options) =>
-  uncheckedClient(createCheckedClient(configuration, options));
+export const createClusterClient: typeof createCheckedClient = (...parameters) =>
+  uncheckedClient(createCheckedClient(...parameters));

@@ -22,6 +22,7 @@ import { CredentialStore } from '../security/credential-store.ts';
 import { monitorExpiry } from '../security/expiry.ts';
 import type { ExpectedIdentity } from '../security/identity.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
+import type { LocalServer } from '../transport/local/local-server.ts';
 import { createApp } from './app.ts';
 import type { FaultInjector } from './console/fault-injector.ts';
 import type { GatewayContext } from './http/context.ts';
@@ -106,19 +107,25 @@ const defaultStreamsMax = 10_000;
 
 /** Starts the HTTP gateway. Throws a StartupError if it cannot listen. */
 export function runGateway(options: GatewayOptions): Promise<RunningGateway> {
-  return runGatewayWithFaults(options, undefined);
+  return runInternalGateway(options, {});
 }
 
-/** Like `runGateway`, with routes that inject faults. The package does not export it. */
-export async function runGatewayWithFaults(
+/**
+ * Like `runGateway`, with routes that inject `faults`, or with direct calls to the `localServer` in
+ * the same process. The package does not export it.
+ */
+export async function runInternalGateway(
   options: GatewayOptions,
-  faults: FaultInjector | undefined,
+  {
+    faults,
+    localServer,
+  }: { readonly faults?: FaultInjector; readonly localServer?: LocalServer | undefined },
 ): Promise<RunningGateway> {
   assertArgument('runGateway', 'options', gatewayOptionsSchema, options);
   const { configuration, port = 0, host: givenHost = '0.0.0.0' } = options;
   const host = parseHost(givenHost) ?? givenHost;
   const { limits } = configuration;
-  const { credentials, closeCredentials, publicClient } = connectAsGateway(options);
+  const { credentials, closeCredentials, publicClient } = connectAsGateway(options, localServer);
   const client = uncheckedClient(publicClient);
   const context = createContext({ ...options, host }, client);
   const { streams, claims } = context;
@@ -182,7 +189,10 @@ export async function runGatewayWithFaults(
  * Creates the gateway's cluster client. A gateway inside a server process presents that server's
  * certificate, but asks for only a gateway's permissions.
  */
-function connectAsGateway({ configuration, ownServer, onWarning }: GatewayOptions) {
+function connectAsGateway(
+  { configuration, ownServer, onWarning }: GatewayOptions,
+  localServer: LocalServer | undefined,
+) {
   const identity: ExpectedIdentity =
     ownServer === undefined ? { kind: 'gateway' } : { kind: 'server', name: ownServer };
   const credentials = new CredentialStore(configuration, {
@@ -190,11 +200,11 @@ function connectAsGateway({ configuration, ownServer, onWarning }: GatewayOption
     servesHttps: true,
     warn: onWarning,
   });
-  const publicClient = createCheckedClient(configuration, {
-    connectsAtOnce: false,
-    identity,
-    isGateway: true,
-  });
+  const publicClient = createCheckedClient(
+    configuration,
+    { connectsAtOnce: false, identity, isGateway: true },
+    localServer,
+  );
   // The client must be able to forward tokens as soon as the listener accepts them.
   credentials.onChange(() => publicClient.credentials?.reload());
   // A server warns about its own certificate.

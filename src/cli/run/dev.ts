@@ -10,7 +10,7 @@ import type { FaultInjector } from '../../gateway/console/fault-injector.ts';
 import {
   type GatewayOptions,
   type RunningGateway,
-  runGatewayWithFaults,
+  runInternalGateway,
 } from '../../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { formatCurlFlags, prepareSecureConfiguration } from '../security/local-cluster.ts';
@@ -132,7 +132,7 @@ async function startGateway(
     onWarning: message => log.log('warn', message),
     onError: (request, error) => log.log('error', `request ${request}: ${error.stack}`),
   };
-  return runGatewayWithFaults(gatewayOptions, faults);
+  return runInternalGateway(gatewayOptions, { faults });
 }
 
 async function waitForLeader(

@@ -5,6 +5,8 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { readServerSettings, type ServerSettings, withOwnHost } from '../../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
+import { getServerContext } from '../../server/core/server-context.ts';
+import { createLocalServer } from '../../server/rpc/local-server.ts';
 import { type RunningServer, runServer } from '../../server/run-server.ts';
 import { exitWithError } from '../support/fail.ts';
 import { loadMachines } from '../support/load-machines.ts';
@@ -104,7 +106,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     await Promise.all(apis.map(api => api.stop()));
     await server.stop();
   };
-  await startApis(apis, server, { ...options, nodeId, configuration: localConfiguration }).catch(
+  await startApis(apis, server, { ...options, configuration: localConfiguration }).catch(
     async error => {
       await stop();
       throw error;
@@ -124,14 +126,20 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
 async function startApis(
   apis: { stop(): Promise<void> }[],
   server: RunningServer,
-  options: ServeOptions & { readonly nodeId: string; readonly configuration: LoadedConfiguration },
+  options: ServeOptions & { readonly configuration: LoadedConfiguration },
 ): Promise<void> {
-  const { nodeId: ownServer, configuration, http, etcd, host, allowedHosts } = options;
+  const { configuration, http, etcd, host, allowedHosts } = options;
   if (http !== undefined) {
-    // The embedded gateway reaches this server over the network, like a standalone gateway.
     const { startGateway } = await import('./start-gateway.ts');
+    const localServer = createLocalServer(getServerContext(server));
     apis.push(
-      await startGateway({ configuration, port: http, flags: options, ownServer, log: server.say }),
+      await startGateway({
+        configuration,
+        port: http,
+        flags: options,
+        localServer,
+        log: server.say,
+      }),
     );
   }
   if (etcd !== undefined) {

@@ -1,16 +1,25 @@
 import type { EventEmitter } from 'node:events';
 import { isIP } from 'node:net';
-import { type CallProperties, connectivityState, type StatusObject, status } from '@grpc/grpc-js';
+import {
+  type CallProperties,
+  connectivityState,
+  type Metadata,
+  type StatusObject,
+  status,
+} from '@grpc/grpc-js';
 import type { Endpoint } from '../../common/addresses.ts';
 import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
 import { concurrentStreamsMax, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import {
   type DialCredentials,
   describeTlsFailure,
+  isDialingTls,
   onDialChange,
   prepareChannel,
 } from '../../transport/grpc/dialer.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
+import type { LocalClientCall } from '../../transport/local/local-call.ts';
+import type { LocalMethod, LocalServer } from '../../transport/local/local-server.ts';
 
 type ServerEndpoint = Endpoint & { readonly id: string };
 type Call = CallProperties<unknown, unknown>['call'];
@@ -31,6 +40,8 @@ export class ChannelPool {
   readonly #target: ServerEndpoint;
   readonly #dialOptions: DialCredentials | undefined;
   readonly #activeCalls = new Set<Call>();
+  readonly #localServer: LocalServer | undefined;
+  readonly #localCalls = new Set<LocalClientCall>();
   readonly #unsubscribe: (() => void) | undefined;
   /**
    * The gRPC channels for job claim streams and backup streams. The first also carries ordinary
@@ -42,8 +53,13 @@ export class ChannelPool {
   /** When a call first failed because the main channel was not connected. */
   #disconnectedSinceMs: number | undefined;
 
-  constructor(target: ServerEndpoint, dial: DialCredentials | undefined) {
+  constructor(
+    target: ServerEndpoint,
+    dial: DialCredentials | undefined,
+    localServer?: LocalServer,
+  ) {
     this.#target = target;
+    this.#localServer = localServer?.id === target.id ? localServer : undefined;
     this.#dialOptions = dial;
     this.#channels = [{ client: this.#connect(), streamCount: 0 }];
     this.#unsubscribe = onDialChange(dial, () => this.#replaceChannels());
@@ -59,6 +75,22 @@ export class ChannelPool {
    */
   get tlsFailure(): string | undefined {
     return this.#tlsFailure;
+  }
+
+  /**
+   * Opens a stream without a socket if the server runs in this process. The call presents the same
+   * certificate as a connection would. Returns undefined if the network must be used.
+   */
+  openLocal<Stream>(method: LocalMethod, metadata: Metadata, request?: object): Stream | undefined {
+    if (this.#localServer === undefined) return undefined;
+    const isTls = isDialingTls(this.#dialOptions);
+    const peer = isTls ? this.#dialOptions?.store.current.tls?.own : undefined;
+    if (isTls && peer === undefined) return undefined;
+    const security = { isTls, peer, certificateError: undefined };
+    const call = this.#localServer.call(method, { metadata, security }, request);
+    if (call === undefined) return undefined;
+    this.#localCalls.add(call);
+    return call.once('status', () => this.#localCalls.delete(call)) as Stream;
   }
 
   /** Watches have their own channels, so that they cannot use up the HTTP/2 streams of requests. */
@@ -91,6 +123,8 @@ export class ChannelPool {
 
   #closeChannels(): void {
     for (const { client } of [...this.#channels, ...this.#watchChannels]) client.close();
+    const closedStatus = { code: status.UNAVAILABLE, details: 'the channel was closed' };
+    for (const call of this.#localCalls) call.finish(closedStatus);
   }
 
   #replaceChannels(): void {

@@ -23,6 +23,7 @@ import type { TransferLeadershipReply__Output as TransferReply } from '../../tra
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
+import type { LocalServer } from '../../transport/local/local-server.ts';
 import {
   type ForwardedToken,
   type PermissionName,
@@ -65,15 +66,16 @@ export class ServerConnection {
     address: ServerAddress,
     cluster: () => NamedCluster,
     credentials?: ClientCredentials,
+    localServer?: LocalServer,
   ) {
     this.#credentials = credentials;
     this.id = address.id;
     this.#getCluster = cluster;
-    this.#pool = new ChannelPool(address, credentials);
-    this.#queryStream = new QueryStream(
-      () => this.#client.queries(this.#createMetadata()),
-      cluster,
-    );
+    this.#pool = new ChannelPool(address, credentials, localServer);
+    this.#queryStream = new QueryStream(() => {
+      const metadata = this.#createMetadata();
+      return this.#pool.openLocal('Queries', metadata) ?? this.#client.queries(metadata);
+    }, cluster);
   }
 
   /** Why TLS to this server currently fails, if it does. */
@@ -185,9 +187,11 @@ export class ServerConnection {
 
   /** Opens the session's acknowledgement stream and advertises the gateway, if there is one. */
   openAcks(sessionId: number, gateway?: Door): ClientReadableStream<AckReply> {
-    return this.#client.ackEntries(
-      { ...this.#getCluster(), sessionId, door: gateway ?? null },
-      this.#createMetadata(),
+    const request = { ...this.#getCluster(), sessionId, door: gateway ?? null };
+    const metadata = this.#createMetadata();
+    return (
+      this.#pool.openLocal('AckEntries', metadata, request) ??
+      this.#client.ackEntries(request, metadata)
     );
   }
 
@@ -199,7 +203,8 @@ export class ServerConnection {
   }
 
   openPuts(): ClientDuplexStream<PutEntriesRequest, PutReply> {
-    return this.#client.putEntries(this.#createMetadata());
+    const metadata = this.#createMetadata();
+    return this.#pool.openLocal('PutEntries', metadata) ?? this.#client.putEntries(metadata);
   }
 
   openWork(): ClientDuplexStream<WorkRequest, WorkReply> {

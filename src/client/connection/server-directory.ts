@@ -3,6 +3,7 @@ import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import type { LocalServer } from '../../transport/local/local-server.ts';
 import { readConfig } from '../../transport/wire/gossip.ts';
 import { ClientCredentials, type ClientSecurity } from './client-credentials.ts';
 import { ClusterIdentity, type NamedCluster } from './cluster-identity.ts';
@@ -27,6 +28,7 @@ type DirectoryEntry = {
 export class ServerDirectory {
   readonly credentials: ClientCredentials | undefined;
   readonly #clusterIdentity: ClusterIdentity;
+  readonly #localServer: LocalServer | undefined;
   #seedServers: readonly ServerAddress[];
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
@@ -43,7 +45,9 @@ export class ServerDirectory {
     seeds: readonly ServerAddress[],
     security?: ClientSecurity,
     forwardingStore?: CredentialStore,
+    localServer?: LocalServer,
   ) {
+    this.#localServer = localServer;
     this.credentials = security && new ClientCredentials(security, forwardingStore);
     this.#clusterIdentity = new ClusterIdentity(clusterName);
     this.#seedServers = seeds;
@@ -234,7 +238,12 @@ export class ServerDirectory {
   #connect(address: ServerAddress): DirectoryEntry {
     return {
       address,
-      connection: new ServerConnection(address, () => this.cluster, this.credentials),
+      connection: new ServerConnection(
+        address,
+        () => this.cluster,
+        this.credentials,
+        this.#localServer,
+      ),
     };
   }
 }

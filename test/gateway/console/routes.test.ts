@@ -6,7 +6,7 @@ import test, { type ExecutionContext } from 'ava';
 import { loadConfiguration } from '../../../src/config/load-configuration.ts';
 import { assets } from '../../../src/gateway/console/assets.ts';
 import type { FaultInjector } from '../../../src/gateway/console/fault-injector.ts';
-import { runGateway, runGatewayWithFaults } from '../../../src/gateway/run-gateway.ts';
+import { runGateway, runInternalGateway } from '../../../src/gateway/run-gateway.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 
 const compressedMaxBytes = 300_000;
@@ -70,7 +70,7 @@ test('the fault routes reject unknown servers, the last running server and other
     control: () => t.fail('a fault was injected'),
     setCut: () => t.fail('a link was cut'),
   };
-  const url = await startGateway(t, options => runGatewayWithFaults(options, injector));
+  const url = await startGateway(t, options => runInternalGateway(options, { faults: injector }));
   const getCode = async (method: string, path: string, headers = {}) => {
     const response = await fetch(`${url}/v1/dev/faults/${path}`, { method, headers });
     return ((await response.json()) as { code: string }).code;

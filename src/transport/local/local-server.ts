@@ -1,0 +1,20 @@
+import type { Metadata } from '@grpc/grpc-js';
+import type { CallSecurity } from '../grpc/call-security.ts';
+import type { LocalClientCall } from './local-call.ts';
+
+/** The RPCs that carry writes and reads. All others use the network. */
+export type LocalMethod = 'PutEntries' | 'AckEntries' | 'Queries';
+
+/** A server in the client's own process, which the client can call without a socket. */
+export type LocalServer = {
+  readonly id: string;
+  /**
+   * Starts a call with the identity that a connection would have. Returns undefined if the server's
+   * security mode would not admit such a connection.
+   */
+  call(
+    method: LocalMethod,
+    caller: { readonly metadata: Metadata; readonly security: CallSecurity },
+    request?: unknown,
+  ): LocalClientCall | undefined;
+};
