@@ -6,11 +6,12 @@ import { benchManyJobs } from './many-jobs.ts';
 import { benchMoves } from './moves.ts';
 import { benchReport, benchScale } from './report.ts';
 import { benchServices } from './services.ts';
+import { benchSimulatedScale } from './simulated-scale.ts';
 
 /*
  * Entry point for the benchmarks that run real clusters: `npm run bench -- jobs`, `-- many-jobs
- * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones`, `-- scale` and
- * `-- report`.
+ * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones`, `-- scale`,
+ * `-- simulated-scale` and `-- report`.
  */
 
 const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>> = {
@@ -21,6 +22,7 @@ const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>>
   report: benchReport,
   scale: benchScale,
   services: benchServices,
+  'simulated-scale': benchSimulatedScale,
   zones: benchZones,
 };
 const [, , name = '', ...args] = process.argv;
