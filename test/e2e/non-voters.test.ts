@@ -113,6 +113,8 @@ test.serial('the CLI and the HTTP API promote, demote and add non-voters', async
   await cli(`member add n4 localhost:${cluster.addressOf('n4').port} --non-voter`);
   await waitForNonVoters('n3', 'n4');
   t.regex(await cli('member list'), /^n4 +nonVoter/m);
+  const { body } = await cluster.send('GET', '/v1/diagnostics');
+  t.regex(body, /of n4 lists [^"]* n4, but the members are [^"]* n4 \(non-voter\)/);
 });
 
 test.serial('only voters count toward the majority, also after a restart', async t => {

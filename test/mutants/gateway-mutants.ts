@@ -61,7 +61,7 @@ export const gatewayMutants: readonly Mutant[] = [
     'the health check omits members that have not joined yet',
     inFile(
       health,
-      "|| standing === 'voter') return problems;",
+      '|| isEstablished(standing)) return problems;',
       '|| problems.length === 0) return problems;',
     ),
   ),

@@ -33,7 +33,9 @@ export function createSettingsProbe(configuration: LoadedConfiguration): () => S
     const file = tryLoad(path);
     if (file instanceof StartupError) return { values, fileError: file.message };
     const awaitingRestart = listRestartSettings(startupFile, file);
-    return { values, listedServers: Object.keys(file.nodes), awaitingRestart };
+    const listedServers = Object.keys(file.nodes);
+    const listedNonVoters = listedServers.filter(id => file.nodes[id]?.voter === false);
+    return { values, listedServers, listedNonVoters, awaitingRestart };
   };
 }
 

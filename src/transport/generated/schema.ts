@@ -2183,6 +2183,11 @@ export const schema: object = {
             "fileError": {
               "type": "string",
               "id": 4
+            },
+            "listedNonVoters": {
+              "rule": "repeated",
+              "type": "string",
+              "id": 5
             }
           }
         },

@@ -26,7 +26,8 @@ test('45 non-voters leave a running cluster and join it again in a few configura
     { type: 'put', id, address: `${id}:1` },
     { type: 'setVoter', id, isVoter: false },
   ]);
-  const haveJoined = (): boolean => nonVoters.every(({ hasJoined }) => hasJoined) && cluster.isConverged;
+  const haveJoined = (): boolean =>
+    nonVoters.every(({ hasJoined }) => hasJoined) && cluster.isConverged;
   t.is(await change(additions, haveJoined), 2);
   const { config, term } = cluster.leader;
   t.true(config !== undefined && isMembershipStable(config));

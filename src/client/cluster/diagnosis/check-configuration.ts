@@ -53,7 +53,9 @@ function checkFiles(view: ClusterView, servers: readonly ServerEvidence[]): Find
   ];
   const formatList = (ids: readonly string[]): string =>
     ids.toSorted((a, b) => a.localeCompare(b)).join(', ');
-  const members = formatList(view.members.map(({ id }) => id));
+  const members = formatList(
+    view.members.map(({ id, staysNonVoter }) => withRole(id, staysNonVoter === true)),
+  );
   const isMembershipStable = view.clusterId !== undefined && view.changes.length === 0;
   return [
     ...group(({ fileError }) => fileError).map(([message, ids]) =>
@@ -72,7 +74,9 @@ function checkFiles(view: ClusterView, servers: readonly ServerEvidence[]): Find
         `Restart ${formatList(ids)} one at a time, or undo the changes.`,
       ),
     ),
-    ...group(({ listedServers }) => formatList(listedServers))
+    ...group(({ listedServers, listedNonVoters }) =>
+      formatList(listedServers.map(id => withRole(id, listedNonVoters.includes(id)))),
+    )
       .filter(([listed]) => isMembershipStable && listed !== members)
       .map(([listed, ids]) =>
         warning(
@@ -84,6 +88,9 @@ function checkFiles(view: ClusterView, servers: readonly ServerEvidence[]): Find
       ),
   ];
 }
+
+const withRole = (id: string, isNonVoter: boolean): string =>
+  isNonVoter ? `${id} (non-voter)` : id;
 
 const checkForeignPeers = ({ foreigners }: ClusterView): Finding[] =>
   foreigners.map(({ metBy, server, address, isAnswer, clusterId }) =>

@@ -6,6 +6,7 @@ export interface SettingsProbe {
   'listedServers'?: (string)[];
   'awaitingRestart'?: (string)[];
   'fileError'?: (string);
+  'listedNonVoters'?: (string)[];
 }
 
 export interface SettingsProbe__Output {
@@ -13,4 +14,5 @@ export interface SettingsProbe__Output {
   'listedServers': (string)[];
   'awaitingRestart': (string)[];
   'fileError': (string);
+  'listedNonVoters': (string)[];
 }
