@@ -4,7 +4,7 @@ import { advanceTransfer, onTransferLeadership } from './election/leadership-tra
 import { confirmRounds } from './election/rounds.ts';
 import { buildEnvelope, onEnvelope, recheckVoteGossip } from './gossip/envelope.ts';
 import { publishOwnFact } from './gossip/gossip.ts';
-import { onConnected, onHeartbeat, onHeartbeatReply } from './gossip/heartbeat.ts';
+import { onConnected, onHeartbeat, onHeartbeatReply, sendHeartbeat } from './gossip/heartbeat.ts';
 import { advanceMembership, onChangeMembers } from './membership/reconfigure.ts';
 import { invalidateFreshnessBound, updateFreshnessBound } from './reads/bounded-staleness.ts';
 import { endCommitDeferral, invalidateLease } from './reads/leader-lease.ts';
@@ -94,6 +94,9 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
       break;
     case 'snapshotFetched':
       onSnapshotFetched(replica, context, event);
+      break;
+    case 'probe':
+      if (replica.peers.has(event.peer)) sendHeartbeat(context, event.peer);
       break;
     case 'connected':
       onConnected(replica, context, event.peer);

@@ -77,6 +77,7 @@ test('other modules use only the public API and the types of consensus', t => {
     'invariants',
     'state/position',
     'state/quorum',
+    'state/topology',
     'state/cluster-identity',
     'state/incarnation',
   ].map(name => `src/consensus/${name}.ts`);

@@ -5,8 +5,8 @@ import { formatBytes, formatDuration, formatRelativeTime } from '../../src/conso
 import { isGranted, listPrefixes } from '../../src/console/model/grants.ts';
 import { detectLineEnding, getPrefixEnd } from '../../src/console/model/keys.ts';
 import { createSample, estimateQuantile } from '../../src/console/model/samples.ts';
-import { buildForest } from '../../src/console/model/topology.ts';
-import { cardHeight, layOutTree } from '../../src/console/model/tree-geometry.ts';
+import { buildForest, listBrokenLinks } from '../../src/console/model/topology.ts';
+import { layOutTree } from '../../src/console/model/tree-geometry.ts';
 
 const seeded = { seed: 1, numRuns: 300 };
 
@@ -25,7 +25,7 @@ test('the replication tree shows every server once and without overlap, even if 
     t.true(
       nodes.every(({ member, parent }) => parent === undefined || parent === member.sync_source),
     );
-    const { corners, cardWidth, height } = layOutTree(nodes, width);
+    const { corners, cardWidth, cardHeight, height } = layOutTree(nodes, width);
     t.is(corners.size, members.length);
     for (const corner of corners.values()) {
       const overlapping = [...corners.values()].filter(
@@ -36,6 +36,23 @@ test('the replication tree shows every server once and without overlap, even if 
     }
   });
   fc.assert(property, seeded);
+});
+
+test('a link counts as broken only if a server uses it and gets no reply', t => {
+  const member = (id: string, gossip: Record<string, [direct: boolean, probed: boolean]>) => ({
+    ...{ id, reachable: true },
+    gossip: Object.entries(gossip).map(([server, [direct, probed]]) => ({
+      server,
+      direct,
+      probed,
+    })),
+  });
+  const members = [
+    member('n0', { n1: [true, true], n2: [false, false] }),
+    member('n1', { n0: [false, false], n2: [false, false] }),
+    member('n2', { n0: [false, false], n1: [false, true] }),
+  ];
+  t.deepEqual(listBrokenLinks({ members } as unknown as Cluster), [['n1', 'n2']]);
 });
 
 test('the end of a prefix bounds exactly the keys with that prefix, in UTF-8 order', t => {

@@ -23,7 +23,14 @@ test('the benchmark suites run without lost, duplicate, phantom or rejected writ
   for (const name of ['commandsPerMessage', 'entriesPerSync'] as const) {
     t.true((first?.runs[0]?.[name] ?? 0) >= 1, name);
   }
-  await writeReport(folder, results, { command: 'npm test', scale });
+  const options = { scale, runs: 1, startBaseline: undefined, sizes: ['3'], idleSeconds: 0.5 };
+  const [scaleResult] = await runSuites(['scale'], options);
+  t.is(scaleResult?.problem, undefined);
+  t.true(scaleResult?.runs.some(({ followerHeartbeats = 0 }) => followerHeartbeats > 0));
+  await writeReport(folder, [...results, ...(scaleResult ? [scaleResult] : [])], {
+    command: 'npm test',
+    scale,
+  });
   const outputFiles = readdirSync(folder).filter(name => !name.endsWith('.svg'));
   t.deepEqual(outputFiles.sort(), ['report.html', 'report.md', 'results.csv', 'results.json']);
 });

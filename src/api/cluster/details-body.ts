@@ -6,12 +6,13 @@ import { latencyBoundsMs, leaderHistoryMax } from '../../common/types.ts';
 
 type Telemetry = NonNullable<MemberView['telemetry']>;
 
-export function toClusterDetails({ members, leader }: ClusterView) {
+export function toClusterDetails({ members, leader, gossipTimeoutMs }: ClusterView) {
   const reachable = members.filter(member => member.reachable);
   const timing = (reachable.find(({ id }) => id === leader) ?? reachable[0])?.fact?.timing;
   return {
     election_timeout_ms: timing?.electionTimeoutMs ?? null,
     heartbeat_interval_ms: timing?.heartbeatIntervalMs ?? null,
+    gossip_timeout_ms: gossipTimeoutMs ?? null,
     leaders: mergeLeaders(members),
   };
 }
@@ -38,10 +39,11 @@ export function toMemberDetails({ telemetry, counters }: MemberView) {
   const { leaseReads, quorumReads, boundedReads, localReads } = counters;
   return {
     sync_reason: telemetry.syncReason || null,
-    gossip: telemetry.links.map(({ peer, factAgeMs, isUp, roundTripMs }) => ({
+    gossip: telemetry.links.map(({ peer, factAgeMs, isUp, isUnprobed, roundTripMs }) => ({
       server: peer,
       age_ms: Math.round(factAgeMs),
       direct: isUp,
+      probed: isUp || !isUnprobed,
       round_trip_ms: isUp ? Math.round(100 * roundTripMs) / 100 : null,
     })),
     totals: {

@@ -1,5 +1,6 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
+import { getGossipTimeoutMs } from '../../consensus/state/topology.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { ClusterClient, ServerDescription } from '../cluster-client.ts';
 import { unreachableError } from '../connection/server-calls.ts';
@@ -31,14 +32,17 @@ export type ClusterView = HealthReport & {
   readonly hasUpgradeOutage: boolean;
   /** Descriptions of the membership changes in progress. */
   readonly changes: readonly string[];
+  /** Older gossip means that its server is probably down. Undefined if no server responded. */
+  readonly gossipTimeoutMs?: number | undefined;
 };
 
 const describeTimeoutMs = 1000;
 
-/** Requests the status of every server and merges the responses. */
+/** Requests the status of every server that `includes` selects, and merges the responses. */
 export async function fetchClusterView(
   client: ClusterClient,
   options: { readonly wantsQueues?: boolean } = {},
+  includes: (server: ServerAddress) => boolean = () => true,
 ): Promise<ClusterView> {
   const legacyServers: string[] = [];
   const unreachableCauses: string[] = [];
@@ -52,15 +56,15 @@ export async function fetchClusterView(
         }),
       ),
     );
-  const knownServers = client.servers;
+  const knownServers = client.servers.filter(includes);
   const responses = await describeAll(knownServers);
   // The responses can reveal more members, which would otherwise be reported as unreachable.
-  const newServers = client.servers.filter(
-    ({ id }) => !knownServers.some(server => server.id === id),
-  );
+  const newServers = client.servers
+    .filter(includes)
+    .filter(({ id }) => !knownServers.some(server => server.id === id));
   responses.push(...(await describeAll(newServers)));
   const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
-  const mergedView = mergeViews(client.servers, descriptions);
+  const mergedView = mergeViews(client.servers.filter(includes), descriptions);
   const view = {
     ...mergedView,
     reason: [
@@ -98,6 +102,7 @@ export function mergeViews(
   const freshestServer =
     leader ?? descriptions.toSorted((a, b) => getAppliedIndex(b) - getAppliedIndex(a))[0];
   const upgradeOutage = freshestServer?.upgradeOutage;
+  const timing = freshestServer?.facts[0]?.fact.timing;
   return {
     ...assessHealth(members, leader?.server),
     ...(upgradeOutage === undefined ? {} : { health: 'RED', reason: upgradeOutage, survives: 0 }),
@@ -108,6 +113,7 @@ export function mergeViews(
     members,
     changes: [...describeChanges(members), ...listPendingChanges(descriptions)],
     clusterId: config?.clusterId,
+    gossipTimeoutMs: timing && getGossipTimeoutMs(timing, members.length),
     callers: leader?.callers ?? [],
     queues: freshestServer?.queues ?? [],
     omittedQueues: freshestServer?.omittedQueues ?? 0,

@@ -128,9 +128,17 @@ function formatProblems(
   for (const { id, text } of problems)
     idsByProblem.set(text, [...(idsByProblem.get(text) ?? []), id]);
   return [...idsByProblem]
-    .map(([text, ids]) => `${ids.join(', ')} ${ids.length === 1 ? text : pluralize(text)}`)
+    .map(([text, ids]) => `${listServers(ids)} ${ids.length === 1 ? text : pluralize(text)}`)
     .join('; ');
 }
+
+/** Maximum number of servers that one problem names. */
+const listedServersMax = 8;
+
+const listServers = (ids: readonly string[]): string =>
+  ids.length > listedServersMax
+    ? `${ids.slice(0, listedServersMax).join(', ')} and ${ids.length - listedServersMax} more`
+    : ids.join(', ');
 
 const pluralVerbs: Readonly<Record<string, string>> = {
   has: 'have',

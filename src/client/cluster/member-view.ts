@@ -1,5 +1,10 @@
 import { formatAddress } from '../../common/addresses.ts';
 import type { Timing } from '../../common/types.ts';
+import {
+  getGossipTimeoutMs,
+  isLargeCluster,
+  isVoterOrLearner,
+} from '../../consensus/state/topology.ts';
 import type { Config, Fact, GossipEntry, Member } from '../../consensus/state/types.ts';
 import type { ServerDescription } from '../cluster-client.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
@@ -76,7 +81,7 @@ export function buildMemberView(
     reachable: description !== undefined,
     standing:
       config === undefined && description === undefined ? 'unknown' : getMembershipStatus(member),
-    isFollowing: isFollowing(id, leader),
+    isFollowing: assessFollowing(id, config, description, leader),
     isRecovering: description?.isRecovering ?? false,
     damagedFiles: description?.damagedFiles ?? [],
     isDiskFull: description?.isDiskFull ?? false,
@@ -118,6 +123,38 @@ function isFollowing(id: string, leader: ServerDescription | undefined): boolean
   // A server that has just voted has not seen a heartbeat round of the new term yet.
   const lastRoundAgeMs = fact.seen.term === leaderEntry.fact.term ? fact.seenAgeMs : 0;
   return ageMs + lastRoundAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;
+}
+
+function assessFollowing(
+  id: string,
+  config: Config | undefined,
+  description: ServerDescription | undefined,
+  leader: ServerDescription | undefined,
+): boolean {
+  const members = config?.members ?? [];
+  const isNonVoter = members.some(member => member.id === id && !isVoterOrLearner(member));
+  return isNonVoter && isLargeCluster(members.length)
+    ? isNonVoterFollowing(description ?? leader, id, leader, members.length)
+    : isFollowing(id, leader);
+}
+
+/**
+ * Whether a non-voter of a large cluster receives the leader's rounds. The leader learns that only
+ * through slow gossip, so the `witness` is the non-voter itself if it responded.
+ */
+function isNonVoterFollowing(
+  witness: ServerDescription | undefined,
+  id: string,
+  leader: ServerDescription | undefined,
+  memberCount: number,
+): boolean {
+  const leaderFact = leader?.facts[0]?.fact;
+  const entry = witness?.facts.find(({ fact }) => fact.owner === id);
+  if (leaderFact === undefined || entry === undefined) return false;
+  const { term, timing } = leaderFact;
+  const { fact, ageMs } = entry;
+  const hasRecentRound = fact.seen.term === term && fact.seenAgeMs <= timing.electionTimeoutMs;
+  return hasRecentRound && ageMs <= getGossipTimeoutMs(timing, memberCount);
 }
 
 const findNewestGossip = (

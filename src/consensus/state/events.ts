@@ -58,6 +58,8 @@ export type Event =
       readonly required: readonly string[];
       readonly note: string;
     }
+  /** Sends the peer one heartbeat, even if it is not among the peers that get regular ones. */
+  | { readonly type: 'probe'; readonly peer: NodeId }
   /** A connection to the peer was established. Earlier messages may have been lost. */
   | { readonly type: 'connected'; readonly peer: NodeId }
   /**

@@ -12,8 +12,10 @@ export type Histogram = {
 export type GossipAge = {
   readonly server: string;
   readonly age_ms: number;
-  /** False if the link is down, so that the fact arrives only through other servers. */
+  /** False if the fact arrives only through other servers. */
   readonly direct: boolean;
+  /** False if the server does not use the link, as is normal in a large cluster. */
+  readonly probed: boolean;
   readonly round_trip_ms: number | null;
 };
 
@@ -53,6 +55,7 @@ export type Cluster = {
   readonly leaders: readonly Leadership[];
   readonly election_timeout_ms: number | null;
   readonly heartbeat_interval_ms: number | null;
+  readonly gossip_timeout_ms: number | null;
 };
 
 export type Diagnostics = {

@@ -1,4 +1,4 @@
-import type { Cluster, Link, Member } from './cluster-types.ts';
+import type { Cluster, GossipAge, Link, Member } from './cluster-types.ts';
 
 type Server = Pick<Member, 'id' | 'reachable' | 'sync_source'>;
 
@@ -48,12 +48,22 @@ export const listLinks = (ids: readonly string[]): Link[] =>
 export const includesLink = (links: readonly Link[], [from, to]: Link): boolean =>
   links.some(link => link.includes(from) && link.includes(to));
 
+/** Above this many servers, the cluster page uses small cards and summarizes the gossip matrix. */
+const detailedServersMax = 7;
+
+export const isCompact = (serverCount: number): boolean => serverCount > detailedServersMax;
+
+export const isLinkDown = ({ direct, probed }: GossipAge): boolean => probed && !direct;
+
+export const getStaleAgeMs = (cluster: Cluster): number =>
+  cluster.gossip_timeout_ms ?? Number.POSITIVE_INFINITY;
+
 /** Lists the links between running servers that at least one end reports as down. */
 export function listBrokenLinks({ members }: Cluster): Link[] {
   const reachable = members.filter(member => member.reachable);
+  const downLinks = new Map(reachable.map(({ id, gossip }) => [id, gossip?.filter(isLinkDown)]));
   const isDown = (from: string, to: string): boolean =>
-    reachable.find(({ id }) => id === from)?.gossip?.find(({ server }) => server === to)?.direct ===
-    false;
+    downLinks.get(from)?.some(({ server }) => server === to) ?? false;
   return listLinks(reachable.map(({ id }) => id)).filter(
     ([from, to]) => isDown(from, to) || isDown(to, from),
   );

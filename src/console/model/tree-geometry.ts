@@ -1,4 +1,4 @@
-import type { TreeNode } from './topology.ts';
+import { isCompact, type TreeNode } from './topology.ts';
 
 export type Point = { readonly x: number; readonly y: number };
 /** An SVG path, and the point on it that carries a label. */
@@ -7,6 +7,7 @@ export type Curve = { readonly path: string; readonly label: Point };
 export type TreeGeometry = {
   readonly height: number;
   readonly cardWidth: number;
+  readonly cardHeight: number;
   /** The top left corner of each server's card. */
   readonly corners: ReadonlyMap<string, Point>;
   /** Returns the curve along which entries flow from a source to the server that pulls them. */
@@ -17,15 +18,19 @@ export type TreeGeometry = {
 
 type Node = TreeNode<{ readonly id: string }>;
 
-export const cardHeight = 104;
+type Spacing = { readonly cardHeight: number; readonly rowGap: number };
+type Card = { readonly cardWidth: number; readonly cardHeight: number };
+
+const fullSpacing: Spacing = { cardHeight: 104, rowGap: 24 };
+/** Cards of a single line. */
+const compactSpacing: Spacing = { cardHeight: 30, rowGap: 5 };
 const cardWidthMin = 184;
 const cardWidthMax = 216;
 const columnGapMin = 64;
 const columnGapMax = 150;
-const rowGap = 24;
 /** Space around the cards for the curves that bypass them. */
 const margin = 44;
-const heightMin = 2 * cardHeight + rowGap + 2 * margin;
+const heightMin = 2 * fullSpacing.cardHeight + fullSpacing.rowGap + 2 * margin;
 const indent = 36;
 const listCardWidthMax = 320;
 const listPadding = 16;
@@ -35,12 +40,18 @@ export function layOutTree(nodes: readonly Node[], width: number): TreeGeometry 
   const depth = Math.max(0, ...nodes.map(node => node.depth));
   const columnCount = Math.max(2, depth + 1);
   const widthNeeded = columnCount * (cardWidthMin + columnGapMin) - columnGapMin + margin;
+  const spacing = isCompact(nodes.length) ? compactSpacing : fullSpacing;
   return width >= widthNeeded
-    ? layOutColumns(nodes, width, depth)
-    : layOutList(nodes, width, depth);
+    ? layOutColumns(nodes, width, depth, spacing)
+    : layOutList(nodes, width, depth, spacing);
 }
 
-function layOutColumns(nodes: readonly Node[], width: number, depth: number): TreeGeometry {
+function layOutColumns(
+  nodes: readonly Node[],
+  width: number,
+  depth: number,
+  { cardHeight, rowGap }: Spacing,
+): TreeGeometry {
   const usableWidth = width - margin;
   const cardWidth = Math.min(cardWidthMax, (usableWidth - depth * columnGapMin) / (depth + 1));
   const freeWidth = usableWidth - (depth + 1) * cardWidth;
@@ -57,21 +68,29 @@ function layOutColumns(nodes: readonly Node[], width: number, depth: number): Tr
   return {
     height,
     cardWidth,
+    cardHeight,
     corners: new Map(nodes.map(node => [node.member.id, getCorner(node)])),
     connect(source, target) {
       const start = { x: source.x + cardWidth, y: source.y + cardHeight / 2 };
       const end = { x: target.x - 2, y: target.y + cardHeight / 2 };
       const x = (start.x + end.x) / 2;
-      return createCurve(start, { x, y: start.y }, { x, y: end.y }, end);
+      const curve = createCurve(start, { x, y: start.y }, { x, y: end.y }, end);
+      // Halfway along, the labels of adjacent small cards would overlap.
+      return isCompact(nodes.length) ? { ...curve, label: { x: end.x - 22, y: end.y } } : curve;
     },
     bypass: (first, second) =>
       first.x === second.x
-        ? bypassRight(first, second, cardWidth)
-        : bypassBelow(first, second, cardWidth),
+        ? bypassRight(first, second, { cardWidth, cardHeight })
+        : bypassBelow(first, second, { cardWidth, cardHeight }),
   };
 }
 
-function layOutList(nodes: readonly Node[], width: number, depth: number): TreeGeometry {
+function layOutList(
+  nodes: readonly Node[],
+  width: number,
+  depth: number,
+  { cardHeight, rowGap }: Spacing,
+): TreeGeometry {
   const usableWidth = width - margin - depth * indent;
   const cardWidth = Math.min(listCardWidthMax, Math.max(cardWidthMin, usableWidth));
   const left = Math.max(0, usableWidth - cardWidth) / 2;
@@ -79,6 +98,7 @@ function layOutList(nodes: readonly Node[], width: number, depth: number): TreeG
   return {
     height: nodes.length * step - rowGap + 2 * listPadding,
     cardWidth,
+    cardHeight,
     corners: new Map(
       nodes.map((node, index) => [
         node.member.id,
@@ -89,20 +109,20 @@ function layOutList(nodes: readonly Node[], width: number, depth: number): TreeG
       const x = source.x + 13;
       const y = target.y + cardHeight / 2;
       const path = `M${x},${source.y + cardHeight}V${y - 8}q0,8 8,8H${target.x - 2}`;
-      return { path, label: { x, y: y - 34 } };
+      return { path, label: { x, y: isCompact(nodes.length) ? y : y - 34 } };
     },
-    bypass: (first, second) => bypassRight(first, second, cardWidth),
+    bypass: (first, second) => bypassRight(first, second, { cardWidth, cardHeight }),
   };
 }
 
-function bypassRight(first: Point, second: Point, cardWidth: number): Curve {
+function bypassRight(first: Point, second: Point, { cardWidth, cardHeight }: Card): Curve {
   const start = { x: first.x + cardWidth, y: first.y + cardHeight / 2 };
   const end = { x: second.x + cardWidth, y: second.y + cardHeight / 2 };
   const x = Math.max(start.x, end.x) + margin - 6;
   return createCurve(start, { x, y: start.y }, { x, y: end.y }, end);
 }
 
-function bypassBelow(first: Point, second: Point, cardWidth: number): Curve {
+function bypassBelow(first: Point, second: Point, { cardWidth, cardHeight }: Card): Curve {
   const start = { x: first.x + cardWidth / 2, y: first.y + cardHeight };
   const end = { x: second.x + cardWidth / 2, y: second.y + cardHeight };
   const y = Math.max(start.y, end.y) + margin + 8;

@@ -27,12 +27,19 @@ export const healthRoutes: readonly Route[] = [
   }),
 ];
 
-/** Reports readiness, using the same health assessment as `/v1/cluster`. */
+/**
+ * Reports readiness, using the same health assessment as `/v1/cluster`. It leaves out other
+ * non-voters, which cannot affect it, so that probing every gateway does not cost n² requests.
+ */
 async function showReadiness(
   ctx: Exchange,
   { gatewayClient, ownServer }: GatewayContext,
 ): Promise<void> {
-  const view = await fetchClusterView(gatewayClient);
+  const view = await fetchClusterView(
+    gatewayClient,
+    {},
+    ({ id, isNonVoter }) => isNonVoter !== true || id === ownServer,
+  );
   assertReady(view, ownServer);
   const { health, reason, survives, leader } = view;
   ctx.body = { status: 'ready', health, reason, survives, leader };

@@ -3,7 +3,7 @@ import type { HostContext } from '../../host/core/host-context.ts';
 import type { Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
 import type { ServerOptions } from '../core/server-options.ts';
 import { DiskProbe } from './disk-probe.ts';
-import { findBrokenLinks } from './link-probe.ts';
+import { checkLinks } from './link-probe.ts';
 import { createSettingsProbe } from './settings-probe.ts';
 
 const probeTimeoutMs = 1200;
@@ -18,11 +18,11 @@ export function createServerProbe(
   const diskProbe = new DiskProbe(join(dataRoot, nodeId));
   const probeSettings = createSettingsProbe(configuration);
   const probe = async (): Promise<Diagnostics> => {
-    const [disk, brokenLinks] = await Promise.all([
+    const [disk, links] = await Promise.all([
       diskProbe.measure(probeTimeoutMs),
-      findBrokenLinks(host, probeTimeoutMs),
+      checkLinks(host, probeTimeoutMs),
     ]);
-    return { disk, brokenLinks, settings: probeSettings() };
+    return { disk, ...links, settings: probeSettings() };
   };
   let cached: { readonly result: Promise<Diagnostics>; readonly atMs: number } | undefined;
   return async () => {

@@ -61,7 +61,8 @@ function whenLeading(
 
 function describeTelemetry({ host, telemetry }: ServerContext, tracedIndex: number): Telemetry {
   const { syncReason = '', links } = host.view().describeLinks(host.now());
-  return { ...telemetry.describe(tracedIndex), syncReason, links: [...links] };
+  const wireLinks = links.map(({ isProbed, ...link }) => ({ ...link, isUnprobed: !isProbed }));
+  return { ...telemetry.describe(tracedIndex), syncReason, links: wireLinks };
 }
 
 function describeBriefly({ host, nodeId }: ServerContext): Description {

@@ -24,6 +24,8 @@ type CertificateUse = { readonly certificate: CertificateInfo; readonly director
 const pollIntervalMs = 250;
 /** Delay before a change that had no effect is proposed again. */
 const retryDelayMs = 10_000;
+/** How often a member shows the leader a certificate that is not registered yet. */
+const presentIntervalMs = 2000;
 
 /**
  * Ties certificates to memberships. The leader registers each certificate that a member presents,
@@ -38,6 +40,7 @@ export class MemberCertificates implements PeerSecurity {
   #startedContext: HostContext | undefined;
   #timer: NodeJS.Timeout | undefined;
   #lastProposal = { key: '', atMs: 0 };
+  #presentedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: CredentialStore, eventLog: EventLog) {
     this.dial = { store, hasToken: false };
@@ -110,12 +113,11 @@ export class MemberCertificates implements PeerSecurity {
     const ownCertificate = this.dial.store.current.tls?.own;
     const { host, applyLoop } = this.#context;
     const view = host.view();
-    if (
-      ownCertificate === undefined ||
-      view.role !== 'leader' ||
-      applyLoop.state.level < authFeatureLevel
-    )
+    if (ownCertificate === undefined || applyLoop.state.level < authFeatureLevel) return;
+    if (view.role !== 'leader') {
+      this.#presentToLeader(ownCertificate);
       return;
+    }
     const { config, commit, identity } = view;
     // Revoke nothing until a quorum has the new membership, because until then a later leader may
     // still need the removed server.
@@ -127,6 +129,21 @@ export class MemberCertificates implements PeerSecurity {
     }
     const change = this.#nextRevocation(config) ?? this.#nextRegistration();
     if (change !== undefined) this.#propose(change);
+  }
+
+  /**
+   * Contacts the leader until it has registered our certificate. A non-voter in a large cluster may
+   * otherwise never do so, and its certificate would stay valid after its removal.
+   */
+  #presentToLeader({ serial }: CertificateInfo): void {
+    const { host } = this.#context;
+    const { leader } = host.view();
+    const record = this.#certificateRecords.get(serial);
+    if (leader === undefined || record?.isRevoked || this.#findDirectoryId(record) !== undefined)
+      return;
+    if (host.now() - this.#presentedAtMs < presentIntervalMs) return;
+    this.#presentedAtMs = host.now();
+    host.dispatch({ type: 'probe', peer: leader });
   }
 
   #nextRevocation({ members }: Config): CertificateChange | undefined {

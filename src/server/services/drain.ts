@@ -1,3 +1,4 @@
+import { getGossipTimeoutMs, isLargeCluster } from '../../consensus/state/topology.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { mayBeRunning } from '../../machines/services/instance.ts';
@@ -81,8 +82,15 @@ export class MemberDrainer {
   }
 
   #isReachable(id: NodeId): boolean {
-    const { transport, nodeId } = this.#context;
-    return id === nodeId || transport.connectedPeers().includes(id);
+    const { transport, nodeId, host } = this.#context;
+    if (id === nodeId || transport.connectedPeers().includes(id)) return true;
+    // In a large cluster, the leader has no link to a healthy non-voter.
+    const view = host.view();
+    const memberCount = view.peers.length + 1;
+    if (!isLargeCluster(memberCount)) return false;
+    const timeoutMs = getGossipTimeoutMs(view.timings, memberCount);
+    const { links } = view.describeLinks(host.now());
+    return links.some(({ peer, factAgeMs }) => peer === id && factAgeMs <= timeoutMs);
   }
 
   /** Returns the pending removal of a member, unless the caller has stopped retrying it. */

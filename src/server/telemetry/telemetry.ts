@@ -2,6 +2,7 @@ import { HistogramRecorder } from '../../common/collections/histogram.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { latencyBoundsMs, leaderHistoryMax } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
+import { isLargeCluster, isVoterOrLearner } from '../../consensus/state/topology.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { EntryTimes } from '../../transport/generated/gossipraft/EntryTimes.ts';
 import type { Leadership } from '../../transport/generated/gossipraft/Leadership.ts';
@@ -57,8 +58,12 @@ export class Telemetry {
   received(): void {
     const view = this.#view;
     if (view.role !== 'leader') return;
-    for (const { id } of view.config?.members ?? []) {
-      if (id === view.identity.id) continue;
+    const members = view.config?.members ?? [];
+    for (const member of members) {
+      const { id } = member;
+      // In a large cluster, a non-voter's position arrives late by design, which is not latency.
+      const isReportedLate = isLargeCluster(members.length) && !isVoterOrLearner(member);
+      if (id === view.identity.id || isReportedLate) continue;
       const follower = this.#getFollower(id);
       const index = view.durableIndexOf(id);
       for (let slot = 0; slot >= 0; ) {

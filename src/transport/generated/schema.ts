@@ -2124,6 +2124,11 @@ export const schema: object = {
             "settings": {
               "type": "SettingsProbe",
               "id": 5
+            },
+            "checkedPeers": {
+              "rule": "repeated",
+              "type": "string",
+              "id": 6
             }
           }
         },
@@ -2267,6 +2272,10 @@ export const schema: object = {
             "roundTripMs": {
               "type": "double",
               "id": 4
+            },
+            "isUnprobed": {
+              "type": "bool",
+              "id": 5
             }
           }
         },

@@ -49,7 +49,6 @@ export function createGrpcTransport(options: GrpcTransportOptions): {
         link.setPermanent(peersById.size <= permanentLinksMax);
       }
     },
-    connect: peer => links.get(peer)?.connect(),
     connectedPeers: () =>
       [...links.values()].filter(({ isConnected }) => isConnected).map(({ peer }) => peer),
     close() {

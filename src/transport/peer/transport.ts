@@ -12,8 +12,6 @@ export type Transport = {
   send(message: Message): void;
   /** Replaces the set of peers and closes the links to all others. */
   setPeers(peers: readonly PeerAddress[]): void;
-  /** Opens the link to a peer, as a request would, without sending anything. */
-  connect(peer: NodeId): void;
   /**
    * Returns the peers that are currently connected. With more than four peers, links open on
    * demand, so a healthy peer may be missing.

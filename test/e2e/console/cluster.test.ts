@@ -1,6 +1,8 @@
+import type { Cluster } from '../../../src/console/model/cluster-types.ts';
 import { until } from '../../fixtures/until.ts';
 import { consoleSuite } from './console-suite.ts';
 import type { ConsoleTab } from './console-tab.ts';
+import { expandCluster } from './large-cluster.ts';
 
 const { consoleTest, api, getRunning } = consoleSuite(3);
 
@@ -41,6 +43,23 @@ consoleTest(
     await tab.review('cluster');
     await tab.button('Test writes').click();
     t.regex(await tab.page.title(), /^Cluster · /);
+  },
+);
+
+consoleTest(
+  'with 50 servers, the page summarizes gossip and marks only used links as down',
+  async (tab, t) => {
+    await getRoles(tab);
+    const status = await until('a leader', async () => {
+      const cluster = await api<Cluster>('GET /v1/cluster?details=true');
+      return cluster.leader !== null && cluster;
+    });
+    await tab.page.route(/v1\/cluster\?/, route => route.fulfill({ json: expandCluster(status) }));
+    await tab.see('non-voter', card(tab, 'n48'));
+    await tab.see('link down: n8', tab.row('Gossip ages', /^n7/));
+    await tab.see('stale: n49', tab.row('Gossip ages', /^n0/));
+    t.is(await tab.page.getByRole('img', { name: /is down$/ }).count(), 1);
+    await tab.review('large-cluster');
   },
 );
 

@@ -20,14 +20,20 @@ export const checkReachability: Check = ({ members }, evidence) => {
     ({ reachable, standing, isLeaving }) =>
       !reachable && standing !== 'awaited' && (standing === 'voter' || !isLeaving),
   );
-  const links = evidence.servers.flatMap(server => listBrokenLinks(server, reachable));
-  const linkCount = reachable.length * (reachable.length - 1);
+  const checkedLinks = evidence.servers.flatMap(server => listCheckedLinks(server, reachable));
+  const brokenLinks = checkedLinks.filter(({ isBroken }) => isBroken);
+  const isSampled = evidence.servers.some(server =>
+    reachable.some(({ id }) => isSkipped(server, id)),
+  );
+  const linkCount = isSampled ? checkedLinks.length : reachable.length * (reachable.length - 1);
   const linkSummary =
-    linkCount === 0 ? '' : `; ${linkCount - links.length} of ${linkCount} links between them work`;
+    linkCount === 0
+      ? ''
+      : `; ${linkCount - brokenLinks.length} of ${linkCount} ${isSampled ? 'checked ' : ''}links between them work`;
   return {
     findings: [
       ...unreachable.map(member => describeUnreachable(member, evidence)),
-      ...links.flatMap(link => describeLink(link, links)),
+      ...brokenLinks.flatMap(link => describeLink(link, checkedLinks)),
     ],
     summary: `${reachable.length} of ${members.length} servers respond${linkSummary}`,
   };
@@ -59,13 +65,22 @@ function describeUnreachable(
   );
 }
 
-type Link = { readonly from: string; readonly to: string; readonly detail: string };
+type Link = {
+  readonly from: string;
+  readonly to: string;
+  readonly isBroken: boolean;
+  readonly detail: string;
+};
 
-/** Lists a server's broken links to the peers that the observer can reach. */
-function listBrokenLinks(
-  { id: from, description, diagnostics }: ServerEvidence,
-  reachable: readonly MemberView[],
-): Link[] {
+/** Whether the server left out its link to a peer, as it does for most in a large cluster. */
+function isSkipped({ id, diagnostics }: ServerEvidence, peer: string): boolean {
+  const checkedPeers = diagnostics?.checkedPeers ?? [];
+  return peer !== id && checkedPeers.length > 0 && !checkedPeers.includes(peer);
+}
+
+/** Lists the links that a server checked, to the peers that the observer can reach. */
+function listCheckedLinks(server: ServerEvidence, reachable: readonly MemberView[]): Link[] {
+  const { id: from, description, diagnostics } = server;
   // A server outside the membership gets no heartbeat replies, which is reported as such.
   const members = reachable.filter(
     ({ standing, fact }) =>
@@ -73,21 +88,22 @@ function listBrokenLinks(
   );
   if (description === undefined || !members.some(({ id }) => id === from)) return [];
   return members.flatMap(({ id: to }) => {
-    if (to === from) return [];
+    if (to === from || isSkipped(server, to)) return [];
     if (diagnostics === undefined) {
-      return description.connectedPeers.includes(to) ? [] : [{ from, to, detail: '' }];
+      return [{ from, to, isBroken: !description.connectedPeers.includes(to), detail: '' }];
     }
     const link = diagnostics.brokenLinks.find(({ peer }) => peer === to);
-    return link ? [{ from, to, detail: ` at ${link.address}${explain(link.tcp)}` }] : [];
+    const detail = link ? ` at ${link.address}${explain(link.tcp)}` : '';
+    return [{ from, to, isBroken: link !== undefined, detail }];
   });
 }
 
 function describeLink({ from, to, detail }: Link, links: readonly Link[]): Finding[] {
   const reverse = links.find(link => link.from === to && link.to === from);
-  if (reverse === undefined) {
-    const cause = `${to} reaches ${from}, but ${from} cannot reach ${to}${detail}`;
+  if (reverse?.isBroken !== true) {
+    const cause = `${reverse ? `${to} reaches ${from}, but ` : ''}${from} cannot reach ${to}${detail}`;
     const remedy = `Check the address of ${to} in the configuration of ${from}, and the firewall of ${to}.`;
-    return [warning('linkDownOneWay', [from, to], cause, remedy)];
+    return [warning(reverse ? 'linkDownOneWay' : 'linkDown', [from, to], cause, remedy)];
   }
   if (from > to) return [];
   const cause = `${from} and ${to} cannot reach each other (${from} to ${to}${detail})`;

@@ -3,6 +3,7 @@ import { type Resource, useResource } from '../../api/use-resource.ts';
 import type { Faults } from '../../model/cluster-types.ts';
 import { formatDuration, formatRate } from '../../model/format.ts';
 import type { Sample } from '../../model/samples.ts';
+import { isCompact } from '../../model/topology.ts';
 import { hasFaults } from '../../state/environment.ts';
 import { useAccess } from '../../state/session.ts';
 import { Chart } from '../../ui/chart.tsx';
@@ -10,6 +11,7 @@ import { Panel } from '../../ui/layout.tsx';
 import { Forbidden, Loaded } from '../../ui/states.tsx';
 import { FaultBar, faultsPath } from './faults.tsx';
 import { GossipMatrix } from './gossip-matrix.tsx';
+import { GossipSummary } from './gossip-summary.tsx';
 import { ClusterStats, HealthSummary } from './health.tsx';
 import { LeaderTimeline } from './leader-timeline.tsx';
 import { ReplicationTree } from './replication-tree.tsx';
@@ -45,7 +47,11 @@ function Overview({ cluster, samples }: ClusterHistory) {
           {faults !== undefined && <FaultBar faults={faults} />}
         </Panel>
         <Panel title="Gossip" note="The age of each server's latest fact about each peer.">
-          <GossipMatrix cluster={cluster} />
+          {isCompact(cluster.members.length) ? (
+            <GossipSummary cluster={cluster} />
+          ) : (
+            <GossipMatrix cluster={cluster} />
+          )}
         </Panel>
       </div>
       <ClusterStats cluster={cluster} />

@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { call, encodePath } from '../../api/http.ts';
 import type { Faults, Link } from '../../model/cluster-types.ts';
-import { includesLink, listLinks } from '../../model/topology.ts';
+import { includesLink, isCompact, listLinks } from '../../model/topology.ts';
 import { useAccess } from '../../state/session.ts';
 import { Action } from '../../ui/action.tsx';
 import { Icon, type IconName } from '../../ui/icon.tsx';
@@ -68,10 +68,13 @@ export function FaultBar({ faults }: Props) {
     for (const { id, state } of downServers)
       await control(id, state === 'paused' ? 'resume' : 'restart');
   };
+  const ids = faults.servers.map(({ id }) => id);
+  // A large cluster has too many links for a button each. The tree's arrows have their own.
+  const links = isCompact(ids.length) ? faults.cuts : listLinks(ids);
   return (
     <fieldset class="fault-bar">
       <legend>Inject faults</legend>
-      {listLinks(faults.servers.map(({ id }) => id)).map(link => {
+      {links.map(link => {
         const isCut = includesLink(faults.cuts, link);
         return (
           <Action

@@ -1,12 +1,14 @@
 import type { Cluster, Member } from '../../model/cluster-types.ts';
 import { formatDuration, none } from '../../model/format.ts';
+import { getStaleAgeMs } from '../../model/topology.ts';
 import { Icon } from '../../ui/icon.tsx';
 import { Scroller } from '../../ui/layout.tsx';
 
 /** Shows, for each pair of servers, how old one's information about the other is. */
 export function GossipMatrix({ cluster }: { readonly cluster: Cluster }) {
   const { members } = cluster;
-  const staleMs = cluster.election_timeout_ms ?? Number.POSITIVE_INFINITY;
+  const staleMs = getStaleAgeMs(cluster);
+  const hasUnusedLinks = members.some(({ gossip }) => gossip?.some(({ probed }) => !probed));
   return (
     <div class="matrix-frame">
       <Scroller label="Gossip matrix">
@@ -45,11 +47,16 @@ export function GossipMatrix({ cluster }: { readonly cluster: Cluster }) {
         <li>
           <span class="swatch good" /> Direct
         </li>
+        {hasUnusedLinks && (
+          <li>
+            <span class="swatch neutral" /> Link not in use
+          </li>
+        )}
         <li>
           <span class="swatch warn" /> Relayed by a peer
         </li>
         <li>
-          <span class="swatch bad" /> Older than the election timeout
+          <span class="swatch bad" /> Older than {formatDuration(cluster.gossip_timeout_ms)}
         </li>
       </ul>
     </div>
@@ -65,7 +72,8 @@ function AgeCell(props: {
   if (observer.id === subject) return <td class="self" aria-label="itself" />;
   const fact = observer.gossip?.find(({ server }) => server === subject);
   if (fact === undefined) return <td class="unknown">{none}</td>;
-  const liveStyle = fact.direct ? ['good', 'direct'] : ['warn', 'relayed'];
+  const indirectStyle = fact.probed ? ['warn', 'relayed'] : ['neutral', 'indirect'];
+  const liveStyle = fact.direct ? ['good', 'direct'] : indirectStyle;
   const [tone, label] = fact.age_ms > staleMs ? ['bad', 'stale'] : liveStyle;
   const roundTrip = label === 'direct' ? fact.round_trip_ms : null;
   return (

@@ -1,7 +1,7 @@
 import { useResource } from '../../api/use-resource.ts';
 import type { Cluster, Diagnostics } from '../../model/cluster-types.ts';
 import { capitalize, formatBytes, formatCount, none, pluralize } from '../../model/format.ts';
-import { getLag } from '../../model/topology.ts';
+import { getLag, isCompact } from '../../model/topology.ts';
 import { Icon } from '../../ui/icon.tsx';
 import { Scroller, Stat } from '../../ui/layout.tsx';
 import { Badge, Meter } from '../../ui/values.tsx';
@@ -13,6 +13,8 @@ export const healthStyles = {
 } as const;
 
 const diagnosticsIntervalMs = 5000;
+/** In a large cluster, each check makes every server open several links. */
+const largeDiagnosticsIntervalMs = 60_000;
 
 type Props = { readonly cluster: Cluster };
 
@@ -39,7 +41,10 @@ export function HealthSummary({ cluster }: Props) {
 
 function Findings({ cluster }: Props) {
   const { data } = useResource<Diagnostics>('v1/diagnostics', {
-    intervalMs: diagnosticsIntervalMs,
+    intervalMs:
+      isCompact(cluster.members.length) && cluster.health === 'GREEN'
+        ? largeDiagnosticsIntervalMs
+        : diagnosticsIntervalMs,
   });
   const findings = data?.findings ?? [];
   if (findings.length + cluster.changes.length === 0) return null;

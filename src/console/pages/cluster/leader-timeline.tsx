@@ -1,7 +1,8 @@
 import type { ClusterHistory } from '../../api/use-cluster.ts';
-import type { Health } from '../../model/cluster-types.ts';
+import type { Health, Member } from '../../model/cluster-types.ts';
 import { formatClock } from '../../model/format.ts';
 import { type Sample, sampleGapMaxMs } from '../../model/samples.ts';
+import { isCompact } from '../../model/topology.ts';
 import { getWindowStartMs } from '../../ui/chart.tsx';
 import { Time } from '../../ui/values.tsx';
 import { healthStyles } from './health.tsx';
@@ -39,10 +40,14 @@ export function LeaderTimeline({ cluster, samples }: Omit<ClusterHistory, 'atMs'
     const nextMs = next === undefined ? endMs : Date.parse(next.since);
     return { ...term, toMs: Math.min(nextMs, lost?.atMs ?? endMs) };
   });
+  const hasLed = ({ id }: Member): boolean =>
+    terms.some(({ leader, toMs }) => leader === id && toMs > startMs);
+  const { members } = cluster;
+  const lanes = isCompact(members.length) ? members.filter(hasLed) : members;
   return (
     <div class="timeline">
       <div class="lanes" role="img" aria-label="Timeline of leaders and health">
-        {cluster.members.map(({ id }) => (
+        {lanes.map(({ id }) => (
           <div key={id}>
             <span>{id}</span>
             <span class="lane">

@@ -5,9 +5,10 @@ import {
   explainSource,
   getLag,
   includesLink,
+  isCompact,
   listBrokenLinks,
 } from '../../model/topology.ts';
-import { type Curve, cardHeight, layOutTree, type Point } from '../../model/tree-geometry.ts';
+import { type Curve, layOutTree, type Point } from '../../model/tree-geometry.ts';
 import { Icon } from '../../ui/icon.tsx';
 import { useWidth } from '../../ui/use-width.ts';
 import { Badge, type Tone } from '../../ui/values.tsx';
@@ -22,7 +23,7 @@ const translate = ({ x, y }: Point): string => `translate(${x}px, ${y}px)`;
 export function ReplicationTree({ cluster, faults, isBusy }: Props & { readonly isBusy: boolean }) {
   const [box, width] = useWidth();
   const nodes = buildForest(cluster.members, cluster.leader);
-  const { corners, cardWidth, height, connect, bypass } = layOutTree(nodes, width);
+  const { corners, cardWidth, cardHeight, height, connect, bypass } = layOutTree(nodes, width);
   const getCorner = (id: string): Point => corners.get(id) ?? { x: 0, y: 0 };
   const cuts = faults?.cuts.filter(link => link.every(id => corners.has(id))) ?? [];
   const brokenLinks = [
@@ -44,7 +45,7 @@ export function ReplicationTree({ cluster, faults, isBusy }: Props & { readonly 
     );
   const edges = [...bypasses, ...pulls];
   return (
-    <div class="tree-frame">
+    <div class={isCompact(nodes.length) ? 'tree-frame compact' : 'tree-frame'}>
       <div ref={box} class={isBusy ? 'tree busy' : 'tree'} style={{ height: `${height}px` }}>
         {width > 0 && (
           <>
@@ -128,8 +129,13 @@ function ServerCard({ member, cluster, faults }: Props & { readonly member: Memb
   const role = describeRole(member, cluster);
   const isDown = !member.reachable || state !== 'running';
   const lag = getLag(member, cluster);
+  const isSmall = isCompact(cluster.members.length);
+  const explanation = explainSource(member, cluster);
   return (
-    <div class={`server-card ${isDown ? 'bad down' : role.tone}`}>
+    <div
+      class={`server-card ${isDown ? 'bad down' : role.tone}`}
+      title={isSmall ? explanation : undefined}
+    >
       <div class="server-card-row">
         <strong title={member.address}>{member.id}</strong>
         {state === 'running' ? (
@@ -138,7 +144,7 @@ function ServerCard({ member, cluster, faults }: Props & { readonly member: Memb
           <Badge tone="bad">{state}</Badge>
         )}
       </div>
-      <p>{explainSource(member, cluster)}</p>
+      <p class={isSmall ? 'offscreen' : ''}>{explanation}</p>
       <div class="server-card-row">
         <span class="muted">
           {member.id === cluster.leader
@@ -156,8 +162,9 @@ export function describeRole(member: Member, { leader }: Cluster): { label: stri
   if (!reachable) return { label: 'unreachable', tone: 'bad' };
   if (id === leader) return { label: 'leader', tone: 'accent' };
   if (role === 'leader') return { label: 'old leader', tone: 'warn' };
-  if (standing !== 'voter') return { label: standing, tone: 'warn' };
+  if (standing !== 'voter' && standing !== 'nonVoter') return { label: standing, tone: 'warn' };
   if (leader !== null && !following) return { label: 'partitioned', tone: 'warn' };
+  if (standing === 'nonVoter') return { label: 'non-voter', tone: 'neutral' };
   if (role === 'follower') return { label: role, tone: 'neutral' };
   return { label: role === 'preCandidate' ? 'pre-candidate' : (role ?? 'unknown'), tone: 'warn' };
 }

@@ -31,6 +31,7 @@ const memberDetails = {
         server: text,
         age_ms: integer,
         direct: flag,
+        probed: flag.describe('False if the server does not use the link, which is no fault.'),
         round_trip_ms: z.number().nullable(),
       }),
     ),
@@ -112,6 +113,7 @@ export const clusterStatus = named(
     foreign: z.array(foreignPeer).describe('Recently seen servers of other clusters.'),
     election_timeout_ms: detail(z.number(), "The leader's election timeout."),
     heartbeat_interval_ms: detail(z.number(), "The leader's heartbeat interval."),
+    gossip_timeout_ms: detail(z.number(), 'Older gossip means that its server is probably down.'),
     leaders: detail(
       z.array(z.object({ term: integer, leader: text, since: time })),
       'Recent leaders, oldest first.',

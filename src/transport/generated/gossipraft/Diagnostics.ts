@@ -10,6 +10,7 @@ export interface Diagnostics {
   'disk'?: (_gossipraft_DiskProbe | null);
   'brokenLinks'?: (_gossipraft_BrokenLink)[];
   'settings'?: (_gossipraft_SettingsProbe | null);
+  'checkedPeers'?: (string)[];
 }
 
 export interface Diagnostics__Output {
@@ -18,4 +19,5 @@ export interface Diagnostics__Output {
   'disk': (_gossipraft_DiskProbe__Output | null);
   'brokenLinks': (_gossipraft_BrokenLink__Output)[];
   'settings': (_gossipraft_SettingsProbe__Output | null);
+  'checkedPeers': (string)[];
 }

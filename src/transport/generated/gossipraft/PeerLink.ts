@@ -6,6 +6,7 @@ export interface PeerLink {
   'factAgeMs'?: (number | string);
   'isUp'?: (boolean);
   'roundTripMs'?: (number | string);
+  'isUnprobed'?: (boolean);
 }
 
 export interface PeerLink__Output {
@@ -13,4 +14,5 @@ export interface PeerLink__Output {
   'factAgeMs': (number);
   'isUp': (boolean);
   'roundTripMs': (number);
+  'isUnprobed': (boolean);
 }
