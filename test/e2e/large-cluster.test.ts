@@ -13,8 +13,13 @@ let cluster: TestCluster;
 
 test.before(async () => {
   const options = { count: 6, nonVoters: 3, security: 'require', timing: 'default' } as const;
-  cluster = await TestCluster.start(scope, options);
-  await cluster.waitForHealth('GREEN');
+  cluster = await TestCluster.create(scope, options);
+  for (const id of cluster.ids) cluster.startServer(id);
+  cluster.startGateway();
+  const isHealthy = async () => (await cluster.view().catch(() => undefined))?.health === 'GREEN';
+  await until('the cluster is healthy', isHealthy, timeoutMs).catch(cause => {
+    throw new Error(cluster.ids.map(id => cluster.output(id)).join('\n'), { cause });
+  });
 });
 test.after.always(() => scope.end());
 

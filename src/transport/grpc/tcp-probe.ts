@@ -24,7 +24,9 @@ export function probeTcp(
       resolve(result);
     };
     socket.once('connect', () => finishProbe('open'));
-    socket.once('timeout', () => finishProbe('silent'));
+    // Timers run before I/O. After an event-loop stall, the connection may already have succeeded,
+    // and a false `silent` would make a busy server restart its links.
+    socket.once('timeout', () => setImmediate(() => finishProbe('silent')));
     socket.once('error', ({ code }: NodeJS.ErrnoException) =>
       finishProbe(code === 'ECONNREFUSED' ? 'refused' : 'unreachable'),
     );

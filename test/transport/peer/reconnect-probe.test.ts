@@ -1,5 +1,8 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import test from 'ava';
-import type { ProbeResult } from '../../../src/transport/grpc/tcp-probe.ts';
+import { type ProbeResult, probeTcp } from '../../../src/transport/grpc/tcp-probe.ts';
 import { ReconnectProbe } from '../../../src/transport/peer/reconnect-probe.ts';
 import { until } from '../../fixtures/until.ts';
 
@@ -38,4 +41,16 @@ test('ReconnectProbe triggers a reconnect when a TCP probe succeeds after earlie
 test('ReconnectProbe triggers no reconnect if TCP probes always succeeded (slow peer) or were refused (crashed peer)', async t => {
   t.is(await healedAfter(t, ['open', 'open', 'open']), undefined);
   t.is(await healedAfter(t, ['refused', 'open', 'open']), undefined);
+});
+
+test('a TCP probe reports an open port even if the event loop stalls beyond its timeout', async t => {
+  const server = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
+  t.teardown(() => server.close());
+  await once(server, 'listening');
+  // From here, the event loop runs its timers before it polls for I/O.
+  await nextTurn();
+  const result = probeTcp({ host: '127.0.0.1', port: (server.address() as AddressInfo).port }, 1);
+  await new Promise(resolve => process.nextTick(resolve));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+  t.is(await result, 'open');
 });
