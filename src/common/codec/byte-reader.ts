@@ -13,6 +13,8 @@ const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 export class ByteReader {
   readonly #bytes: Buffer;
   #offset = 0;
+  /** The last short ASCII string. Rows often repeat one, such as a content type. */
+  #lastAscii = '';
 
   constructor(bytes: Uint8Array) {
     this.#bytes = asBuffer(bytes);
@@ -83,8 +85,14 @@ export class ByteReader {
     if (sizeBytes > maxBytes)
       throw this.#malformedError(`oversized string (${sizeBytes} bytes, limit ${maxBytes})`);
     this.#requireBytes(sizeBytes);
-    if (sizeBytes <= asciiFastPathMaxBytes && this.#isAscii(sizeBytes))
-      return this.latin1(sizeBytes);
+    if (sizeBytes === this.#lastAscii.length && this.#continuesWith(this.#lastAscii)) {
+      this.#offset += sizeBytes;
+      return this.#lastAscii;
+    }
+    if (sizeBytes <= asciiFastPathMaxBytes && this.#isAscii(sizeBytes)) {
+      this.#lastAscii = this.latin1(sizeBytes);
+      return this.#lastAscii;
+    }
     try {
       return utf8Decoder.decode(this.raw(sizeBytes));
     } catch (error) {
@@ -96,6 +104,13 @@ export class ByteReader {
   /** Throws if any input is left. */
   end(): void {
     if (!this.isAtEnd) throw this.#malformedError(`${this.remainingBytes} trailing bytes`);
+  }
+
+  #continuesWith(text: string): boolean {
+    for (let index = 0; index < text.length; index += 1) {
+      if (this.#bytes[this.#offset + index] !== text.charCodeAt(index)) return false;
+    }
+    return true;
   }
 
   #isAscii(sizeBytes: number): boolean {

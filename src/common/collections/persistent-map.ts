@@ -44,6 +44,21 @@ export class PersistentMap<Value extends object> {
     return new PersistentMap(buildRoot(packLeaves(entries)));
   }
 
+  /** Like `fromSorted`, for an array of rows. It allocates nothing per row. */
+  static fromSortedRows<Row, Value extends object>(
+    rows: readonly Row[],
+    getKey: (row: Row) => string,
+    getValue: (row: Row) => Value,
+  ): PersistentMap<Value> {
+    const leaves: Branch<Value>[] = [];
+    for (let first = 0; first < rows.length; first += nodeEntriesMax) {
+      const part = rows.slice(first, first + nodeEntriesMax);
+      const keys = part.map(getKey);
+      leaves.push({ from: keys[0] ?? '', node: createLeaf(keys, part.map(getValue)) });
+    }
+    return new PersistentMap(buildRoot(leaves));
+  }
+
   /** Like `fromSorted`, for values that contain their keys. Small maps are built much faster. */
   static fromSortedValues<Value extends object>(
     values: readonly Value[],
@@ -51,7 +66,7 @@ export class PersistentMap<Value extends object> {
   ): PersistentMap<Value> {
     if (values.length <= nodeEntriesMax)
       return new PersistentMap(createLeaf(values.map(getKey), values));
-    return PersistentMap.fromSorted(values.map(value => [getKey(value), value] as const));
+    return PersistentMap.fromSortedRows(values, getKey, value => value);
   }
 
   get size(): number {
@@ -153,6 +168,14 @@ export class PersistentMap<Value extends object> {
       for (let index = lowerBound(keys, start); index < keys.length; index += 1) {
         yield [keys[index] ?? '', values[index] as Value];
       }
+    }
+  }
+
+  /** Calls `visitEntry` for all entries in key order. Faster than iterating `entries`. */
+  visit(visitEntry: (key: string, value: Value) => void): void {
+    for (const { keys, values } of leavesFrom(this.#root, '')) {
+      for (let index = 0; index < keys.length; index += 1)
+        visitEntry(keys[index] ?? '', values[index] as Value);
     }
   }
 

@@ -68,9 +68,9 @@ export const countLeaseKeys = (leaseIndex: LeaseIndex, lease: number): number =>
 /** Rebuilds the index from the key records. */
 export function buildLeaseIndex(keys: PersistentMap<KeyRecord>): LeaseIndex {
   const entries: (readonly [string, { readonly key: ByteString }])[] = [];
-  for (const [rawKey, { lease }] of keys.entries()) {
+  keys.visit((rawKey, { lease }) => {
     const key = rawKey as ByteString;
     if (lease !== 0) entries.push([toIndexKey(lease, key), { key }]);
-  }
+  });
   return PersistentMap.fromSorted(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
 }

@@ -1,3 +1,4 @@
+import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { stringBytes } from '../contract/memory-estimate.ts';
 import type { KeyRecord } from './record.ts';
 
@@ -15,5 +16,13 @@ export function keyBytes(key: string, record: KeyRecord | undefined): number {
 export function sumKeyBytes(entries: Iterable<readonly [string, KeyRecord]>): number {
   let bytes = 0;
   for (const [key, record] of entries) bytes += keyBytes(key, record);
+  return bytes;
+}
+
+export function sumMapBytes(keys: PersistentMap<KeyRecord>): number {
+  let bytes = 0;
+  keys.visit((key, record) => {
+    bytes += keyBytes(key, record);
+  });
   return bytes;
 }

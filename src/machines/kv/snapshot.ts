@@ -24,7 +24,7 @@ import {
 } from './history.ts';
 import { contentTypeCodec, internContentType } from './item.ts';
 import { buildLeaseIndex } from './lease-index.ts';
-import { sumKeyBytes } from './memory.ts';
+import { sumMapBytes } from './memory.ts';
 import { isRecord, type KeyRecord, type Tombstone } from './record.ts';
 import { defaultHistoryLimits, type KeysState } from './state.ts';
 
@@ -72,40 +72,23 @@ const tombstoneCodec: Codec<Tombstone> = {
   read: reader => ({ value: undefined, ...versionLinkCodec.read(reader) }),
 };
 
+const getRowKey = ({ key }: { readonly key: ByteString }): string => key;
+
 const keys = persisted({
   row: fields({ key: keyCodec, record: recordCodec }),
-  capture: (keys: PersistentMap<KeyRecord>) => toRows(keys, 'record'),
-  restore: rows => toMap(rows, ({ record }) => record),
+  *capture(keys: PersistentMap<KeyRecord>) {
+    for (const [key, record] of keys.entries()) yield { key: key as ByteString, record };
+  },
+  restore: rows => PersistentMap.fromSortedRows(rows, getRowKey, ({ record }) => record),
 });
 
 const deleted = persisted({
   row: fields({ key: keyCodec, stone: tombstoneCodec }),
-  capture: (deleted: PersistentMap<Tombstone>) => toRows(deleted, 'stone'),
-  restore: rows => toMap(rows, ({ stone: tombstone }) => tombstone),
+  *capture(deleted: PersistentMap<Tombstone>) {
+    for (const [key, stone] of deleted.entries()) yield { key: key as ByteString, stone };
+  },
+  restore: rows => PersistentMap.fromSortedRows(rows, getRowKey, ({ stone }) => stone),
 });
-
-type KeyedRow<Name extends string, Value> = { readonly key: ByteString } & Readonly<
-  Record<Name, Value>
->;
-
-function* toRows<Name extends string, Value extends object>(
-  map: PersistentMap<Value>,
-  name: Name,
-): Generator<KeyedRow<Name, Value>> {
-  for (const [key, value] of map.entries()) {
-    yield { key: key as ByteString, [name]: value } as unknown as KeyedRow<Name, Value>;
-  }
-}
-
-function toMap<Row extends { readonly key: ByteString }, Value extends object>(
-  rows: readonly Row[],
-  getValue: (row: Row) => Value,
-): PersistentMap<Value> {
-  function* entries(): Generator<readonly [string, Value]> {
-    for (const row of rows) yield [row.key, getValue(row)];
-  }
-  return PersistentMap.fromSorted(entries());
-}
 
 /**
  * One snapshot record of the key history. A `start` record comes first, then each revision followed
@@ -202,5 +185,5 @@ export const snapshotSections = {
   history,
   limits: limitsSection,
   attached: derived((state: KeysState) => buildLeaseIndex(state.keys)),
-  liveBytes: derived((state: KeysState) => sumKeyBytes(state.keys.entries())),
+  liveBytes: derived((state: KeysState) => sumMapBytes(state.keys)),
 };

@@ -1,0 +1,25 @@
+import test from 'ava';
+import { ByteReader, MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
+import { ByteWriter } from '../../../src/common/codec/byte-writer.ts';
+
+function createReader(texts: readonly string[]): ByteReader {
+  const writer = new ByteWriter();
+  for (const text of texts) writer.utf8(text);
+  return new ByteReader(writer.finish());
+}
+
+test('ByteReader tells a repeated string from similar ones', t => {
+  const texts = ['', 'abc', 'abc', 'abd', 'bbd', 'bb', 'bbd', 'é', 'Ã©', 'é', '', 'bbd'];
+  const reader = createReader(texts);
+  t.deepEqual(
+    texts.map(() => reader.utf8(10)),
+    texts,
+  );
+  t.true(reader.isAtEnd);
+});
+
+test('ByteReader applies the size limit to a repeated string', t => {
+  const reader = createReader(['abc', 'abc']);
+  reader.utf8(3);
+  t.throws(() => reader.utf8(2), { instanceOf: MalformedBytes });
+});
