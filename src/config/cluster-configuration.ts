@@ -188,8 +188,8 @@ const limitsSchema = z.strictObject(
       .min(memoryQuotaMinBytes, { error: 'expected at least 16 MiB' })
       .max(mebibyte * mebibyte, { error: 'expected at most 1 TiB' })
       .optional(),
-    /** Maximum concurrent connections per gateway, not counting streams. Defaults to 4096. */
-    httpConnectionsMax: positiveInteger('connections').default(4096),
+    /** Maximum concurrent connections per gateway, not counting streams. Defaults to 8192. */
+    httpConnectionsMax: positiveInteger('connections').default(8192),
     /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
     httpStreamsMax: positiveInteger('streams').optional(),
     /** Gateways log HTTP requests that take at least this long. Defaults to 1000. */

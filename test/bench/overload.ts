@@ -64,4 +64,4 @@ async function overloadOnce(port: number, row: OverloadRow, scale: number): Prom
   };
 }
 
-const getGoodput = ({ responses, seconds }: LoadStats): number => (responses['200'] ?? 0) / seconds;
+const getGoodput = ({ acceptedInTime, seconds }: LoadStats): number => acceptedInTime / seconds;

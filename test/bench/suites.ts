@@ -192,17 +192,13 @@ export const suites = {
     ],
     plots: [],
     rows: [
+      { name: 'retry after 1 s', retryDelayMs: 1000 },
+      { name: 'retry at once', retryDelayMs: 0 },
       {
-        name: 'limit of 10,000 connections, retry after 1 s',
-        connectionsMax: 10_000,
+        name: 'limit of 4,096 connections, retry after 1 s',
+        connectionsMax: 4096,
         retryDelayMs: 1000,
       },
-      {
-        name: 'limit of 10,000 connections, retry at once',
-        connectionsMax: 10_000,
-        retryDelayMs: 0,
-      },
-      { name: 'default limit of 4,096 connections, retry after 1 s', retryDelayMs: 1000 },
     ].map(row => ({ ...row, clients: 8000, deadlineMs: 300 })),
   },
   open: {

@@ -26,6 +26,8 @@ export type LoadStats = {
   readonly sent: number;
   /** Requests skipped because all clients were busy. */
   readonly unsent: number;
+  /** Successful responses within `seconds`, without those of the final drain. */
+  readonly acceptedInTime: number;
   /** Response counts by HTTP status and error code. */
   readonly responses: Readonly<Record<string, number>>;
   /** Latency histograms with one bucket per millisecond. */
@@ -119,11 +121,12 @@ function run(options: LoadOptions, onFinished: (stats: LoadStats) => void): void
   const idleClients: Client[] = [];
   const startedAtMs = performance.now();
   const isOver = (): boolean => performance.now() - startedAtMs > 1000 * seconds;
-  let [sent, unsent] = [0, 0];
+  let [sent, unsent, acceptedInTime] = [0, 0, 0];
   const onResponse = (client: Client, outcome: string, latencyMs: number): void => {
     responses[outcome] = (responses[outcome] ?? 0) + 1;
     const bucket = Math.min(histogramMaxMs - 1, Math.ceil(latencyMs));
     const kind = outcome === '200' ? 'accepted' : 'failed';
+    if (kind === 'accepted' && !isOver()) acceptedInTime += 1;
     const histogram = histograms[client.responseCount === 1 ? 'new connection' : kind];
     histogram[bucket] = (histogram[bucket] ?? 0) + 1;
     if (kind === 'failed' && retryDelayMs > 0) setTimeout(reuse, retryDelayMs, client);
@@ -159,7 +162,7 @@ function run(options: LoadOptions, onFinished: (stats: LoadStats) => void): void
     clearInterval(timer);
     clearInterval(pace);
     for (const client of clients) client.close();
-    onFinished({ seconds, sent, unsent, responses, latenciesMs: histograms });
+    onFinished({ seconds, sent, unsent, acceptedInTime, responses, latenciesMs: histograms });
   }, 100);
   const pace = setInterval(() => {
     const dueMs = Math.min(1000 * seconds, performance.now() - startedAtMs);

@@ -19,7 +19,7 @@ export type HttpLimits = {
 };
 
 export const defaultHttpLimits: HttpLimits = {
-  connectionsMax: 4096,
+  connectionsMax: 8192,
   headersTimeoutMs: 10_000,
   requestTimeoutMs: 120_000,
   idleTimeoutMs: 120_000,
@@ -50,11 +50,12 @@ export function createHttpServer(
     connectionsCheckingInterval: Math.ceil(limits.headersTimeoutMs / checksPerTimeout),
   });
   const lastResponses: LastResponses = new WeakMap();
-  const scheduledListener = scheduleRequests(server, (request, response) => {
+  const scheduledListener = scheduleRequests(server, handle, rejectedSockets);
+  const admit: RequestListener = (request, response) => {
     if (rejectedSockets.has(request.socket)) rejectConnection(response, limits.connectionsMax);
-    else handle(request, response);
-  });
-  server.on('request', orderPipelinedRequests(lastResponses, scheduledListener));
+    else scheduledListener(request, response);
+  };
+  server.on('request', orderPipelinedRequests(lastResponses, admit));
   server.maxConnections = limits.connectionsMax + streams.max + overflowConnectionsMax;
   server.timeout = limits.idleTimeoutMs;
   // The idle timeout also applies between requests. A separate one would cost two timers per

@@ -9,10 +9,12 @@ const targetLatencyMs = 2000;
 const lowLatencyMs = 500;
 /** The minimum and the initial concurrency limit. */
 const [concurrencyLimitMin, initialLimit] = [16, 1024];
-/** A write needs this multiple of the recent latency before its deadline. */
+/** A write needs this multiple of its expected latency before its deadline. */
 const deadlineMargin = 1.5;
-/** The weight of one write in the moving average of latency. */
-const latencyWeight = 1 / 16;
+/** Up to about this many concurrent writes share log syncs, and do not delay each other. */
+const batchedWrites = 64;
+/** The weight of one write in the moving averages of latency and concurrency. */
+const sampleWeight = 1 / 16;
 /** Matches the Retry-After header of a rejection. */
 const retryAfterMs = 1000;
 /** The longest delay imposed on a client that keeps retrying too early. */
@@ -49,6 +51,8 @@ export class ConcurrencyLimiter {
   #writesInFlight = 0;
   #rejectedCount = 0;
   #recentLatencyMs = 0;
+  /** The concurrency at which `#recentLatencyMs` was measured. */
+  #recentConcurrency = 0;
   /** Every write has missed the latency target since this time. */
   #slowSinceMs: number | undefined;
   /** Body bytes received so far, summed over all writes in flight. */
@@ -116,8 +120,10 @@ export class ConcurrencyLimiter {
       const latencyMs = this.#nowMs() - write.receivedAtMs;
       // Incomplete uploads, long polls and fast failures do not reflect the cluster's latency.
       const isMeasured = req.complete && !write.isReleased;
-      if (isMeasured && (hasSucceeded || latencyMs > this.#recentLatencyMs))
-        this.#recentLatencyMs += latencyWeight * (latencyMs - this.#recentLatencyMs);
+      if (isMeasured && (hasSucceeded || latencyMs > this.#recentLatencyMs)) {
+        this.#recentLatencyMs += sampleWeight * (latencyMs - this.#recentLatencyMs);
+        this.#recentConcurrency += sampleWeight * (write.concurrency - this.#recentConcurrency);
+      }
       if (isMeasured && (hasSucceeded || latencyMs > targetLatencyMs))
         this.#adjustLimit(Math.max(write.concurrency, this.#writesInFlight), latencyMs);
       this.#release(write);
@@ -130,7 +136,10 @@ export class ConcurrencyLimiter {
    */
   #wouldTimeOut({ state: { endsAtMs = Number.POSITIVE_INFINITY } }: Exchange): boolean {
     if (this.#writesInFlight < concurrencyLimitMin) return false;
-    return endsAtMs - this.#nowMs() < deadlineMargin * this.#recentLatencyMs;
+    // Latency grows with concurrency (Little's law), but is measured only after a burst is admitted.
+    const growth = this.#writesInFlight / Math.max(batchedWrites, this.#recentConcurrency);
+    const expectedLatencyMs = this.#recentLatencyMs * Math.max(1, growth);
+    return endsAtMs - this.#nowMs() < deadlineMargin * expectedLatencyMs;
   }
 
   /**

@@ -1,11 +1,14 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { peekDeadlineMs } from '../request/parameters.ts';
 import { RequestQueue } from './request-queue.ts';
 
 /** The time budget for starting requests in one event-loop iteration. */
 const timeSliceMs = 2;
+/** The time budget while rejected connections arrive. Their clients may reconnect without end. */
+const rejectingTimeSliceMs = 0.5;
 /** The fraction of its deadline that a request may spend in a long queue. */
-const queueTimeFraction = 0.5;
+const queueTimeFraction = 1 / 3;
 
 const arrivalTimeKey = Symbol('request arrival time');
 const isShedKey = Symbol('request is shed');
@@ -29,23 +32,31 @@ export const isShed = (request: TimedRequest): boolean => request[isShedKey] ===
  * In each iteration, Node.js accepts one connection and polls the cluster's sockets once. If an
  * iteration started thousands of requests, cluster responses would be delayed and new connections
  * could wait 30 s, unseen by any deadline. Requests beyond the time budget are therefore deferred.
- * While connections are arriving, each iteration starts only one request.
+ * While admitted connections are arriving, each iteration starts only one request.
  *
  * A request never starts inside the parser callback. Only the headers are parsed at that point, so
  * even a body from the same packet would need a timer and listeners.
  */
-export function scheduleRequests(server: Server, handle: RequestListener): RequestListener {
+export function scheduleRequests(
+  server: Server,
+  handle: RequestListener,
+  rejectedSockets = new WeakSet<Socket>(),
+): RequestListener {
   const queue = new RequestQueue<Entry>();
   let isScheduled = false;
-  let hasNewConnection = false;
+  let newSocket: Socket | undefined;
+  const getTimeSliceMs = (): number => {
+    if (newSocket === undefined) return timeSliceMs;
+    return rejectedSockets.has(newSocket) ? rejectingTimeSliceMs : 0;
+  };
   const scheduleTimeSlice = (): void => {
     if (!isScheduled) setImmediate(runTimeSlice);
     isScheduled = true;
   };
   const runTimeSlice = (): void => {
     let nowMs = performance.now();
-    const endsAtMs = hasNewConnection ? 0 : nowMs + timeSliceMs;
-    [isScheduled, hasNewConnection] = [false, false];
+    const endsAtMs = nowMs + getTimeSliceMs();
+    [isScheduled, newSocket] = [false, undefined];
     do {
       const next = queue.take(nowMs);
       if (next === undefined) return;
@@ -56,8 +67,8 @@ export function scheduleRequests(server: Server, handle: RequestListener): Reque
     } while (nowMs < endsAtMs);
     scheduleTimeSlice();
   };
-  server.on('connection', () => {
-    hasNewConnection = true;
+  server.on('connection', socket => {
+    newSocket = socket;
     scheduleTimeSlice();
   });
   return (request: TimedRequest, response) => {

@@ -85,11 +85,16 @@ test('a busy limiter rejects writes whose deadline is too close for the recent l
   const limiter = new ConcurrencyLimiter({
     ...{ writesMax: 4000, bytesMax: 1, hasLeader: () => true, nowMs: () => nowMs },
   });
-  const send = (latencyMs: number, deadlineMs: number, outcome: Outcome = 'answered') => {
+  const send = (
+    latencyMs: number,
+    deadlineMs: number,
+    outcome: Outcome = 'answered',
+    count = 100,
+  ) => {
     const advanceClock = (): void => {
       nowMs += latencyMs;
     };
-    return flood(limiter, 100, advanceClock, outcome, nowMs + deadlineMs);
+    return flood(limiter, count, advanceClock, outcome, nowMs + deadlineMs);
   };
   t.is(await send(100, 300), 100);
   t.is(await send(300, 300, 'refused'), 100, 'a latency of 100 ms fits the deadline');
@@ -97,4 +102,7 @@ test('a busy limiter rejects writes whose deadline is too close for the recent l
   t.is(await send(300, 5000), 100, 'a longer deadline is not affected');
   t.is(await send(10, 300), 16);
   t.is(await send(10, 300), 100, 'the writes that are always admitted correct the estimate');
+  await send(100, 300);
+  const burstCount = await send(100, 300, 'answered', 1000);
+  t.true(burstCount > 150 && burstCount <= 200, `${burstCount} admitted after 100 took 100 ms`);
 });
