@@ -2,6 +2,7 @@ import { createHash, type Hash } from 'node:crypto';
 import pLimit from 'p-limit';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { type ByteString, decodeUtf8, endOfPrefix } from '../../common/codec/byte-string.ts';
+import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { isReservedKey, type KeyBounds } from '../../machines/kv/reserved.ts';
@@ -156,14 +157,12 @@ function hashKey(hash: Hash, key: string, value: string, lease: number | undefin
 
 function toBatches(keys: readonly SourceKey[]): SourceKey[][] {
   const batches: SourceKey[][] = [];
-  let sizeBytes = 0;
-  for (const entry of keys) {
-    const entryBytes = entry.key.length + entry.value.length;
-    const batch = batches.at(-1);
-    const fits = batch && batch.length < batchKeysMax && sizeBytes + entryBytes <= batchMaxBytes;
-    if (fits) batch.push(entry);
-    else batches.push([entry]);
-    sizeBytes = (fits ? sizeBytes : 0) + entryBytes;
+  const sizeOf = ({ key, value }: SourceKey): number => key.length + value.length;
+  for (let start = 0; start < keys.length; ) {
+    const candidates = keys.slice(start, start + batchKeysMax);
+    const count = findBatchEnd(candidates, 0, batchMaxBytes, sizeOf);
+    batches.push(candidates.slice(0, count));
+    start += count;
   }
   return batches;
 }
