@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import { startKubeApiServer } from '../e2e/etcd/kube-apiserver.ts';
 import { EtcdApiCluster } from '../fixtures/etcd-api-cluster.ts';
 import { EtcdServers } from '../fixtures/etcd-servers.ts';
+import { startKubeApiServer } from '../fixtures/kube-apiserver.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { buildGrpcCall, encodeField, encodePut } from './etcd-target.ts';
 import { type HttpRequest, measureSteadyRate } from './http-load.ts';

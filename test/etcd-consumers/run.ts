@@ -3,9 +3,9 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { startProgram } from '../e2e/etcd/programs.ts';
 import { EtcdApiCluster } from '../fixtures/etcd-api-cluster.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
+import { startProgram } from '../fixtures/programs.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
 

@@ -6,20 +6,20 @@ import { buildManifests } from '../../../src/orchestrator/drivers/kubernetes/man
 import { listPodTargets } from '../../../src/orchestrator/watchdog/fence-targets.ts';
 import { until } from '../../fixtures/until.ts';
 import { elaborateUnit, permissiveAllowList } from '../../orchestrator/drivers/elaborate-unit.ts';
-import type { ApiServer } from './api-server.ts';
+import type { ControlPlane } from './control-plane.ts';
 import { createDirectory } from './support.ts';
 
 /* Tests the Kubernetes driver against a real API server and real controllers. */
 
 type DriverCase = {
   readonly title: string;
-  readonly run: (t: ExecutionContext, server: ApiServer) => Promise<void>;
+  readonly run: (t: ExecutionContext, server: ControlPlane) => Promise<void>;
 };
 
 const timeoutMs = 120_000;
 
 /** Creates a driver for one instance. Its deployment is named like it. */
-function createDriver({ kubectl, directory }: ApiServer, instance: string) {
+function createDriver({ kubectl, directory }: ControlPlane, instance: string) {
   const home = { cluster: 'test', node: 'n0', folder: createDirectory() };
   const options = { home, allow: permissiveAllowList, hasDeployment: async () => false };
   const open = () => new KubernetesDriver({ ...options, hasDeployment: async () => true });

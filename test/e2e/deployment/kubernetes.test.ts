@@ -2,14 +2,14 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { isIsolated } from '../../fixtures/namespaces.ts';
-import { ApiServer } from './api-server.ts';
+import { ControlPlane } from './control-plane.ts';
 import { kubernetesDriverCases } from './kubernetes-driver-cases.ts';
 import { createDirectory, rerunIsolated } from './support.ts';
 
 const manifest = 'scripts/kubernetes.yaml';
 
 if (isIsolated) {
-  const server = new ApiServer();
+  const server = new ControlPlane();
   const { kubectl } = server;
   test.before(() => server.open());
   test.after.always(() => server.close());

@@ -3,9 +3,9 @@ import { promisify } from 'node:util';
 import test from 'ava';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
 import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
+import { startProgram } from '../../fixtures/programs.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
-import { startProgram } from './programs.ts';
 
 const missing = missingProgram('etcdctl');
 const etcdctlTest = testUnless(missing);

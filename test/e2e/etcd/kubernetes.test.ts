@@ -2,10 +2,10 @@ import { createInterface } from 'node:readline';
 import test from 'ava';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
 import type { Message } from '../../fixtures/etcd-client.ts';
+import { startKubeApiServer } from '../../fixtures/kube-apiserver.ts';
 import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
-import { startKubeApiServer } from './kube-apiserver.ts';
 
 const missing = missingProgram('kube-apiserver');
 const kubernetesTest = testUnless(missing);

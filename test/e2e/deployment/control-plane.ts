@@ -1,33 +1,32 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import { startKubeApiServer } from '../../fixtures/kube-apiserver.ts';
+import { startProgram } from '../../fixtures/programs.ts';
+import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
 import { createDirectory, run } from './support.ts';
-
-const url = 'https://127.0.0.1:6443';
 
 /**
  * A Kubernetes control plane for an isolated network. It has no nodes, so tests write the status of
  * pods themselves, and `kubectl logs` prints the file `POD.log` in `directory`.
  */
-export class ApiServer {
+export class ControlPlane {
   readonly directory = createDirectory();
-  readonly #children: ChildProcess[] = [];
+  readonly #scope = new TeardownScope();
 
   readonly kubectl = (...args: string[]): Promise<string> =>
     run('kubectl', '--warnings-as-errors', ...args);
 
   /** Starts the programs, and points every `kubectl` of this process at them. */
   async open(): Promise<void> {
-    const token = randomUUID();
-    const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
-    this.#write('sa.key', privateKey.export({ type: 'sec1', format: 'pem' }).toString());
-    this.#write('tokens.csv', `${token},admin,1,system:masters\n`);
+    this.#start('etcd');
+    const { url, token, caFile } = await startKubeApiServer(
+      this.#scope,
+      ['127.0.0.1:2379'],
+      ['--allow-privileged'],
+    );
     const kubeconfig = {
-      clusters: [
-        { name: 'test', cluster: { server: url, 'certificate-authority': 'apiserver.crt' } },
-      ],
+      clusters: [{ name: 'test', cluster: { server: url, 'certificate-authority': caFile } }],
       users: [{ name: 'test', user: { token } }],
       contexts: [{ name: 'test', context: { cluster: 'test', user: 'test' } }],
       'current-context': 'test',
@@ -40,30 +39,17 @@ export class ApiServer {
       KUBECACHEDIR: this.directory,
       PATH: `${this.directory}${delimiter}${process.env['PATH']}`,
     });
-    this.#start('etcd');
-    this.#start(
-      'kube-apiserver',
-      ...['--etcd-servers=http://127.0.0.1:2379', '--cert-dir=.', '--token-auth-file=tokens.csv'],
-      ...['--bind-address=127.0.0.1', '--advertise-address=127.0.0.1', '--allow-privileged'],
-      ...['--endpoint-reconciler-type=none', '--service-cluster-ip-range=10.0.0.0/24'],
-      ...[`--service-account-issuer=${url}`, '--service-account-key-file=sa.key'],
-      '--service-account-signing-key-file=sa.key',
-    );
-    await this.#waitFor('--raw=/readyz');
     this.#start(
       'kube-controller-manager',
       ...['--kubeconfig=kubeconfig', '--leader-elect=false', '--secure-port=0'],
       '--controllers=deployment,replicaset,job,garbagecollector,serviceaccount,pvc-protection',
     );
-    await this.#waitFor('serviceaccount/default');
+    const hasAccount = () => this.kubectl('get', 'serviceaccount/default').catch(() => false);
+    await until('the default service account', hasAccount, 120_000);
   }
 
-  close(): void {
-    for (const child of this.#children) child.kill('SIGKILL');
-  }
-
-  #waitFor(resource: string): Promise<unknown> {
-    return until(resource, () => this.kubectl('get', resource).catch(() => false), 120_000);
+  close(): Promise<void> {
+    return this.#scope.end();
   }
 
   #write(name: string, text: string): string {
@@ -71,7 +57,7 @@ export class ApiServer {
     return join(this.directory, name);
   }
 
-  #start(program: string, ...args: string[]): void {
-    this.#children.push(spawn(program, args, { cwd: this.directory, stdio: 'ignore' }));
+  #start(...command: string[]): void {
+    startProgram(this.#scope, command, { cwd: this.directory, stdio: 'ignore' });
   }
 }
