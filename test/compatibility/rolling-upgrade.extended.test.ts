@@ -3,6 +3,7 @@ import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
 import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
 import * as currentSdk from '../../src/sdk/client.ts';
+import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
@@ -48,6 +49,24 @@ async function expectNoNonVoters(t: ExecutionContext, cluster: TestCluster, mess
   await t.throwsAsync(runCli(cluster.folder, line), { message });
 }
 
+/** Processes a backlog with a current, prefetching worker over gRPC, and another over HTTP. */
+async function processJobs(t: ExecutionContext, cluster: TestCluster): Promise<void> {
+  const client = currentSdk.connect({ config: join(cluster.folder, 'client.json') });
+  t.teardown(() => client.close());
+  const errors: Error[] = [];
+  const drain = async (connection: typeof client | string, index: number): Promise<void> => {
+    const queue = new Queue(connection, `current-worker-${index}`);
+    await queue.addBulk(Array.from({ length: 50 }, (_, data) => ({ type: 'work', data })));
+    const worker = new Worker(connection, queue.name, () => 1, { concurrency: 2, prefetch: 8 });
+    worker.on('error', error => errors.push(error));
+    t.teardown(() => worker.close({ graceMs: 0 }));
+    await until('the jobs', async () => (await queue.counts()).done === 50);
+    await worker.close();
+  };
+  await Promise.all([client, cluster.url].map(drain));
+  t.deepEqual(errors, []);
+}
+
 testUnless(missingRelease('0.3.0'))(
   'a rolling upgrade from 0.3.0 under load stays available and loses no acknowledged write',
   async t => {
@@ -60,6 +79,7 @@ testUnless(missingRelease('0.3.0'))(
     await cluster.waitForHealth('GREEN');
     const http = new RecordingClient(cluster);
     await writeRound(http, 'before');
+    await processJobs(t, cluster);
 
     const writers = new Writers(cluster, 2);
     const counters = [

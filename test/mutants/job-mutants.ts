@@ -12,6 +12,7 @@ const state = 'machines/jobs/state.ts';
 const deduplication = 'machines/jobs/deduplication.ts';
 const deletion = 'machines/jobs/delete-operations.ts';
 const dispatcher = 'host/jobs/dispatcher.ts';
+const prefetch = 'sdk/jobs/prefetch-buffer.ts';
 
 /** Mutants of the job lifecycle, the dispatcher and the jobs SDK. */
 export const jobMutants: readonly Mutant[] = [
@@ -289,7 +290,31 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: close releases a started at-most-once job',
-    inFile('sdk/jobs/worker.ts', 'maxAttempts === 1', 'maxAttempts === 0'),
+    inFile('sdk/jobs/job-attempt.ts', 'maxAttempts === 1', 'maxAttempts === 0'),
+  ),
+  sdkMutant(
+    'jobs SDK: a job with a timeout waits in the prefetch buffer',
+    inFile(prefetch, 'job.timeout_ms === null && ', ''),
+  ),
+  sdkMutant(
+    'jobs SDK: a job on its last attempt waits in the prefetch buffer',
+    inFile(prefetch, 'job.attempt < job.max_attempts', 'job.attempt <= job.max_attempts'),
+  ),
+  sdkMutant(
+    'jobs SDK: an overdue prefetched job starts',
+    inFile(prefetch, '    this.#releaseIfOverdue();\n', ''),
+  ),
+  sdkMutant(
+    'jobs SDK: a worker prefetches from a rate-limited queue',
+    inFile('sdk/jobs/queue-limits.ts', 'queue.rate === null && ', ''),
+  ),
+  mutant(
+    'a claim waits forever for the write that it announced',
+    inFile(
+      dispatcher,
+      'this.#cancelSettleWait = undefined;\n      this.#dispatch();',
+      'this.#cancelSettleWait = undefined;',
+    ),
   ),
   sdkMutant(
     'jobs SDK: a rejected retry hides an unknown outcome',

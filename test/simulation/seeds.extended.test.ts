@@ -73,6 +73,7 @@ const requiredCoverage = [
   'keep-alive of an expired lease',
   'job delivered to a worker',
   'claim response lost',
+  'claim sent ahead of a settle',
   'worker dies',
   'worker sleeps',
   'settle request stale',

@@ -12,7 +12,7 @@ import type { LeaderFinder } from './leader-finder.ts';
 import { refusalError } from './server-calls.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
-export type WorkMessage = Pick<WorkRequest, 'want' | 'settle' | 'token'>;
+export type WorkMessage = Pick<WorkRequest, 'want' | 'settle' | 'settleFollows' | 'token'>;
 export type WorkListener = {
   /** Called on each new connection to a leader. The listener must resend its pending claims. */
   opened(): void;

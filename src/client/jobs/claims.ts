@@ -30,6 +30,8 @@ type ClaimAction =
 type ClaimOptions = {
   readonly waitMs: number;
   readonly signal: AbortSignal;
+  /** A settle request is sent next, so the leader can replicate the claim together with it. */
+  readonly settleFollows?: boolean;
   /**
    * The client that carries the caller's token (see `withToken`). Defaults to the client passed to
    * the constructor.
@@ -131,7 +133,7 @@ class ClaimStream {
 
   claim(
     options: Omit<ClaimRequest, 'id'>,
-    { waitMs, signal, client = this.#client }: ClaimOptions,
+    { waitMs, signal, settleFollows = false, client = this.#client }: ClaimOptions,
   ): Promise<Claim> {
     if (this.#isClosing) return Promise.reject(closedError());
     const request = { ...options, id: randomUUID(), client };
@@ -152,7 +154,7 @@ class ClaimStream {
         replied: (id, jobs) => this.#onReply(id, jobs),
         denied: (error, id) => this.#onDenied(error, id),
       });
-      this.#sendClaim(request);
+      this.#sendClaim(request, settleFollows);
       // A signal that is already aborted fires no event.
       if (signal.aborted) cancel();
     });
@@ -188,9 +190,10 @@ class ClaimStream {
     }
   }
 
-  #sendClaim(request: CallerRequest): void {
+  #sendClaim(request: CallerRequest, settleFollows = false): void {
     this.#stream?.send({
       want: encode(claimRequestCodec, request),
+      ...(settleFollows && { settleFollows }),
       ...writeToken(request.client.token),
     });
   }

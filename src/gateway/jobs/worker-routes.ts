@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { booleanParam } from '../../api/core/fields.ts';
 import { extractRawMember } from '../../api/core/raw-json.ts';
 import { serializeClaimedJob } from '../../api/jobs/job-body.ts';
 import {
@@ -52,11 +53,13 @@ const claimJobsRoute = route({
   method: 'post',
   path: '/v1/jobs/claim',
   permission: 'queues:work',
+  headers: z.strictObject({ 'X-Settle-Follows': booleanParam().optional() }),
   body: jsonBody(claimSchema, '{"worker":"w1","queues":["mail"],"waitMs":30000}'),
   retryHint: 'Claim again. Undelivered jobs are requeued, at the latest when their leases expire.',
-  async handle(ctx, { claims, client }, { body: { waitMs, leaseMs, ...request } }) {
+  async handle(ctx, { claims, client }, { body: { waitMs, leaseMs, ...request }, headers }) {
     const signal = disconnectSignal(ctx, waitMs);
-    const claim = await claims.claim({ ...request, leaseMs }, { waitMs, signal, client });
+    const options = { waitMs, signal, client, settleFollows: headers['X-Settle-Follows'] ?? false };
+    const claim = await claims.claim({ ...request, leaseMs }, options);
     if (claim.length > 0) releaseOnDisconnect(ctx, claims, claim);
     ctx.type = 'application/json';
     ctx.body = `{"jobs":[${claim.map(serializeClaimedJob).join(',')}]}`;

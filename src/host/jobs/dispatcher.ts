@@ -5,16 +5,18 @@ import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
-import { type Command, encodeCommand } from '../../machines/runtime/command.ts';
-import type { Operation } from '../../machines/runtime/registry.ts';
+import type { Command } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';
+import { countNewlyReady, encodeClaim, encodeTick } from './commands.ts';
 import { type WaitingClaim, WaitingWorkers } from './waiting-workers.ts';
 
 /** Delay before retrying a rejected proposal. */
 const retryDelayMs = 100;
 /** Maximum number of waiting claim requests. Further ones get an empty response. */
 const waitingClaimsMax = 100_000;
+/** Longest time that a claim waits for the write that its worker announced. */
+const settleWaitMs = 5;
 
 /** Receives the results of the claim requests of one connection, such as a gateway's stream. */
 export type ClaimListener = {
@@ -29,9 +31,14 @@ export type ClaimListener = {
   ended(leader: NodeId | undefined): void;
 };
 
+export type ClaimHints = {
+  /** The worker is about to report results. Its claim can share their replication round. */
+  readonly settleFollows?: boolean;
+};
+
 export type DispatcherConnection = {
   /** Submits a claim request, which waits until jobs are available. */
-  claim(request: ClaimRequest): void;
+  claim(request: ClaimRequest, hints?: ClaimHints): void;
   /** Ends the wait of a request. The listener receives the jobs claimed so far, or `empty`. */
   stopWaiting(id: string): void;
   /**
@@ -72,6 +79,8 @@ export class JobDispatcher {
   /** The term in which this server is dispatching, or undefined if it is not. */
   #dispatchTerm: number | undefined;
   #cancelRetry: (() => void) | undefined;
+  /** Set while claims wait to be proposed with the next client commands. */
+  #cancelSettleWait: (() => void) | undefined;
   /** Fires when the first rate-limited queue allows claims again. */
   #rateLimitTimer: { readonly atMs: number; readonly cancel: () => void } | undefined;
   #unsubscribers: (() => void)[] = [];
@@ -91,6 +100,7 @@ export class JobDispatcher {
   stop(): void {
     for (const unsubscribe of this.#unsubscribers) unsubscribe();
     this.#cancelRetry?.();
+    this.#endSettleWait();
     this.#rateLimitTimer?.cancel();
   }
 
@@ -118,7 +128,7 @@ export class JobDispatcher {
     const connection: ConnectionState = { listener, isClosed: false };
     this.#connections.add(connection);
     return {
-      claim: request => this.#enqueue(request, connection),
+      claim: (request, hints = {}) => this.#enqueue(request, connection, hints),
       stopWaiting: id => this.#stopWaiting(id),
       cancel: id => this.#cancel(id, connection),
       close: () => this.#close(connection),
@@ -126,8 +136,8 @@ export class JobDispatcher {
   }
 
   /**
-   * Proposes client commands. If they add jobs that workers are waiting for, a claim command is
-   * appended to the same batch, which saves a replication round.
+   * Proposes client commands. If they add jobs that workers are waiting for, or a claim is waiting
+   * for a write, a claim command is appended to the same batch, which saves a replication round.
    */
   propose(
     payloads: readonly Uint8Array[],
@@ -149,14 +159,30 @@ export class JobDispatcher {
     });
   }
 
-  /** Dequeues the requests that can claim the jobs these commands add. */
+  /** Dequeues the requests whose claims should follow these commands in the same batch. */
   #dequeueForCommands(commands: readonly Command[]): readonly Waiter[] {
     if (this.#waitingClaims.size === 0 || !this.#isReadyLeader) return [];
     const readyCounts = countNewlyReady(commands, this.#jobsState);
-    return this.#dequeue(readyCounts.keys(), queue => readyCounts.get(queue) ?? 0);
+    const countAdded = (queue: string): number => readyCounts.get(queue) ?? 0;
+    if (this.#cancelSettleWait === undefined) return this.#dequeue(readyCounts.keys(), countAdded);
+    this.#endSettleWait();
+    const countJobs = (queue: string): number => countAdded(queue) + this.#countClaimable(queue);
+    return this.#dequeue(this.#waitingClaims.queues(), countJobs);
   }
 
-  #enqueue(request: ClaimRequest, connection: ConnectionState): void {
+  #startSettleWait(): void {
+    this.#cancelSettleWait ??= this.#context.timers.after(settleWaitMs, () => {
+      this.#cancelSettleWait = undefined;
+      this.#dispatch();
+    });
+  }
+
+  #endSettleWait(): void {
+    this.#cancelSettleWait?.();
+    this.#cancelSettleWait = undefined;
+  }
+
+  #enqueue(request: ClaimRequest, connection: ConnectionState, hints: ClaimHints): void {
     // Drop a request that was in transit when this server lost leadership. If it were kept and this
     // server were re-elected, the closed connection would cause the release of jobs that another
     // leader had given to the worker.
@@ -176,7 +202,9 @@ export class JobDispatcher {
       return;
     }
     this.#waitingClaims.add(waiter);
-    if (!this.#isReadyLeader || !this.#deliverIfClaimed(id)) this.#dispatch();
+    if (this.#isReadyLeader && this.#deliverIfClaimed(id)) return;
+    if (hints.settleFollows) this.#startSettleWait();
+    else this.#dispatch();
   }
 
   #stopWaiting(id: string): void {
@@ -364,31 +392,4 @@ export class JobDispatcher {
       connection.listener.ended(leader);
     }
   }
-}
-
-const encodeClaim = (waiters: readonly Waiter[]): Uint8Array =>
-  encodeTick({ op: 'jobs.claim', takers: waiters.map(({ request }) => request) });
-
-const encodeTick = (operation: Operation): Uint8Array =>
-  encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [operation] });
-
-/**
- * Counts, by queue, the jobs that will be claimable once the commands are applied. Queues with
- * their own settings are skipped, because the effect of the settings is known only after apply.
- */
-function countNewlyReady(
-  commands: readonly Command[],
-  { configured }: JobsState,
-): ReadonlyMap<string, number> {
-  const readyCounts = new Map<string, number>();
-  const items = commands.flatMap(command => (command.type === 'transact' ? command.items : []));
-  for (const operation of items.flatMap(({ transaction }) => transaction.success)) {
-    for (const job of operation.op === 'jobs.add' ? operation.jobs : []) {
-      const { queue, delayMs, startsAtMs, after } = job;
-      const isReady = delayMs + startsAtMs === 0 && after === undefined;
-      if (isReady && configured.get(queue) === undefined)
-        readyCounts.set(queue, (readyCounts.get(queue) ?? 0) + 1);
-    }
-  }
-  return readyCounts;
 }

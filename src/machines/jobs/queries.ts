@@ -58,7 +58,14 @@ function toSummary(job: JobRecord, { nowMs }: QueryContext): ValueOf<typeof summ
   const { number, name, queue, type, group, priority, state, addedAtMs, changedAtMs } = job;
   const { payload, dueAtMs, startsAtMs, run, rules } = job;
   return {
-    ...{ number, name, queue, type, group, priority, state, attempt: run.attempt },
+    number,
+    name,
+    queue,
+    type,
+    group,
+    priority,
+    state,
+    attempt: run.attempt,
     maxAttempts: rules.maxAttempts,
     addedAtMs,
     changedAtMs,
@@ -76,7 +83,7 @@ function toDetails(
 ): ValueOf<typeof detailsCodec> {
   const { payload, rules, run, flow } = job;
   const after = (flow?.parents ?? []).map(number => describeParent(table, number));
-  return { ...toSummary(job, queryContext), payload, rules, run, after };
+  return { payload, rules, run, after, ...toSummary(job, queryContext) };
 }
 
 function describeParent(table: JobsState['table'], number: number) {

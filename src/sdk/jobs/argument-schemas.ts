@@ -92,6 +92,7 @@ export const pauseOptionsSchema = optionsSchema({
 export const workerOptionsSchema = optionsSchema(
   {
     concurrency: deferredCheckSchema,
+    prefetch: deferredCheckSchema,
     name: deferredCheckSchema,
     leaseMs: deferredCheckSchema,
     lockDuration: deferredCheckSchema,

@@ -46,6 +46,13 @@ export type ClaimOptions = {
   readonly leaseMs?: number | undefined;
 };
 
+export type ClaimWaitOptions = {
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+  /** A settle request is sent next, so the leader can replicate the claim together with it. */
+  readonly settleFollows?: boolean;
+};
+
 /** A job entered a new state or was deleted (`removed`). */
 export type QueueEvent<Result = unknown> = {
   readonly state: JobState | 'removed';
@@ -89,10 +96,7 @@ export type JobBackend = {
   queue(name: string): Promise<QueueBody>;
   configure(queue: string, settings: QueueSettingsInput): Promise<void>;
   /** Waits for jobs. Returns an empty array if `waitMs` passes or `signal` aborts first. */
-  claim(
-    request: ClaimOptions,
-    options: { readonly waitMs: number; readonly signal: AbortSignal },
-  ): Promise<readonly DeliveredJob[]>;
+  claim(request: ClaimOptions, options: ClaimWaitOptions): Promise<readonly DeliveredJob[]>;
   /** Completes, fails, releases or renews jobs. Returns one result per request, in order. */
   settle(requests: readonly SettleRequest[]): Promise<readonly SettleResult[]>;
   /** Checks whether the workers still hold these jobs, without writing to the log. */

@@ -29,6 +29,7 @@ import {
   type AddedJob,
   type BackendAddress,
   type ClaimOptions,
+  type ClaimWaitOptions,
   type DeliveredJob,
   defaultRequestTimeoutMs,
   type EventListener,
@@ -169,7 +170,7 @@ export class GrpcBackend implements JobBackend {
 
   async claim(
     { worker, queues, max, leaseMs }: ClaimOptions,
-    options: { readonly waitMs: number; readonly signal: AbortSignal },
+    options: ClaimWaitOptions,
   ): Promise<readonly DeliveredJob[]> {
     const claim = await this.#claims.claim({ worker, queues, max, leaseMs }, options);
     return claim.map(job => {

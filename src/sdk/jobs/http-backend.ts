@@ -18,6 +18,7 @@ import {
   type BackendAddress,
   type BackendOptions,
   type ClaimOptions,
+  type ClaimWaitOptions,
   defaultRequestTimeoutMs,
   type EventListener,
   type HoldState,
@@ -144,13 +145,14 @@ export class HttpBackend implements JobBackend {
 
   async claim(
     request: ClaimOptions,
-    { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal },
+    { waitMs, signal, settleFollows }: ClaimWaitOptions,
   ): Promise<readonly ClaimedBody[]> {
     if (signal.aborted) return [];
     const body = { ...request, waitMs: Math.min(waitMs, claimWaitMaxMs) };
     const response = await this.#attempt(
       { method: 'POST', path: '/v1/jobs/claim', body, waitMs: body.waitMs },
-      {},
+      // Gateways up to 0.3.0 ignore an unknown header, but reject an unknown field.
+      settleFollows ? { 'x-settle-follows': 'true' } : {},
     );
     return (response as { readonly jobs: readonly ClaimedBody[] }).jobs;
   }

@@ -20,6 +20,11 @@ export class SettleBatcher {
     this.#backend = backend;
   }
 
+  /** Whether requests will be sent at the end of this event-loop iteration. */
+  get hasPending(): boolean {
+    return this.#pendingRequests.length > 0;
+  }
+
   /** Queues a request and resolves with its result. Rejects if the backend call fails. */
   submit(request: SettleRequest): Promise<SettleResult> {
     return new Promise((resolve, reject) => {

@@ -6,11 +6,13 @@ import {
   queueNameSchema,
   workerNameSchema,
 } from '../../api/jobs/job-fields.ts';
+import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 
 const concurrencyMax = 100_000;
 const workerSchema = z.object({
   queues: z.array(queueNameSchema).min(1, { error: 'expected the name of a queue' }),
   concurrency: integerBetween(1, concurrencyMax),
+  prefetch: integerBetween(0, jobsPerClaimMax).optional(),
   name: workerNameSchema,
   leaseMs: millisecondsSchema(1).optional(),
 });
@@ -28,8 +30,9 @@ const validationErrorFormat = {
 export function validateWorkerOptions(options: {
   readonly queues: string | readonly string[];
   readonly concurrency: number;
+  readonly prefetch?: number;
   readonly name: string;
-  readonly leaseMs: number | undefined;
+  readonly leaseMs?: number | undefined;
 }): void {
   const { queues } = options;
   validateInput(

@@ -35,6 +35,12 @@ export type Processor<Data, Result, Type extends string = string> = (
 export type WorkerOptions = AccessOptions & {
   /** Maximum number of jobs processed at the same time, from 1 to 100,000. Defaults to 1. */
   readonly concurrency?: number;
+  /**
+   * Number of jobs to claim ahead of free slots, from 0 to 1,000. It raises the throughput of short
+   * jobs. A prefetched job starts within a second or is released, and loses an attempt if the
+   * worker crashes. Defaults to 0.
+   */
+  readonly prefetch?: number;
   /** Name shown in worker lists and in a job's attempts. Defaults to `hostname/pid`. */
   readonly name?: string;
   /** Lease duration in milliseconds for claimed jobs. Defaults to each job's own `leaseMs`. */

@@ -1,4 +1,8 @@
-import type { CancellableConnection, ClaimListener } from '../../host/jobs/dispatcher.ts';
+import type {
+  CancellableConnection,
+  ClaimHints,
+  ClaimListener,
+} from '../../host/jobs/dispatcher.ts';
 import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import { authorizeClaim } from '../../machines/runtime/authorize.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -46,7 +50,7 @@ export class AuthorizedClaims {
     });
   }
 
-  claim(request: ClaimRequest, caller: RpcCaller): void {
+  claim(request: ClaimRequest, caller: RpcCaller, hints: ClaimHints = {}): void {
     if (this.#isClosed) return;
     const { id } = request;
     const rule: AccessRule = {
@@ -65,7 +69,7 @@ export class AuthorizedClaims {
       if (refusal !== undefined) return deny(refusal);
       this.#access.countIfAnonymous(caller);
       claim.stopMonitoring = this.#access.monitor(caller, rule, deny);
-      this.#connection.claim(request);
+      this.#connection.claim(request, hints);
       if (claim.isSettling) this.#connection.stopWaiting(id);
     });
   }

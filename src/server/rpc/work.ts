@@ -95,11 +95,12 @@ function connectToDispatcher(
 /** Passes a request to the dispatcher. Returns an error message if the request is malformed. */
 function handleRequest(
   connection: AuthorizedClaims,
-  { want: claimBytes, settle: stopWaitingId }: WorkRequest,
+  { want: claimBytes, settle: stopWaitingId, settleFollows }: WorkRequest,
   caller: RpcCaller,
 ): string | undefined {
   try {
-    if (claimBytes !== undefined) connection.claim(decode(claimRequestCodec, claimBytes), caller);
+    if (claimBytes !== undefined)
+      connection.claim(decode(claimRequestCodec, claimBytes), caller, { settleFollows });
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     return error.message;

@@ -143,7 +143,7 @@ export class ServerEndpoint {
       ended: () => listener.ended(),
     });
     return {
-      claim: claim => process.runIfAlive(() => connection.claim(claim)),
+      claim: (claim, hints) => process.runIfAlive(() => connection.claim(claim, hints)),
       stopWaiting: id => process.runIfAlive(() => connection.stopWaiting(id)),
       close: () => process.runIfAlive(() => connection.close()),
     };

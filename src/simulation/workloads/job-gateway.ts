@@ -1,4 +1,4 @@
-import type { DispatcherConnection } from '../../host/jobs/dispatcher.ts';
+import type { ClaimHints, DispatcherConnection } from '../../host/jobs/dispatcher.ts';
 import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { ClaimedJobs, ClaimListener } from '../cluster/replies.ts';
@@ -64,10 +64,10 @@ export class SimulatedJobGateway {
     );
   }
 
-  claim(request: ClaimRequest, onJobs: PendingClaim['onJobs']): void {
+  claim(request: ClaimRequest, hints: ClaimHints, onJobs: PendingClaim['onJobs']): void {
     const pendingClaim: PendingClaim = { request, onJobs, settlingAtMs: undefined };
     this.#pendingClaims.set(request.id, pendingClaim);
-    if (this.#stream !== undefined) this.#sendClaim(this.#stream, pendingClaim);
+    if (this.#stream !== undefined) this.#sendClaim(this.#stream, pendingClaim, hints);
   }
 
   /** Stops waiting for jobs and requests the claim's final result. */
@@ -81,9 +81,10 @@ export class SimulatedJobGateway {
   #sendClaim(
     { dispatcher }: DispatcherStream,
     { request, settlingAtMs: stoppedWaitingAtMs }: PendingClaim,
+    hints: ClaimHints = {},
   ): void {
     this.#afterLatency(() => {
-      dispatcher.claim(request);
+      dispatcher.claim(request, hints);
       if (stoppedWaitingAtMs !== undefined) dispatcher.stopWaiting(request.id);
     });
   }

@@ -33,6 +33,8 @@ export class SimulatedWorker {
   readonly #settle: SubmitSettle;
   readonly #random: Random;
   readonly #isFaulty: boolean;
+  /** Whether the worker claims as it reports its last job, instead of awaiting the response. */
+  readonly #claimsAhead: boolean;
   #restartCount = 0;
   #claimCount = 0;
   #isStopped = false;
@@ -41,7 +43,7 @@ export class SimulatedWorker {
     name: string,
     env: Environment,
     services: { readonly gateway: SimulatedJobGateway; readonly settle: SubmitSettle },
-    options: { readonly random: Random; readonly isFaulty: boolean },
+    options: { readonly random: Random; readonly isFaulty: boolean; readonly claimsAhead: boolean },
   ) {
     this.#name = name;
     this.#env = env;
@@ -49,6 +51,7 @@ export class SimulatedWorker {
     this.#settle = services.settle;
     this.#random = options.random;
     this.#isFaulty = options.isFaulty;
+    this.#claimsAhead = options.claimsAhead;
   }
 
   start(): void {
@@ -59,7 +62,8 @@ export class SimulatedWorker {
     this.#isStopped = true;
   }
 
-  #claim(): void {
+  #claim(settleFollows = false): void {
+    if (settleFollows) this.#env.coverage.increment('claim sent ahead of a settle');
     this.#claimCount += 1;
     const id = `${this.#name} ${this.#claimCount}`;
     const { electionTimeoutMs } = this.#env.options.timings;
@@ -71,7 +75,7 @@ export class SimulatedWorker {
       max: 1 + this.#random.below(jobsPerClaimMax),
       leaseMs: this.#random.chance(0.5) ? this.#env.options.workload.ttlMs : undefined,
     };
-    this.#gateway.claim(request, jobs => this.#runJobs(jobs));
+    this.#gateway.claim(request, { settleFollows }, jobs => this.#runJobs(jobs));
     // End the long poll after a random timeout.
     this.#schedule(this.#random.between(1, 5) * electionTimeoutMs, () =>
       this.#gateway.stopWaiting(id),
@@ -97,7 +101,9 @@ export class SimulatedWorker {
     for (const job of jobs) {
       this.#runJob(job, behaviour, () => {
         remainingJobCount -= 1;
-        if (remainingJobCount === 0) this.start();
+        if (remainingJobCount > 0) return;
+        if (this.#claimsAhead) this.#claim(true);
+        else this.start();
       });
     }
   }
@@ -112,7 +118,10 @@ export class SimulatedWorker {
       this.#schedule(durationMs / 2, () => this.#settle(job, heartbeat, () => undefined));
     }
     const request = this.#pickOutcome(claim);
-    this.#schedule(durationMs, () => this.#settle(job, request, onEnded));
+    this.#schedule(durationMs, () => {
+      if (this.#claimsAhead) onEnded();
+      this.#settle(job, request, this.#claimsAhead ? () => undefined : onEnded);
+    });
   }
 
   /**

@@ -1484,6 +1484,10 @@ export const schema: object = {
             "settle": {
               "type": "string",
               "id": 3
+            },
+            "settleFollows": {
+              "type": "bool",
+              "id": 5
             }
           },
           "reserved": [

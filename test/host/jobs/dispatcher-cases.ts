@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type DispatcherConnection, JobDispatcher } from '../../../src/host/jobs/dispatcher.ts';
+import { getJobId } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import {
   type Command,
@@ -23,6 +24,8 @@ function createLeader() {
   const log: Entry[] = [];
   const entryWaiters = new Map<number, (isApplied: boolean) => void>();
   const responses: string[] = [];
+  /** The number of entries in each proposal. A proposal costs one replication round. */
+  const rounds: number[] = [];
   let timers: { readonly afterMs: number; readonly run: () => void }[] = [];
   let notifyApplied = (): void => undefined;
   let notifyDeposed = (): void => undefined;
@@ -39,6 +42,7 @@ function createLeader() {
         notifyDeposed = run;
       },
       propose: (payloads: readonly Uint8Array[], callback: (answer: object) => void) => {
+        rounds.push(payloads.length);
         for (const payload of payloads) {
           if (!world.isBusy) log.push({ term: world.term, payload });
           const type = world.isBusy ? 'refused' : 'appended';
@@ -77,7 +81,7 @@ function createLeader() {
     return transactCommand({ session: 1, sequence }, txn(...operations));
   };
   return {
-    ...{ world, log, responses, append, commit },
+    ...{ world, log, responses, rounds, append, commit },
     /** Opens a dispatcher connection. Its responses are recorded with `name` as a prefix. */
     open: (name = ''): DispatcherConnection =>
       dispatcher.open({
@@ -92,6 +96,22 @@ function createLeader() {
     add(...payloads: string[]): void {
       const commands = payloads.map(payload => transaction(addJobOperation(payload)));
       dispatcher.propose(commands.map(encodeCommand), commands, () => undefined);
+    },
+    /** Proposes a worker's results for all jobs of a claim request. */
+    complete(id: string): void {
+      const words = (state.states['jobs'] as JobsState).table
+        .claimed(id)
+        .map(
+          job =>
+            ({
+              type: 'complete',
+              id: getJobId(job),
+              token: job.run.token,
+              result: undefined,
+            }) as const,
+        );
+      const command = transaction({ op: 'jobs.settle', words });
+      dispatcher.propose([encodeCommand(command)], [command], () => undefined);
     },
     claims: (): number =>
       log.filter(({ payload }) => {
@@ -116,7 +136,50 @@ const claimRequest = (id: string, max = 1) => ({
   ...{ id, worker: `worker ${id}`, queues: ['q'], max, leaseMs: undefined },
 });
 
+/** Worker `a` holds the first of these jobs. Its next claim, `b`, announces the result. */
+function announceSettle(...payloads: string[]) {
+  const leader = createLeader();
+  const connection = leader.open();
+  leader.add(...payloads);
+  connection.claim(claimRequest('a'));
+  leader.commit();
+  leader.rounds.length = 0;
+  connection.claim(claimRequest('b'), { settleFollows: true });
+  return { connection, ...leader };
+}
+
 export const jobDispatcherCases: readonly Case[] = [
+  {
+    title: 'a claim that announces a settle shares one replication round with it',
+    run: () => {
+      const { complete, commit, wait, rounds, responses } = announceSettle('1', '2', '3');
+      complete('a');
+      commit();
+      wait(5);
+      assert.deepEqual({ rounds, responses }, { rounds: [2], responses: ['a: 1', 'b: 2'] });
+    },
+  },
+  {
+    title: 'a claim gets its jobs if the announced settle never arrives, even if it does not wait',
+    run: () => {
+      const { connection, commit, wait, responses } = announceSettle('1', '2');
+      connection.stopWaiting('b');
+      wait(5);
+      commit();
+      assert.deepEqual(responses, ['a: 1', 'b: 2']);
+    },
+  },
+  {
+    title: 'a claim that announces a settle writes no entry until a job is ready',
+    run: () => {
+      const { complete, add, commit, rounds, responses } = announceSettle('1');
+      complete('a');
+      commit();
+      add('2');
+      commit();
+      assert.deepEqual({ rounds, responses }, { rounds: [1, 2], responses: ['a: 1', 'b: 2'] });
+    },
+  },
   {
     title:
       'idle workers cause no log writes, and a new job is added and claimed in the same log batch',

@@ -4,6 +4,7 @@ import { watchMultiplexerCases } from '../../client/watch/watch-multiplexer-case
 import { inFlightCases } from '../../client/write/in-flight-cases.ts';
 import { findFailingCase } from '../../fixtures/cases.ts';
 import { checkGateway } from '../../gateway/gateway-checks.ts';
+import { prefetchCases } from '../../sdk/jobs/prefetch-cases.ts';
 import { workerSafetyCases } from '../../sdk/jobs/worker-safety-cases.ts';
 import { isolationCases } from '../../server/isolation-cases.ts';
 import { storedDataCases } from '../../server/stored-data-cases.ts';
@@ -34,6 +35,7 @@ export const checkers: readonly Checker[] = [
     focus: 'gateway',
     run: () => findFailingCase(watchMultiplexerCases),
   },
+  { name: 'prefetch', focus: 'gateway', run: () => findFailingCase(prefetchCases) },
   { name: 'worker safety', focus: 'gateway', run: () => findFailingCase(workerSafetyCases) },
   {
     name: 'client safety',

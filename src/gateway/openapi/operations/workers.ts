@@ -63,6 +63,8 @@ export const workers: OperationGroup = {
         queues: 'The queues to claim from. Earlier ones are preferred.',
         max: 'The maximum number of jobs.',
         waitMs: 'How long to wait if no job is ready.',
+        'X-Settle-Follows':
+          'The worker sends results next. The claim waits up to 5 ms to be replicated with them.',
       },
       responses: { 200: z.object({ jobs: z.array(claimedJob) }) },
     },

@@ -5,6 +5,7 @@ export interface WorkRequest {
   'clusterId'?: (string);
   'want'?: (Buffer | Uint8Array | string);
   'settle'?: (string);
+  'settleFollows'?: (boolean);
   'token'?: (string);
   'clusterName'?: (string);
   '_token'?: "token";
@@ -15,6 +16,7 @@ export interface WorkRequest__Output {
   'clusterId': (string);
   'want'?: (Buffer);
   'settle'?: (string);
+  'settleFollows': (boolean);
   'token'?: (string);
   'clusterName': (string);
   '_token'?: "token";
