@@ -2,26 +2,41 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { median } from './measure.ts';
 import { startNats } from './nats-target.ts';
-import { type QueueTarget, startBullMq, startGossipRaft } from './queue-targets.ts';
+import {
+  type QueueTarget,
+  startBullMq,
+  startGossipRaft,
+  type WorkerSlots,
+} from './queue-targets.ts';
 
 /*
  * `npm run bench -- jobs`: compares job throughput and latency with BullMQ and NATS. Runs alternate
  * between the systems, so background noise affects all of them.
+ *
+ * Handlers return at once, and a job counts when it starts. `concurrency` and `prefetch` are our
+ * worker's options. The NATS consumer gets their sum as `max_messages`, so both hold equally many
+ * unstarted jobs. It does not wait for acknowledgements to be stored. BullMQ cannot prefetch.
  */
 
 const seconds = 4;
-/** Time allowed for a worker to start its lease renewal thread. */
-const workerStartMs = 3000;
+const warmUpMs = 1000;
 const rounds = 3;
 
 type Measurement = { readonly perSecond: number; readonly cpuUs: number };
 type Workload = { readonly label: string; run(target: QueueTarget): Promise<Measurement> };
 
-/** Measures a counter's rate and the CPU time per increment, for the servers and this process. */
-async function measureRate(target: QueueTarget, readCount: () => number): Promise<Measurement> {
+/**
+ * Measures a counter's rate and the CPU time per increment, for the servers and this process, until
+ * `ended` resolves.
+ */
+async function measureRate(
+  target: QueueTarget,
+  readCount: () => number,
+  ended: Promise<unknown> = wait(1000 * seconds),
+): Promise<Measurement> {
   const [before, ownBefore, countBefore] = [target.cpuUs(), process.cpuUsage(), readCount()];
   const startedAt = performance.now();
-  await wait(1000 * seconds);
+  await ended;
   const count = readCount() - countBefore;
   const { user, system } = process.cpuUsage(ownBefore);
   const perSecond = (1000 * count) / (performance.now() - startedAt);
@@ -57,16 +72,21 @@ const addWorkload = (clients: number, perRequest: number): Workload => ({
   },
 });
 
-const processWorkload = (concurrency: number): Workload => ({
-  label: `process a backlog, concurrency ${concurrency}`,
+/** Times a fixed backlog, so that each system does the same work. The queue must be empty. */
+const processWorkload = (jobCount: number, slots: WorkerSlots): Workload => ({
+  label: `process ${jobCount.toLocaleString('en')} jobs, concurrency ${slots.concurrency}, prefetch ${slots.prefetch}`,
   run: async target => {
-    for (let added = 0; added < 20_000; added += 1000) await target.add(1000);
-    let completedCount = 0;
-    const close = target.work(concurrency, () => {
-      completedCount += 1;
+    for (let added = 0; added < jobCount; added += 1000) await target.add(1000);
+    let startedCount = 0;
+    let onLastJob = (): void => undefined;
+    const ended = new Promise<void>(resolve => {
+      onLastJob = resolve;
     });
-    await wait(workerStartMs);
-    const measured = await measureRate(target, () => completedCount);
+    const close = await target.work(slots, () => {
+      startedCount += 1;
+      if (startedCount === jobCount) onLastJob();
+    });
+    const measured = await measureRate(target, () => startedCount, ended);
     await close();
     return measured;
   },
@@ -76,11 +96,11 @@ const combinedWorkload: Workload = {
   label: 'add and process together, 32 clients, concurrency 50',
   run: async target => {
     let completedCount = 0;
-    const close = target.work(50, () => {
+    const close = await target.work({ concurrency: 50, prefetch: 0 }, () => {
       completedCount += 1;
     });
     const load = startProducers(target, 32, 1);
-    await wait(workerStartMs);
+    await wait(warmUpMs);
     const measured = await measureRate(target, () => completedCount);
     await load.stop();
     await close();
@@ -88,20 +108,21 @@ const combinedWorkload: Workload = {
   },
 };
 
+/** The workloads that leave jobs in the queue come last. */
 const workloads = [
+  processWorkload(1000, { concurrency: 1, prefetch: 0 }),
+  processWorkload(20_000, { concurrency: 50, prefetch: 0 }),
+  processWorkload(20_000, { concurrency: 50, prefetch: 200 }),
+  combinedWorkload,
   addWorkload(64, 1),
   addWorkload(8, 100),
-  processWorkload(1),
-  processWorkload(50),
-  combinedWorkload,
 ];
 
 /** Returns the median time from adding a job to its start on an idle queue, in milliseconds. */
 async function startLatencyMs(target: QueueTarget): Promise<number> {
   let onStart = (): void => undefined;
-  const close = target.work(1, () => onStart());
-  // Let the worker drain any leftover jobs first.
-  await wait(3000);
+  const close = await target.work({ concurrency: 1, prefetch: 0 }, () => onStart());
+  await wait(warmUpMs);
   const latenciesMs: number[] = [];
   for (let iteration = 0; iteration < 200; iteration += 1) {
     const started = new Promise<void>(resolve => {

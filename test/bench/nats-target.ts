@@ -58,11 +58,11 @@ export async function startNats(scope: TeardownScope): Promise<QueueTarget | und
     succeeds(manager.streams.add({ ...settings, num_replicas: serverCount })),
   );
   const jetstream = connection.jetstream();
-  const work = async (concurrency: number, onStart: () => void): Promise<Messages> => {
+  const work = async (maxMessages: number, onStart: () => void): Promise<Messages> => {
     const consumer = { durable_name: workers, ack_policy: 'explicit' };
     await manager.consumers.add(stream, consumer);
     const handle = await jetstream.consumers.get(stream, workers);
-    const messages = await handle.consume({ max_messages: concurrency });
+    const messages = await handle.consume({ max_messages: maxMessages });
     void (async () => {
       for await (const message of messages) {
         onStart();
@@ -76,9 +76,9 @@ export async function startNats(scope: TeardownScope): Promise<QueueTarget | und
     add: async count => {
       await Promise.all(Array.from({ length: count }, () => jetstream.publish(stream, data)));
     },
-    work: (concurrency, onStart) => {
-      const consuming = work(concurrency, onStart);
-      return async () => void (await (await consuming).close());
+    work: async ({ concurrency, prefetch }, onStart) => {
+      const messages = await work(concurrency + prefetch, onStart);
+      return async () => void (await messages.close());
     },
     cpuUs: () => readCpuTimeUs(servers),
   };

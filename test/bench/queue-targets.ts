@@ -4,10 +4,12 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { defaultRetainedCounts } from '../../src/machines/jobs/lifecycle.ts';
 import { connect, Queue, Worker } from '../../src/sdk/jobs/index.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
+import { until } from '../fixtures/until.ts';
 
 /** A job queue under test: Gossip-Raft, BullMQ or NATS. */
 export type QueueTarget = {
@@ -15,12 +17,16 @@ export type QueueTarget = {
   /** Adds `count` jobs in one request and resolves when they are durable. */
   add(count: number): Promise<void>;
   /**
-   * Starts a worker that calls `onStart` for each job. Returns a function that stops the worker.
+   * Starts a worker that calls `onStart` for each job. Resolves with a function that stops the
+   * worker and waits for the servers' deferred work, which would slow down the next measurement.
    */
-  work(concurrency: number, onStart: () => void): () => Promise<void>;
+  work(slots: WorkerSlots, onStart: () => void): Promise<() => Promise<void>>;
   /** Total CPU time of the queue's servers, in microseconds. */
   cpuUs(): number;
 };
+
+/** A worker holds at most `concurrency + prefetch` unfinished jobs. BullMQ cannot prefetch. */
+export type WorkerSlots = { readonly concurrency: number; readonly prefetch: number };
 
 export const payload = 'x'.repeat(254);
 const ticksPerSecond = 100;
@@ -49,9 +55,15 @@ export async function startGossipRaft(scope: TeardownScope): Promise<QueueTarget
       const jobs = Array.from({ length: count }, () => ({ type: 'work', data: payload }));
       await queue.addBulk(jobs);
     },
-    work: (concurrency, onStart) => {
-      const worker = new Worker(client, 'bench', onStart, { concurrency });
-      return () => worker.close();
+    work: async (slots, onStart) => {
+      const worker = new Worker(client, 'bench', onStart, { ...slots, autorun: false });
+      await worker.waitUntilReady();
+      worker.resume();
+      return async () => {
+        await worker.close();
+        const isEvicted = async () => (await queue.counts()).done <= defaultRetainedCounts.done;
+        await until('the eviction of finished jobs', isEvicted);
+      };
     },
     cpuUs: () => readCpuTimeUs(cluster.ids.map(id => cluster.process(id))),
   };
@@ -127,7 +139,7 @@ export async function startBullMq(scope: TeardownScope): Promise<QueueTarget | u
   return {
     name: 'BullMQ 5, one Redis, fsync always',
     add: async count => void (await queue.addBulk(jobs(count))),
-    work: (concurrency, onStart) => {
+    work: async ({ concurrency }, onStart) => {
       const worker = new bullmq.Worker('bench', async () => onStart(), {
         connection,
         concurrency,
