@@ -99,17 +99,15 @@ function createLeader() {
     },
     /** Proposes a worker's results for all jobs of a claim request. */
     complete(id: string): void {
-      const words = (state.states['jobs'] as JobsState).table
-        .claimed(id)
-        .map(
-          job =>
-            ({
-              type: 'complete',
-              id: getJobId(job),
-              token: job.run.token,
-              result: undefined,
-            }) as const,
-        );
+      const words = (state.states['jobs'] as JobsState).table.claimed(id).map(
+        job =>
+          ({
+            type: 'complete',
+            id: getJobId(job),
+            token: job.run.token,
+            result: undefined,
+          }) as const,
+      );
       const command = transaction({ op: 'jobs.settle', words });
       dispatcher.propose([encodeCommand(command)], [command], () => undefined);
     },
