@@ -14,6 +14,7 @@ import { runCli } from '../security/run-cli.ts';
 import { RecordingClient, writeRound } from './scenario.ts';
 
 const releasedLevel = 3;
+const backlogSize = 50;
 
 /** Increments a key and reads it back in a loop. The SDK hides leader changes: no call may fail. */
 function startCounter(
@@ -54,13 +55,14 @@ async function processJobs(t: ExecutionContext, cluster: TestCluster): Promise<v
   const client = currentSdk.connect({ config: join(cluster.folder, 'client.json') });
   t.teardown(() => client.close());
   const errors: Error[] = [];
+  const jobs = Array.from({ length: backlogSize }, (_, data) => ({ type: 'work', data }));
   const drain = async (connection: typeof client | string, index: number): Promise<void> => {
     const queue = new Queue(connection, `current-worker-${index}`);
-    await queue.addBulk(Array.from({ length: 50 }, (_, data) => ({ type: 'work', data })));
+    await queue.addBulk(jobs);
     const worker = new Worker(connection, queue.name, () => 1, { concurrency: 2, prefetch: 8 });
     worker.on('error', error => errors.push(error));
     t.teardown(() => worker.close({ graceMs: 0 }));
-    await until('the jobs', async () => (await queue.counts()).done === 50);
+    await until('the jobs', async () => (await queue.counts()).done === backlogSize);
     await worker.close();
   };
   await Promise.all([client, cluster.url].map(drain));
@@ -155,7 +157,7 @@ testUnless(missingRelease('0.3.0'))(
     const [first, ...others] = await Promise.all(cluster.ids.map(readAt));
     // Each of the five rounds leaves 6 keys and 11 jobs.
     t.is(first?.keys.length, 5 * 6 + counters.length);
-    t.is(first?.jobs.length, 5 * 11);
+    t.is(first?.jobs.length, 5 * 11 + 2 * backlogSize);
     t.deepEqual(others, [first, first]);
   },
 );
