@@ -1,3 +1,4 @@
+import { chooseBootstrapServer } from '../membership/join.ts';
 import { findBetterSources } from '../replication/sync-source.ts';
 import { isLinkUp, isVoter, linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
 import { addMs } from '../state/time.ts';
@@ -65,14 +66,9 @@ export function takeLeaderKeepalive(replica: Replica, now: MonotonicMs): NodeId 
 
 function getRequiredContacts(replica: Replica, now: MonotonicMs): NodeId[] {
   const { role, leader, pulling, recovery, identity } = replica;
-  if (role === 'fresh') {
-    // The server that bootstraps the cluster must hear from all others.
-    const voters = identity.listedServers.filter(({ staysNonVoter }) => staysNonVoter !== true);
-    return voters
-      .map(({ id }) => id)
-      .sort()
-      .slice(0, 1);
-  }
+  // The server that bootstraps the cluster must hear from all others.
+  if (role === 'fresh')
+    return [chooseBootstrapServer(identity.listedServers)].filter(id => id !== undefined);
   const source = pulling.stream?.source ?? pulling.fetchingFrom;
   // Only the leader's own reply can end a recovery.
   const needsLeader = recovery.isRecovering || (source === undefined && isVoter(replica));
