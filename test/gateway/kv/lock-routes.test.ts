@@ -124,13 +124,14 @@ test('two lock acquire requests with the same holder name share one wait queue e
 
 test('a waiting lock acquire request rejoins the wait queue when the lease created automatically for it is revoked', async t => {
   const heldLock = await acquire('again', { holder: 'a' });
-  const pendingAcquire = acquire('again', { holder: 'b', ttl: 1, waitMs: 30_000 });
+  const pendingAcquire = acquire('again', { holder: 'b', ttl: 2, waitMs: 30_000 });
   await waitUntilQueued('again', 'b');
   // Another gateway revokes this lease when a request from the same holder disconnects there.
+  // The TTL identifies it among the leases of concurrent tests.
   const { leases } = (await ask('GET', '/v1/leases?limit=1000')).body as {
     leases: { lease: number; ttl_ms: number }[];
   };
-  const { lease } = leases.find(({ ttl_ms: ttlMs }) => ttlMs === 1000) ?? {};
+  const { lease } = leases.find(({ ttl_ms: ttlMs }) => ttlMs === 2000) ?? {};
   t.like((await ask('DELETE', `/v1/leases/${lease}`)).body, { revoked: true });
   await waitUntilQueued('again', 'b');
   await release('again', heldLock);
