@@ -100,6 +100,22 @@ export const updateCases: readonly Case[] = [
     },
   },
   {
+    title: 'a replaced instance with a published port keeps running until the routes have changed',
+    run: () => {
+      const published = {
+        publishes: [{ service: 'web', host: '0.0.0.0', port: 8080, target: 80 }],
+      };
+      const { log, instance } = deployHealthy(['n0', 'n1'], published);
+      log.restartDeployment();
+      const successor = log.instances.find(({ id }) => id !== instance.id);
+      log.report('healthy', '', 'shop', successor);
+      assert.equal(getState(log, instance), 'draining');
+      log.wallMs += 1001;
+      log.renewNodes(['n0', 'n1']);
+      assert.equal(getState(log, instance), 'stopping');
+    },
+  },
+  {
     title: 'the memory reserved by an instance is released only when it exits',
     run: () => {
       const { log } = deployHealthy(['n0'], largeUnit);
