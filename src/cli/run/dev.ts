@@ -142,7 +142,7 @@ async function waitForLeader(
 ): Promise<void> {
   const warningTimer = setTimeout(() => {
     fetchClusterView(client).then(
-      view => log.log('warn', `no leader yet: ${view.reason}`),
+      view => view.leader ?? log.log('warn', `no leader yet: ${view.reason}`),
       exitWithError,
     );
   }, noLeaderWarningMs);
