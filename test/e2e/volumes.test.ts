@@ -20,12 +20,16 @@ type DeploymentBody = ReturnType<typeof toDeploymentBody> & ReturnType<typeof to
 const timeoutMs = 90_000;
 const imageWithVolume = 'localhost/busybox:volume';
 
-/** Each start adds a row. The service exits at once if one of its variables is listed in `/data/avoid`. */
+/**
+ * Each start adds a row. The service exits at once if one of its variables is listed in `/data/avoid`.
+ * Without a health check, it would count as healthy if the engine took a second to report that exit.
+ */
 const database = (image: string): string => `
   db:
     image: ${image}
     entrypoint: [/bin/sh, -c]
-    command: ['busybox env | busybox grep -qsxFf /data/avoid && exit 3; echo row >> /data/rows; busybox sleep 600']
+    command: ['busybox env | busybox grep -qsxFf /data/avoid && exit 3; echo row >> /data/rows; echo > /dev/shm/ready; busybox sleep 600']
+    healthcheck: {test: [CMD, /bin/sh, -c, 'test -e /dev/shm/ready'], interval: 1s, retries: 30}
     stop_signal: SIGKILL`;
 
 const fillScript = `cd "$1" && mkdir -p private/empty && head -c 3000000 /dev/urandom > private/blob &&
