@@ -99,7 +99,6 @@ export function createReplica(options: ReplicaOptions): Replica {
 }
 
 const initContactState = (): ContactState => ({
-  rotating: [],
   rotatedAt: distantPast,
   rotationCount: 0,
   searchingSince: undefined,

@@ -75,7 +75,10 @@ function chooseVoteRecipients(replica: Replica, now: MonotonicMs): NodeId[] {
   if (election.preVote !== identity.id) return voters.filter(id => id === election.preVote);
   const turn = Math.floor(getRank(config, identity.id) / (baseFanOut + 1));
   const delayMs = Math.min(turn * timings.heartbeatIntervalMs, timings.electionTimeoutMs / 2);
-  return now - election.preVotedAt >= delayMs ? voters : [];
+  const leaderlessMs = now - (replica.contacts.searchingSince ?? now);
+  const isOurTurn = leaderlessMs >= turn * timings.electionTimeoutMs;
+  // After each attempt, also give the others time to renew a higher-ranked request.
+  return isOurTurn && now - election.preVotedAt >= delayMs ? voters : [];
 }
 
 /** Becomes a candidate: increments the term, votes for itself and requests votes. */

@@ -8,15 +8,15 @@ import type { MonotonicMs, NodeId } from '../state/types.ts';
 /*
  * Chooses the peers that get a heartbeat in each interval. In a large cluster, a follower contacts
  * its sync source and one rotating peer. It widens its probing only while it lacks a source or news
- * of the leader, and gradually, so that an overloaded cluster does not add to its own load (SWIM,
- * Das et al. 2002; Lifeguard, Dadgar et al. 2018).
+ * of the leader (SWIM, Das et al. 2002). Overload has the same symptoms, and each new connection
+ * adds to it, so the search stays narrow (Lifeguard, Dadgar et al. 2018).
  */
 
-/** How long a working rotating contact is kept, in election timeouts. */
+/** How long a rotating contact is kept, in election timeouts: normally, and during a search. */
 const rotationElectionTimeouts = 10;
-/** While searching: the most responsive peers to keep, and the most new ones to try at a time. */
-const voterSearchWidth = 4;
-const nonVoterSearchWidth = 2;
+const searchRotationElectionTimeouts = 2;
+/** The most responsive peers to keep during a search. Two are enough to relay along a chain. */
+const searchContactsMax = 2;
 
 /** Whether this server is a member that lacks a sync source or a recent round of the leader. */
 export function isSearching(replica: Replica, now: MonotonicMs): boolean {
@@ -37,7 +37,7 @@ export function chooseContacts(replica: Replica, now: MonotonicMs): ReadonlySet<
   return new Set([
     ...getRequiredContacts(replica, now),
     ...getSearchContacts(replica, now),
-    ...rotateContacts(replica, now),
+    ...rotateContact(replica, now),
   ]);
 }
 
@@ -76,32 +76,27 @@ function getRequiredContacts(replica: Replica, now: MonotonicMs): NodeId[] {
   return ids.filter(id => id !== undefined);
 }
 
-const getSearchWidth = (replica: Replica): number =>
-  isVoter(replica) ? voterSearchWidth : nonVoterSearchWidth;
-
 /** Returns responsive peers to keep while searching, since they may be our only path. */
 function getSearchContacts(replica: Replica, now: MonotonicMs): NodeId[] {
   if (replica.contacts.searchingSince === undefined) return [];
   return [...replica.peers.keys()]
     .filter(id => isLinkUp(replica, id, now))
-    .slice(0, getSearchWidth(replica));
+    .slice(0, searchContactsMax);
 }
 
-/** Returns a window of peers that moves through all of them: slowly, unless we are searching. */
-function rotateContacts(replica: Replica, now: MonotonicMs): readonly NodeId[] {
+/** Returns the current peer of a rotation through all of them. */
+function rotateContact(replica: Replica, now: MonotonicMs): NodeId[] {
   const { contacts, timings, config, identity } = replica;
-  const timeoutMs = linkTimeoutMs(timings);
-  const searchSteps = Math.floor((now - (contacts.searchingSince ?? now)) / timeoutMs);
-  const isSettled = searchSteps === 0 && contacts.rotating.every(id => isLinkUp(replica, id, now));
-  const lifetimeMs = isSettled ? rotationElectionTimeouts * timings.electionTimeoutMs : timeoutMs;
-  const isSearchOver = contacts.searchingSince === undefined && contacts.rotating.length > 1;
-  if (now - contacts.rotatedAt < lifetimeMs && !isSearchOver) return contacts.rotating;
+  const lifetime =
+    contacts.searchingSince === undefined
+      ? rotationElectionTimeouts
+      : searchRotationElectionTimeouts;
+  if (now - contacts.rotatedAt >= lifetime * timings.electionTimeoutMs) {
+    contacts.rotationCount += 1;
+    contacts.rotatedAt = now;
+  }
   const ids = [...replica.peers.keys()];
   // Start at our own rank, so that the probes of all servers are spread over the cluster.
-  const start = getRank(config, identity.id) + contacts.rotationCount;
-  const width = Math.min(getSearchWidth(replica), 1 + searchSteps);
-  contacts.rotating = [...ids, ...ids].slice(start % ids.length).slice(0, width);
-  contacts.rotationCount += width;
-  contacts.rotatedAt = now;
-  return contacts.rotating;
+  const index = (getRank(config, identity.id) + contacts.rotationCount) % ids.length;
+  return ids.slice(index, index + 1);
 }

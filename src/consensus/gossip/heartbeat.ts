@@ -37,11 +37,16 @@ export function probeContacts(replica: Replica, step: StepContext): void {
   }
 }
 
-/** Whether the peer has been sent heartbeats for long enough, but has not replied. */
-export const isUnresponsive = (replica: Replica, peer: Peer, now: MonotonicMs): boolean =>
-  peer.probedSince !== undefined &&
-  now - peer.probedSince >= linkTimeoutMs(replica.timings) &&
-  !isLinkUp(replica, peer.id, now);
+/**
+ * Whether the peer has been sent heartbeats for long enough, but has not replied. The first reply
+ * may take longer, because a connection must be opened.
+ */
+export function isUnresponsive(replica: Replica, peer: Peer, now: MonotonicMs): boolean {
+  const { probedSince, confirmedAt } = peer;
+  if (probedSince === undefined || isLinkUp(replica, peer.id, now)) return false;
+  const firstReplyTimeoutMs = 2 * linkTimeoutMs(replica.timings);
+  return confirmedAt >= probedSince || now - probedSince >= firstReplyTimeoutMs;
+}
 
 export function onHeartbeat(
   replica: Replica,

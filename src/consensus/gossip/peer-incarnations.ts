@@ -1,7 +1,7 @@
 import { isDuplicateBoot } from '../state/incarnation.ts';
 import { noPosition } from '../state/position.ts';
 import { findMember, isMember } from '../state/quorum.ts';
-import type { Replica } from '../state/replica.ts';
+import { type Replica, usesTree } from '../state/replica.ts';
 import type { StepContext } from '../state/step-context.ts';
 import type { Fact, GossipEntry, NodeId, Term } from '../state/types.ts';
 
@@ -29,10 +29,24 @@ export function recordIncarnation(replica: Replica, step: StepContext, fact: Fac
     knownBoot?.directoryId === directoryId && knownBoot.incarnation === incarnation;
   if (isAlreadyRecorded || !isMember(config, { id, directoryId })) return;
   knownBoots.set(id, { id, directoryId, incarnation });
+  if (usesTree(replica)) addGossipedBoots(replica);
   for (const serverId of knownBoots.keys()) {
     if (findMember(config, serverId) === undefined) knownBoots.delete(serverId);
   }
   step.effects.push({ type: 'remember', what: { knownBoots: [...knownBoots.values()] } });
+}
+
+/**
+ * Adds every member's boot that gossip has shown so far, also from before it joined. A large new
+ * cluster would otherwise sync its metadata once for each pair of servers.
+ */
+function addGossipedBoots(replica: Replica): void {
+  for (const { fact } of replica.facts.values()) {
+    const { owner: id, directoryId, incarnation } = fact;
+    if (id === replica.identity.id || isFromSupersededBoot(replica, fact)) continue;
+    if (isMember(replica.config, { id, directoryId }))
+      replica.knownBoots.set(id, { id, directoryId, incarnation });
+  }
 }
 
 /**

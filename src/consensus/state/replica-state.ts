@@ -54,8 +54,7 @@ export type Peer = {
 
 /** The state of bounded gossip in a large cluster (see contacts.ts). */
 export type ContactState = {
-  /** The peers that we probe in addition to those that we need. */
-  rotating: readonly NodeId[];
+  /** When and how often we have replaced the peer that we probe besides those that we need. */
   rotatedAt: MonotonicMs;
   rotationCount: number;
   /** Since when we have lacked a sync source or recent news of the leader. */
