@@ -167,14 +167,15 @@ export class ServerDirectory {
     if (this.#config === undefined) return this.#seedServers;
     return this.#config.members.map(member => {
       const { id } = member;
-      return {
+      const seed = this.#seedServers.find(server => server.id === id);
+      // The membership decides the role: the file may still list a promoted member as a non-voter.
+      const { isNonVoter: _, ...address }: ServerAddress = {
         id,
-        ...resolveMemberAddress(
-          member,
-          this.#seedServers.find(server => server.id === id),
-        ),
-        ...(!member.isVoter && member.staysNonVoter === true && { isNonVoter: true }),
+        ...resolveMemberAddress(member, seed),
       };
+      return !member.isVoter && member.staysNonVoter === true
+        ? { ...address, isNonVoter: true }
+        : address;
     });
   }
 

@@ -41,6 +41,16 @@ test('a client asks only the voters for the cluster ID and the leader', async t 
   t.deepEqual([...asked], ['n0', 'n1', 'n2']);
 });
 
+test('a client finds a promoted leader that its file still lists as a non-voter', async t => {
+  const { directory } = createDirectory(() => true);
+  t.teardown(() => directory.close());
+  directory.setSeeds(
+    directory.addresses.map(seed => (seed.id === 'n1' ? { ...seed, isNonVoter: true } : seed)),
+  );
+  await directory.identify();
+  t.is((await new LeaderFinder(directory).find())?.id, 'n1');
+});
+
 test('a client learns the cluster ID from a non-voter if no voter responds', async t => {
   const { directory } = createDirectory(id => id === 'n7');
   t.teardown(() => directory.close());
