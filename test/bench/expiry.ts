@@ -93,10 +93,10 @@ async function measureExpiry(cluster: TestCluster, deadline: number): Promise<Me
   } finally {
     clearInterval(putTimer);
   }
-  const latenciesUs = Float64Array.from(await Promise.all(puts)).sort();
-  if (latenciesUs.some(Number.isNaN)) throw new Error('a put failed while the keys expired');
+  const latenciesUs = Float64Array.from(await Promise.all(puts)).filter(Number.isFinite);
+  const refused = puts.length - latenciesUs.length;
   const expiryCpu = (readCpuTimeUs(servers) - cpuBeforeUs) / servers.length / 1e6;
-  return { expiry: seconds, expiryCpu, ...summarizeLatencies(latenciesUs) };
+  return { expiry: seconds, expiryCpu, refused, ...summarizeLatencies(latenciesUs.sort()) };
 }
 
 async function hasNoLeases(cluster: TestCluster): Promise<boolean> {

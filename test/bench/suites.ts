@@ -270,9 +270,9 @@ export const suites = {
     type: 'expiry',
     title: 'Mass expiry',
     about:
-      'Keys with 256 B values expire at the same time, while another client puts a key every 10 ms. Latencies are those of these puts. The keys of one lease are deleted atomically, so puts wait for all of them. The baseline is measured only if it is another build.',
+      'Keys with 256 B values expire at the same time, while another client puts a key every 10 ms. Latencies are those of the puts that succeeded. The keys of one lease are deleted atomically, so puts wait for all of them. The baseline is measured only if it is another build.',
     ratios: ['expiry', 'expiryCpu', 'max'],
-    tables: [['expiry', 'expiryCpu', 'p50', 'p90', 'max']],
+    tables: [['expiry', 'expiryCpu', 'p50', 'p90', 'max', 'refused']],
     plots: [],
     rows: [
       { name: '200,000 keys with their own TTLs', count: 200_000, sharesLease: false },
