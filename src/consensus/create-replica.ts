@@ -77,7 +77,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     readRounds: 0,
     lastEmittedAt: new Map(),
     ownFact: { sequence: 0, mustRepublish: false, note: undefined },
-    contacts: initContactState(),
+    contacts: initContactState(persistent.term, now),
     election: {
       deadline: addMs(now, nextRandomBetween(random, electionTimeoutMs, 2 * electionTimeoutMs)),
       lostCount: 0,
@@ -98,11 +98,12 @@ export function createReplica(options: ReplicaOptions): Replica {
   return replica;
 }
 
-const initContactState = (): ContactState => ({
+const initContactState = (term: Term, now: MonotonicMs): ContactState => ({
   rotatedAt: distantPast,
   rotationCount: 0,
   searchingSince: undefined,
   leaderKeepaliveAt: distantPast,
+  leaderChange: { term, leader: undefined, since: now },
 });
 
 const initPullState = (now: MonotonicMs): PullState => ({

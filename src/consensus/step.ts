@@ -28,8 +28,9 @@ import {
   onUpdatePositionReply,
   reportPositions,
 } from './replication/update-position.ts';
+import { recordLeaderChange } from './state/leader-change.ts';
 import { lastPosition } from './state/log.ts';
-import type { Replica } from './state/replica.ts';
+import { type Replica, usesTree } from './state/replica.ts';
 import type { Peer } from './state/replica-state.ts';
 import { emit, type StepContext } from './state/step-context.ts';
 import type { Effect, Event, Message, MonotonicMs } from './state/types.ts';
@@ -131,6 +132,8 @@ function onMemberMessage(
   switch (body.type) {
     case 'heartbeat':
       onHeartbeat(replica, context, peer.id, body);
+      // In a tree, the heartbeat may carry positions in place of a report.
+      if (usesTree(replica) && replica.pullers.has(peer.id)) replica.isReportDue = true;
       break;
     case 'heartbeatReply':
       onHeartbeatReply(context, peer, body);
@@ -169,6 +172,7 @@ function onMemberMessage(
  * Each call checks its own preconditions, so it is safe after any event.
  */
 function advanceReplica(replica: Replica, context: StepContext): void {
+  recordLeaderChange(replica, context.now);
   if (replica.role === 'leader') {
     endCommitDeferral(replica, context);
     // Change the membership first, so that the rest of the step uses one set of voters.

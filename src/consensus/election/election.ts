@@ -3,6 +3,7 @@ import { installConfig } from '../membership/configuration.ts';
 import { deferCommit, oldLeaseRemainingMs, recordOldLeaseEnd } from '../reads/leader-lease.ts';
 import { appendAsLeader } from '../replication/append.ts';
 import { deriveClusterId } from '../state/cluster-identity.ts';
+import { getMsSinceLeaderChange } from '../state/leader-change.ts';
 import { lastPosition } from '../state/log.ts';
 import { findMember, isQuorum } from '../state/quorum.ts';
 import { nextRandomBetween } from '../state/random.ts';
@@ -75,8 +76,7 @@ function chooseVoteRecipients(replica: Replica, now: MonotonicMs): NodeId[] {
   if (election.preVote !== identity.id) return voters.filter(id => id === election.preVote);
   const turn = Math.floor(getRank(config, identity.id) / (baseFanOut + 1));
   const delayMs = Math.min(turn * timings.heartbeatIntervalMs, timings.electionTimeoutMs / 2);
-  const leaderlessMs = now - (replica.contacts.searchingSince ?? now);
-  const isOurTurn = leaderlessMs >= turn * timings.electionTimeoutMs;
+  const isOurTurn = getMsSinceLeaderChange(replica, now) >= turn * timings.electionTimeoutMs;
   // After each attempt, also give the others time to renew a higher-ranked request.
   return isOurTurn && now - election.preVotedAt >= delayMs ? voters : [];
 }

@@ -1,5 +1,6 @@
 import { chooseBootstrapServer } from '../membership/join.ts';
 import { findBetterSources } from '../replication/sync-source.ts';
+import { getVoters } from '../state/quorum.ts';
 import { isLinkUp, isVoter, linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
 import { addMs } from '../state/time.ts';
 import { getRank, isTracked } from '../state/topology.ts';
@@ -17,6 +18,8 @@ const rotationElectionTimeouts = 10;
 const searchRotationElectionTimeouts = 2;
 /** The most responsive peers to keep during a search. Two are enough to relay along a chain. */
 const searchContactsMax = 2;
+/** Up to this many voters all probe each other during a search, to find any working path at once. */
+const meshVotersMax = 9;
 
 /** Whether this server is a member that lacks a sync source or a recent round of the leader. */
 export function isSearching(replica: Replica, now: MonotonicMs): boolean {
@@ -76,17 +79,18 @@ function getRequiredContacts(replica: Replica, now: MonotonicMs): NodeId[] {
   return ids.filter(id => id !== undefined);
 }
 
-/** Returns responsive peers to keep while searching, since they may be our only path. */
+/** Returns the additional contacts of a search. Responsive peers stay: they may be our only path. */
 function getSearchContacts(replica: Replica, now: MonotonicMs): NodeId[] {
   if (replica.contacts.searchingSince === undefined) return [];
-  return [...replica.peers.keys()]
-    .filter(id => isLinkUp(replica, id, now))
-    .slice(0, searchContactsMax);
+  const voters = getVoters(replica.config);
+  const mesh = isVoter(replica) && voters.length <= meshVotersMax ? voters : [];
+  const responsive = listPeersFromOwnRank(replica).filter(id => isLinkUp(replica, id, now));
+  return [...mesh.map(({ id }) => id), ...responsive.slice(0, searchContactsMax)];
 }
 
 /** Returns the current peer of a rotation through all of them. */
 function rotateContact(replica: Replica, now: MonotonicMs): NodeId[] {
-  const { contacts, timings, config, identity } = replica;
+  const { contacts, timings } = replica;
   const lifetime =
     contacts.searchingSince === undefined
       ? rotationElectionTimeouts
@@ -95,8 +99,13 @@ function rotateContact(replica: Replica, now: MonotonicMs): NodeId[] {
     contacts.rotationCount += 1;
     contacts.rotatedAt = now;
   }
-  const ids = [...replica.peers.keys()];
-  // Start at our own rank, so that the probes of all servers are spread over the cluster.
-  const index = (getRank(config, identity.id) + contacts.rotationCount) % ids.length;
-  return ids.slice(index, index + 1);
+  const index = contacts.rotationCount % replica.peers.size;
+  return listPeersFromOwnRank(replica).slice(index, index + 1);
+}
+
+/** Each server starts at a different peer, so that the probes are spread over the cluster. */
+function listPeersFromOwnRank({ peers, config, identity }: Replica): NodeId[] {
+  const ids = [...peers.keys()];
+  const start = getRank(config, identity.id) % ids.length;
+  return [...ids.slice(start), ...ids.slice(0, start)];
 }

@@ -8,7 +8,13 @@ import { addMs } from '../state/time.ts';
 import { getGossipTimeoutMs } from '../state/topology.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { getPullTimeoutMs, startLatencySample } from './pull-timeout.ts';
-import { getDistanceMs, getTreeCost, hasFailedRecently, treeCosts } from './tree.ts';
+import {
+  getDistanceMs,
+  getTreeCost,
+  hasFailedRecently,
+  shouldAvoidSource,
+  treeCosts,
+} from './tree.ts';
 
 /*
  * Sync source selection. The choice affects only liveness and cost; log matching keeps any source
@@ -69,7 +75,9 @@ export function findBetterSources(replica: Replica, now: MonotonicMs): NodeId[] 
   const oldestAt = now - getGossipTimeoutMs(timings, peers.size + 1);
   return [...facts.values()]
     .filter(({ fact, writtenAt }) => writtenAt > oldestAt && fact.owner !== identity.id)
-    .filter(({ fact }) => receivesEntries(replica, fact))
+    .filter(
+      ({ fact }) => receivesEntries(replica, fact) && !shouldAvoidSource(replica, fact.owner, now),
+    )
     .map(({ fact }) => ({ fact, cost: getTreeCost(replica, fact, now) }))
     .filter(({ fact, cost }) => cost < costToBeat && !pullsThroughUs(replica, fact))
     .sort((a, b) => a.cost - b.cost)
@@ -96,6 +104,7 @@ function isEligibleSource(replica: Replica, fact: Fact, now: MonotonicMs): boole
   const { identity } = replica;
   if (fact.owner === identity.id || fact.role === 'fresh') return false;
   if (!isSourceAvailable(replica, fact.owner, now)) return false;
+  if (usesTree(replica) && shouldAvoidSource(replica, fact.owner, now)) return false;
   if (fact.owner === replica.leader) return true;
   if (pullsThroughUs(replica, fact)) return false;
   // A gossiped log position is already stale, so compare it with ours from one or two heartbeats
@@ -258,7 +267,9 @@ function detectSourceFault(replica: Replica, now: MonotonicMs): SourceReason | u
   const expectsEntries = isAnyPeerAhead(replica);
   if (expectsEntries) startLatencySample(replica, pullStream.source, now);
   const waitMs = getPullTimeoutMs(replica, pullStream.source, linkTimeoutMs(timings), now);
-  if (now - pullStream.heardAt > waitMs) return 'sourceSilent';
+  // In a large cluster, the first request also has to open a connection.
+  const isOpening = usesTree(replica) && !pullStream.isMatched;
+  if (now - pullStream.heardAt > (isOpening ? 2 * waitMs : waitMs)) return 'sourceSilent';
   if (pullStream.source === replica.leader) return undefined;
   if (!expectsEntries) {
     pullStream.stalledAt = undefined;

@@ -1,3 +1,4 @@
+import { getMsSinceLeaderChange } from '../state/leader-change.ts';
 import { getVoters } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import { getFanOut, getRank, planDepth, planParent } from '../state/topology.ts';
@@ -6,7 +7,7 @@ import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 /*
  * The replication tree of a large cluster. Each follower chooses its own source by cost, and no
  * source refuses a follower, so the fan-out limit never cuts a server off. Conflicts are decided
- * by rank, which makes the tree converge: a server's choice depends only on higher-ranked ones.
+ * by rank, which makes the tree converge: a follower never loses its place to a lower-ranked one.
  */
 
 /** Sources that are closer than this count as being in the same zone. */
@@ -83,6 +84,18 @@ export function getTreeCost(replica: Replica, fact: Fact, now: MonotonicMs): num
     (isLastResort ? treeCosts.lastResort : 0) +
     (hasFailedRecently(replica, owner, now) ? treeCosts.failed : 0)
   );
+}
+
+/**
+ * Whether a follower should leave a source to others for now. Right after an election, only the
+ * leader has new entries, and all followers connecting to it at once could depose it again.
+ */
+export function shouldAvoidSource(replica: Replica, source: NodeId, now: MonotonicMs): boolean {
+  const { leader, identity, timings } = replica;
+  if (leader === undefined) return hasFailedRecently(replica, source, now);
+  const isDeep = getFollowerIndex(replica, identity.id) >= getOwnFanOut(replica);
+  const isLeaderNew = getMsSinceLeaderChange(replica, now) < 2 * timings.electionTimeoutMs;
+  return source === leader && isDeep && isLeaderNew;
 }
 
 /** Whether the leader and the followers that it feeds are too few to commit an entry. */

@@ -60,6 +60,12 @@ export type ContactState = {
   /** Since when we have lacked a sync source or recent news of the leader. */
   searchingSince: MonotonicMs | undefined;
   leaderKeepaliveAt: MonotonicMs;
+  /** The term and leader after the last step, and when either last changed. */
+  leaderChange: {
+    readonly term: Term;
+    readonly leader: NodeId | undefined;
+    readonly since: MonotonicMs;
+  };
 };
 
 /** A peer's measured latency as a sync source (see pull-timeout.ts). */

@@ -1,0 +1,15 @@
+import type { Replica } from './replica.ts';
+import type { MonotonicMs } from './types.ts';
+
+const hasLeaderChanged = ({ contacts: { leaderChange }, term, leader }: Replica): boolean =>
+  leaderChange.term !== term || leaderChange.leader !== leader;
+
+/** Runs after every event to record a new term, a new leader or the loss of one. */
+export function recordLeaderChange(replica: Replica, now: MonotonicMs): void {
+  const { term, leader } = replica;
+  if (hasLeaderChanged(replica)) replica.contacts.leaderChange = { term, leader, since: now };
+}
+
+/** Returns for how long this server has had the same term and the same leader, or none. */
+export const getMsSinceLeaderChange = (replica: Replica, now: MonotonicMs): number =>
+  hasLeaderChanged(replica) ? 0 : now - replica.contacts.leaderChange.since;
