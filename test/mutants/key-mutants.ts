@@ -55,6 +55,14 @@ export const keyMutants: readonly Mutant[] = [
     inFile('machines/kv/reserved.ts', "start === '' ? firstUserKey : start", 'start'),
   ),
   keyMutant(
+    'a B+ tree lookup relies on the lower bound of the first child',
+    inFile(
+      'common/collections/btree-node.ts',
+      'lowerBound(keys, key, 1);\n  return keys[index] === key ? index : index - 1;',
+      'lowerBound(keys, key);\n  return keys[index] === key ? index : Math.max(0, index - 1);',
+    ),
+  ),
+  keyMutant(
     'an inner B+ tree node keeps a stale size',
     inFile(
       'common/collections/btree-update.ts',

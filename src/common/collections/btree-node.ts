@@ -12,7 +12,7 @@ export type Leaf<Value> = {
   readonly size: number;
 };
 export type InnerNode<Value> = {
-  /** `keys[i]` is a lower bound for the keys in `children[i]`. Lookups do not rely on `keys[0]`. */
+  /** `keys[i]` is a lower bound for the keys in `children[i]`, except that `keys[0]` is unused. */
   readonly keys: readonly string[];
   readonly values: undefined;
   readonly children: readonly Node<Value>[];
@@ -65,8 +65,9 @@ export function lowerBound(
 
 /** Returns the index of the child in which `key` belongs. */
 export function findChildIndex<Value>({ keys }: InnerNode<Value>, key: string): number {
-  const index = lowerBound(keys, key);
-  return keys[index] === key ? index : Math.max(0, index - 1);
+  // Skip `keys[0]`: after smaller keys are inserted and split off, it can exceed `keys[1]`.
+  const index = lowerBound(keys, key, 1);
+  return keys[index] === key ? index : index - 1;
 }
 
 /** Adds parent levels above the given sibling nodes until a single root remains. */

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { PersistentMap } from '../../../src/common/collections/persistent-map.ts';
-import { checkCounts } from '../../machines/kv/range-count-check.ts';
+import { checkCounts, checkKeysBelowFirst } from '../../machines/kv/range-count-check.ts';
 
 type Item = { readonly number: number };
 type Change = { readonly key: string; readonly number: number | undefined };
@@ -55,6 +55,10 @@ test('PersistentMap.fromSorted builds a map whose entries can all be iterated in
   for (const [key] of entries) emptied = emptied.without(key);
   t.is(emptied.size, 0);
   t.deepEqual([...emptied.entries()], []);
+});
+
+test('PersistentMap finds keys that are inserted below the smallest key of a bulk-loaded map', t => {
+  t.is(checkKeysBelowFirst(), undefined);
 });
 
 test('PersistentMap.withoutAll returns a map without the given keys and leaves the original map unchanged', t => {

@@ -27,3 +27,20 @@ export function checkCounts(numRuns: number): string | undefined {
   const details = fc.check(property, { numRuns, includeErrorInReport: true });
   return details.failed ? fc.defaultReportMessage(details) : undefined;
 }
+
+/**
+ * Inserts keys below the first key of a bulk-loaded map, as writes after a restart can, until nodes
+ * split on two levels. Returns the first key that a lookup misses.
+ */
+export function checkKeysBelowFirst(): string | undefined {
+  const createKeys = (prefix: string): string[] =>
+    Array.from({ length: 1500 }, (_, number) => `${prefix}${String(number).padStart(4, '0')}`);
+  let map = PersistentMap.fromSorted(createKeys('m').map(key => [key, {}] as const));
+  const newKeys = createKeys('a');
+  for (const key of newKeys) {
+    map = map.with(key, {});
+    if (!map.has(key)) return `${key} is missing`;
+  }
+  const missingKey = newKeys.find(key => !map.has(key));
+  return missingKey && `${missingKey} is missing`;
+}

@@ -14,7 +14,7 @@ import {
   checkRestores,
   checkVersionLookups,
 } from '../../machines/kv/property-checks.ts';
-import { checkCounts } from '../../machines/kv/range-count-check.ts';
+import { checkCounts, checkKeysBelowFirst } from '../../machines/kv/range-count-check.ts';
 import { checkHistoryRetention } from '../../machines/kv/retention-check.ts';
 import { leaseCases } from '../../machines/leases/lease-cases.ts';
 import { checkIdempotencyTable } from '../../machines/runtime/idempotency-table-check.ts';
@@ -55,6 +55,7 @@ export const checkers: readonly Checker[] = [
   { name: 'history compaction', focus: 'keys', run: checkCompaction },
   { name: 'history retention', focus: 'keys', run: checkHistoryRetention },
   { name: 'range count model', focus: 'keys', run: () => checkCounts(5) },
+  { name: 'keys below a bulk-loaded map', focus: 'keys', run: checkKeysBelowFirst },
   { name: 'historical lookup cost', focus: 'keys', run: () => checkVersionLookups(10_000, 100) },
   { name: 'leases', focus: 'keys', run: () => findFailingCase(leaseCases) },
   { name: 'key-value model', focus: 'keys', run: () => checkKeys(4000) },
