@@ -32,7 +32,11 @@ export async function tourKeys(api: CheckedGateway): Promise<void> {
   await api.watch('GET /v1/watch', { query: 'prefix=a/&from=1&prev=true' }, 'delete');
   await api.call('POST /v1/kv/compact', { body: { revision: revision + 2 } });
   assert.equal((await api.send('GET /v1/kv', { query: `revision=${revision}` })).status, 410);
-  await api.watch('GET /v1/watch', { query: 'prefix=a/&from=1' }, 'end');
+  // A follower that has not applied the compaction yet still replays the history.
+  await until('the watch to end', async () => {
+    const { text } = await api.send('GET /v1/watch', { query: 'prefix=a/&from=1' }, 'delete');
+    return text.includes('event:end\n');
+  });
 }
 
 export async function tourLeasesAndLocks(api: CheckedGateway): Promise<void> {
