@@ -105,7 +105,8 @@ STOPSIGNAL SIGINT`;
       const [adopted] = await open().listRunning();
       adopted?.stop();
       await Promise.all([running.ended, adopted?.ended]);
-      t.regex(readLog('image'), /^up\nINT\n/);
+      // Both drivers follow the container into the same file, so lines may repeat.
+      t.deepEqual([...new Set(readLog('image').trim().split('\n'))], ['up', 'INT']);
 
       const overridden = await start('own', { services: [service] });
       await waitUntilHealthy(overridden);
