@@ -49,6 +49,7 @@ export function createReplica(options: ReplicaOptions): Replica {
   const log = createLog(persistent.log);
   const replica: Replica = {
     identity,
+    configuredTimings: timings,
     timings,
     limits: options.limits,
     random,

@@ -5,6 +5,7 @@ import { checkQuorum, startRound } from './election/rounds.ts';
 import { stepDownIfStalled } from './election/stalled-leader.ts';
 import { expireJoinerFacts, publishOwnFact } from './gossip/gossip.ts';
 import { probeContacts } from './gossip/heartbeat.ts';
+import { updateLocalHealth } from './gossip/local-health.ts';
 import { tryBootstrap } from './membership/bootstrap.ts';
 import { advanceRemoval } from './membership/removal.ts';
 import { shrinkPersistedLease } from './reads/leader-lease.ts';
@@ -36,6 +37,7 @@ const mayCampaign = (replica: Replica): boolean =>
 
 /** Runs the heartbeat and election timers if they are due. */
 export function onTick(replica: Replica, step: StepContext): void {
+  if (step.now >= replica.heartbeatDeadline) updateLocalHealth(replica, step.now);
   deferElectionAfterPause(replica, step);
   if (step.now >= replica.heartbeatDeadline) onHeartbeatTimer(replica, step);
   if (mayCampaign(replica) && step.now >= replica.election.deadline) startPreVote(replica, step);

@@ -130,7 +130,7 @@ class ReplicaView implements View {
   }
 
   get timings(): Timings {
-    return this.#replica.timings;
+    return this.#replica.configuredTimings;
   }
 
   get cluster(): ClusterReference {

@@ -65,7 +65,7 @@ export function observeRound(replica: Replica, step: StepContext, peerGossip: Kn
  */
 const suspectTimeoutHeartbeats = 2;
 
-const isLeaderSuspected = ({ evidence }: Replica): boolean =>
+export const isLeaderSuspected = ({ evidence }: Replica): boolean =>
   evidence.suspectedAt >= evidence.seenAt;
 
 /**

@@ -13,9 +13,10 @@ import type { MonotonicMs, NodeId } from '../state/types.ts';
  * adds to it, so the search stays narrow (Lifeguard, Dadgar et al. 2018).
  */
 
-/** How long a rotating contact is kept, in election timeouts: normally, and during a search. */
-const rotationElectionTimeouts = 10;
-const searchRotationElectionTimeouts = 2;
+/** How long a rotating contact is probed, in election timeouts. A search then moves on at once. */
+const probeElectionTimeouts = 2;
+/** How often a settled server starts to probe the next peer, in election timeouts. */
+const rotationElectionTimeouts = 20;
 /** The most responsive peers to keep during a search. Two are enough to relay along a chain. */
 const searchContactsMax = 2;
 /** Up to this many voters all probe each other during a search, to find any working path at once. */
@@ -88,17 +89,18 @@ function getSearchContacts(replica: Replica, now: MonotonicMs): NodeId[] {
   return [...mesh.map(({ id }) => id), ...responsive.slice(0, searchContactsMax)];
 }
 
-/** Returns the current peer of a rotation through all of them. */
+/** Returns the current peer of a rotation through all of them, or none between two probes. */
 function rotateContact(replica: Replica, now: MonotonicMs): NodeId[] {
   const { contacts, timings } = replica;
   const lifetime =
     contacts.searchingSince === undefined
       ? rotationElectionTimeouts
-      : searchRotationElectionTimeouts;
+      : probeElectionTimeouts;
   if (now - contacts.rotatedAt >= lifetime * timings.electionTimeoutMs) {
     contacts.rotationCount += 1;
     contacts.rotatedAt = now;
   }
+  if (now - contacts.rotatedAt >= probeElectionTimeouts * timings.electionTimeoutMs) return [];
   const index = contacts.rotationCount % replica.peers.size;
   return listPeersFromOwnRank(replica).slice(index, index + 1);
 }

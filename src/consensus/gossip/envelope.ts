@@ -144,7 +144,7 @@ function processFact(replica: Replica, step: StepContext, peerGossip: KnownFact)
 
 /** Warns once if a peer's timing settings differ from ours. That is safe, but usually a mistake. */
 function warnIfTimingDiffers(
-  { peers, timings }: Replica,
+  { peers, configuredTimings: timings }: Replica,
   step: StepContext,
   { owner, timing }: Fact,
 ): void {

@@ -145,7 +145,7 @@ export function buildOwnFact(
     cutoffPuller: usesTree(replica) ? getCutoffPuller(replica) : undefined,
     isDiskStalled: replica.disk.isStalled,
     isRecovering: replica.recovery.isRecovering,
-    timing: replica.timings,
+    timing: replica.configuredTimings,
     olderLeaseMs: oldLeaseRemainingMs(replica, now),
     transferee: getAnnouncedTransferee(replica),
     isTransferee: replica.role === 'candidate' && replica.leases.isOlderReleased,

@@ -42,7 +42,9 @@ import type {
  */
 export type Replica = {
   readonly identity: Identity;
-  readonly timings: Timings;
+  readonly configuredTimings: Timings;
+  /** The timings in effect. Overload lengthens the election timeout (see local-health.ts). */
+  timings: Timings;
   readonly limits: Limits;
   readonly random: RandomState;
   readonly bootedAt: MonotonicMs;

@@ -1,0 +1,37 @@
+import { isLeaderSuspected } from '../election/rounds.ts';
+import { type Replica, usesTree } from '../state/replica.ts';
+import { addMs } from '../state/time.ts';
+import type { MonotonicMs } from '../state/types.ts';
+
+/*
+ * Local health awareness (Lifeguard, Dadgar et al. 2018). An overloaded server cannot tell a failed
+ * peer from its own backlog, and every false suspicion causes elections and connections that add to
+ * the load. In a large cluster, a server whose heartbeat timer fires late therefore lengthens its
+ * election timeout, and with it every failure detector. No safety rule depends on that timeout.
+ */
+
+/** A heartbeat timer counts as late after this fraction of its interval. */
+const lateFraction = 0.25;
+/** The election timeout grows to at most this multiple of the configured one. */
+const multiplierMax = 5;
+/** A late timer raises the multiplier by 1. This many punctual ones lower it by 1. */
+const recoveryHeartbeats = 10;
+
+/** Adjusts the election timeout to the lateness of the heartbeat timer, which must be due. */
+export function updateLocalHealth(replica: Replica, now: MonotonicMs): void {
+  const { configuredTimings, timings, election } = replica;
+  const { electionTimeoutMs: configuredMs, heartbeatIntervalMs } = configuredTimings;
+  const isLate = now - replica.heartbeatDeadline > lateFraction * heartbeatIntervalMs;
+  const changeMs = isLate && usesTree(replica) ? configuredMs : -configuredMs / recoveryHeartbeats;
+  const electionTimeoutMs = Math.max(
+    configuredMs,
+    Math.min(multiplierMax * configuredMs, timings.electionTimeoutMs + changeMs),
+  );
+  if (electionTimeoutMs === timings.electionTimeoutMs) return;
+  replica.timings = { ...configuredTimings, electionTimeoutMs };
+  const addedMs = electionTimeoutMs - timings.electionTimeoutMs;
+  // A leader that refuses connections has exited, however slow we are.
+  if (addedMs > 0 && !isLeaderSuspected(replica)) {
+    election.deadline = addMs(election.deadline, addedMs);
+  }
+}
