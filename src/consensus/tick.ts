@@ -5,7 +5,7 @@ import { checkQuorum, startRound } from './election/rounds.ts';
 import { stepDownIfStalled } from './election/stalled-leader.ts';
 import { expireJoinerFacts, publishOwnFact } from './gossip/gossip.ts';
 import { probeContacts } from './gossip/heartbeat.ts';
-import { updateLocalHealth } from './gossip/local-health.ts';
+import { takeProbeTurn, updateLocalHealth } from './gossip/local-health.ts';
 import { tryBootstrap } from './membership/bootstrap.ts';
 import { advanceRemoval } from './membership/removal.ts';
 import { shrinkPersistedLease } from './reads/leader-lease.ts';
@@ -75,7 +75,7 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   if (replica.leadership !== undefined) replica.leadership.catchUpIndex = replica.commit.index;
   if (replica.role === 'leader' && startRound(replica, step)) emit(step, { type: 'roundStarted' });
   expirePreVote(replica, step.now);
-  probeContacts(replica, step);
+  if (takeProbeTurn(replica)) probeContacts(replica, step);
   // Our gossiped state is normally refreshed when a message is sent. A single-server cluster sends
   // none, but local callers still read that state.
   if (replica.peers.size === 0) publishOwnFact(replica, step.now);

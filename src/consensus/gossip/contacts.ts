@@ -1,5 +1,6 @@
 import { chooseBootstrapServer } from '../membership/join.ts';
 import { findBetterSources } from '../replication/sync-source.ts';
+import { isLeaderNew } from '../state/leader-change.ts';
 import { getVoters } from '../state/quorum.ts';
 import { isLinkUp, isVoter, linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
 import { addMs } from '../state/time.ts';
@@ -33,7 +34,7 @@ export function isSearching(replica: Replica, now: MonotonicMs): boolean {
 /** Returns the peers to send a heartbeat to in this interval, and advances the rotation. */
 export function chooseContacts(replica: Replica, now: MonotonicMs): ReadonlySet<NodeId> {
   if (!usesTree(replica)) return new Set(replica.peers.keys());
-  if (replica.role === 'leader') return new Set(getLeaderContacts(replica));
+  if (replica.role === 'leader') return new Set(getLeaderContacts(replica, now));
   const { contacts } = replica;
   contacts.searchingSince = isSearching(replica, now)
     ? (contacts.searchingSince ?? now)
@@ -49,9 +50,11 @@ export function chooseContacts(replica: Replica, now: MonotonicMs): ReadonlySet<
  * Returns all peers but the non-voters that have joined. Rounds reach the voters directly, so
  * leases and quorum reads take one round trip at any cluster size.
  */
-export function getLeaderContacts(replica: Replica): NodeId[] {
+export function getLeaderContacts(replica: Replica, now: MonotonicMs): NodeId[] {
   const { peers, config, facts } = replica;
-  const isJoining = (id: NodeId): boolean => (facts.get(id)?.fact.role ?? 'fresh') === 'fresh';
+  // A new leader has no time for more connections, and most servers that look fresh have joined.
+  const isJoining = (id: NodeId): boolean =>
+    !isLeaderNew(replica, now) && (facts.get(id)?.fact.role ?? 'fresh') === 'fresh';
   return [...peers.keys()].filter(
     id => !usesTree(replica) || isTracked(config, id) || isJoining(id),
   );

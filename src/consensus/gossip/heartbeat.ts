@@ -18,7 +18,7 @@ export function sendHeartbeat(step: StepContext, peer: NodeId): void {
 
 /** Sends the leader's heartbeats now, so that a change need not wait for the next interval. */
 export function broadcastHeartbeat(replica: Replica, step: StepContext): void {
-  for (const peer of getLeaderContacts(replica)) sendHeartbeat(step, peer);
+  for (const peer of getLeaderContacts(replica, step.now)) sendHeartbeat(step, peer);
 }
 
 /** Sends the heartbeats of one interval, and notes which of their receivers stopped responding. */

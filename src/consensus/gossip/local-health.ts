@@ -35,3 +35,15 @@ export function updateLocalHealth(replica: Replica, now: MonotonicMs): void {
     election.deadline = addMs(election.deadline, addedMs);
   }
 }
+
+/**
+ * Whether to send heartbeats in this interval, and records that they are sent. An overloaded
+ * follower skips some intervals, but still sends three heartbeats per link timeout.
+ */
+export function takeProbeTurn(replica: Replica): boolean {
+  const { configuredTimings, timings, contacts, role } = replica;
+  const multiplier = timings.electionTimeoutMs / configuredTimings.electionTimeoutMs;
+  const maySkip = role !== 'leader' && contacts.skippedIntervals + 3 <= multiplier;
+  contacts.skippedIntervals = maySkip ? contacts.skippedIntervals + 1 : 0;
+  return !maySkip;
+}

@@ -76,7 +76,7 @@ export function findBetterSources(replica: Replica, now: MonotonicMs): NodeId[] 
   return [...facts.values()]
     .filter(({ fact, writtenAt }) => writtenAt > oldestAt && fact.owner !== identity.id)
     .filter(
-      ({ fact }) => receivesEntries(replica, fact) && !shouldAvoidSource(replica, fact.owner, now),
+      ({ fact }) => isInTree(replica, fact) && !shouldAvoidSource(replica, fact.owner, now),
     )
     .map(({ fact }) => ({ fact, cost: getTreeCost(replica, fact, now) }))
     .filter(({ fact, cost }) => cost < costToBeat && !pullsThroughUs(replica, fact))
@@ -110,7 +110,7 @@ function isEligibleSource(replica: Replica, fact: Fact, now: MonotonicMs): boole
   // A gossiped log position is already stale, so compare it with ours from one or two heartbeats
   // ago.
   const [earlierLogEnd] = replica.pulling.lastAtHeartbeats;
-  return receivesEntries(replica, fact)
+  return (usesTree(replica) ? isInTree : receivesEntries)(replica, fact)
     ? comparePositions(fact.last, earlierLogEnd) >= 0
     : comparePositions(fact.last, lastPosition(replica.log)) > 0;
 }
@@ -136,6 +136,13 @@ const receivesEntries = (replica: Replica, fact: Fact): boolean =>
   fact.term === replica.term &&
   fact.leader === replica.leader &&
   (fact.owner === replica.leader || fact.source !== undefined);
+
+/**
+ * Whether the leader's entries have reached the server. Having a source is not enough: followers
+ * that are all cut off would keep switching between each other.
+ */
+const isInTree = (replica: Replica, fact: Fact): boolean =>
+  receivesEntries(replica, fact) && fact.last.term === replica.term;
 
 function getSourceCost(replica: Replica, fact: Fact, now: MonotonicMs): number {
   if (usesTree(replica)) return getTreeCost(replica, fact, now);
@@ -276,7 +283,9 @@ function detectSourceFault(replica: Replica, now: MonotonicMs): SourceReason | u
     return undefined;
   }
   pullStream.stalledAt ??= now;
-  return now - pullStream.stalledAt > waitMs ? 'sourceBehind' : undefined;
+  // The follower just below a broken link moves first, and its subtree need not move at all.
+  const hops = usesTree(replica) ? Math.max(2, pullStream.path.length) : 1;
+  return now - pullStream.stalledAt > hops * waitMs ? 'sourceBehind' : undefined;
 }
 
 const isAnyPeerAhead = (replica: Replica): boolean => {

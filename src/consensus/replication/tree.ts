@@ -1,4 +1,4 @@
-import { getMsSinceLeaderChange } from '../state/leader-change.ts';
+import { isLeaderNew } from '../state/leader-change.ts';
 import { getVoters } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import { getFanOut, getRank, planDepth, planParent } from '../state/topology.ts';
@@ -91,11 +91,10 @@ export function getTreeCost(replica: Replica, fact: Fact, now: MonotonicMs): num
  * leader has new entries, and all followers connecting to it at once could depose it again.
  */
 export function shouldAvoidSource(replica: Replica, source: NodeId, now: MonotonicMs): boolean {
-  const { leader, identity, timings } = replica;
+  const { leader, identity } = replica;
   if (leader === undefined) return hasFailedRecently(replica, source, now);
   const isDeep = getFollowerIndex(replica, identity.id) >= getOwnFanOut(replica);
-  const isLeaderNew = getMsSinceLeaderChange(replica, now) < 2 * timings.electionTimeoutMs;
-  return source === leader && isDeep && isLeaderNew;
+  return source === leader && isDeep && isLeaderNew(replica, now);
 }
 
 /** Whether the leader and the followers that it feeds are too few to commit an entry. */

@@ -13,3 +13,7 @@ export function recordLeaderChange(replica: Replica, now: MonotonicMs): void {
 /** Returns for how long this server has had the same term and the same leader, or none. */
 export const getMsSinceLeaderChange = (replica: Replica, now: MonotonicMs): number =>
   hasLeaderChanged(replica) ? 0 : now - replica.contacts.leaderChange.since;
+
+/** Whether the leader was elected so recently that it is still connecting to its followers. */
+export const isLeaderNew = (replica: Replica, now: MonotonicMs): boolean =>
+  getMsSinceLeaderChange(replica, now) < 2 * replica.timings.electionTimeoutMs;
