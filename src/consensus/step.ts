@@ -120,7 +120,7 @@ function onMessage(replica: Replica, context: StepContext, message: Message): vo
   else if (body.type === 'heartbeat') onHeartbeat(replica, context, from, body);
   else if (body.type === 'pullEntries') refusePull(replica, context, from, body, 'notServing');
   else if (body.type === 'heartbeatReply' && peer !== undefined)
-    onHeartbeatReply(context, peer, body);
+    onHeartbeatReply(replica, context, peer, body);
 }
 
 function onMemberMessage(
@@ -136,7 +136,7 @@ function onMemberMessage(
       if (usesTree(replica) && replica.pullers.has(peer.id)) replica.isReportDue = true;
       break;
     case 'heartbeatReply':
-      onHeartbeatReply(context, peer, body);
+      onHeartbeatReply(replica, context, peer, body);
       updateFreshnessBound(replica, body);
       learnRecoveryTarget(replica, peer.id, body);
       break;

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
-import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
+import { type BenchOptions, singlePut } from './bursts.ts';
 import { sendAll } from './http-load.ts';
 import type { Metrics } from './metrics.ts';
 import { residentMiB, startCountingBytes } from './processes.ts';
@@ -23,7 +23,9 @@ const settleMs = 10_000;
 /** CPU and messages are sampled for the same time at every size, however long the idle period is. */
 const sampleMaxMs = 30_000;
 const loadClients = 64;
-const burstCount = 3;
+/** Every process compiles its own code, so the time to reach full speed grows with the cluster. */
+const warmUpMsPerServer = 5000;
+const burstCount = 5;
 const burstSeconds = 2;
 /** Entries this large make headers and heartbeats a negligible part of the leader's traffic. */
 const largePut = { type: 'put', objects: 1, bytes: 65_536 } as const;
@@ -171,14 +173,17 @@ async function measureIdle(target: ScaleTarget, idleMs: number): Promise<Metrics
 
 async function measureLoad(target: ScaleTarget, bench: BenchOptions): Promise<Metrics[]> {
   const puts = target.requests(singlePut, (await waitForConvergence(target)).leader);
-  const warmUpStartedAtMs = performance.now();
-  let rate = (1000 * (await warmUp(puts, bench))) / (performance.now() - warmUpStartedAtMs);
-  const bursts: Metrics[] = [];
-  for (let burst = 0; burst < burstCount; burst += 1) {
+  let rate = 0;
+  const sendBurst = async (): Promise<Metrics> => {
     const count = Math.max(2 * loadClients, Math.round(rate * burstSeconds));
     rate = count / (await sendAll(puts, { clients: loadClients, count })).seconds;
-    bursts.push({ rate });
-  }
+    return { rate };
+  };
+  const warmAtMs = performance.now() + warmUpMsPerServer * target.pids.length * bench.scale;
+  do await sendBurst();
+  while (performance.now() < warmAtMs);
+  const bursts: Metrics[] = [];
+  while (bursts.length < burstCount) bursts.push(await sendBurst());
   return [...bursts, { copies: await countCopies(target) }];
 }
 

@@ -56,6 +56,10 @@ export const treeMutants: readonly Mutant[] = [
     inFile(relay, 'const relaysAll = !usesTree(replica);', 'const relaysAll = true;'),
   ),
   treeMutant(
+    'an overloaded server keeps its configured timeouts',
+    inFile('consensus/gossip/local-health.ts', 'multiplierMax = 5;', 'multiplierMax = 1;'),
+  ),
+  treeMutant(
     'all voters of a large cluster request pre-votes from each other',
     inFile(
       'consensus/election/election.ts',

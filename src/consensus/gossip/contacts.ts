@@ -96,9 +96,7 @@ function getSearchContacts(replica: Replica, now: MonotonicMs): NodeId[] {
 function rotateContact(replica: Replica, now: MonotonicMs): NodeId[] {
   const { contacts, timings } = replica;
   const lifetime =
-    contacts.searchingSince === undefined
-      ? rotationElectionTimeouts
-      : probeElectionTimeouts;
+    contacts.searchingSince === undefined ? rotationElectionTimeouts : probeElectionTimeouts;
   if (now - contacts.rotatedAt >= lifetime * timings.electionTimeoutMs) {
     contacts.rotationCount += 1;
     contacts.rotatedAt = now;

@@ -5,6 +5,7 @@ import type { Peer } from '../state/replica-state.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import type { Heartbeat, HeartbeatReply, MonotonicMs, NodeId } from '../state/types.ts';
 import { chooseContacts, getLeaderContacts, takeLeaderKeepalive } from './contacts.ts';
+import { isOverloaded } from './local-health.ts';
 
 /** Weight of a new sample in the moving average of the round-trip time. */
 const rttSmoothingFactor = 0.2;
@@ -64,14 +65,22 @@ export function onHeartbeat(
  * Updates the round-trip time and marks the link as up. Only a reply proves that it works both
  * ways.
  */
-export function onHeartbeatReply(step: StepContext, peer: Peer, { probeMs }: HeartbeatReply): void {
+export function onHeartbeatReply(
+  replica: Replica,
+  step: StepContext,
+  peer: Peer,
+  { probeMs }: HeartbeatReply,
+): void {
   const roundTripMs = step.now - probeMs;
   if (!(roundTripMs >= 0)) return;
   peer.roundTripMs = peer.isReachable
     ? peer.roundTripMs + rttSmoothingFactor * (roundTripMs - peer.roundTripMs)
     : roundTripMs;
-  const baseMs = Math.min(peer.baseRoundTripMs ?? roundTripMs, roundTripMs);
-  peer.baseRoundTripMs = baseMs + baseRttRiseFactor * (roundTripMs - baseMs);
+  // Our own backlog would make a neighbour look as if it were in another zone.
+  if (!isOverloaded(replica) || roundTripMs < (peer.baseRoundTripMs ?? 0)) {
+    const baseMs = Math.min(peer.baseRoundTripMs ?? roundTripMs, roundTripMs);
+    peer.baseRoundTripMs = baseMs + baseRttRiseFactor * (roundTripMs - baseMs);
+  }
   peer.confirmedAt = step.now;
   setReachable(step, peer, true);
 }

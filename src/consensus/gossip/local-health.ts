@@ -17,6 +17,10 @@ const multiplierMax = 5;
 /** A late timer raises the multiplier by 1. This many punctual ones lower it by 1. */
 const recoveryHeartbeats = 10;
 
+/** Whether a heartbeat timer has recently fired late. */
+export const isOverloaded = ({ timings, configuredTimings }: Replica): boolean =>
+  timings.electionTimeoutMs > configuredTimings.electionTimeoutMs;
+
 /** Adjusts the election timeout to the lateness of the heartbeat timer, which must be due. */
 export function updateLocalHealth(replica: Replica, now: MonotonicMs): void {
   const { configuredTimings, timings, election } = replica;

@@ -169,12 +169,12 @@ function getKeepaliveIntervalMs(replica: Replica, { sentAt }: Puller): number {
 }
 
 /** Returns when the follower must be sent the new commit position, even without new entries. */
-function commitUpdateDeadline(
-  { commit, timings }: Replica,
-  { sentCommitIndex, sentAt }: Puller,
-): number {
+function commitUpdateDeadline(replica: Replica, { sentCommitIndex, sentAt }: Puller): number {
+  const { commit, log, timings } = replica;
   if (commit.index <= sentCommitIndex) return Number.POSITIVE_INFINITY;
-  return sentAt + timings.heartbeatIntervalMs / 20;
+  // In a busy tree, the next batch is about to carry the position to every follower anyway.
+  const isBusyTree = usesTree(replica) && log.lastIndex > commit.index;
+  return sentAt + timings.heartbeatIntervalMs / (isBusyTree ? 4 : 20);
 }
 
 export function nextCommitUpdateDeadline(replica: Replica): number {

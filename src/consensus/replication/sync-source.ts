@@ -75,9 +75,7 @@ export function findBetterSources(replica: Replica, now: MonotonicMs): NodeId[] 
   const oldestAt = now - getGossipTimeoutMs(timings, peers.size + 1);
   return [...facts.values()]
     .filter(({ fact, writtenAt }) => writtenAt > oldestAt && fact.owner !== identity.id)
-    .filter(
-      ({ fact }) => isInTree(replica, fact) && !shouldAvoidSource(replica, fact.owner, now),
-    )
+    .filter(({ fact }) => isInTree(replica, fact) && !shouldAvoidSource(replica, fact.owner, now))
     .map(({ fact }) => ({ fact, cost: getTreeCost(replica, fact, now) }))
     .filter(({ fact, cost }) => cost < costToBeat && !pullsThroughUs(replica, fact))
     .sort((a, b) => a.cost - b.cost)

@@ -35,7 +35,7 @@ const staleDeadlinesMax = 1000;
  * Maximum number of leases in one expiry entry, and in all that are not yet applied. A client's
  * write waits for the entries before it, so a mass expiry must not fill the log ahead of it.
  */
-export const leasesPerExpiryMax = 500;
+export const leasesPerExpiryMax = 100;
 export const expiringLeasesMax = 2 * leasesPerExpiryMax;
 /** Maximum number of deadlines, including stale ones, that one update takes from the heap. */
 export const deadlinesPerUpdateMax = 5000;

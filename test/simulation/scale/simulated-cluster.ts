@@ -152,6 +152,21 @@ export class SimulatedCluster {
     return messages;
   }
 
+  /** Pauses all servers `count` times for `pauseMs`, with a few milliseconds of work in between. */
+  async overload(count: number, pauseMs: number): Promise<void> {
+    for (let pause = 0; pause < count; pause += 1) {
+      for (const server of this.servers) server.pause();
+      await this.#runExactly(pauseMs);
+      for (const server of this.servers) server.resume();
+      await this.#runExactly(5);
+    }
+  }
+
+  async #runExactly(durationMs: number): Promise<void> {
+    this.env.queue.push(this.nowMs + durationMs, () => undefined);
+    await this.run(durationMs);
+  }
+
   startClient(): SimulatedClient {
     const client = new SimulatedClient(0, this.servers, this.env);
     client.start();

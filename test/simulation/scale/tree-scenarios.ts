@@ -150,6 +150,17 @@ export const treeScenarios: readonly ClusterScenario[] = [
     },
   },
   {
+    title: '13 servers keep their leader and their tree while all of them are overloaded',
+    async holds() {
+      const cluster = await startSettled(13);
+      const [{ term }, sourcesBefore] = [cluster.leader, countSources(cluster)];
+      await cluster.overload(4, 300);
+      await cluster.overload(5, 1200);
+      await cluster.run(3000);
+      return cluster.leader.term === term && countSources(cluster) === sourcesBefore;
+    },
+  },
+  {
     title: '17 voters fail over within an election timeout, without all asking each other',
     async holds() {
       const { durationMs, links } = await measureFailover(17);
