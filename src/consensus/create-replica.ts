@@ -104,7 +104,7 @@ const initContactState = (term: Term, now: MonotonicMs): ContactState => ({
   rotationCount: 0,
   searchingSince: undefined,
   leaderKeepaliveAt: distantPast,
-  skippedIntervals: 0,
+  probedAt: distantPast,
   leaderChange: { term, leader: undefined, since: now },
 });
 

@@ -75,7 +75,7 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   if (replica.leadership !== undefined) replica.leadership.catchUpIndex = replica.commit.index;
   if (replica.role === 'leader' && startRound(replica, step)) emit(step, { type: 'roundStarted' });
   expirePreVote(replica, step.now);
-  if (takeProbeTurn(replica)) probeContacts(replica, step);
+  if (takeProbeTurn(replica, step.now)) probeContacts(replica, step);
   // Our gossiped state is normally refreshed when a message is sent. A single-server cluster sends
   // none, but local callers still read that state.
   if (replica.peers.size === 0) publishOwnFact(replica, step.now);

@@ -42,12 +42,13 @@ export function updateLocalHealth(replica: Replica, now: MonotonicMs): void {
 
 /**
  * Whether to send heartbeats in this interval, and records that they are sent. An overloaded
- * follower skips some intervals, but still sends three heartbeats per link timeout.
+ * follower skips up to three intervals in a row, which its longer link timeout allows for.
  */
-export function takeProbeTurn(replica: Replica): boolean {
+export function takeProbeTurn(replica: Replica, now: MonotonicMs): boolean {
   const { configuredTimings, timings, contacts, role } = replica;
   const multiplier = timings.electionTimeoutMs / configuredTimings.electionTimeoutMs;
-  const maySkip = role !== 'leader' && contacts.skippedIntervals + 3 <= multiplier;
-  contacts.skippedIntervals = maySkip ? contacts.skippedIntervals + 1 : 0;
-  return !maySkip;
+  const intervalMs = (multiplier - 1.5) * timings.heartbeatIntervalMs;
+  if (role !== 'leader' && now - contacts.probedAt < intervalMs) return false;
+  contacts.probedAt = now;
+  return true;
 }

@@ -60,8 +60,8 @@ export type ContactState = {
   /** Since when we have lacked a sync source or recent news of the leader. */
   searchingSince: MonotonicMs | undefined;
   leaderKeepaliveAt: MonotonicMs;
-  /** The consecutive intervals in which overload made us send no heartbeats. */
-  skippedIntervals: number;
+  /** When we last sent the heartbeats of an interval. */
+  probedAt: MonotonicMs;
   /** The term and leader after the last step, and when either last changed. */
   leaderChange: {
     readonly term: Term;

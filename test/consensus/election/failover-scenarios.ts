@@ -14,6 +14,7 @@ import {
   fireElectionTimer,
   makeLeader,
   makeMessage,
+  monotonicMs,
   nextFact,
   nodeId,
   ofType,
@@ -61,6 +62,8 @@ class Followers {
     const config = makeConfig(ids);
     this.leader = ids.at(-1) as NodeId;
     for (const id of ids.slice(0, -1)) this.all.set(id, replica({ id, terms: [1], config }));
+    // The scenarios start at 1000 ms. An overdue timer would look like overload.
+    for (const server of this.all.values()) server.heartbeatDeadline = monotonicMs(1000);
   }
 
   /**
