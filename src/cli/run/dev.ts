@@ -141,10 +141,9 @@ async function waitForLeader(
   isCancelled: () => boolean,
 ): Promise<void> {
   const warningTimer = setTimeout(() => {
-    fetchClusterView(client).then(
-      view => view.leader ?? log.log('warn', `no leader yet: ${view.reason}`),
-      exitWithError,
-    );
+    fetchClusterView(client).then(view => {
+      if (view.leader === undefined) log.log('warn', `no leader yet: ${view.reason}`);
+    }, exitWithError);
   }, noLeaderWarningMs);
   while (client.leader === undefined && !isCancelled()) await wait(pollIntervalMs);
   clearTimeout(warningTimer);

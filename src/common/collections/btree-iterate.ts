@@ -33,7 +33,7 @@ export function* leavesBefore<Value>(
     while (node.children !== undefined) {
       const isBounded = isFirstDescent && end !== undefined;
       const endIndex: number = isBounded ? lowerBound(node.keys, end, 1) : node.children.length;
-      const index = Math.max(0, endIndex - 1);
+      const index = endIndex - 1;
       path.push({ node, index });
       const child: Node<Value> | undefined = node.children[index];
       if (child === undefined) return;

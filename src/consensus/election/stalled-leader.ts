@@ -1,6 +1,7 @@
+import { isLeaderNew } from '../state/leader-change.ts';
 import { getLiveVoters } from '../state/live-voters.ts';
 import { isQuorum } from '../state/quorum.ts';
-import { isLinkUp, type Replica } from '../state/replica.ts';
+import { isLinkUp, type Replica, usesTree } from '../state/replica.ts';
 import type { StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
@@ -32,7 +33,9 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   const durableIndexSum = otherVoters.reduce((sum, { durable }) => sum + durable.index, 0);
   const [oldestBatch] = leadership.uncommitted;
   const isAwaitingCommit = oldestBatch !== undefined && leases.deferCommitUntil === undefined;
-  if (!isAwaitingCommit || durableIndexSum !== leadership.durableIndexSum) {
+  // Most followers in a tree do not pull from a new leader yet, even if nothing else reaches it.
+  const isTreeForming = usesTree(replica) && isLeaderNew(replica, step.now);
+  if (isTreeForming || !isAwaitingCommit || durableIndexSum !== leadership.durableIndexSum) {
     leadership.durableIndexSum = durableIndexSum;
     leadership.progressAt = step.now;
     return;

@@ -65,7 +65,7 @@ export function getLeaderContacts(replica: Replica, now: MonotonicMs): NodeId[] 
  * open, whose reset reveals at once that the leader has exited.
  */
 export function takeLeaderKeepalive(replica: Replica, now: MonotonicMs): NodeId | undefined {
-  const { contacts, leader, timings } = replica;
+  const { contacts, leader, configuredTimings: timings } = replica;
   if (!isVoter(replica) || now < contacts.leaderKeepaliveAt) return undefined;
   if (leader !== undefined) contacts.leaderKeepaliveAt = addMs(now, timings.electionTimeoutMs);
   return leader;

@@ -1,5 +1,5 @@
 import { isLeaderSuspected } from '../election/rounds.ts';
-import { type Replica, usesTree } from '../state/replica.ts';
+import { isVoter, type Replica, usesTree } from '../state/replica.ts';
 import { addMs } from '../state/time.ts';
 import type { MonotonicMs } from '../state/types.ts';
 
@@ -33,22 +33,23 @@ export function updateLocalHealth(replica: Replica, now: MonotonicMs): void {
   );
   if (electionTimeoutMs === timings.electionTimeoutMs) return;
   replica.timings = { ...configuredTimings, electionTimeoutMs };
-  const addedMs = electionTimeoutMs - timings.electionTimeoutMs;
   // A leader that refuses connections has exited, however slow we are.
-  if (addedMs > 0 && !isLeaderSuspected(replica)) {
-    election.deadline = addMs(election.deadline, addedMs);
+  if (!isLeaderSuspected(replica)) {
+    election.deadline = addMs(election.deadline, electionTimeoutMs - timings.electionTimeoutMs);
   }
 }
 
 /**
  * Whether to send heartbeats in this interval, and records that they are sent. An overloaded
- * follower skips up to three intervals in a row, which its longer link timeout allows for.
+ * non-voter skips up to three intervals in a row, which its longer link timeout allows for.
  */
 export function takeProbeTurn(replica: Replica, now: MonotonicMs): boolean {
-  const { configuredTimings, timings, contacts, role } = replica;
+  const { configuredTimings, timings, contacts, pullers } = replica;
   const multiplier = timings.electionTimeoutMs / configuredTimings.electionTimeoutMs;
   const intervalMs = (multiplier - 1.5) * timings.heartbeatIntervalMs;
-  if (role !== 'leader' && now - contacts.probedAt < intervalMs) return false;
+  // The heartbeats of other servers carry acknowledgements or news of a subtree.
+  const isLeaf = !isVoter(replica) && pullers.size === 0;
+  if (isLeaf && now - contacts.probedAt < intervalMs) return false;
   contacts.probedAt = now;
   return true;
 }

@@ -166,7 +166,7 @@ function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs
   if (id === replica.identity.id) return true;
   const memberGossip = replica.facts.get(id);
   if (memberGossip === undefined || memberGossip.fact.directoryId !== directoryId) return false;
-  return now - memberGossip.writtenAt < replica.timings.electionTimeoutMs;
+  return now - memberGossip.writtenAt < replica.configuredTimings.electionTimeoutMs;
 }
 
 /** Makes at most one configuration change. No voter loses its vote before all learners vote. */

@@ -139,7 +139,7 @@ export function getUnsavedCommit({
  * after a restart too. The host also saves it on shutdown.
  */
 export function saveCommitIfDue(replica: Replica, step: StepContext): void {
-  const { electionTimeoutMs } = replica.timings;
+  const { electionTimeoutMs } = replica.configuredTimings;
   if (step.now - replica.recovery.commitSavedAt < commitSaveElectionTimeouts * electionTimeoutMs)
     return;
   const commit = getUnsavedCommit(replica);

@@ -161,6 +161,16 @@ export const treeScenarios: readonly ClusterScenario[] = [
     },
   },
   {
+    title: '9 voters commit again when only the lowest-ranked one reaches the others',
+    async holds() {
+      const cluster = await startSettled(9);
+      const spokes = cluster.servers.slice(1, -1).map(({ id }) => id);
+      for (const from of spokes) for (const to of spokes) if (from < to) cluster.cut(from, to);
+      cluster.get('n0').crash(false);
+      return cluster.run(8000, () => cluster.replicas.every(({ commit }) => commit.term > 1));
+    },
+  },
+  {
     title: '17 voters fail over within an election timeout, without all asking each other',
     async holds() {
       const { durationMs, links } = await measureFailover(17);
