@@ -1,5 +1,6 @@
 import { assert } from '../../common/assert.ts';
 import { recordLeaderLease } from '../reads/leader-lease.ts';
+import { isTreeForming } from '../state/leader-change.ts';
 import { compareRounds } from '../state/position.ts';
 import { reachedByQuorum } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
@@ -146,6 +147,8 @@ function pruneConfirmedRounds(leadership: LeaderState): void {
 export function checkQuorum(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;
   assert(leadership !== undefined, 'a server must be the leader to run the quorum check');
+  // Relayed acknowledgements need a path to the new leader, which the followers must find first.
+  if (isTreeForming(replica, step.now)) return;
   const unconfirmedForMs = step.now - leadership.confirmedAt;
   if (unconfirmedForMs > Math.max(timings.leaseMs, timings.electionTimeoutMs)) {
     becomeFollower(replica, step, 'noQuorum');

@@ -1,7 +1,7 @@
-import { isLeaderNew } from '../state/leader-change.ts';
+import { isTreeForming } from '../state/leader-change.ts';
 import { getLiveVoters } from '../state/live-voters.ts';
 import { isQuorum } from '../state/quorum.ts';
-import { isLinkUp, type Replica, usesTree } from '../state/replica.ts';
+import { isLinkUp, type Replica } from '../state/replica.ts';
 import type { StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
@@ -34,8 +34,8 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   const [oldestBatch] = leadership.uncommitted;
   const isAwaitingCommit = oldestBatch !== undefined && leases.deferCommitUntil === undefined;
   // Most followers in a tree do not pull from a new leader yet, even if nothing else reaches it.
-  const isTreeForming = usesTree(replica) && isLeaderNew(replica, step.now);
-  if (isTreeForming || !isAwaitingCommit || durableIndexSum !== leadership.durableIndexSum) {
+  if (isTreeForming(replica, step.now)) leadership.progressAt = step.now;
+  if (!isAwaitingCommit || durableIndexSum !== leadership.durableIndexSum) {
     leadership.durableIndexSum = durableIndexSum;
     leadership.progressAt = step.now;
     return;

@@ -1,6 +1,6 @@
 import { chooseBootstrapServer } from '../membership/join.ts';
 import { findBetterSources } from '../replication/sync-source.ts';
-import { isLeaderNew } from '../state/leader-change.ts';
+import { isTreeForming } from '../state/leader-change.ts';
 import { getVoters } from '../state/quorum.ts';
 import { isLinkUp, isVoter, linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
 import { addMs } from '../state/time.ts';
@@ -54,7 +54,7 @@ export function getLeaderContacts(replica: Replica, now: MonotonicMs): NodeId[] 
   const { peers, config, facts } = replica;
   // A new leader has no time for more connections, and most servers that look fresh have joined.
   const isJoining = (id: NodeId): boolean =>
-    !isLeaderNew(replica, now) && (facts.get(id)?.fact.role ?? 'fresh') === 'fresh';
+    !isTreeForming(replica, now) && (facts.get(id)?.fact.role ?? 'fresh') === 'fresh';
   return [...peers.keys()].filter(
     id => !usesTree(replica) || isTracked(config, id) || isJoining(id),
   );

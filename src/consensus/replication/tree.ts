@@ -1,4 +1,4 @@
-import { isLeaderNew } from '../state/leader-change.ts';
+import { isTreeForming } from '../state/leader-change.ts';
 import { getVoters } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import { getFanOut, getRank, planDepth, planParent } from '../state/topology.ts';
@@ -94,7 +94,7 @@ export function shouldAvoidSource(replica: Replica, source: NodeId, now: Monoton
   const { leader, identity } = replica;
   if (leader === undefined) return hasFailedRecently(replica, source, now);
   const isDeep = getFollowerIndex(replica, identity.id) >= getOwnFanOut(replica);
-  return source === leader && isDeep && isLeaderNew(replica, now);
+  return source === leader && isDeep && isTreeForming(replica, now);
 }
 
 /** Whether the leader and the followers that it feeds are too few to commit an entry. */

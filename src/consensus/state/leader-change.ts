@@ -1,4 +1,4 @@
-import type { Replica } from './replica.ts';
+import { type Replica, usesTree } from './replica.ts';
 import type { MonotonicMs } from './types.ts';
 
 const hasLeaderChanged = ({ contacts: { leaderChange }, term, leader }: Replica): boolean =>
@@ -14,6 +14,6 @@ export function recordLeaderChange(replica: Replica, now: MonotonicMs): void {
 export const getMsSinceLeaderChange = (replica: Replica, now: MonotonicMs): number =>
   hasLeaderChanged(replica) ? 0 : now - replica.contacts.leaderChange.since;
 
-/** Whether the leader was elected so recently that it is still connecting to its followers. */
-export const isLeaderNew = (replica: Replica, now: MonotonicMs): boolean =>
-  getMsSinceLeaderChange(replica, now) < 2 * replica.timings.electionTimeoutMs;
+/** Whether a large cluster changed its leader so recently that the tree is still being rebuilt. */
+export const isTreeForming = (replica: Replica, now: MonotonicMs): boolean =>
+  usesTree(replica) && getMsSinceLeaderChange(replica, now) < 2 * replica.timings.electionTimeoutMs;
