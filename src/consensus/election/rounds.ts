@@ -3,7 +3,7 @@ import { recordLeaderLease } from '../reads/leader-lease.ts';
 import { isTreeForming } from '../state/leader-change.ts';
 import { compareRounds } from '../state/position.ts';
 import { reachedByQuorum } from '../state/quorum.ts';
-import type { Replica } from '../state/replica.ts';
+import { type Replica, usesTree } from '../state/replica.ts';
 import type { LeaderState } from '../state/replica-state.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import { addMs } from '../state/time.ts';
@@ -149,7 +149,9 @@ export function checkQuorum(replica: Replica, step: StepContext): void {
   assert(leadership !== undefined, 'a server must be the leader to run the quorum check');
   // Relayed acknowledgements need a path to the new leader, which the followers must find first.
   if (isTreeForming(replica, step.now)) return;
-  const unconfirmedForMs = step.now - leadership.confirmedAt;
+  // In a tree, a relayed acknowledgement waits for up to a heartbeat interval at each hop.
+  const relayMs = usesTree(replica) ? replica.limits.depthMax * timings.heartbeatIntervalMs : 0;
+  const unconfirmedForMs = step.now - leadership.confirmedAt - relayMs;
   if (unconfirmedForMs > Math.max(timings.leaseMs, timings.electionTimeoutMs)) {
     becomeFollower(replica, step, 'noQuorum');
   }
