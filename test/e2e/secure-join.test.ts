@@ -14,7 +14,7 @@ import { until } from '../fixtures/until.ts';
 import { runCli } from '../security/run-cli.ts';
 
 const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
-const [httpPort, devPort, ...ports] = await freePorts(7);
+const [httpPort, devPort, ...ports] = await freePorts(8);
 const config = 'cluster-configuration.json';
 const children: ChildProcess[] = [];
 let output = '';
@@ -120,7 +120,7 @@ test.serial('init and a join invitation pass on which servers are non-voters', a
 test.serial(
   'dev --secure runs a secured cluster from a copy of the configuration and leaves the original unchanged',
   async t => {
-    const original = JSON.stringify({ nodes: { n0: address(4) } });
+    const original = JSON.stringify({ nodes: { n0: address(5) } });
     writeFileSync(join(cwd, 'dev.json'), original);
     start(`dev --secure --config dev.json --port ${devPort}`);
     await until('the welcome text', () => output.includes('--cacert secure/tls/ca.pem'));
