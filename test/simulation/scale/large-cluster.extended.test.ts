@@ -3,7 +3,8 @@ import { SimulatedCluster } from './simulated-cluster.ts';
 
 async function measureIdleTraffic(nonVoters: number) {
   const cluster = await SimulatedCluster.start({ voters: 5, nonVoters });
-  await cluster.run(4000);
+  // Followers that left a source wait 5 s before they move again, so the tree settles after that.
+  await cluster.run(8000);
   return { cluster, ...(await cluster.measureTraffic(4)) };
 }
 
