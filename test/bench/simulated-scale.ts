@@ -4,9 +4,9 @@ const shapes = [
   ...[3, 5, 13, 25].map(voters => ({ voters, nonVoters: 0 })),
   ...[45, 195].map(nonVoters => ({ voters: 5, nonVoters })),
 ];
-const settleMs = 5000;
+const settleMs = 10_000;
 /** One full rotation period, so that the exchange with a new contact is included. */
-const sampleSeconds = 10;
+const sampleSeconds = 20;
 
 /** Prints the idle traffic of simulated clusters with the default timing, as a Markdown table. */
 export async function benchSimulatedScale(): Promise<void> {
