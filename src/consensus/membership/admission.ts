@@ -8,7 +8,7 @@ import type { Config, Fact, Member, MonotonicMs } from '../state/types.ts';
 
 /**
  * How long a non-voter that is ready to join waits for the other added servers, in heartbeat
- * intervals. Every admission creates a configuration, which the others must then report anew.
+ * intervals. Each admission creates a configuration, which the others must acknowledge again.
  */
 const batchWaitHeartbeats = 2;
 
