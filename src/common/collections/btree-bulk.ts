@@ -9,6 +9,7 @@ import {
   nodeEntriesMax,
   splitEvenly,
 } from './btree-node.ts';
+import { insert, SplitNode } from './btree-update.ts';
 
 /* Bulk B+ tree operations, which copy each affected node only once. */
 
@@ -24,6 +25,11 @@ export function insertAll<Value>(
   values: readonly Value[],
 ): Branch<Value>[] {
   const { from, node } = branch;
+  // Scattered keys end up alone in their subtrees, where a merge costs more than it saves.
+  if (inserts.end - inserts.first === 1) {
+    const result = insert(node, inserts.keys[inserts.first] ?? '', values[inserts.first] as Value);
+    return result instanceof SplitNode ? result.toBranches(from) : [{ from, node: result }];
+  }
   if (node.children === undefined) return insertInLeaf(from, node, inserts, values);
   return updateChildren(from, node, inserts, (child, slice) => insertAll(child, slice, values));
 }
@@ -120,26 +126,24 @@ function removeFromLeaf<Value>(
   { keys, first, end }: KeySlice,
   removedEntries: TreeEntry<Value>[],
 ): Branch<Value>[] {
-  const remainingKeys = leaf.keys.slice();
-  const values = leaf.values.slice();
-  let length = 0;
+  let { keys: remainingKeys, values } = leaf;
   let leafIndex = 0;
-  const keepEntriesBefore = (endIndex: number): void => {
-    for (; leafIndex < endIndex; leafIndex += 1, length += 1) {
-      remainingKeys[length] = leaf.keys[leafIndex] ?? '';
-      values[length] = leaf.values[leafIndex] as Value;
-    }
-  };
-  for (let index = first; index < end; index += 1) {
-    const key = keys[index] ?? '';
-    if (leaf.keys[leafIndex] !== key) keepEntriesBefore(lowerBound(leaf.keys, key, leafIndex));
-    if (leaf.keys[leafIndex] !== key) continue;
-    removedEntries.push([key, leaf.values[leafIndex] as Value]);
-    leafIndex += 1;
+  for (let index = first; index < end; ) {
+    leafIndex = lowerBound(remainingKeys, keys[index] ?? '', leafIndex);
+    // Adjacent keys are removed with one copy.
+    let count = 0;
+    for (
+      ;
+      index + count < end && remainingKeys[leafIndex + count] === keys[index + count];
+      count += 1
+    )
+      removedEntries.push([keys[index + count] ?? '', values[leafIndex + count] as Value]);
+    index += Math.max(1, count);
+    if (count === 0) continue;
+    remainingKeys = remainingKeys.toSpliced(leafIndex, count);
+    values = values.toSpliced(leafIndex, count);
   }
-  keepEntriesBefore(leaf.keys.length);
-  if (length === 0) return [];
-  return [{ from, node: createLeaf(remainingKeys.slice(0, length), values.slice(0, length)) }];
+  return remainingKeys.length === 0 ? [] : [{ from, node: createLeaf(remainingKeys, values) }];
 }
 
 /** Keeps only the entries whose value satisfies `isKept`. Returns the remaining branches. */

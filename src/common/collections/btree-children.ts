@@ -10,20 +10,23 @@ import { mergeNodes } from './btree-update.ts';
 
 /**
  * Copies an inner node while replacing some of its children, from left to right. It reads only the
- * replaced children and their neighbours, because each other child would cost a cache miss.
+ * replaced children and the neighbours of underfull ones, because each child costs a cache miss.
  */
 export class InnerNodeEditor<Value> {
   readonly #from: string;
   readonly #node: InnerNode<Value>;
-  readonly #keys: string[] = [];
-  readonly #children: Node<Value>[] = [];
+  /** Shared with the original node until the number of children changes. */
+  #keys: readonly string[];
+  #children: Node<Value>[];
   #size: number;
-  /** Index of the first original child that has been neither kept nor replaced. */
-  #nextIndex = 0;
+  /** Ascending indexes in `#children` of the replacements that are underfull. */
+  readonly #underfullIndexes: number[] = [];
 
   constructor(from: string, node: InnerNode<Value>) {
     this.#from = from;
     this.#node = node;
+    this.#keys = node.keys;
+    this.#children = node.children.slice();
     this.#size = node.size;
   }
 
@@ -33,54 +36,56 @@ export class InnerNodeEditor<Value> {
     return { from, node: this.#node.children[index] as Node<Value> };
   }
 
-  /** Replaces a child with any number of nodes. Each call must have a greater index. */
-  replaceChild(index: number, replacements: readonly Branch<Value>[]): void {
-    this.#keepChildrenBefore(index);
-    this.#size -= this.#node.children[index]?.size ?? 0;
-    this.#nextIndex = index + 1;
-    for (const branch of replacements) {
-      this.#size += branch.node.size;
-      this.#appendOrMerge(branch);
+  /**
+   * Replaces an original child with any number of nodes, the first of which keeps its lower bound.
+   * Each call must have a greater index.
+   */
+  replaceChild(originalIndex: number, replacements: readonly Branch<Value>[]): void {
+    const index = originalIndex + this.#children.length - this.#node.children.length;
+    this.#size -= this.#children[index]?.size ?? 0;
+    for (const { node } of replacements) this.#size += node.size;
+    const replacement = replacements.length === 1 ? replacements[0]?.node : undefined;
+    if (replacement === undefined) {
+      const keys = replacements.map(({ from }) => from);
+      const children = replacements.map(({ node }) => node);
+      this.#keys = replaceWithAll(this.#keys, index, keys);
+      this.#children = replaceWithAll(this.#children, index, children);
+      return;
     }
+    this.#children[index] = replacement;
+    if (replacement.keys.length < nodeEntriesMin) this.#underfullIndexes.push(index);
   }
 
   /** Returns the nodes that replace the original one: none if it is empty, several if overfull. */
   finish(): Branch<Value>[] {
-    this.#keepChildrenBefore(this.#node.children.length);
-    const [keys, children] = [this.#keys, this.#children];
+    // Going from right to left keeps the remaining indexes valid.
+    for (const index of this.#underfullIndexes.reverse()) {
+      if (!this.#mergeWithNext(index)) this.#mergeWithNext(index - 1);
+    }
+    const [from, keys, children] = [this.#from, this.#keys, this.#children];
     if (children.length === 0) return [];
-    if (children.length > nodeEntriesMax)
-      return buildParents(children.map((node, index) => ({ from: keys[index] ?? '', node })));
-    // `slice` drops the spare capacity that `push` reserves.
-    const node = {
-      keys: keys.slice(),
-      values: undefined,
-      children: children.slice(),
-      size: this.#size,
-    };
-    return [{ from: this.#from, node }];
+    if (children.length <= nodeEntriesMax)
+      return [{ from, node: { keys, values: undefined, children, size: this.#size } }];
+    return buildParents(
+      children.map((node, index) => ({ from: index === 0 ? from : (keys[index] ?? ''), node })),
+    );
   }
 
-  #keepChildrenBefore(end: number): void {
-    if (this.#nextIndex >= end) return;
-    this.#appendOrMerge(this.getChild(this.#nextIndex));
-    for (let index = this.#nextIndex + 1; index < end; index += 1) {
-      this.#keys.push(this.#node.keys[index] ?? '');
-      this.#children.push(this.#node.children[index] as Node<Value>);
-    }
-  }
-
-  /** Appends a child, merging it with the previous one if either is underfull and both fit. */
-  #appendOrMerge({ from, node }: Branch<Value>): void {
-    const previous = this.#children.at(-1);
-    if (previous !== undefined && shouldMerge(previous.keys.length, node.keys.length)) {
-      this.#children[this.#children.length - 1] = mergeNodes(previous, from, node);
-      return;
-    }
-    this.#keys.push(from);
-    this.#children.push(node);
+  /** Merges two adjacent children if either is underfull and both fit. Returns whether it did. */
+  #mergeWithNext(index: number): boolean {
+    const [left, right] = [this.#children[index], this.#children[index + 1]];
+    if (left === undefined || right === undefined) return false;
+    if (!shouldMerge(left.keys.length, right.keys.length)) return false;
+    const mergedNode = mergeNodes(left, this.#keys[index + 1] ?? '', right);
+    this.#children = this.#children.toSpliced(index, 2, mergedNode);
+    this.#keys = this.#keys.toSpliced(index + 1, 1);
+    return true;
   }
 }
 
 const shouldMerge = (leftLength: number, rightLength: number): boolean =>
   Math.min(leftLength, rightLength) < nodeEntriesMin && leftLength + rightLength <= nodeEntriesMax;
+
+/** Like `toSpliced`, for more replacements than a call can take as arguments. */
+const replaceWithAll = <T>(items: readonly T[], index: number, replacements: readonly T[]): T[] =>
+  items.slice(0, index).concat(replacements, items.slice(index + 1));

@@ -1,4 +1,5 @@
 import {
+  type Branch,
   createInner,
   createLeaf,
   findChildIndex,
@@ -26,6 +27,14 @@ export class SplitNode<Value> {
     this.left = left;
     this.from = from;
     this.right = right;
+  }
+
+  /** Returns both nodes with their lower bounds. `from` is that of the node that was split. */
+  toBranches(from: string): Branch<Value>[] {
+    return [
+      { from, node: this.left },
+      { from: this.from, node: this.right },
+    ];
   }
 }
 

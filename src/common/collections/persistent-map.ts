@@ -91,13 +91,7 @@ export class PersistentMap<Value extends object> {
   with(key: string, value: Value): PersistentMap<Value> {
     const updatedRoot = insert(this.#root, key, value);
     if (!(updatedRoot instanceof SplitNode)) return new PersistentMap(updatedRoot);
-    const { left, from, right } = updatedRoot;
-    return new PersistentMap(
-      buildRoot([
-        { from: '', node: left },
-        { from, node: right },
-      ]),
-    );
+    return new PersistentMap(buildRoot(updatedRoot.toBranches('')));
   }
 
   without(key: string): PersistentMap<Value> {
