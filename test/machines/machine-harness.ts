@@ -43,8 +43,8 @@ export class MachineHarness {
   run<Result>(body: (draft: Draft) => Result): Result | string {
     this.#index += 1;
     const at = { term: 1, index: this.#index, item: 0, nowMs: this.nowMs, wallMs: this.wallMs };
-    const draft = new Draft(at, this, (current, lease) => {
-      for (const { leaseEnded } of this.#machines) leaseEnded(current, lease);
+    const draft = new Draft(at, this, (current, ended) => {
+      for (const { leasesEnded } of this.#machines) leasesEnded(current, ended);
     });
     try {
       const result = body(draft);

@@ -170,8 +170,8 @@ export const applyMutants: readonly Mutant[] = [
     'keys outlive their lease',
     inFile(
       'machines/kv/machine.ts',
-      'const removedEntries = deleteLeaseKeys(draft, lease);',
-      'const removedEntries = draft.at.item === 0 ? [] : deleteLeaseKeys(draft, lease);',
+      '  deleteLeaseKeys(draft, leases, attachedKeys);',
+      '  if (draft.at.item === 0) return;\n  deleteLeaseKeys(draft, leases, attachedKeys);',
     ),
   ),
   leaseMutant(

@@ -13,8 +13,8 @@ export const historyMutants: readonly Mutant[] = [
     'a lease expiry reuses the revision of the previous write',
     inFile(
       change,
-      '  if (attachedKeys.length === 0) return [];\n',
-      '  if (attachedKeys.length === 0) return [];\n  draft.scratch<PendingRevision>(keysSlot, () => {\n    const previousState = draft.before(keysSlot);\n    const [revision, firstIndex] = [newestRevision(previousState), previousState.history.changes.end];\n    return { revision, firstIndex, changes: [], scanned: 0 };\n  });\n',
+      '  if (attachedKeys.length === 0) return;\n',
+      '  if (attachedKeys.length === 0) return;\n  draft.scratch<PendingRevision>(keysSlot, () => {\n    const previousState = draft.before(keysSlot);\n    const [revision, firstIndex] = [newestRevision(previousState), previousState.history.changes.end];\n    return { revision, firstIndex, changes: [], scanned: 0 };\n  });\n',
     ),
   ),
   keyMutant(

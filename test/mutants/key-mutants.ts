@@ -111,12 +111,29 @@ export const keyMutants: readonly Mutant[] = [
     inFile(operations, '    dropPrivateLeases(draft, leases);\n', ''),
   ),
   keyMutant(
+    'the history lists the deletions of several leases in key order',
+    inFile(change, 'a.lease - b.lease', '0'),
+  ),
+  keyMutant(
+    'a lock passes on only after the keys of later leases are deleted',
+    inFile('machines/kv/machine.ts', 'attachedKeys.some(isLockKey)', 'false'),
+  ),
+  keyMutant(
+    'ending two leases also deletes the keys of a lease between them',
+    inFile('machines/kv/lease-index.ts', '=== lease + 1', '!== undefined'),
+  ),
+  keyMutant(
     'leases that expire together are removed one at a time',
+    inFile(table, '  removeLeases(draft, leasesToEnd.map(leaseKey));\n', ''),
     inFile(
       table,
-      '  removeLeases(draft, leasesToEnd.map(leaseKey));\n  for (const lease of leasesToEnd) draft.endLease(lease);\n',
-      '  for (const lease of leasesToEnd) {\n    removeLeases(draft, [leaseKey(lease)]);\n    draft.endLease(lease);\n  }\n',
+      'for (const batch of batches) draft.notifyLeasesEnded(batch);',
+      'for (const lease of batches.flat()) {\n    removeLeases(draft, [leaseKey(lease)]);\n    draft.notifyLeasesEnded([lease]);\n  }',
     ),
+  ),
+  keyMutant(
+    'an alias does not see the deletions of a lease that ends with it',
+    inFile(table, 'hasAlias ? leasesToEnd', 'false ? leasesToEnd'),
   ),
   keyMutant(
     'the index of keys by lease is not rebuilt from a snapshot',

@@ -1,7 +1,7 @@
 import { type ByteString, decodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
 import type { States } from '../contract/draft.ts';
 import type { Action, Permission } from '../contract/permission.ts';
-import { countLeaseKeys, listLeaseKeys } from '../kv/lease-index.ts';
+import { countLeaseKeys, listKeysOfLeases } from '../kv/lease-index.ts';
 import {
   isLockKey,
   isReservedKey,
@@ -137,7 +137,7 @@ function findMissingOwnership(states: States, caller: Caller, permission: Permis
   const { attached } = states[keysSlot.name] as KeysState;
   const isCovered =
     countLeaseKeys(attached, lease) <= leaseScanMaxKeys &&
-    listLeaseKeys(attached, lease).every(key => coversAttachedKey(rights, action, key));
+    listKeysOfLeases(attached, [lease]).every(key => coversAttachedKey(rights, action, key));
   return isCovered ? undefined : `${action} access to everything attached to lease ${lease}`;
 }
 

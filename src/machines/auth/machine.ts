@@ -50,10 +50,10 @@ export const auth = machine(authSlot, {
   conditions: {},
   queries: authQueries,
   due: invitationExpiry,
-  leaseEnded: (draft, lease) => {
+  leasesEnded: (draft, leases) => {
     const { leaseOwners } = draft.get(authSlot);
     if (leaseOwners.size === 0) return;
-    updateAuth(draft, { leaseOwners: leaseOwners.without(leaseKey(lease)) });
+    updateAuth(draft, { leaseOwners: leaseOwners.withoutAll(leases.map(leaseKey)) });
   },
   parts: {
     users: persistedMap(userCodec, ({ name }) => name),

@@ -69,7 +69,7 @@ export class Draft {
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   readonly #initialStates: States;
-  readonly #notifyLeaseEnded: (draft: Draft, lease: number) => void;
+  readonly #leasesEnded: (draft: Draft, leases: readonly number[]) => void;
   readonly #quotaCheck: ((draft: Draft) => void) | undefined;
   #states: Record<string, object> | undefined;
   #scratch: Record<string, object> | undefined;
@@ -93,7 +93,7 @@ export class Draft {
       readonly definitions?: readonly MachineDefinition[] | undefined;
       readonly observer?: CallObserver | undefined;
     },
-    leaseEnded: (draft: Draft, lease: number) => void,
+    leasesEnded: (draft: Draft, leases: readonly number[]) => void,
     quotaCheck?: (draft: Draft) => void,
   ) {
     this.#quotaCheck = quotaCheck;
@@ -103,7 +103,7 @@ export class Draft {
     this.observer = observer;
     this.#initialStates = states;
     this.#lastFencingToken = token;
-    this.#notifyLeaseEnded = leaseEnded;
+    this.#leasesEnded = leasesEnded;
   }
 
   /** Returns a machine's state, including this transaction's changes so far. */
@@ -174,9 +174,9 @@ export class Draft {
     return this.#lastFencingToken;
   }
 
-  /** Notifies every machine that a lease has ended, so that it deletes the attached data. */
-  endLease(lease: number): void {
-    this.#notifyLeaseEnded(this, lease);
+  /** Notifies every machine that leases have ended, so that it deletes the attached data. */
+  notifyLeasesEnded(leases: readonly number[]): void {
+    this.#leasesEnded(this, leases);
   }
 
   /** Rolls back the transaction's in-place mutations. */

@@ -152,8 +152,11 @@ export type MachineRules<State extends object> = {
   readonly conditions: ConditionRuleMap;
   readonly queries: QueryRuleMap<State>;
   readonly due: TimerRule<State>;
-  /** Deletes the data attached to a lease that has expired or been revoked. */
-  leaseEnded(draft: Draft, lease: number): void;
+  /**
+   * Deletes the data attached to leases that have expired or been revoked. `leases` is ascending,
+   * and the result must be the same as that of one call per lease.
+   */
+  leasesEnded(draft: Draft, leases: readonly number[]): void;
   /**
    * How to snapshot each state property. All are required, because an omitted one would be lost on
    * restart. The keys are written into snapshots and must never be renamed.
@@ -216,7 +219,7 @@ export const changeFeed = <State, Input extends FieldCodecs, Output extends Fiel
 /** The `due` rule of a machine that has no timers. */
 export const noTimers: TimerRule<object> = { nextMs: () => undefined, fire: () => 0 };
 
-/** The `leaseEnded` hook of a machine that attaches no data to leases. */
+/** The `leasesEnded` hook of a machine that attaches no data to leases. */
 export const noLeases = (): void => undefined;
 
 /**

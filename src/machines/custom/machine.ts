@@ -171,7 +171,7 @@ export const custom = machine(customSlot, {
   conditions: {},
   queries: { read, status },
   due: noTimers,
-  leaseEnded: noLeases,
+  leasesEnded: noLeases,
   parts: {
     records: recordsSection,
     versions: derived((state: CustomState) => listActiveVersions(state)),

@@ -74,7 +74,9 @@ export const etcd = machine(etcdSlot, {
   conditions: {},
   queries: {},
   due: noTimers,
-  leaseEnded: endAlias,
+  leasesEnded: (draft, leases) => {
+    for (const lease of leases) endAlias(draft, lease);
+  },
   parts: {
     compacted: persisted({
       row: count(),

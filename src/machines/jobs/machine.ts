@@ -89,7 +89,7 @@ export const jobs = machine(jobsSlot, {
       return fired + expireThrottleKeys(draft, max - fired);
     },
   },
-  leaseEnded: noLeases,
+  leasesEnded: noLeases,
   parts: {
     table,
     events,

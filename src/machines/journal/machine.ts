@@ -152,7 +152,7 @@ export const journal = machine(journalSlot, {
   conditions: {},
   queries: { batch, entries: entriesQuery },
   due: noTimers,
-  leaseEnded: noLeases,
+  leasesEnded: noLeases,
   parts: {
     lastSeq: persistedValue(count(), 0),
     places: persisted({

@@ -2,10 +2,16 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
 import { appendRevision, type Change, linkToPreviousVersion } from './history.ts';
 import { internContentType } from './item.ts';
-import { detachKeys, listLeaseKeys, reattachKey, withoutLease } from './lease-index.ts';
+import { detachKeys, reattachKey, withoutLeases } from './lease-index.ts';
 import { keyBytes, sumKeyBytes } from './memory.ts';
 import type { KeyRecord, KeyVersion, Tombstone, VersionLink } from './record.ts';
-import { enforceHistoryLimits, type KeysState, keysSlot, newestRevision } from './state.ts';
+import {
+  compareKeys,
+  enforceHistoryLimits,
+  type KeysState,
+  keysSlot,
+  newestRevision,
+} from './state.ts';
 
 /*
  * All changes of one transaction share one revision. Keys change immediately, so that the next
@@ -160,18 +166,23 @@ export function deleteKeys(draft: Draft, removedEntries: DeletedKeys): void {
   });
 }
 
-/** Deletes and returns all keys attached to a lease. */
-export function deleteLeaseKeys(draft: Draft, lease: number): DeletedKeys {
+/**
+ * Deletes `attachedKeys`, which must be all keys of the ascending `leases`. The history lists the
+ * deletions by lease, then by key.
+ */
+export function deleteLeaseKeys(
+  draft: Draft,
+  leases: readonly number[],
+  attachedKeys: readonly ByteString[],
+): void {
+  if (attachedKeys.length === 0) return;
   const { keys, attached: leaseIndex } = draft.get(keysSlot);
-  const attachedKeys = listLeaseKeys(leaseIndex, lease);
-  if (attachedKeys.length === 0) return [];
-  const { rest: remainingKeys, taken: extractedEntries } = keys.extract(attachedKeys);
-  const removedEntries = extractedEntries as DeletedKeys;
+  const { rest: remainingKeys, taken } = keys.extract(attachedKeys.toSorted(compareKeys));
+  const removedEntries = (taken as DeletedKeys).toSorted(([, a], [, b]) => a.lease - b.lease);
   writeTombstones(draft, removedEntries, {
     keys: remainingKeys,
-    attached: withoutLease(leaseIndex, lease, attachedKeys),
+    attached: withoutLeases(leaseIndex, leases),
   });
-  return removedEntries;
 }
 
 function writeTombstones(
@@ -187,7 +198,7 @@ function writeTombstones(
   const { deleted: tombstonesByKey, history, limits, liveBytes } = draft.get(keysSlot);
   draft.set(keysSlot, {
     keys,
-    deleted: tombstonesByKey.withAll(tombstones),
+    deleted: tombstonesByKey.withAll(tombstones.sort(([a], [b]) => compareKeys(a, b))),
     history,
     limits,
     attached: leaseIndex,

@@ -45,21 +45,27 @@ export function* iterateLeaseKeys(
   }
 }
 
-/** Returns all keys attached to a lease. */
-export const listLeaseKeys = (leaseIndex: LeaseIndex, lease: number): ByteString[] =>
-  leaseIndex.valuesIn(leaseKey(lease), leaseKey(lease + 1)).map(({ key }) => key);
+/** Returns all keys attached to the ascending `leases`, ordered by lease and then by key. */
+export const listKeysOfLeases = (leaseIndex: LeaseIndex, leases: readonly number[]): ByteString[] =>
+  toIndexRanges(leases)
+    .flatMap(({ start, end }) => leaseIndex.valuesIn(start, end))
+    .map(({ key }) => key);
 
-/** Removes a lease from the index. `attachedKeys` must be all of its keys. */
-export function withoutLease(
-  leaseIndex: LeaseIndex,
-  lease: number,
-  attachedKeys: readonly ByteString[],
-): LeaseIndex {
-  const [firstKey] = attachedKeys;
-  // Each key with its own TTL has a lease, so a single key is the common case.
-  return attachedKeys.length === 1 && firstKey !== undefined
-    ? leaseIndex.without(toIndexKey(lease, firstKey))
-    : leaseIndex.withoutRange(leaseKey(lease), leaseKey(lease + 1));
+/** Removes the ascending `leases` from the index. */
+export const withoutLeases = (leaseIndex: LeaseIndex, leases: readonly number[]): LeaseIndex =>
+  toIndexRanges(leases).reduce((rest, { start, end }) => rest.withoutRange(start, end), leaseIndex);
+
+/** Merges consecutive leases into one range. Leases granted together usually expire together. */
+function toIndexRanges(leases: readonly number[]): { start: string; end: string }[] {
+  const ranges: { start: string; end: string }[] = [];
+  let first: number | undefined;
+  for (const [index, lease] of leases.entries()) {
+    first ??= lease;
+    if (leases[index + 1] === lease + 1) continue;
+    ranges.push({ start: leaseKey(first), end: leaseKey(lease + 1) });
+    first = undefined;
+  }
+  return ranges;
 }
 
 export const countLeaseKeys = (leaseIndex: LeaseIndex, lease: number): number =>

@@ -10,6 +10,7 @@ import {
   versionCondition,
 } from './conditions.ts';
 import { findRevisionAtTime } from './history.ts';
+import { listKeysOfLeases } from './lease-index.ts';
 import {
   acquireLock,
   grantToNextWaiter,
@@ -88,7 +89,7 @@ export const keys = machine(keysSlot, {
       return oldest - oldestRevision(state);
     },
   },
-  leaseEnded: deleteAttachedKeys,
+  leasesEnded: deleteAttachedKeys,
   parts: snapshotSections,
   changes: keyChangeFeed,
   afterRestore: (state, floor) => {
@@ -112,9 +113,15 @@ export const keys = machine(keysSlot, {
   }),
 });
 
-function deleteAttachedKeys(draft: Draft, lease: number): void {
-  const removedEntries = deleteLeaseKeys(draft, lease);
-  for (const [key] of removedEntries) {
+function deleteAttachedKeys(draft: Draft, leases: readonly number[]): void {
+  const attachedKeys = listKeysOfLeases(draft.get(keysSlot).attached, leases);
+  // A freed lock passes to its next waiter before the keys of the next lease are deleted.
+  if (leases.length > 1 && attachedKeys.some(isLockKey)) {
+    for (const lease of leases) deleteAttachedKeys(draft, [lease]);
+    return;
+  }
+  deleteLeaseKeys(draft, leases, attachedKeys);
+  for (const key of attachedKeys) {
     if (!isReservedKey(key)) break;
     if (isLockKey(key)) grantToNextWaiter(draft, parseLockName(key));
   }

@@ -2,7 +2,7 @@ import { count } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import { Aborted } from '../contract/draft.ts';
-import { type AliasTable, emptyAliasTable, isChosenId } from './aliases.ts';
+import { type AliasTable, emptyAliasTable, findAlias, isChosenId } from './aliases.ts';
 
 /**
  * A lease that its holder keeps alive. Attached keys and locks are deleted when it ends.
@@ -160,7 +160,7 @@ export function requireSharedLease(draft: Draft, lease: number): Lease {
 
 /** Ends the leases and deletes everything attached to them. Returns how many existed. */
 export function endLeases(draft: Draft, leases: readonly number[]): number {
-  const { granted: liveLeases } = draft.get(leasesSlot);
+  const { granted: liveLeases, aliases } = draft.get(leasesSlot);
   const leasesToEnd = [...new Set(leases)]
     .filter(lease => liveLeases.has(leaseKey(lease)))
     .sort((a, b) => a - b);
@@ -168,13 +168,16 @@ export function endLeases(draft: Draft, leases: readonly number[]): number {
   // Remove all the leases before running any hook. Otherwise a freed lock could pass to a waiter
   // whose own lease ends in this same operation.
   removeLeases(draft, leasesToEnd.map(leaseKey));
-  for (const lease of leasesToEnd) draft.endLease(lease);
+  // Whether an alias is retained depends on the deletions of the leases before it (see `endAlias`).
+  const hasAlias = leasesToEnd.some(lease => findAlias(aliases, lease) !== undefined);
+  const batches = hasAlias ? leasesToEnd.map(lease => [lease]) : [leasesToEnd];
+  for (const batch of batches) draft.notifyLeasesEnded(batch);
   return leasesToEnd.length;
 }
 
 /**
  * Removes those of `leases` that were created for a single key, after that key was detached. The
- * `leaseEnded` hooks are not called.
+ * `leasesEnded` hooks are not called.
  */
 export function dropPrivateLeases(draft: Draft, leases: readonly number[]): void {
   const { granted: liveLeases } = draft.get(leasesSlot);

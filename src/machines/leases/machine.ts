@@ -192,7 +192,7 @@ export const leases = machine(leasesSlot, {
     byChosenId: chosenIdQuery,
   },
   due: noTimers,
-  leaseEnded: noLeases,
+  leasesEnded: noLeases,
   parts: {
     granted: persisted({
       row: fields({ lease: count(), ttlMs: ttlCodec, isPrivate: flag, renewals: count() }),

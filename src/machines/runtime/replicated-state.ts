@@ -257,10 +257,10 @@ const toApplyPoint = (
 });
 
 const createDraft = (state: ReplicatedState, at: ApplyPoint, transaction?: Transaction): Draft =>
-  new Draft(at, state, endLease, transaction && createQuotaCheck(state, transaction));
+  new Draft(at, state, notifyLeasesEnded, transaction && createQuotaCheck(state, transaction));
 
-function endLease(draft: Draft, lease: number): void {
-  for (const { leaseEnded } of machines) leaseEnded(draft, lease);
+function notifyLeasesEnded(draft: Draft, leases: readonly number[]): void {
+  for (const { leasesEnded } of machines) leasesEnded(draft, leases);
 }
 
 function commitDraft(state: ReplicatedState, draft: Draft): void {

@@ -214,7 +214,7 @@ export const schedules = machine(schedulesSlot, {
   queries: { list: listSchedules, inQueue, get: getScheduleQuery },
   // Only the leader evaluates cron patterns, because time zone data may differ between servers.
   due: noTimers,
-  leaseEnded: noLeases,
+  leasesEnded: noLeases,
   parts: {
     schedules: persisted({
       row: fields({ scheduled: scheduleRecordCodec }),

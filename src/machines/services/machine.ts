@@ -54,7 +54,7 @@ export const services = machine(servicesSlot, {
     nextMs: ({ nextDueMs }: ServicesState) => nextDueMs,
     fire: fireInstanceTimers,
   },
-  leaseEnded: noLeases,
+  leasesEnded: noLeases,
   parts: {
     deployments: persistedMap<Deployment>(deploymentCodec, ({ name }) => name),
     instances: persistedMap<Instance>(instanceCodec, ({ id }) => id),

@@ -1,4 +1,5 @@
 import test from 'ava';
+import { checkBatchExpiry } from '../leases/batch-expiry-check.ts';
 import { checkCompaction } from './compaction-check.ts';
 import { checkMassCompaction } from './mass-deletion-check.ts';
 import {
@@ -36,6 +37,10 @@ test('compaction preserves the later versions of a key that is repeatedly delete
 
 test('the key history is compacted to stay within its count, size and age limits', t => {
   t.is(checkHistoryRetention(), undefined);
+});
+
+test('leases that expire in one entry leave the same keys, locks and aliases as if they ended one by one', t => {
+  t.is(checkBatchExpiry(), undefined);
 });
 
 test('compacting a mass deletion keeps exactly the tombstones of the retained revisions', t => {

@@ -17,6 +17,7 @@ import {
 } from '../../machines/kv/property-checks.ts';
 import { checkCounts, checkKeysBelowFirst } from '../../machines/kv/range-count-check.ts';
 import { checkHistoryRetention } from '../../machines/kv/retention-check.ts';
+import { checkBatchExpiry } from '../../machines/leases/batch-expiry-check.ts';
 import { leaseCases } from '../../machines/leases/lease-cases.ts';
 import { checkIdempotencyTable } from '../../machines/runtime/idempotency-table-check.ts';
 import { legacyCases } from '../../machines/runtime/legacy/upgrade-cases.ts';
@@ -55,6 +56,7 @@ export const checkers: readonly Checker[] = [
   { name: 'state machine runtime model', focus: 'machines', run: () => checkRuntime(3000) },
   { name: 'history compaction', focus: 'keys', run: checkCompaction },
   { name: 'mass compaction', focus: 'keys', run: checkMassCompaction },
+  { name: 'batch expiry', focus: 'keys', run: checkBatchExpiry },
   { name: 'history retention', focus: 'keys', run: checkHistoryRetention },
   { name: 'range count model', focus: 'keys', run: () => checkCounts(5) },
   { name: 'keys below a bulk-loaded map', focus: 'keys', run: checkKeysBelowFirst },
