@@ -45,7 +45,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'a mass expiry fills the log ahead of other writes',
-    inFile(leaseManager, 'leasesPerExpiryMax > expiringLeasesMax', 'leasesPerExpiryMax < 0'),
+    inFile(leaseManager, '.size >= leasesPerExpiryMin', '.size < 0'),
   ),
   mutant(
     'a failed lease expiry is never retried',

@@ -39,6 +39,7 @@ export class ApplyLoop {
   #isRunning = false;
   #runPromise: Promise<void> = Promise.resolve();
   #isStopped = false;
+  #isSliceOver = (): boolean => false;
 
   constructor(state: ReplicatedState, log: LogStore, timers: Timers, listener: ApplyListener) {
     this.state = state;
@@ -59,6 +60,11 @@ export class ApplyLoop {
   replace(state: ReplicatedState): void {
     replaceState(this.state, state);
     this.#listener.advanced(state.appliedIndex as LogIndex);
+  }
+
+  /** Whether the current time slice is used up. Meaningful only while an entry is being applied. */
+  isSliceOver(): boolean {
+    return this.#isSliceOver();
   }
 
   async stop(): Promise<void> {
@@ -99,14 +105,14 @@ export class ApplyLoop {
 
   /** Applies `entries` from `startOffset` for one time slice. Returns the offset to resume at. */
   #applySlice(entries: readonly Entry[], startOffset: number): number {
-    const isSliceOver = this.#timers.slice(timeSliceMaxMs);
+    this.#isSliceOver = this.#timers.slice(timeSliceMaxMs);
     for (let offset = startOffset; offset < entries.length; offset += 1) {
       const entry = entries[offset];
       // A snapshot has replaced the state since these entries were read.
       if (entry?.index !== this.state.appliedIndex + 1) return entries.length;
       this.#listener.applying?.();
       this.#listener.applied(entry, applyEntry(this.state, entry));
-      if (isSliceOver()) return offset + 1;
+      if (this.#isSliceOver()) return offset + 1;
     }
     return entries.length;
   }

@@ -11,6 +11,7 @@ import {
 } from '../../machines/leases/lease-table.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
+import { adjustExpiryBatchSize, leasesPerExpiryMin } from './expiry-batch-size.ts';
 import { LeaseCheckpointer } from './lease-checkpointer.ts';
 
 /** Delay before retrying a rejected proposal. */
@@ -31,12 +32,6 @@ const stallGraceMs = 60_000;
 /** The heap is rebuilt when its stale deadlines outnumber the live ones by more than this. */
 const staleDeadlinesMax = 1000;
 
-/**
- * Maximum number of leases in one expiry entry, and in all that are not yet applied. A client's
- * write waits for the entries before it, so a mass expiry must not fill the log ahead of it.
- */
-export const leasesPerExpiryMax = 100;
-export const expiringLeasesMax = 2 * leasesPerExpiryMax;
 /** Maximum number of deadlines, including stale ones, that one update takes from the heap. */
 export const deadlinesPerUpdateMax = 5000;
 
@@ -72,6 +67,7 @@ export class LeaseManager {
     | undefined;
   /** Log index of the proposed expiry, by lease. Keep-alives for these leases are too late. */
   readonly #expiringLeases = new Map<number, LogIndex | undefined>();
+  #expiryBatchSize = leasesPerExpiryMin;
   #unsubscribe = (): void => undefined;
 
   constructor(context: HostContext) {
@@ -236,8 +232,9 @@ export class LeaseManager {
   }
 
   #expireDueLeases(): void {
+    // A client's write waits for the entries before it, so a mass expiry must not fill the log.
     // Applying a pending expiry triggers the next update.
-    if (this.#expiringLeases.size + leasesPerExpiryMax > expiringLeasesMax) return;
+    if (this.#expiringLeases.size >= leasesPerExpiryMin) return;
     const expiredLeases = this.#takeDueLeases();
     if (expiredLeases.length > 0) this.#proposeExpiry(expiredLeases);
     else this.#sleepUntil(this.#deadlines.first?.atMs);
@@ -254,7 +251,7 @@ export class LeaseManager {
       const trackedLease = this.#trackedLeases.get(lease);
       const isCurrentDeadline = trackedLease?.queuedAtMs === atMs;
       const isExpired = isCurrentDeadline && trackedLease.deadlineMs <= atMs;
-      if (isExpired && (atMs > now || expiredLeases.length >= leasesPerExpiryMax)) break;
+      if (isExpired && (atMs > now || expiredLeases.length >= this.#expiryBatchSize)) break;
       this.#deadlines.removeFirst();
       if (!isCurrentDeadline) continue;
       trackedLease.queuedAtMs = undefined;
@@ -266,15 +263,19 @@ export class LeaseManager {
   }
 
   #proposeExpiry(leases: readonly { readonly lease: number; readonly renewals: number }[]): void {
-    const { requests } = this.#context;
+    const { requests, applyLoop } = this.#context;
     const operations = [{ op: 'leases.expire', leases } as const];
     const command = { type: 'tick', idempotencyMaxBytes: undefined, operations } as const;
     for (const { lease } of leases) this.#expiringLeases.set(lease, undefined);
     requests.propose([encodeCommand(command)], result => {
       if (result.type === 'appended') {
         for (const { lease } of leases) this.#expiringLeases.set(lease, result.position.index);
-        // Recheck the leases whether or not the entry was applied.
-        requests.appliedAt(result.position, () => this.#finishExpiry(leases));
+        requests.appliedAt(result.position, () => {
+          const entry = { leaseCount: leases.length, isSliceOver: () => applyLoop.isSliceOver() };
+          this.#expiryBatchSize = adjustExpiryBatchSize(this.#expiryBatchSize, entry);
+          // Recheck the leases whether or not the entry was applied.
+          this.#finishExpiry(leases);
+        });
       } else {
         this.#finishExpiry(leases);
         this.#sleepUntil(this.#context.host.now() + retryDelayMs);

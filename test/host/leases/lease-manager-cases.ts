@@ -1,128 +1,13 @@
 import assert from 'node:assert/strict';
 import { DeadlineHeap } from '../../../src/common/collections/deadline-heap.ts';
-import {
-  deadlinesPerUpdateMax,
-  expiringLeasesMax,
-  LeaseManager,
-  leasesPerExpiryMax,
-} from '../../../src/host/leases/lease-manager.ts';
+import { leasesPerExpiryMin } from '../../../src/host/leases/expiry-batch-size.ts';
+import { deadlinesPerUpdateMax } from '../../../src/host/leases/lease-manager.ts';
 import type { KeysState } from '../../../src/machines/kv/state.ts';
-import { decodeCommand, encodeCommand } from '../../../src/machines/runtime/command.ts';
+import { leasesPerOperationMax } from '../../../src/machines/leases/machine.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import {
-  applyEntry,
-  createReplicatedState,
-  type ReplicatedState,
-} from '../../../src/machines/runtime/replicated-state.ts';
+import type { ReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { transactCommand, txn } from '../../fixtures/commands.ts';
-
-/** Creates a fake leader that applies its proposals immediately, unless `defersApply` is set. */
-function createLeader(startAtMs = 1000) {
-  const state = createReplicatedState();
-  const world = {
-    nowMs: startAtMs,
-    term: 1,
-    role: 'leader',
-    defersApply: false,
-    hasSlept: false,
-    isBusy: false,
-  };
-  const timers = new Set<{ atMs: number; run: () => void }>();
-  const endedLeases: number[] = [];
-  const expirySizes: number[] = [];
-  const deferredTasks: (() => void)[] = [];
-  const terms: number[] = [];
-  let notifyApplied = (): void => undefined;
-  let index = 0;
-  let sequence = 0;
-  const apply = (payload: Uint8Array): void => {
-    index += 1;
-    terms[index] = world.term;
-    const entry = { term: world.term, wallMs: world.nowMs, kind: 'command' as const };
-    applyEntry(state, { ...entry, index, payload });
-    const command = decodeCommand(payload);
-    const [operation] = command.type === 'tick' ? command.operations : [];
-    if (operation?.op === 'leases.expire') {
-      endedLeases.push(...operation.leases.map(item => item.lease));
-      expirySizes.push(operation.leases.length);
-    }
-    notifyApplied();
-  };
-  const context = {
-    applyLoop: { state },
-    host: {
-      view: () => ({
-        role: world.role,
-        term: world.term,
-        positionAt: (at: number) => ({ index: at, term: terms[at] }),
-      }),
-      now: () => world.nowMs,
-      checkClock: () => !world.hasSlept,
-    },
-    requests: {
-      onAdvance: (run: () => void) => {
-        notifyApplied = run;
-        return () => undefined;
-      },
-      propose: ([payload]: Uint8Array[], callback: (answer: object) => void) => {
-        if (world.isBusy) return callback({ type: 'refused' });
-        const takeEffect = (): void => payload && apply(payload);
-        if (world.defersApply) deferredTasks.push(takeEffect);
-        callback({ type: 'appended', position: { term: world.term, index: index + 1 } });
-        if (!world.defersApply) takeEffect();
-      },
-      appliedAt: (_: unknown, callback: (isApplied: boolean) => void) =>
-        deferredTasks.push(() => callback(true)),
-    },
-    timers: {
-      after: (delayMs: number, run: () => void) => {
-        const timer = { atMs: world.nowMs + delayMs, run };
-        timers.add(timer);
-        return () => timers.delete(timer);
-      },
-    },
-  };
-  const manager = new LeaseManager(context as never);
-  manager.start();
-  apply(encodeCommand({ type: 'openSession', nonce: 'n' }));
-  return {
-    world,
-    state,
-    manager,
-    ended: endedLeases,
-    expirySizes,
-    deferred: deferredTasks,
-    write(...operations: Operation[]): void {
-      sequence += 1;
-      apply(encodeCommand(transactCommand({ session: 1, sequence }, txn(...operations))));
-    },
-    /** Advances the clock, running each timer on time. */
-    advanceTo(nowMs: number): void {
-      for (;;) {
-        const dueTimers = [...timers].filter(({ atMs }) => atMs <= nowMs);
-        const [next] = dueTimers.sort((a, b) => a.atMs - b.atMs);
-        if (next === undefined) break;
-        timers.delete(next);
-        world.nowMs = Math.max(world.nowMs, next.atMs);
-        next.run();
-      }
-      world.nowMs = Math.max(world.nowMs, nowMs);
-    },
-    /** Simulates an event-loop stall: advances the clock first, then runs the overdue timers. */
-    stallUntil(nowMs: number): void {
-      world.nowMs = nowMs;
-      for (const timer of [...timers]) {
-        if (timer.atMs > nowMs) continue;
-        timers.delete(timer);
-        timer.run();
-      }
-    },
-    /** Applies an empty entry. */
-    advance: () =>
-      apply(encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] })),
-  };
-}
+import { createLeader } from './fake-leader.ts';
 
 const countKeys = ({ states }: ReplicatedState): number => (states['keys'] as KeysState).keys.size;
 
@@ -358,7 +243,7 @@ export const leaseManagerCases: readonly Case[] = [
   {
     title: 'a mass expiry keeps few leases in unapplied entries, however many writes are applied',
     run: () => {
-      const { world, write, advance, advanceTo, manager, deferred, expirySizes } = createLeader();
+      const { world, write, advance, advanceTo, manager, deferred } = createLeader();
       const leases = Array.from({ length: 3000 }, (_, index) => index + 1);
       for (let count = 0; count < 3; count += 1)
         write(...Array.from({ length: 1000 }, () => grant(500)));
@@ -366,10 +251,25 @@ export const leaseManagerCases: readonly Case[] = [
       advanceTo(1500);
       for (let count = 0; count < 10; count += 1) advance();
       const expiring = leases.filter(lease => manager.expiryIndex(lease) !== undefined);
-      assert.equal(expiring.length, expiringLeasesMax);
+      assert.equal(expiring.length, leasesPerExpiryMin);
       while (deferred.length > 0) deferred.shift()?.();
       assert.ok(leases.every(lease => manager.hasEnded(lease)));
-      assert.equal(Math.max(...expirySizes), leasesPerExpiryMax);
+    },
+  },
+  {
+    title: 'expiry entries grow while they fit into a time slice, and shrink when they do not',
+    run: () => {
+      const { world, write, advanceTo, deferred, expirySizes } = createLeader();
+      for (let count = 0; count < 20; count += 1)
+        write(...Array.from({ length: 1000 }, () => grant(500)));
+      world.defersApply = true;
+      advanceTo(1500);
+      while (expirySizes.length < 15) deferred.shift()?.();
+      assert.equal(expirySizes[0], leasesPerExpiryMin);
+      assert.equal(expirySizes.at(-1), leasesPerOperationMax);
+      world.isSliceOver = true;
+      while (expirySizes.length < 30) deferred.shift()?.();
+      assert.equal(expirySizes.at(-1), leasesPerExpiryMin);
     },
   },
   {
