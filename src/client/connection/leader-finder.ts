@@ -71,7 +71,7 @@ export class LeaderFinder {
    * undefined only if there are no servers or the search exceeds `remainingMs`.
    */
   find(leaderHint?: string, remainingMs?: number): Promise<ServerConnection | undefined> {
-    const hintedConnection = this.#directory.connections.find(({ id }) => id === leaderHint);
+    const hintedConnection = this.#directory.get(leaderHint);
     if (hintedConnection !== undefined) return Promise.resolve(hintedConnection);
     this.#pendingSearch ??= this.#searchForLeader().finally(() => {
       this.#pendingSearch = undefined;
