@@ -3,7 +3,7 @@ import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import type { BenchOptions } from './bursts.ts';
 import { fillInBatches, keyName, measureEachTarget, scaleCount } from './filled-clusters.ts';
-import { putKeys } from './gossip-raft-target.ts';
+import { putKeys, startBuild } from './gossip-raft-target.ts';
 import { type Metrics, summarizeLatencies } from './metrics.ts';
 import { readCpuTimeUs } from './queue-targets.ts';
 import type { ExpiryRow } from './suites.ts';
@@ -28,10 +28,13 @@ export async function runExpiry(
   rows: readonly ExpiryRow[],
   bench: BenchOptions,
 ): Promise<void> {
+  // etcd has no TTL per key, so the default baseline is our last release.
+  const startRelease = (servers: number) => startBuild('0.3.0', { release: '0.3.0', servers });
+  const options = bench.isBaselineEtcd ? { ...bench, startBaseline: startRelease } : bench;
   for (const row of rows) {
     const count = scaleCount(row.count, bench);
     const command = `load ${count} keys, then put one key every ${putIntervalMs} ms while they expire`;
-    await measureEachTarget({ suite, row: row.name, command }, bench, async ({ build }) => {
+    await measureEachTarget({ suite, row: row.name, command }, options, async ({ build }) => {
       if (build === undefined) return undefined;
       const runs: Metrics[] = [];
       for (let run = 0; run < Math.min(bench.runs, runsMax); run += 1) {
@@ -46,12 +49,12 @@ export async function runExpiry(
 /** Writes keys that all expire at the same time, and returns that time. */
 async function fillExpiringKeys(
   cluster: TestCluster,
-  { sharesLease }: ExpiryRow,
+  { sharesLease, isScattered }: ExpiryRow,
   count: number,
 ): Promise<number> {
   const fill = (getExpiry: () => Parameters<typeof putKeys>[2]): Promise<void> =>
     fillInBatches(count, concurrency, indexes =>
-      putKeys(cluster, scatter(indexes, count), getExpiry()),
+      putKeys(cluster, isScattered ? scatter(indexes, count) : indexes.map(keyName), getExpiry()),
     );
   // The first pass shows how far away the common deadline has to be.
   const startedAt = performance.now();
@@ -66,7 +69,7 @@ async function fillExpiringKeys(
   return Math.max(deadline, performance.now());
 }
 
-/** Returns key names in scattered order, since keys rarely expire in alphabetical order. */
+/** Returns key names in scattered order. */
 const scatter = (indexes: readonly number[], count: number): readonly string[] =>
   indexes.map(index => keyName((index * 7919) % count));
 

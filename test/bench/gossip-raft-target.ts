@@ -3,6 +3,7 @@ import { join, resolve } from 'node:path';
 import { binarySearch } from '../../src/common/collections/binary-search.ts';
 import { connect, TextKeys } from '../../src/sdk/client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
+import { buildRelease, type Release } from '../fixtures/release-build.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { sendWithSdk } from './client-load.ts';
@@ -25,6 +26,8 @@ const sampleCount = 10_000;
 
 type BuildOptions = {
   readonly folder?: string;
+  /** Run this release, built from the git history, instead of the build in `folder`. */
+  readonly release?: Release;
   readonly servers?: number;
   /** Send the load to a gateway in the leader's process. */
   readonly isEmbedded?: boolean;
@@ -36,13 +39,13 @@ type RunningBuild = { readonly cluster: TestCluster; readonly url: string };
 /** Starts a Gossip-Raft cluster from this build, or from the build in another directory. */
 export async function startBuild(
   name: string,
-  { folder = '.', servers = 3, isEmbedded = false }: BuildOptions = {},
+  { folder = '.', release, servers = 3, isEmbedded = false }: BuildOptions = {},
 ): Promise<Target> {
   const scope = new TeardownScope();
   try {
     // Older builds have no bundled `dist/main.js`.
     const programs = ['dist/main.js', 'dist/src/cli/main.js'].map(file => resolve(folder, file));
-    const program = programs.find(path => existsSync(path));
+    const program = release ? buildRelease(release).main : programs.find(path => existsSync(path));
     const { cluster, url } = await startCluster(scope, program, servers, isEmbedded);
     const client = connect({ config: join(cluster.folder, 'client.json') });
     scope.teardown(async () => client.close());

@@ -12,7 +12,7 @@ import { writeReport } from './write-report.ts';
 /*
  * `npm run bench -- report [FOLDER] [SUITE …]`: measures throughput, latency and resource use,
  * compared with etcd. `--beside ../before` compares with the build in that directory instead, and
- * `--beside nobody` skips the comparison. `--sizes 3,5+45` and `--idle SECONDS` shorten the `scale`
+ * `--beside none` skips the comparison. `--sizes 3,5+45` and `--idle SECONDS` shorten the `scale`
  * suite.
  */
 
@@ -91,12 +91,12 @@ function parsePositiveNumber(option: string, text: string): number {
 }
 
 function selectBaseline(baseline: string): BenchOptions['startBaseline'] {
-  if (baseline === 'nobody') return undefined;
+  if (baseline === 'none' || baseline === 'nobody') return undefined;
   if (baseline !== 'etcd')
     return (servers, isEmbedded = false) =>
       startBuild(baseline, { folder: baseline, servers, isEmbedded });
   if (etcdVersion() !== undefined) return startEtcd;
   throw new StartupError(
-    'etcd is not installed (Debian: etcd-server); pass --beside nobody to skip the comparison',
+    'etcd is not installed (Debian: etcd-server); pass --beside none to skip the comparison',
   );
 }

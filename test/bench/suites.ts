@@ -36,6 +36,8 @@ export type ExpiryRow = {
   readonly name: string;
   readonly count: number;
   readonly sharesLease: boolean;
+  /** Whether the keys are written, and so expire, in scattered instead of ascending order. */
+  readonly isScattered: boolean;
 };
 
 /** One interval of a sustained put load. */
@@ -270,14 +272,23 @@ export const suites = {
     type: 'expiry',
     title: 'Mass expiry',
     about:
-      'Keys with 256 B values expire at the same time, while another client puts a key every 10 ms. Latencies are those of the puts that succeeded. The keys of one lease are deleted atomically, so puts wait for all of them. The baseline is measured only if it is another build.',
+      'Keys with 256 B values expire at the same time, while another client puts a key every 10 ms. Scattered keys cost more, because each is in a different B+ tree leaf than the one before. Latencies are those of the puts that succeeded. The keys of one lease are deleted atomically, so puts wait for all of them. The baseline is release 0.3.0, unless `--beside` names another build.',
     ratios: ['expiry', 'expiryCpu', 'max'],
     tables: [['expiry', 'expiryCpu', 'p50', 'p90', 'max', 'refused']],
     plots: [],
     rows: [
-      { name: '200,000 keys with their own TTLs', count: 200_000, sharesLease: false },
-      { name: '200,000 keys on one lease', count: 200_000, sharesLease: true },
-    ],
+      {
+        name: '200,000 keys with their own TTLs, ascending',
+        sharesLease: false,
+        isScattered: false,
+      },
+      {
+        name: '200,000 keys with their own TTLs, scattered',
+        sharesLease: false,
+        isScattered: true,
+      },
+      { name: '200,000 keys on one lease', sharesLease: true, isScattered: true },
+    ].map(row => ({ ...row, count: 200_000 })),
   },
   endurance: {
     type: 'endurance',
