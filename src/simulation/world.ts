@@ -401,6 +401,7 @@ export class World {
   }
 
   async #assertWatchersCatchUp(): Promise<void> {
+    for (const watcher of this.#watchers) watcher.stabilize();
     const areCaughtUp = (): boolean => this.#watchers.every(watcher => watcher.isCaughtUp);
     const timeoutMs = 20 * this.#options.timings.electionTimeoutMs;
     const isDone = await this.#runUntil(this.#nowMs + timeoutMs, areCaughtUp);

@@ -53,6 +53,7 @@ const regressionSeeds = [
   19_769, // A second log truncation made a server forget the first one and assume log loss.
   20_706, // The leader released a delivered job because the worker's ack was lost.
   510_934, // Commands above the cluster's feature level bypassed admission control.
+  9893, // A watcher kept connecting to removed servers and missed the liveness deadline.
 ];
 
 /** Coverage counters that must each reach 10, to show that the seeds exercise these situations. */

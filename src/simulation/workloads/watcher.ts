@@ -1,4 +1,5 @@
 import { encodeUtf8, endOfPrefix } from '../../common/codec/byte-string.ts';
+import { findMember } from '../../consensus/state/quorum.ts';
 import type { Watcher } from '../../host/core/machine-watch.ts';
 import type { ReadRejection } from '../../host/core/rejection.ts';
 import type { WatchChange } from '../../machines/runtime/registry.ts';
@@ -7,6 +8,7 @@ import type { WatchStream } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { mixSeed, Random } from '../core/random.ts';
+import { findLatestLeader } from '../faults/operator.ts';
 
 type Connection = {
   readonly server: SimulatedServer;
@@ -28,6 +30,7 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
   #lastRevision: number | undefined;
   /** The offset in the model's change history after the last received change. */
   #historyOffset = 0;
+  #isStable = false;
   waitingBytes = 0;
   /** Whether the connection is closed, so that the server must stop sending. */
   isClosed = false;
@@ -54,6 +57,14 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
       this.#tick();
       this.start();
     });
+  }
+
+  /**
+   * Connects only to members from now on, like a real client that has learned the membership.
+   * Liveness depends on this, because other servers receive no changes, but safety does not.
+   */
+  stabilize(): void {
+    this.#isStable = true;
   }
 
   send(changes: readonly WatchChange<'keys'>[], throughRevision: number): void {
@@ -111,7 +122,8 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
 
   #connect(): void {
     this.#disconnect();
-    const server = this.#servers[this.#random.below(this.#servers.length)];
+    const candidates = this.#listCandidates();
+    const server = candidates[this.#random.below(candidates.length)];
     if (server === undefined) return;
     this.isClosed = false;
     this.waitingBytes = 0;
@@ -123,6 +135,12 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
     if (stream !== undefined && !this.isClosed) {
       this.#connection = { server, startCount: server.startCount, stream };
     }
+  }
+
+  #listCandidates(): readonly SimulatedServer[] {
+    const config = this.#isStable ? findLatestLeader(this.#servers)?.config : undefined;
+    if (config === undefined) return this.#servers;
+    return this.#servers.filter(({ id }) => findMember(config, id) !== undefined);
   }
 
   #disconnect(): void {
