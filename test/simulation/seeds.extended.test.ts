@@ -54,6 +54,7 @@ const regressionSeeds = [
   20_706, // The leader released a delivered job because the worker's ack was lost.
   510_934, // Commands above the cluster's feature level bypassed admission control.
   9893, // A watcher kept connecting to removed servers and missed the liveness deadline.
+  8513, // Services were expected to converge with a `fenceMs` too short for the network.
 ];
 
 /** Coverage counters that must each reach 10, to show that the seeds exercise these situations. */

@@ -1,9 +1,12 @@
 import type { NodeId } from '../../common/types.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { defaultPolicy, noPolicyChange } from '../../machines/services/state.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
+import type { SimulationOptions } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
+import type { ModelDraft } from '../models/model-draft.ts';
 import { type ServicesData, ServicesDraft } from '../models/services-data.ts';
 import { randomDeployment, randomUserOperation } from '../models/services-generators.ts';
 import { SimulatedAgent } from './agent.ts';
@@ -18,6 +21,13 @@ type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
 const convergenceTimeoutMs = 300_000;
 const meanChangeIntervalMs = 6000;
+/** How long the user waits for convergence before raising a `fenceMs` that is too short. */
+const raiseFenceAfterMs = 60_000;
+/**
+ * The time that a node lease loses to timers: the leader's renewal interval (1 s), the agent's poll
+ * interval (500 ms), and a heartbeat and a sequence sample (100 ms each).
+ */
+const leaseTimersMs = 1700;
 
 /** The services workload: one agent per server and a user who keeps changing the deployments. */
 export class ServiceWorkload {
@@ -27,7 +37,7 @@ export class ServiceWorkload {
   readonly #userClient: SimulatedClient;
   readonly #random: Random;
   #nextChangeAtMs = 0;
-  #isConverging = false;
+  #convergingSinceMs: number | undefined;
 
   constructor(_index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#env = env;
@@ -57,9 +67,10 @@ export class ServiceWorkload {
     const context = { holder: 'people', value, ttlMs: options.workload.ttlMs, draft };
     const hasNoDeployments = draft.get<ServicesData>('services').deployments.size === 0;
     const generateOperation = hasNoDeployments ? randomDeployment : randomUserOperation;
-    const operation = this.#isConverging
-      ? this.#nextUncordon(draft)
-      : generateOperation(this.#random, context);
+    const operation =
+      this.#convergingSinceMs === undefined
+        ? generateOperation(this.#random, context)
+        : (this.#nextUncordon(draft) ?? this.#nextFenceChange(draft, this.#convergingSinceMs));
     if (operation === undefined) return undefined;
     if (operation.op === 'services.remove') this.#runtime.volumes.allowEmptyVolumes(operation.name);
     if (operation.op === 'services.moveEmpty') {
@@ -75,7 +86,7 @@ export class ServiceWorkload {
   /**
    * Returns an operation that uncordons a node, if any is cordoned, so that services can converge.
    */
-  #nextUncordon(draft: Parameters<typeof randomUserOperation>[1]['draft']) {
+  #nextUncordon(draft: ModelDraft) {
     const cordonedNode = [...new ServicesDraft(draft).nodes.values()].find(
       ({ isCordoned }) => isCordoned,
     );
@@ -83,10 +94,24 @@ export class ServiceWorkload {
     return { op: 'services.mark', node: cordonedNode.name, as: 'open', by: 'people' } as const;
   }
 
+  /**
+   * Returns an operation that restores the default `fenceMs` if the network and the disks are too
+   * slow for the current one. Healthy nodes then keep fencing their services, as they must.
+   */
+  #nextFenceChange(draft: ModelDraft, convergingSinceMs: number) {
+    const { now, options } = this.#env;
+    if (now() < convergingSinceMs + raiseFenceAfterMs) return undefined;
+    const { policy } = draft.get<ServicesData>('services');
+    if (policy.fenceMs >= estimateFenceMinMs(options)) return undefined;
+    const { fenceMs, graceMs } = defaultPolicy;
+    const change = { ...noPolicyChange, fenceMs, graceMs };
+    return { op: 'services.configure', change, by: 'people' } as const;
+  }
+
   /** Stops all faults and checks that the running instances converge to the desired state. */
   async converge(runUntil: RunUntil): Promise<void> {
     const { now, checker, coverage } = this.#env;
-    this.#isConverging = true;
+    this.#convergingSinceMs = now();
     this.#runtime.isFaulty = false;
     this.#userClient.stabilize();
     for (const agent of this.#agents) agent.stabilize();
@@ -115,4 +140,12 @@ export class ServiceWorkload {
     this.#userClient.stop();
     for (const agent of this.#agents) agent.stop();
   }
+}
+
+/**
+ * Estimates the shortest `fenceMs` at which a healthy node keeps its lease. A renewal takes a disk
+ * write and four messages: the node's fact, the log entry, its acknowledgement and the commit index.
+ */
+function estimateFenceMinMs({ network, disk }: SimulationOptions): number {
+  return leaseTimersMs + 4 * (network.delayMs + network.jitterMs) + disk.latencyMs + disk.jitterMs;
 }
