@@ -6,7 +6,7 @@ export type QueuedRequest = {
 /** A shorter queue drains within milliseconds, so a late request in it is due to a pause, not load. */
 export const backlogMin = 128;
 /** Under overload, this many late requests are shed for each request that is served. */
-export const shedPerServed = 3;
+export const shedPerServed = 2;
 
 /**
  * Requests that wait for the gateway's CPU. They are served in arrival order until the gateway
