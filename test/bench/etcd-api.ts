@@ -5,7 +5,7 @@ import { startKubeApiServer } from '../fixtures/kube-apiserver.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { buildGrpcCall, encodeField, encodePut } from './etcd-target.ts';
 import { type HttpRequest, measureSteadyRate } from './http-load.ts';
-import { summarize } from './summarize.ts';
+import { formatMedian } from './measure.ts';
 import { value } from './target.ts';
 
 /*
@@ -75,8 +75,8 @@ try {
     const ratios = ours.map((rate, round) => rate / (etcd[round] ?? 0));
     process.stdout.write(
       `${name}: ${clients} clients, median and range of ${rounds} rounds\n` +
-        `  Gossip-Raft  ${summarize(ours, 0)} requests/s\n  etcd         ${summarize(etcd, 0)} requests/s\n` +
-        `  ratio        ${summarize(ratios, 2)}, target ${goal} or more\n`,
+        `  Gossip-Raft  ${formatMedian(ours, 0)} requests/s\n  etcd         ${formatMedian(etcd, 0)} requests/s\n` +
+        `  ratio        ${formatMedian(ratios, 2)}, target ${goal} or more\n`,
     );
   }
 } finally {

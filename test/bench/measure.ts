@@ -34,8 +34,14 @@ export function measureRounds<Part extends string>(
   return samples;
 }
 
-export const median = (values: readonly number[]): number =>
-  values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
+/** Returns the middle value, the mean of the two middle values, or NaN if there are none. */
+export function median(values: readonly number[]): number {
+  const sorted = values.toSorted((a, b) => a - b);
+  const middle = (sorted.length - 1) / 2;
+  return (
+    ((sorted[Math.floor(middle)] ?? Number.NaN) + (sorted[Math.ceil(middle)] ?? Number.NaN)) / 2
+  );
+}
 
 /** Formats the median and the range, for example `4.2 (3.9 to 5.0)`. */
 export function formatMedian(values: readonly number[], digits = 2): string {

@@ -4,7 +4,7 @@ import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { SecuredGateway } from '../gateway/auth/secured-gateway.ts';
 import { type HttpRequest, measureSteadyRate } from './http-load.ts';
-import { summarize } from './summarize.ts';
+import { formatMedian } from './measure.ts';
 import { deadlineHeaders, value } from './target.ts';
 
 /*
@@ -97,10 +97,10 @@ function report(method: string, series: readonly Series[]): string {
       ?.rates.slice(warmUpRounds) ?? [];
   return [
     `${method} /v1/kv/{key}: ${clients} clients, ${servers} servers, median and range of ${getRates('secured').length} rounds`,
-    ...variants.map(name => `  ${name.padEnd(20)} ${summarize(getRates(name), 0)} requests/s`),
+    ...variants.map(name => `  ${name.padEnd(20)} ${formatMedian(getRates(name), 0)} requests/s`),
     ...goals.map(([name, base, goal]) => {
       const ratios = getRates(name).map((rate, round) => rate / (getRates(base)[round] ?? 0));
-      return `  ${`${name} / ${base}`.padEnd(20)} ${summarize(ratios, 2)}, target ${goal} or more`;
+      return `  ${`${name} / ${base}`.padEnd(20)} ${formatMedian(ratios, 2)}, target ${goal} or more`;
     }),
   ].join('\n');
 }
