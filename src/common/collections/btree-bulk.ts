@@ -132,12 +132,10 @@ function removeFromLeaf<Value>(
     leafIndex = lowerBound(remainingKeys, keys[index] ?? '', leafIndex);
     // Adjacent keys are removed with one copy.
     let count = 0;
-    for (
-      ;
-      index + count < end && remainingKeys[leafIndex + count] === keys[index + count];
-      count += 1
-    )
+    while (index + count < end && remainingKeys[leafIndex + count] === keys[index + count]) {
       removedEntries.push([keys[index + count] ?? '', values[leafIndex + count] as Value]);
+      count += 1;
+    }
     index += Math.max(1, count);
     if (count === 0) continue;
     remainingKeys = remainingKeys.toSpliced(leafIndex, count);
