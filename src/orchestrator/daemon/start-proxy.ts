@@ -90,11 +90,11 @@ function toProxyRoutes(
     place: { host, port },
     protocol,
     targets: targets.flatMap(({ node, address }): ProxyTarget | ProxyTarget[] => {
-      if (node === localNode) return { address, door: undefined };
+      if (node === localNode) return { address, agent: undefined };
       const agent = agentsByNode.get(node);
       // Skip instances on a remote node that has no agent to tunnel through. Their addresses are
       // local to that node and would reach an unrelated process here.
-      return agent === undefined ? [] : { address, door: { ...agent, node, credentials } };
+      return agent === undefined ? [] : { address, agent: { ...agent, node, credentials } };
     }),
   }));
 }

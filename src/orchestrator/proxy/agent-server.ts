@@ -120,7 +120,7 @@ function resolveTunnel(
   { isLocalInstance, findTunnel }: AgentServerOptions,
 ): OpenTunnel | string {
   const protocol = headers[protocolHeader] === 'udp' ? 'udp' : 'tcp';
-  const target = { address, door: undefined };
+  const target = { address, agent: undefined };
   if (protocol === 'tcp' && isLocalInstance(address)) return () => dial(target);
   if (protocol === 'udp' && isLocalInstance(formatUdpAddress(address)))
     return () => dialUdp(target);

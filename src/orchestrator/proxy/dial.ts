@@ -14,7 +14,7 @@ export type ProxyTarget = {
   /** The address as seen from the instance's own machine. */
   readonly address: string;
   /** Endpoint of the agent that runs the instance, or undefined if the instance is on this node. */
-  readonly door: TunnelAgent | undefined;
+  readonly agent: TunnelAgent | undefined;
 };
 
 /** A remote agent, and the credentials to present to it. */
@@ -31,12 +31,12 @@ export const protocolHeader = 'x-protocol';
 const connectTimeoutMs = 2000;
 
 /** Connects to an instance, directly or through its agent. Rejects on failure or timeout. */
-export async function dial({ address, door: agent }: ProxyTarget): Promise<Socket> {
+export async function dial({ address, agent }: ProxyTarget): Promise<Socket> {
   return isRemote(agent) ? openTunnel(address, agent) : openSocket(parseAddress(address));
 }
 
 /** Opens a datagram stream to an instance's UDP port, directly or through its agent. */
-export async function dialUdp({ address, door: agent }: ProxyTarget): Promise<Duplex> {
+export async function dialUdp({ address, agent }: ProxyTarget): Promise<Duplex> {
   return isRemote(agent)
     ? openTunnel(address, agent, 'udp')
     : openDatagramStream(parseAddress(address));

@@ -14,7 +14,7 @@ export class PublishedPorts extends PortForwarders<ProxyTarget> {
   constructor(mayListen: (endpoint: Endpoint) => boolean) {
     const warnings = new ThrottledWarnings();
     // An operator must fix certificate problems. Other failures are normal while instances move.
-    const warnAndThrow = ({ door: agent }: ProxyTarget, error: unknown): never => {
+    const warnAndThrow = ({ agent }: ProxyTarget, error: unknown): never => {
       const reason = describeTlsError(error);
       if (reason !== undefined)
         warnings.warn(`a published port cannot reach ${agent?.node}`, reason);

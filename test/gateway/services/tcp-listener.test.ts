@@ -47,7 +47,7 @@ async function openListener(t: ExecutionContext, receiveTimeoutMs = 10_000, toke
     socket.end(document);
     return text(socket);
   };
-  return { door: listener, dial, send, received };
+  return { listener, dial, send, received };
 }
 
 test('the TCP deployment listener treats a Compose file as complete when the client half-closes, sends a "..." line or goes idle', async t => {
@@ -92,7 +92,7 @@ test('a TCP listener that requires a token rejects Compose files that do not sta
 });
 
 test('the TCP deployment listener still accepts Compose files after other clients reset their connection, stay idle or stop reading', async t => {
-  const { door: listener, dial, send } = await openListener(t);
+  const { listener, dial, send } = await openListener(t);
   const disconnected = await dial();
   disconnected.write('services:');
   disconnected.resetAndDestroy();
@@ -107,6 +107,6 @@ test('the TCP deployment listener still accepts Compose files after other client
     'a new connection is accepted',
     async () => (await send(validFile)) === 'accepted shop\n',
   );
-  const { door: second } = await openListener(t);
+  const { listener: second } = await openListener(t);
   t.not(second.port, listener.port, 'a second listener picks another port');
 });

@@ -52,7 +52,7 @@ function publish(t: ExecutionContext): PublishedPorts {
   t.teardown(() => ports.close());
   return ports;
 }
-const target = (address: string) => ({ address, door: undefined });
+const target = (address: string) => ({ address, agent: undefined });
 
 test('the service proxy spreads connections across instances, skips an unreachable one and forwards an 8 MiB payload in full', async t => {
   const [port = 0, deadPort = 0] = await freePorts(2);
@@ -110,12 +110,12 @@ test('a node agent opens a TCP tunnel only to service instances on its own node,
   const server = await AgentServer.start({ host: '0.0.0.0', logs, isLocalInstance, security });
   t.teardown(() => server.close());
   const endpoint = { ...server.endpoint, node: 'n0' };
-  const socket = await dial({ address: own, door: endpoint });
+  const socket = await dial({ address: own, agent: endpoint });
   socket.end(largePayload);
   t.is((await readAll(socket)).length, 'own '.length + largePayload.length);
-  await t.throwsAsync(dial({ address: foreign, door: endpoint }), { message: /refused a tunnel/ });
+  await t.throwsAsync(dial({ address: foreign, agent: endpoint }), { message: /refused a tunnel/ });
   const wrongToken = { ...endpoint, token: 'guessed' };
-  await t.throwsAsync(dial({ address: own, door: wrongToken }), { message: /refused a tunnel/ });
+  await t.throwsAsync(dial({ address: own, agent: wrongToken }), { message: /refused a tunnel/ });
   const [, port] = endpoint.address.split(':');
   t.is((await fetch(`http://${host}:${port}/outputs?deployment=shop`)).status, 403);
 });

@@ -87,8 +87,8 @@ async function startAgent(t: ExecutionContext, localAddress: string, port?: numb
 }
 
 test('a UDP client stays with one instance until that instance leaves', async t => {
-  const one = { address: await startService(t, 'one'), door: undefined };
-  const two = { address: await startService(t, 'two'), door: undefined };
+  const one = { address: await startService(t, 'one'), agent: undefined };
+  const two = { address: await startService(t, 'two'), agent: undefined };
   const { port, setTargets } = await publish(t, [one, two]);
   const [first, second] = [await openUdp(t), await openUdp(t)];
   t.is(await exchange(first, port, 'a'), 'one a');
@@ -101,12 +101,12 @@ test('a UDP client stays with one instance until that instance leaves', async t 
 test('an agent tunnels empty and large datagrams, and only to the UDP ports of its instances', async t => {
   const [address, foreign] = [await startService(t, 'own'), await startService(t, 'foreign')];
   const agent = await startAgent(t, formatUdpAddress(address));
-  const { port } = await publish(t, [{ address, door: agent }]);
+  const { port } = await publish(t, [{ address, agent }]);
   const client = await openUdp(t);
   for (const data of ['', 'x'.repeat(65_000)])
     t.true((await exchange(client, port, data)) === `own ${data}`);
-  await t.throwsAsync(dialUdp({ address: foreign, door: agent }), { message: /no such instance/ });
-  await t.throwsAsync(dial({ address, door: agent }), { message: /no such instance/ });
+  await t.throwsAsync(dialUdp({ address: foreign, agent }), { message: /no such instance/ });
+  await t.throwsAsync(dial({ address, agent }), { message: /no such instance/ });
 });
 
 test('an agent listens on the configured port, or on a later one if that is in use', async t => {
