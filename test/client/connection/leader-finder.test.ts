@@ -20,7 +20,7 @@ function createFinder(ids: readonly string[]): {
       }),
   }));
   return {
-    finder: new LeaderFinder({ connections, voterConnections: connections } as never),
+    finder: new LeaderFinder({ get: () => undefined, voterConnections: connections } as never),
     probes,
   };
 }
