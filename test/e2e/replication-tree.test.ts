@@ -4,17 +4,20 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
 
-/** Waits until the leader feeds 4 followers, and every other follower pulls from a follower. */
-const waitForTree = (cluster: TestCluster, followerCount: number): Promise<string> =>
+/**
+ * Waits until the leader feeds 4 followers, and every other follower pulls from a follower. The
+ * place of a dead server may stay empty, because no follower moves above its planned depth.
+ */
+const waitForTree = (cluster: TestCluster, deadCount: number): Promise<string> =>
   until('a replication tree', async () => {
     const { leader, members } = await cluster.view();
     const sources = members.flatMap(
       ({ reachable, sync_source: source }) => (reachable && source) || [],
     );
     const directCount = sources.filter(source => source === leader).length;
-    return sources.length === followerCount && directCount === 4 && leader !== null
-      ? leader
-      : undefined;
+    const areAllFed = sources.length === members.length - 1 - deadCount;
+    const hasFullFanOut = directCount >= 4 - deadCount && directCount <= 4;
+    return areAllFed && hasFullFanOut && leader !== null ? leader : undefined;
   });
 
 testUnless(missingRelease('0.3.0'))(
@@ -41,12 +44,12 @@ testUnless(missingRelease('0.3.0'))(
       await waitForWrites();
     }
 
-    const leader = await waitForTree(cluster, 6);
+    const leader = await waitForTree(cluster, 0);
     await cluster.kill(leader);
-    t.not(await waitForTree(cluster, 5), leader);
+    t.not(await waitForTree(cluster, 1), leader);
     await waitForWrites();
     cluster.startServer(leader);
-    await waitForTree(cluster, 6);
+    await waitForTree(cluster, 0);
     await writers.stop();
     await writers.check(t);
   },
