@@ -177,28 +177,32 @@ export function deleteLeaseKeys(
 ): void {
   if (attachedKeys.length === 0) return;
   const { keys, attached: leaseIndex } = draft.get(keysSlot);
-  const { rest: remainingKeys, taken } = keys.extract(attachedKeys.toSorted(compareKeys));
-  const removedEntries = (taken as DeletedKeys).toSorted(([, a], [, b]) => a.lease - b.lease);
-  writeTombstones(draft, removedEntries, {
-    keys: remainingKeys,
-    attached: withoutLeases(leaseIndex, leases),
-  });
+  // The keys of one lease are already sorted, and there can be very many of them.
+  const isInKeyOrder = leases.length === 1;
+  const { rest, taken } = keys.extract(
+    isInKeyOrder ? attachedKeys : attachedKeys.toSorted(compareKeys),
+  );
+  const removedEntries = isInKeyOrder ? taken : taken.toSorted(([, a], [, b]) => a.lease - b.lease);
+  const remainingState = { keys: rest, attached: withoutLeases(leaseIndex, leases) };
+  writeTombstones(draft, removedEntries as DeletedKeys, remainingState, isInKeyOrder);
 }
 
 function writeTombstones(
   draft: Draft,
   removedEntries: DeletedKeys,
   remainingState: Pick<KeysState, 'keys' | 'attached'>,
+  isInKeyOrder = true,
 ): void {
   const tombstones = removedEntries.map(([key, record]): readonly [ByteString, Tombstone] => {
     const { modRevision, place: changeIndex, jump, depth } = recordChange(draft, key, record, true);
     return [key, { value: undefined, modRevision, place: changeIndex, jump, depth }];
   });
+  if (!isInKeyOrder) tombstones.sort(([a], [b]) => compareKeys(a, b));
   const { keys, attached: leaseIndex } = remainingState;
   const { deleted: tombstonesByKey, history, limits, liveBytes } = draft.get(keysSlot);
   draft.set(keysSlot, {
     keys,
-    deleted: tombstonesByKey.withAll(tombstones.sort(([a], [b]) => compareKeys(a, b))),
+    deleted: tombstonesByKey.withAll(tombstones),
     history,
     limits,
     attached: leaseIndex,

@@ -46,10 +46,12 @@ export function* iterateLeaseKeys(
 }
 
 /** Returns all keys attached to the ascending `leases`, ordered by lease and then by key. */
-export const listKeysOfLeases = (leaseIndex: LeaseIndex, leases: readonly number[]): ByteString[] =>
-  toIndexRanges(leases)
-    .flatMap(({ start, end }) => leaseIndex.valuesIn(start, end))
-    .map(({ key }) => key);
+export function listKeysOfLeases(leaseIndex: LeaseIndex, leases: readonly number[]): ByteString[] {
+  const keys: ByteString[] = [];
+  for (const { start, end } of toIndexRanges(leases))
+    for (const { key } of leaseIndex.valuesIn(start, end)) keys.push(key);
+  return keys;
+}
 
 /** Removes the ascending `leases` from the index. */
 export const withoutLeases = (leaseIndex: LeaseIndex, leases: readonly number[]): LeaseIndex =>
