@@ -285,6 +285,8 @@ export class LeaseManager {
 
   /** Requeues the leases that still exist: they were renewed, or their expiry must be retried. */
   #finishExpiry(leases: readonly { readonly lease: number }[]): void {
+    // Forget the ended leases first. Requeueing them could trigger a rebuild of the whole heap.
+    this.#syncWithState();
     for (const { lease } of leases) {
       if (!this.#expiringLeases.delete(lease)) continue;
       const trackedLease = this.#trackedLeases.get(lease);

@@ -15,7 +15,7 @@ const byNumber = (a: number, b: number): number => a - b;
 
 const grant = (ttlMs: number): Operation => ({ op: 'leases.grant', ttlMs });
 
-/** Returns the peak size of any deadline heap while `run` executes. */
+/** Returns the peak size of any deadline heap after an addition by `run`, or 0 without one. */
 function peakHeapSize(run: () => void): number {
   const { add } = DeadlineHeap.prototype;
   let peak = 0;
@@ -254,6 +254,16 @@ export const leaseManagerCases: readonly Case[] = [
       assert.equal(expiring.length, leasesPerExpiryMin);
       while (deferred.length > 0) deferred.shift()?.();
       assert.ok(leases.every(lease => manager.hasEnded(lease)));
+    },
+  },
+  {
+    title: 'expired leases do not return to the deadline heap',
+    run: () => {
+      const { write, advanceTo, ended: endedLeases } = createLeader();
+      write(...Array.from({ length: 1000 }, () => grant(500)));
+      const peak = peakHeapSize(() => advanceTo(1500));
+      assert.equal(endedLeases.length, 1000);
+      assert.equal(peak, 0);
     },
   },
   {
