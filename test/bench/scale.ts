@@ -71,7 +71,7 @@ export async function runScale(
   }
 }
 
-/** Starts a new cluster. Only the last run goes on to the idle period and the load. */
+/** Starts a new cluster. Every run has the load, so that the systems alternate; only the last idles. */
 async function runCluster(
   { spawn, idleMs, runs }: Participant,
   row: ScaleRow,
@@ -82,9 +82,10 @@ async function runCluster(
   try {
     const target = await spawn(scope, row);
     runs.push(await measureStart(target));
-    if (!isLastRun) return;
-    await wait(Math.min(settleMs, idleMs / 2));
-    runs.push(await measureIdle(target, idleMs));
+    if (isLastRun) {
+      await wait(Math.min(settleMs, idleMs / 2));
+      runs.push(await measureIdle(target, idleMs));
+    }
     if (row.hasLoad) runs.push(...(await measureLoad(target, bench)));
   } finally {
     await scope.end();
