@@ -11,7 +11,7 @@ import { advanceRemoval } from './membership/removal.ts';
 import { shrinkPersistedLease } from './reads/leader-lease.ts';
 import { detectMajorityLoss, saveCommitIfDue } from './recovery/log-loss.ts';
 import { keepPullAlive } from './replication/pull-entries.ts';
-import { nextCommitUpdateDeadline } from './replication/serve-entries.ts';
+import { nextBatchDeadline } from './replication/serve-entries.ts';
 import { reevaluateSource } from './replication/sync-source.ts';
 import { lastPosition } from './state/log.ts';
 import { mayVote, type Replica } from './state/replica.ts';
@@ -24,7 +24,7 @@ export function nextDeadline(replica: Replica): MonotonicMs {
   const { heartbeatDeadline, election, leases } = replica;
   return Math.min(
     heartbeatDeadline,
-    nextCommitUpdateDeadline(replica),
+    nextBatchDeadline(replica),
     replica.reportHeldUntil ?? Number.POSITIVE_INFINITY,
     mayCampaign(replica) ? election.deadline : Number.POSITIVE_INFINITY,
     // Deferred entries can commit as soon as the previous leader's lease ends.

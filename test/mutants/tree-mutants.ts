@@ -2,6 +2,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const treeMutant = withFocus('tree');
 const tree = 'consensus/replication/tree.ts';
+const pacing = 'consensus/replication/pacing.ts';
 const contacts = 'consensus/gossip/contacts.ts';
 const relay = 'consensus/gossip/relay.ts';
 
@@ -34,6 +35,18 @@ export const treeMutants: readonly Mutant[] = [
       'pullers.size === 0 || !needsDeepQuorum',
       'pullers.size >= 0 || !needsDeepQuorum',
     ),
+  ),
+  treeMutant(
+    'a spare voter stays paced while a majority needs it',
+    inFile(pacing, 'commit.index <= puller.sent.index', 'commit.index < 0'),
+  ),
+  treeMutant(
+    'pacing never resumes for a spare voter that was needed once',
+    inFile(pacing, 'suspensionElectionTimeouts = 5;', 'suspensionElectionTimeouts = 500;'),
+  ),
+  treeMutant(
+    'non-voters are paced like spare voters',
+    inFile(tree, 'getRank(replica.config, id) < voterCount', 'getRank(replica.config, id) >= 0'),
   ),
   treeMutant(
     'the leader sends heartbeats to all non-voters',

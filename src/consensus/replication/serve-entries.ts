@@ -19,6 +19,7 @@ import type {
   PullRefused,
   PullRefusedReason,
 } from '../state/types.ts';
+import { updatePacing } from './pacing.ts';
 
 type EntriesReadEvent = Extract<Event, { type: 'entriesRead' }>;
 
@@ -90,6 +91,10 @@ function openStream(replica: Replica, step: StepContext, from: NodeId, request: 
     sentAt: Number.NEGATIVE_INFINITY as Puller['sentAt'],
     heardAt: step.now,
     isReading: false,
+    caughtUpAt: Number.NEGATIVE_INFINITY as Puller['caughtUpAt'],
+    heldUntil: undefined,
+    stalledHoldCount: 0,
+    unpacedUntil: step.now,
   });
 }
 
@@ -144,6 +149,8 @@ function servePuller(replica: Replica, step: StepContext, puller: Puller): void 
     refuseCompacted(replica, step, puller);
     return;
   }
+  updatePacing(replica, puller, step.now);
+  if (puller.heldUntil !== undefined) return;
   while (!puller.isReading && puller.sent.index < replica.log.lastIndex) {
     if (puller.sentBytes - puller.consumedBytes >= puller.windowBytes) break;
     const entries = readTail(replica.log, puller.sent.index + 1, replica.limits.batchMaxBytes);
@@ -177,10 +184,13 @@ function commitUpdateDeadline(replica: Replica, { sentCommitIndex, sentAt }: Pul
   return sentAt + timings.heartbeatIntervalMs / (isBusyTree ? 4 : 20);
 }
 
-export function nextCommitUpdateDeadline(replica: Replica): number {
+/** Returns when a held batch or a commit position must next be sent to a follower. */
+export function nextBatchDeadline(replica: Replica): number {
   let earliestDeadline = Number.POSITIVE_INFINITY;
-  for (const puller of replica.pullers.values())
-    earliestDeadline = Math.min(earliestDeadline, commitUpdateDeadline(replica, puller));
+  for (const puller of replica.pullers.values()) {
+    const deadline = puller.heldUntil ?? commitUpdateDeadline(replica, puller);
+    earliestDeadline = Math.min(earliestDeadline, deadline);
+  }
   return earliestDeadline;
 }
 
@@ -233,6 +243,7 @@ function sendBatch(
   });
   const lastEntry = entries.at(-1);
   if (lastEntry !== undefined) puller.sent = { term: lastEntry.term, index: lastEntry.index };
+  if (lastEntry?.index === replica.log.lastIndex) puller.caughtUpAt = step.now;
   puller.sentBytes += totalEntryBytes(entries);
   puller.sentCommitIndex = replica.commit.index;
   puller.sentAt = step.now;

@@ -1,6 +1,6 @@
 import { isTreeForming } from '../state/leader-change.ts';
-import { getVoters } from '../state/quorum.ts';
-import type { Replica } from '../state/replica.ts';
+import { getVoters, quorumSize } from '../state/quorum.ts';
+import { type Replica, usesTree } from '../state/replica.ts';
 import { getFanOut, getRank, planDepth, planParent } from '../state/topology.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 
@@ -100,3 +100,11 @@ export function shouldAvoidSource(replica: Replica, source: NodeId, now: Monoton
 /** Whether the leader and the followers that it feeds are too few to commit an entry. */
 export const needsDeepQuorum = (replica: Replica): boolean =>
   getVoters(replica.config).length > 2 * getOwnFanOut(replica) + 1;
+
+/** Whether the quorum is deep, and the leader and higher-ranked voters form one without `id`. */
+export function isSpareVoter(replica: Replica, id: NodeId): boolean {
+  if (!usesTree(replica) || !needsDeepQuorum(replica)) return false;
+  const voterCount = getVoters(replica.config).length;
+  const isVoter = getRank(replica.config, id) < voterCount;
+  return isVoter && getFollowerIndex(replica, id) >= quorumSize(voterCount) - 1;
+}

@@ -41,14 +41,15 @@ export function reportPositions(replica: Replica, step: StepContext): void {
 
 /**
  * Whether the voters that we feed, and this server, have not all reached the same position yet.
- * Waiting briefly lets one report cover the whole subtree.
+ * Waiting briefly lets one report cover the whole subtree. A voter from which entries are held back
+ * is not awaited.
  */
 function expectsMorePositions(replica: Replica): boolean {
   const { pullers, facts, config, durableIndex } = replica;
   if (pullers.size === 0 || !needsDeepQuorum(replica)) return false;
-  return [...pullers.keys()].some(
-    id => isTracked(config, id) && facts.get(id)?.fact.durable.index !== durableIndex,
-  );
+  return [...pullers.values()]
+    .filter(({ id, heldUntil }) => isTracked(config, id) && heldUntil === undefined)
+    .some(({ id }) => facts.get(id)?.fact.durable.index !== durableIndex);
 }
 
 /** In a large cluster, the positions of non-voters travel only with heartbeats. */

@@ -94,6 +94,14 @@ export type Puller = {
   heardAt: MonotonicMs;
   /** Whether a disk read for this follower is in progress. */
   isReading: boolean;
+  /** When the follower was last sent a batch that ended with our last entry. */
+  caughtUpAt: MonotonicMs;
+  /** Set while new entries are held back from a paced follower. */
+  heldUntil: MonotonicMs | undefined;
+  /** Consecutive holds during which none of the held entries committed. */
+  stalledHoldCount: number;
+  /** Pacing is suspended until this time, because commits stalled while entries were held back. */
+  unpacedUntil: MonotonicMs;
 };
 
 /** The stream on which this server pulls entries from its sync source. */

@@ -1,4 +1,5 @@
 import type { Message, NodeId } from '../../../src/consensus/state/types.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 
 /** Like `Scenario`, for checks that run a simulated cluster. */
@@ -31,6 +32,34 @@ async function measureFailover(voters: number): Promise<{ durationMs: number; li
     .filter(({ body }) => body.type === 'requestVote')
     .map(({ envelope: { from, to } }) => `${from} ${to}`);
   return { durationMs: cluster.nowMs - startMs, links: new Set(links).size };
+}
+
+/** Starts a cluster with a client that writes again 5 ms after each acknowledgement. */
+async function startBusy(voters: number, nonVoters = 0): Promise<SimulatedCluster> {
+  const cluster = await startSettled(voters, nonVoters);
+  const { endpoint } = cluster.get(cluster.leader.identity.id);
+  const write = (): void => {
+    const command = encodeCommand({ type: 'openSession', nonce: String(cluster.nowMs) });
+    endpoint.openSession(command, () => cluster.env.queue.push(cluster.nowMs + 5, write));
+  };
+  write();
+  await cluster.run(300);
+  return cluster;
+}
+
+/** Runs for a second. Returns the commits, and how many followers received about 10 batches. */
+async function measurePacing(
+  cluster: SimulatedCluster,
+): Promise<{ commits: number; paced: number }> {
+  const firstIndex = cluster.leader.commit.index;
+  const batches = (await cluster.record(1000)).filter(
+    ({ body }) => body.type === 'pullBatch' && body.entries.length > 0,
+  );
+  const paced = cluster.replicas.filter(({ identity: { id } }) => {
+    const count = batches.filter(({ envelope }) => envelope.to === id).length;
+    return count >= 9 && count <= 11;
+  });
+  return { commits: cluster.leader.commit.index - firstIndex, paced: paced.length };
 }
 
 const getZone = (id: NodeId): number => Number(id.slice(1)) % 3;
@@ -90,6 +119,29 @@ export const treeScenarios: readonly ClusterScenario[] = [
       );
       const entryCount = log.lastIndex - firstIndex;
       return entryCount > 5 && countByType(messages, 'updatePosition') < 7 * entryCount;
+    },
+  },
+  {
+    title: 'the 6 spare voters of 13 are paced, except while a majority needs them',
+    async holds() {
+      const cluster = await startBusy(13);
+      const healthy = await measurePacing(cluster);
+      cluster.get('n2').crash(false);
+      await cluster.run(300);
+      const degraded = await measurePacing(cluster);
+      cluster.get('n2').start();
+      await cluster.run(5000);
+      const recovered = await measurePacing(cluster);
+      const runs = [healthy, degraded, recovered];
+      return healthy.paced === 6 && recovered.paced === 6 && runs.every(run => run.commits > 70);
+    },
+  },
+  {
+    title: 'non-voters, and the voters in a cluster of 9, are not paced',
+    async holds() {
+      const small = await measurePacing(await startBusy(9));
+      const withNonVoters = await measurePacing(await startBusy(11, 3));
+      return small.commits > 70 && small.paced === 0 && withNonVoters.paced === 5;
     },
   },
   {
