@@ -321,7 +321,7 @@ export const suites = {
     type: 'scale',
     title: 'Cost against cluster size',
     about:
-      'Each run starts all servers at once with the default configuration; gossip-raft also starts a gateway. A cluster has converged when every server has applied every entry. The last cluster then idles: CPU and sent messages, which include replies, are sampled for up to 30 s, and elections are counted over the whole period. Finally 64 clients put 256 B objects, after a warm-up of 5 s per server. Copies are the bytes that the leader sends to its followers per byte of 64 KiB objects. Only one system runs at a time.',
+      'Each run starts all servers at once with the default configuration; gossip-raft also starts a gateway. A cluster has converged when every server has applied every entry. The last cluster then idles: CPU and sent messages, which include replies, are sampled for up to 30 s, and elections are counted over the whole period. At the end of each run, 64 clients put 256 B objects, after a warm-up of 5 s per server. Copies are the bytes that the leader sends to its followers per byte of 64 KiB objects. Only one system runs at a time.',
     tables: [
       ['firstWrite', 'converged', 'startCpu', 'memory', 'rate', 'copies'],
       [
