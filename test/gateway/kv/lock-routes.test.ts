@@ -62,10 +62,10 @@ test('a lock acquire request returns 409 and leaves the wait queue when the lock
 
 test('a client waiting for a lock stays in the wait queue even when the wait lasts longer than the lock TTL it requested', async t => {
   const heldLock = await acquire('patient', { holder: 'a' });
-  const pendingAcquire = acquire('patient', { holder: 'b', ttl: 0.5, waitMs: 30_000 });
+  const pendingAcquire = acquire('patient', { holder: 'b', ttl: 1.5, waitMs: 30_000 });
   await waitUntilQueued('patient', 'b');
   const startedAt = Date.now();
-  while (Date.now() - startedAt < 2500) {
+  while (Date.now() - startedAt < 4500) {
     t.deepEqual(await listWaiters('patient'), ['b']);
     await new Promise(resolve => setTimeout(resolve, 50));
   }
