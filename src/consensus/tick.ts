@@ -75,11 +75,12 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   if (replica.leadership !== undefined) replica.leadership.catchUpIndex = replica.commit.index;
   if (replica.role === 'leader' && startRound(replica, step)) emit(step, { type: 'roundStarted' });
   expirePreVote(replica, step.now);
-  if (takeProbeTurn(replica, step.now)) probeContacts(replica, step);
+  const isProbeTurn = takeProbeTurn(replica, step.now);
+  if (isProbeTurn) probeContacts(replica, step);
   // Our gossiped state is normally refreshed when a message is sent. A single-server cluster sends
   // none, but local callers still read that state.
   if (replica.peers.size === 0) publishOwnFact(replica, step.now);
-  if (replica.role === 'preCandidate' || replica.role === 'candidate') {
+  if (isProbeTurn && (replica.role === 'preCandidate' || replica.role === 'candidate')) {
     requestVotes(replica, step);
   }
   replica.pulling.lastAtHeartbeats = [

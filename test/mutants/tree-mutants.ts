@@ -4,6 +4,7 @@ const treeMutant = withFocus('tree');
 const tree = 'consensus/replication/tree.ts';
 const pacing = 'consensus/replication/pacing.ts';
 const contacts = 'consensus/gossip/contacts.ts';
+const localHealth = 'consensus/gossip/local-health.ts';
 const relay = 'consensus/gossip/relay.ts';
 
 /** Mutants of bounded gossip and the replication tree. They break liveness or the cost bounds. */
@@ -70,7 +71,15 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'an overloaded server keeps its configured timeouts',
-    inFile('consensus/gossip/local-health.ts', 'multiplierMax = 5;', 'multiplierMax = 1;'),
+    inFile(localHealth, 'multiplierMax = 5;', 'multiplierMax = 1;'),
+  ),
+  treeMutant(
+    'an overloaded follower sends heartbeats in every interval',
+    inFile(localHealth, '(multiplier - 1.5) *', '(multiplier - 5) *'),
+  ),
+  treeMutant(
+    'an overloaded follower sends heartbeats without waiting for replies',
+    inFile(localHealth, 'peer.confirmedAt < peer.probedAt', 'now < peer.probedAt'),
   ),
   treeMutant(
     'all voters of a large cluster request pre-votes from each other',

@@ -5,7 +5,7 @@ import type { Peer } from '../state/replica-state.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import type { Heartbeat, HeartbeatReply, MonotonicMs, NodeId } from '../state/types.ts';
 import { chooseContacts, getLeaderContacts, takeLeaderKeepalive } from './contacts.ts';
-import { isOverloaded } from './local-health.ts';
+import { isOverloaded, shouldAwaitReply } from './local-health.ts';
 
 /** Weight of a new sample in the moving average of the round-trip time. */
 const rttSmoothingFactor = 0.2;
@@ -34,7 +34,10 @@ export function probeContacts(replica: Replica, step: StepContext): void {
       setReachable(step, peer, false);
     }
     peer.probedSince = isContact ? (peer.probedSince ?? step.now) : undefined;
-    if (isContact || peer.id === keepaliveTarget) sendHeartbeat(step, peer.id);
+    const isDue = isContact || peer.id === keepaliveTarget;
+    if (!isDue || shouldAwaitReply(replica, peer, step.now)) continue;
+    peer.probedAt = step.now;
+    sendHeartbeat(step, peer.id);
   }
 }
 

@@ -1,5 +1,6 @@
 import { isLeaderSuspected } from '../election/rounds.ts';
-import { isVoter, type Replica, usesTree } from '../state/replica.ts';
+import { linkTimeoutMs, type Replica, usesTree } from '../state/replica.ts';
+import type { Peer } from '../state/replica-state.ts';
 import { addMs } from '../state/time.ts';
 import type { MonotonicMs } from '../state/types.ts';
 
@@ -7,7 +8,8 @@ import type { MonotonicMs } from '../state/types.ts';
  * Local health awareness (Lifeguard, Dadgar et al. 2018). An overloaded server cannot tell a failed
  * peer from its own backlog, and every false suspicion causes elections and connections that add to
  * the load. In a large cluster, a server whose heartbeat timer fires late therefore lengthens its
- * election timeout, and with it every failure detector. No safety rule depends on that timeout.
+ * election timeout, and with it every failure detector, and sends fewer heartbeats. No safety rule
+ * depends on either.
  */
 
 /** A heartbeat timer counts as late after this fraction of its interval. */
@@ -40,16 +42,27 @@ export function updateLocalHealth(replica: Replica, now: MonotonicMs): void {
 }
 
 /**
- * Whether to send heartbeats in this interval, and records that they are sent. An overloaded
- * non-voter skips up to three intervals in a row, which its longer link timeout allows for.
+ * Whether to send heartbeats and vote requests in this interval, and records that they are sent. An
+ * overloaded server skips up to three intervals in a row, which its longer link timeout allows for.
  */
 export function takeProbeTurn(replica: Replica, now: MonotonicMs): boolean {
-  const { configuredTimings, timings, contacts, pullers } = replica;
+  const { configuredTimings, timings, contacts, pullers, role } = replica;
   const multiplier = timings.electionTimeoutMs / configuredTimings.electionTimeoutMs;
   const intervalMs = (multiplier - 1.5) * timings.heartbeatIntervalMs;
-  // The heartbeats of other servers carry acknowledgements or news of a subtree.
-  const isLeaf = !isVoter(replica) && pullers.size === 0;
+  // The heartbeats of the leader and of sync sources carry rounds or news of a subtree.
+  const isLeaf = role !== 'leader' && pullers.size === 0;
   if (isLeaf && now - contacts.probedAt < intervalMs) return false;
   contacts.probedAt = now;
   return true;
 }
+
+/**
+ * Whether an overloaded follower should wait for the peer's reply before it sends another periodic
+ * heartbeat. After an election all voters probe the leader. If their heartbeats arrived faster than
+ * it can process them, the backlog would delay its disk writes until it is deposed.
+ */
+export const shouldAwaitReply = (replica: Replica, peer: Peer, now: MonotonicMs): boolean =>
+  isOverloaded(replica) &&
+  replica.role !== 'leader' &&
+  peer.confirmedAt < peer.probedAt &&
+  now - peer.probedAt < linkTimeoutMs(replica.timings) / 2;

@@ -25,8 +25,10 @@ export type Peer = {
   /** For each server, the number of the message that last carried a routine update of its state. */
   readonly refreshOrder: { turn: number; readonly turns: Map<NodeId, number> };
   digestSentAt: MonotonicMs;
-  /** Since when we have sent the peer a heartbeat in every interval; undefined if we do not. */
+  /** Since when we have sent the peer periodic heartbeats; undefined if we do not. */
   probedSince: MonotonicMs | undefined;
+  /** When we last sent the peer a periodic heartbeat. */
+  probedAt: MonotonicMs;
   /** When the peer last failed to respond or, as our sync source, to deliver entries. */
   failedAt: MonotonicMs;
   /** Whether the peer's last message came from an ID or data directory that is not a member. */

@@ -133,6 +133,7 @@ export function syncPeers(replica: Replica): void {
       refreshOrder: { turn: 0, turns: new Map() },
       digestSentAt: distantPast,
       probedSince: undefined,
+      probedAt: distantPast,
       failedAt: distantPast,
       isOutsider: false,
       confirmedAt: distantPast,

@@ -20,6 +20,12 @@ async function startSettled(voters: number, nonVoters = 0): Promise<SimulatedClu
 const countByType = (messages: readonly Message[], type: Message['body']['type']): number =>
   messages.filter(({ body }) => body.type === type).length;
 
+const countHeartbeats = (messages: readonly Message[], from: NodeId, to?: NodeId): number =>
+  countByType(
+    messages.filter(({ envelope }) => envelope.from === from && envelope.to === to),
+    'heartbeat',
+  );
+
 /** Kills the leader, and returns the time until its successor commits and the links that carried vote requests. */
 async function measureFailover(voters: number): Promise<{ durationMs: number; links: number }> {
   const cluster = await startSettled(voters);
@@ -210,6 +216,34 @@ export const treeScenarios: readonly ClusterScenario[] = [
       await cluster.overload(5, 1200);
       await cluster.run(3000);
       return cluster.leader.term === term && countSources(cluster) === sourcesBefore;
+    },
+  },
+  {
+    title: 'overloaded voters that feed no other server send fewer heartbeats',
+    async holds() {
+      const cluster = await startSettled(13);
+      await cluster.overload(10, 300);
+      const messages = await cluster.record(2000);
+      const followers = cluster.replicas.filter(({ role }) => role === 'follower');
+      return followers.every(({ identity, pullers, pulling }) => {
+        const count = countHeartbeats(messages, identity.id, pulling.stream?.source);
+        return pullers.size === 0 ? count >= 2 && count <= 4 : count >= 9;
+      });
+    },
+  },
+  {
+    title: 'overloaded followers do not queue heartbeats at a slow leader',
+    async holds() {
+      const cluster = await startSettled(13);
+      const { identity, pullers, term } = cluster.leader;
+      await cluster.overload(10, 300);
+      await cluster.run(200);
+      cluster.get(identity.id).pause();
+      const messages = await cluster.record(1000);
+      cluster.get(identity.id).resume();
+      await cluster.run(3000);
+      const counts = [...pullers.keys()].map(id => countHeartbeats(messages, id, identity.id));
+      return Math.max(...counts) === 1 && cluster.leader.term === term;
     },
   },
   {
