@@ -5,4 +5,4 @@ main="$root/dist/main.js"
 [ -f "$main" ] || (cd "$root" && npm run --silent build) || exit 1
 # Default to the configuration next to this script, regardless of the working directory.
 export GOSSIP_RAFT_CONFIG="${GOSSIP_RAFT_CONFIG:-$root/cluster-configuration.json}"
-exec node --enable-source-maps --initial-old-space-size=80 "$main" client "$@"
+exec node --initial-old-space-size=80 "$main" client "$@"

@@ -22,7 +22,7 @@ if [ -n "$engine" ] && "$engine" compose version > /dev/null 2>&1; then
     "$engine" compose --project-name "gossip-raft-$name" --file "$root/scripts/compose.yaml" up --detach
 else
   mkdir -p "$run"
-  nohup node --enable-source-maps --initial-old-space-size=80 \
+  nohup node --initial-old-space-size=80 \
     "$root/dist/main.js" server "$name" --config "$folder/$file" --http "${RAFT_HTTP_PORT:-8081}" > "$run/$name.out" 2>&1 &
   echo $! > "$run/$name.pid"
 fi

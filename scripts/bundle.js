@@ -43,7 +43,7 @@ const { metafile } = await build({
   target: 'node20',
   format: 'esm',
   sourcemap: true,
-  // Node.js parses every source map at startup, and can read the sources from disk.
+  // With --enable-source-maps, Node.js parses every map at startup and reads sources from disk.
   sourcesContent: false,
   metafile: true,
   logLevel: 'warning',

@@ -55,7 +55,7 @@ fi
 start() { # NAME PORT
   flags="--sqlite --http $2"
   if [ "$kind" = processes ]; then
-    nohup node --enable-source-maps --initial-old-space-size=80 \
+    nohup node --initial-old-space-size=80 \
       "$main" server "$1" $flags --config "$run/cluster-configuration.json" > "$run/$1.out" 2>&1 &
     echo $! > "$run/$1.pid"
   else

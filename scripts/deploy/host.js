@@ -16,7 +16,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const account = 'gossip-raft';
 const unit = 'gossip-raft.service';
 const unitPath = `/etc/systemd/system/${unit}`;
-const nodeFlags = ['--enable-source-maps', '--initial-old-space-size=80'];
+const nodeFlags = ['--initial-old-space-size=80'];
 /** Leaves time to transfer leadership and for the agent to stop its services. */
 const stopTimeoutMs = 60_000;
 const probeTimeoutMs = 5000;

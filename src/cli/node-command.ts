@@ -7,5 +7,8 @@ export const mainPath = fileURLToPath(new URL('./main.js', import.meta.url));
  * Node.js flags for server and gateway processes. Buffers count towards V8's old-space limit, which
  * starts small. With the default, a full garbage collection runs after every 2 MB of journal
  * entries and takes as long as all other work.
+ *
+ * Source maps stay off. grpc-js reads a stack trace whenever a call fails, and Node.js would block
+ * to decode the maps at the first such failure, typically during a failover.
  */
-export const nodeFlags: readonly string[] = ['--enable-source-maps', '--initial-old-space-size=80'];
+export const nodeFlags: readonly string[] = ['--initial-old-space-size=80'];
