@@ -10,10 +10,9 @@ test('start scripts pass the same Node.js flags as the CLI', t => {
     .map(path => ({ path, text: readFileSync(path, 'utf8').replaceAll(/[",]/g, '') }))
     .filter(({ text }) => text.includes(nodeFlags[0] ?? ''))
     .flatMap(({ path, text }) =>
-      [...text.matchAll(/node --enable(-[\w-]+(?:=\S+)? -)+\S+ /g)].map(([command]) => ({
-        path,
-        command,
-      })),
+      [...text.matchAll(/node (?:--\S+ )+/g)]
+        .map(([command]) => ({ path, command }))
+        .filter(({ command }) => command.includes('--initial-old-space-size')),
     );
   t.deepEqual(new Set(invocations.map(({ path }) => path)).size, 6);
   for (const { path, command } of invocations) t.is(command, `node ${nodeFlags.join(' ')} `, path);
