@@ -13,7 +13,7 @@ const folder = 'dist';
 /** Entry points of threads and child processes. */
 const threads = [
   'orchestrator/watchdog/watchdog-process',
-  'sdk/jobs/lease-renewer-thread',
+  'sdk/jobs/renewal/lease-renewer-thread',
   'server/mirrors/sqlite-thread',
   'simulation/seed-worker',
 ];
@@ -68,7 +68,7 @@ const withoutEventParser = {
   },
 };
 const { outputFiles } = await build({
-  entryPoints: ['src/sdk/jobs/lease-renewer-embedded.ts'],
+  entryPoints: ['src/sdk/jobs/renewal/lease-renewer-embedded.ts'],
   bundle: true,
   minify: true,
   write: false,
@@ -79,6 +79,6 @@ const { outputFiles } = await build({
   logLevel: 'warning',
 });
 writeFileSync(
-  `${folder}/src/sdk/jobs/lease-renewer-source.js`,
+  `${folder}/src/sdk/jobs/renewal/lease-renewer-source.js`,
   `export const embeddedThreadSource = ${JSON.stringify(outputFiles[0].text)};\n`,
 );

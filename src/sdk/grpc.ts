@@ -15,4 +15,4 @@ export {
 export { TextKeys } from '../client/kv/text-keys.ts';
 export { GrpcTransport } from './client/grpc-transport.ts';
 export { connect } from './connect.ts';
-export { GrpcBackend } from './jobs/grpc-backend.ts';
+export { GrpcBackend } from './jobs/backend/grpc-backend.ts';

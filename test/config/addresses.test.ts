@@ -13,7 +13,7 @@ import { readServerSettings } from '../../src/config/environment.ts';
 import { joinXmlConfigurations, readXmlConfiguration } from '../../src/config/xml-configuration.ts';
 import { extractHostNames } from '../../src/gateway/http/guards/host-check.ts';
 import { publishedPortsSchema } from '../../src/orchestrator/compose/keys/port-keys.ts';
-import { createBackend } from '../../src/sdk/jobs/create-backend.ts';
+import { createBackend } from '../../src/sdk/jobs/backend/create-backend.ts';
 import { toGrpcAddress } from '../../src/transport/grpc/channel-options.ts';
 import { readMemberChange, writeMemberChange } from '../../src/transport/wire/members.ts';
 

@@ -2,7 +2,7 @@ import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const clientMutant = withFocus('gateway');
 
-const retry = 'sdk/client/retry.ts';
+const retry = 'sdk/session/retry.ts';
 const keeper = 'sdk/client/lease-keeper.ts';
 
 /** Mutants of `createClient` and of the journal stream that it reads. */
@@ -10,7 +10,7 @@ export const clientMutants: readonly Mutant[] = [
   clientMutant(
     'createClient: each attempt of a write has its own idempotency key',
     inFile(
-      'sdk/client/gateway-pool.ts',
+      'sdk/session/gateway-pool.ts',
       "'idempotency-key': idempotencyKey",
       "'idempotency-key': idempotencyKey + this.#index",
     ),

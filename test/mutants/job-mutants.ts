@@ -12,7 +12,7 @@ const state = 'machines/jobs/state.ts';
 const deduplication = 'machines/jobs/deduplication.ts';
 const deletion = 'machines/jobs/delete-operations.ts';
 const dispatcher = 'host/jobs/dispatcher.ts';
-const prefetch = 'sdk/jobs/prefetch-buffer.ts';
+const prefetch = 'sdk/jobs/worker/prefetch-buffer.ts';
 
 /** Mutants of the job lifecycle, the dispatcher and the jobs SDK. */
 export const jobMutants: readonly Mutant[] = [
@@ -290,7 +290,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: close releases a started at-most-once job',
-    inFile('sdk/jobs/job-attempt.ts', 'maxAttempts === 1', 'maxAttempts === 0'),
+    inFile('sdk/jobs/worker/job-attempt.ts', 'maxAttempts === 1', 'maxAttempts === 0'),
   ),
   sdkMutant(
     'jobs SDK: a job with a timeout waits in the prefetch buffer',
@@ -306,7 +306,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: a worker prefetches from a rate-limited queue',
-    inFile('sdk/jobs/queue-limits.ts', 'queue.rate === null && ', ''),
+    inFile('sdk/jobs/worker/queue-limits.ts', 'queue.rate === null && ', ''),
   ),
   mutant(
     'a claim waits forever for the write that it announced',
@@ -318,14 +318,22 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: a rejected retry hides an unknown outcome',
-    inFile('sdk/jobs/http-backend.ts', 'unknownOutcomeError ?? error', 'error'),
+    inFile('sdk/jobs/backend/http-backend.ts', 'unknownOutcomeError ?? error', 'error'),
   ),
   sdkMutant(
     'jobs SDK: a bulk retry is repeated after an unknown outcome',
-    inFile('sdk/jobs/http-backend.ts', "if (isBulk && outcome === 'unknown') return false;", ''),
+    inFile(
+      'sdk/jobs/backend/http-backend.ts',
+      "if (isBulk && outcome === 'unknown') return false;",
+      '',
+    ),
   ),
   sdkMutant(
     'jobs SDK: leases are not renewed without the thread',
-    inFile('sdk/jobs/lease-renewer-handle.ts', 'else this.#fallbackRenewer.handle(command);', ''),
+    inFile(
+      'sdk/jobs/renewal/lease-renewer-handle.ts',
+      'else this.#fallbackRenewer.handle(command);',
+      '',
+    ),
   ),
 ];

@@ -10,7 +10,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
-import { Queue } from '../../sdk/jobs/queue.ts';
+import { Queue } from '../../sdk/jobs/queue/queue.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';

@@ -1,5 +1,5 @@
 import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
-import { Queue } from '../../sdk/jobs/queue.ts';
+import { Queue } from '../../sdk/jobs/queue/queue.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, parseJsonArgument, printResult } from '../support/print.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';

@@ -1,5 +1,5 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { Worker } from '../../sdk/jobs/worker.ts';
+import { Worker } from '../../sdk/jobs/worker/worker.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { exitWithError } from '../support/fail.ts';
 import { printJson, printNotice } from '../support/print.ts';

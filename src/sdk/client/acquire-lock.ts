@@ -1,12 +1,12 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { timerMaxMs } from '../../common/types.ts';
+import type { Session } from '../session/session.ts';
+import { AbortScope } from '../session/signals.ts';
+import type { StreamCall } from '../session/subscription.ts';
 import { callFields } from './call-options.ts';
 import { type Check, type FieldChecks, milliseconds } from './checks.ts';
 import { checkTtl, defaultTtlMs, type LeaseKeeper, requestLease } from './lease-keeper.ts';
 import { createHolderId, followHolders } from './lock-holders.ts';
-import type { Session } from './session.ts';
-import { AbortScope } from './signals.ts';
-import type { StreamCall } from './subscription.ts';
 
 export type AcquireOptions = {
   /**

@@ -1,4 +1,5 @@
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
+import type { Session } from '../session/session.ts';
 import { ClusterInfo } from './cluster-status.ts';
 import { Election } from './election.ts';
 import { Journal } from './journal.ts';
@@ -8,7 +9,6 @@ import { type HeldLock, type LockOptions, Locks, runWithLock } from './locks.ts'
 import { createMachineClient, type MachineClient } from './machine.ts';
 import type { TxnOperation } from './operations.ts';
 import { Services } from './services.ts';
-import type { Session } from './session.ts';
 import {
   type FencedWriteOptions,
   runTransaction,

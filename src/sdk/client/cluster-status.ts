@@ -1,5 +1,5 @@
+import type { Session } from '../session/session.ts';
 import { type CallOptions, checkCallOptions } from './call-options.ts';
-import type { Session } from './session.ts';
 import type { StatusBody } from './transport.ts';
 
 export type MemberStatus = {

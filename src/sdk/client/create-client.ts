@@ -4,6 +4,8 @@ import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { type AccessOptions, resolveAccess } from '../http/access-options.ts';
 import { loadGrpc } from '../load-grpc.ts';
+import { GatewayPool } from '../session/gateway-pool.ts';
+import { Session } from '../session/session.ts';
 import { timeoutMaxMs } from './call-options.ts';
 import {
   all,
@@ -19,9 +21,7 @@ import {
 } from './checks.ts';
 import { Client } from './client.ts';
 import { type Connection, withConnection } from './connection.ts';
-import { GatewayPool } from './gateway-pool.ts';
 import { createHttpTransport } from './http-transport.ts';
-import { Session } from './session.ts';
 import type { Transport } from './transport.ts';
 
 type HttpOptions = {

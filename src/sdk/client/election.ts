@@ -1,3 +1,5 @@
+import type { Session } from '../session/session.ts';
+import { type StreamOptions, type Subscription, subscribe } from '../session/subscription.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
 import { type CallOptions, checkCallOptions } from './call-options.ts';
 import { object, pathName } from './checks.ts';
@@ -9,8 +11,6 @@ import {
   readHolder,
 } from './lock-holders.ts';
 import type { HeldLock } from './locks.ts';
-import type { Session } from './session.ts';
-import { type StreamOptions, type Subscription, subscribe } from './subscription.ts';
 
 /** A term as leader. Its `signal` aborts when the term ends; its `token` fences writes. */
 export type Leadership = HeldLock & {

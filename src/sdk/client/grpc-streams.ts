@@ -1,7 +1,7 @@
 import { Readable } from 'node:stream';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
-import { onAbort } from './signals.ts';
+import { onAbort } from '../session/signals.ts';
 import type { Batch, Batches } from './transport.ts';
 
 /** The watch pauses while this many messages, each up to a few MiB, are unread. */

@@ -40,8 +40,8 @@ import type {
   WatchChange,
 } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { unlessAborted } from '../session/signals.ts';
 import { readWatch } from './grpc-streams.ts';
-import { unlessAborted } from './signals.ts';
 import {
   type Attempt,
   type Batches,

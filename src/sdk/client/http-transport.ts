@@ -1,5 +1,5 @@
 import { RequestProblem, type RequestProblemCode } from '../../api/core/problem.ts';
-import type { GatewayPool, GatewayRequest } from './gateway-pool.ts';
+import type { GatewayPool, GatewayRequest } from '../session/gateway-pool.ts';
 import {
   type Attempt,
   type Batches,

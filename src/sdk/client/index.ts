@@ -1,4 +1,5 @@
 export { RequestProblem } from '../../api/core/problem.ts';
+export type { StreamOptions, Subscription } from '../session/subscription.ts';
 export type { AcquireOptions } from './acquire-lock.ts';
 export type { CallOptions, WriteOptions } from './call-options.ts';
 export type { Client } from './client.ts';
@@ -25,6 +26,5 @@ export type {
   ServiceInstance,
   Services,
 } from './services.ts';
-export type { StreamOptions, Subscription } from './subscription.ts';
 export type { FencedWriteOptions, TxnRequest, TxnResult } from './transaction.ts';
 export type { KeyItem, Value } from './values.ts';

@@ -1,9 +1,14 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { Session } from '../session/session.ts';
+import {
+  followChanges,
+  type StreamOptions,
+  type Subscription,
+  subscribe,
+} from '../session/subscription.ts';
 import { type CallOptions, callFields } from './call-options.ts';
 import { integer, object, optional } from './checks.ts';
 import { type AppendResult, checkEntries, operations, pageMaxItems } from './operations.ts';
-import type { Session } from './session.ts';
-import { followChanges, type StreamOptions, type Subscription, subscribe } from './subscription.ts';
 import { checkFencedWriteOptions, type FencedWriteOptions, sendOperation } from './transaction.ts';
 import type { EntryBody, EntryPageBody, EntryRange } from './transport.ts';
 

@@ -1,6 +1,6 @@
+import type { Session } from '../session/session.ts';
 import { type CallOptions, callFields } from './call-options.ts';
 import { type FieldChecks, integer, milliseconds, oneOf, optional } from './checks.ts';
-import type { Session } from './session.ts';
 import type { KeyPageBody, QueryParameters } from './transport.ts';
 
 export type KeyReadOptions = CallOptions & {

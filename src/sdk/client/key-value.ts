@@ -1,3 +1,5 @@
+import type { Session } from '../session/session.ts';
+import type { Subscription } from '../session/subscription.ts';
 import { all, type Check, integer, nonEmptyText, object, optional } from './checks.ts';
 import { encodeKeyTest, hasOneTest, type KeyTest, keyTestFields } from './comparisons.ts';
 import { followPages, type KeyReadOptions, keyReadFields, readKeyPage } from './key-pages.ts';
@@ -20,8 +22,6 @@ import {
   type StoreOptions,
   storeFields,
 } from './operations.ts';
-import type { Session } from './session.ts';
-import type { Subscription } from './subscription.ts';
 import {
   checkFencedWriteOptions,
   type FencedWriteOptions,

@@ -1,10 +1,15 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { Session } from '../session/session.ts';
+import {
+  followChanges,
+  type StreamOptions,
+  type Subscription,
+  subscribe,
+} from '../session/subscription.ts';
 import { callFields } from './call-options.ts';
 import { all, boolean, exclusive, integer, nonEmptyText, object, optional } from './checks.ts';
 import { followPages, readKeyPage } from './key-pages.ts';
 import { hasKeyOrRange, type KeyRange, rangeFields, rangeOfKey, selectRange } from './key-range.ts';
-import type { Session } from './session.ts';
-import { followChanges, type StreamOptions, type Subscription, subscribe } from './subscription.ts';
 import type { KeyEventBody, KeyPageBody } from './transport.ts';
 import { decodeItem, decodeKey, type KeyItem, type Value, type ValueFormat } from './values.ts';
 

@@ -1,9 +1,9 @@
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
+import type { Session } from '../session/session.ts';
+import { AbortScope, onAbort, sleep, unlessAborted } from '../session/signals.ts';
 import { type CallOptions, timeoutMaxMs } from './call-options.ts';
 import { milliseconds, optional } from './checks.ts';
 import { LeaseLostError } from './errors.ts';
-import type { Session } from './session.ts';
-import { AbortScope, onAbort, sleep, unlessAborted } from './signals.ts';
 import { sendOperation } from './transaction.ts';
 
 export const defaultTtlMs = 10_000;

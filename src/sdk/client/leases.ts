@@ -1,3 +1,4 @@
+import type { Session } from '../session/session.ts';
 import {
   type CallOptions,
   callFields,
@@ -7,7 +8,6 @@ import {
 } from './call-options.ts';
 import { integer, object } from './checks.ts';
 import { checkTtl, defaultTtlMs, requestLease } from './lease-keeper.ts';
-import type { Session } from './session.ts';
 import { sendOperation } from './transaction.ts';
 
 export type LeaseOptions = CallOptions & {

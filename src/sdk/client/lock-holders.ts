@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
+import type { Session } from '../session/session.ts';
+import type { StreamCall } from '../session/subscription.ts';
 import type { CallOptions } from './call-options.ts';
 import { all, expect, nonEmptyText } from './checks.ts';
-import type { Session } from './session.ts';
-import type { StreamCall } from './subscription.ts';
 import type { HolderBody } from './transport.ts';
 
 /** The holder of a lock, or the leader of an election. */

@@ -1,11 +1,11 @@
 import { hostname } from 'node:os';
+import type { Session } from '../session/session.ts';
+import { AbortScope } from '../session/signals.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
 import { type CallOptions, checkCallOptions } from './call-options.ts';
 import { callback, object, optional, pathName } from './checks.ts';
 import { defaultTtlMs } from './lease-keeper.ts';
 import { checkHolder, type LockHolder, readHolder } from './lock-holders.ts';
-import type { Session } from './session.ts';
-import { AbortScope } from './signals.ts';
 
 export type LockOptions = AcquireOptions & {
   /** Tells others who holds the lock. It need not be unique. Defaults to `hostname/pid`. */

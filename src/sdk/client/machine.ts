@@ -1,11 +1,11 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
+import type { Session } from '../session/session.ts';
 import { type CallOptions, callFields } from './call-options.ts';
 import { expect, isRecord, json, milliseconds, object, oneOf, optional } from './checks.ts';
 import type { KeyReadOptions } from './key-pages.ts';
 import type { MachineOperation } from './operations.ts';
 import { encodeOperation } from './operations.ts';
-import type { Session } from './session.ts';
 import { checkFencedWriteOptions, type FencedWriteOptions, sendOperation } from './transaction.ts';
 
 export type MachineQueryOptions = CallOptions &

@@ -1,3 +1,4 @@
+import type { Session } from '../session/session.ts';
 import {
   type CallOptions,
   checkCallOptions,
@@ -6,7 +7,6 @@ import {
   writeFields,
 } from './call-options.ts';
 import { integer, isRecord, json, nonEmptyText, object, optional, pathName } from './checks.ts';
-import type { Session } from './session.ts';
 import type { DeploymentBody, DeploymentChange } from './transport.ts';
 
 export type DeployOptions = WriteOptions & {

@@ -1,3 +1,4 @@
+import type { Session } from '../session/session.ts';
 import { type WriteOptions, writeFields } from './call-options.ts';
 import { arrayOf, expect, type FieldChecks, isRecord, object, optional } from './checks.ts';
 import { checkComparison, encodeComparison, type TxnComparison } from './comparisons.ts';
@@ -8,7 +9,6 @@ import {
   type TxnOperation,
   type TxnOperationResult,
 } from './operations.ts';
-import type { Session } from './session.ts';
 import type { TransactionResponseBody } from './transport.ts';
 
 export type FencedWriteOptions = WriteOptions & {

@@ -23,22 +23,26 @@ export { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 export type { JobState } from '../../machines/jobs/job.ts';
 export type { AccessOptions } from '../http/access-options.ts';
 export { connect } from '../lazy-exports.ts';
-export type { ActiveJob } from './active-job.ts';
-export type { Dependency, JobPage, JobSummary } from './admin-backend.ts';
+export type { Dependency, JobPage, JobSummary } from './backend/admin-backend.ts';
 export type {
   AddedJob,
   QueueBody,
   QueueEvent,
   /** @deprecated Use `QueueEvent`. */
   QueueEvent as JobNews,
-} from './backend.ts';
+} from './backend/backend.ts';
+export type { Cluster } from './backend/create-backend.ts';
 export type { BullMqJobOptions } from './bullmq/options.ts';
-export type { Cluster } from './create-backend.ts';
-export { type FlowJob, type FlowNode, type FlowOptions, FlowProducer } from './flow-producer.ts';
 export type { Job } from './job.ts';
 export { JobEnded, RetryError, UnrecoverableError } from './job.ts';
-export type { QueuedJob } from './job-handle.ts';
 export type { JobOptions, ScheduleOptions } from './job-options.ts';
+export {
+  type FlowJob,
+  type FlowNode,
+  type FlowOptions,
+  FlowProducer,
+} from './queue/flow-producer.ts';
+export type { QueuedJob } from './queue/job-handle.ts';
 export type {
   BulkJob,
   /** @deprecated Use `BulkJob`. */
@@ -48,15 +52,16 @@ export type {
   ListOptions,
   QueueOptions,
   TypedJobBody,
-} from './native-queue.ts';
-export { Queue } from './queue.ts';
-export { type ProgressEvent, QueueEvents } from './queue-events.ts';
-export type { StoredJob } from './stored-job.ts';
-export { Worker } from './worker.ts';
+} from './queue/native-queue.ts';
+export { Queue } from './queue/queue.ts';
+export { type ProgressEvent, QueueEvents } from './queue/queue-events.ts';
+export type { StoredJob } from './queue/stored-job.ts';
+export type { ActiveJob } from './worker/active-job.ts';
+export { Worker } from './worker/worker.ts';
 export type {
   Handler,
   HandlerContext,
   Processor,
   ProcessorContext,
   WorkerOptions,
-} from './worker-types.ts';
+} from './worker/worker-types.ts';

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import test from 'ava';
-import type { JobBackend } from '../../../src/sdk/jobs/backend.ts';
-import { HttpBackend } from '../../../src/sdk/jobs/http-backend.ts';
-import { type LeaseLoss, LeaseRenewer } from '../../../src/sdk/jobs/lease-renewer.ts';
+import type { JobBackend } from '../../../src/sdk/jobs/backend/backend.ts';
+import { HttpBackend } from '../../../src/sdk/jobs/backend/http-backend.ts';
+import { type LeaseLoss, LeaseRenewer } from '../../../src/sdk/jobs/renewal/lease-renewer.ts';
 
 /* Worker behaviour when the cluster is partly or completely unreachable. */
 

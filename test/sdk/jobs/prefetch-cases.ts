@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import type { DeliveredJob, QueueBody } from '../../../src/sdk/jobs/backend.ts';
-import type { ClaimedJob } from '../../../src/sdk/jobs/job-attempt.ts';
-import { PrefetchBuffer, prefetchWaitMaxMs } from '../../../src/sdk/jobs/prefetch-buffer.ts';
-import { QueueLimits } from '../../../src/sdk/jobs/queue-limits.ts';
+import type { DeliveredJob, QueueBody } from '../../../src/sdk/jobs/backend/backend.ts';
+import type { ClaimedJob } from '../../../src/sdk/jobs/worker/job-attempt.ts';
+import { PrefetchBuffer, prefetchWaitMaxMs } from '../../../src/sdk/jobs/worker/prefetch-buffer.ts';
+import { QueueLimits } from '../../../src/sdk/jobs/worker/queue-limits.ts';
 import type { Case } from '../../fixtures/cases.ts';
 
 /** A buffer for three jobs, on a clock that the test sets. */

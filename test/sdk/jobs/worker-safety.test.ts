@@ -1,5 +1,5 @@
 import test from 'ava';
-import { HttpEvents } from '../../../src/sdk/jobs/http-events.ts';
+import { HttpEvents } from '../../../src/sdk/jobs/backend/http-events.ts';
 import { Queue } from '../../../src/sdk/jobs/index.ts';
 import { until } from '../../fixtures/until.ts';
 import { withMockGateway } from './mock-gateway.ts';

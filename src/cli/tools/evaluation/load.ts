@@ -3,8 +3,8 @@ import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { JobCursor } from '../../../machines/jobs/queue-index.ts';
 import type { QueryResult } from '../../../machines/runtime/registry.ts';
 import type { connect } from '../../../sdk/client.ts';
-import { Queue } from '../../../sdk/jobs/queue.ts';
-import { Worker } from '../../../sdk/jobs/worker.ts';
+import { Queue } from '../../../sdk/jobs/queue/queue.ts';
+import { Worker } from '../../../sdk/jobs/worker/worker.ts';
 
 export type TrialLoad = {
   readonly messages: number;

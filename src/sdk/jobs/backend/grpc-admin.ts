@@ -1,0 +1,87 @@
+import type { ResultFor } from '../../../api/core/operation-result.ts';
+import { validateInput } from '../../../api/core/validate.ts';
+import { serializeParents, toJobSummary } from '../../../api/jobs/job-body.ts';
+import { formatJobCursor, jobCursorSchema } from '../../../api/jobs/job-fields.ts';
+import { requireLogged, toLogBody, toLogOperation } from '../../../api/jobs/job-log.ts';
+import { jobNotFoundProblem, scheduleNotFound } from '../../../api/jobs/job-problems.ts';
+import {
+  cleanSchema,
+  requireRemoved,
+  toCleanBody,
+  toCleanOperation,
+} from '../../../api/jobs/removal.ts';
+import { serializeSchedule } from '../../../api/jobs/schedule-body.ts';
+import { scheduleSchema, toPutSchedule } from '../../../api/jobs/schedule-fields.ts';
+import type { JobCursor } from '../../../machines/jobs/queue-index.ts';
+import type {
+  Operation,
+  QueryFields,
+  QueryName,
+  QueryResult,
+} from '../../../machines/runtime/registry.ts';
+import type { AdminBackend } from './admin-backend.ts';
+
+type Calls = {
+  execute<Op extends Operation['op']>(
+    operation: Operation & { readonly op: Op },
+  ): Promise<ResultFor<Op>>;
+  query<Name extends QueryName>(name: Name, fields: QueryFields<Name>): Promise<QueryResult<Name>>;
+};
+
+const firstPosition: JobCursor = { line: 0, place: 0 };
+const schedulesPerPage = 100;
+
+export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
+  async list({ queue, state, type, limit, cursor }) {
+    const from = cursor === undefined ? firstPosition : validateInput(jobCursorSchema, cursor);
+    const filter = { queue, state, type, worker: undefined };
+    const { jobs, next } = await query('jobs.list', { ...filter, limit, from });
+    return { jobs: jobs.map(toJobSummary), cursor: next ? formatJobCursor(next) : null };
+  },
+  async dependencies(id, from) {
+    const { found } = await query('jobs.parents', { id, from });
+    if (found === undefined) throw jobNotFoundProblem(id);
+    return JSON.parse(serializeParents(found));
+  },
+  remove: async id => requireRemoved(id, await execute({ op: 'jobs.delete', id })),
+  async clean(queue, request) {
+    return toCleanBody(await execute(toCleanOperation(queue, validateInput(cleanSchema, request))));
+  },
+  async applyToAll(request) {
+    let total = 0;
+    for (let from: JobCursor | undefined = firstPosition; from !== undefined; ) {
+      const page: ResultFor<'jobs.steerMany'> = await execute({
+        op: 'jobs.steerMany',
+        ...request,
+        from,
+      });
+      total += page.count;
+      from = page.next;
+    }
+    return total;
+  },
+  async releaseDeduplication(queue, id) {
+    return (await execute({ op: 'jobs.releaseDeduplication', queue, id })).wasHeld;
+  },
+  async appendLog(id, token, lines) {
+    return requireLogged(id, await execute(toLogOperation(id, token, lines)));
+  },
+  readLog: async id => toLogBody(id, await query('jobs.logs', { id })),
+  async putSchedule(id, schedule) {
+    const body = validateInput(scheduleSchema, schedule);
+    await execute(toPutSchedule(id, body, Buffer.from(JSON.stringify(schedule))));
+  },
+  async getSchedule(id) {
+    const { found } = await query('schedules.get', { id });
+    if (found === undefined) throw scheduleNotFound(id);
+    return JSON.parse(serializeSchedule(found));
+  },
+  async listSchedules(queue, start) {
+    const page = await query('schedules.inQueue', { queue, start, limit: schedulesPerPage });
+    const schedules = page.schedules.map(schedule => JSON.parse(serializeSchedule(schedule)));
+    return { schedules, next: page.next ?? null };
+  },
+  async removeSchedule(id) {
+    if (!(await execute({ op: 'schedules.remove', id })).wasThere) throw scheduleNotFound(id);
+  },
+});

@@ -1,0 +1,278 @@
+import pLimit from 'p-limit';
+import { abortProblem } from '../../../api/abort-problem.ts';
+import { expectResult, type ResultFor } from '../../../api/core/operation-result.ts';
+import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
+import { validateInput } from '../../../api/core/validate.ts';
+import { toAddOperation } from '../../../api/jobs/add-operation.ts';
+import {
+  type JobBody,
+  serializeJob,
+  toAddedJobs,
+  toClaimedJob,
+} from '../../../api/jobs/job-body.ts';
+import { serializeDetailedJobEvent } from '../../../api/jobs/job-events.ts';
+import { jobNotFoundProblem, wrongStateProblem } from '../../../api/jobs/job-problems.ts';
+import { type JobInput, parseNewJobs } from '../../../api/jobs/new-jobs.ts';
+import {
+  type QueueSettingsInput,
+  queueSettingsSchema,
+  toConfigureOperation,
+  toQueueBody,
+} from '../../../api/jobs/queue-settings.ts';
+import { type SettleRequest, toSettleInput } from '../../../api/jobs/settle-request.ts';
+import type { ClusterClient } from '../../../client/cluster-client.ts';
+import { JobClaims } from '../../../client/jobs/claims.ts';
+import { CompletionWaiters, type FoundJob } from '../../../client/jobs/completion-waiters.ts';
+import { readStoredJson } from '../../../common/codec/stored-json.ts';
+import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
+import { timerMaxMs } from '../../../common/types.ts';
+import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
+import type { Operation } from '../../../machines/runtime/registry.ts';
+import { singleOperation } from '../../../machines/runtime/transaction.ts';
+import { waitAtMost } from '../time-limit.ts';
+import type { AdminBackend } from './admin-backend.ts';
+import {
+  type AddedJob,
+  type BackendAddress,
+  type ClaimOptions,
+  type ClaimWaitOptions,
+  type DeliveredJob,
+  defaultRequestTimeoutMs,
+  type EventListener,
+  type HoldState,
+  type JobBackend,
+  type JobReadLimits,
+  type JobToken,
+  type QueueBody,
+  type SettleResult,
+} from './backend.ts';
+import { createGrpcAdmin } from './grpc-admin.ts';
+
+const leaseReadOptions = { consistency: 'lease' } as const;
+/** Delay before reopening a failed watch. */
+const reopenDelayMs = 300;
+const concurrentReadsMax = 50;
+/**
+ * Added to the backend's time limit, so that the cluster client's more specific timeout error
+ * arrives first.
+ */
+const timeoutMarginMs = 100;
+
+/** Job backend that connects directly to the leader over gRPC. */
+export class GrpcBackend implements JobBackend {
+  readonly admin: AdminBackend = createGrpcAdmin({
+    execute: operation => this.#execute<Operation['op']>(operation) as never,
+    query: async (name, fields) => {
+      const read = (timeoutMs: number) =>
+        this.#client.query(name, fields, leaseReadOptions, timeoutMs);
+      return (await this.#read(this.#timeoutMs, read)).answer;
+    },
+  });
+  readonly #client: ClusterClient;
+  readonly #claims: JobClaims;
+  readonly #completions: CompletionWaiters;
+  readonly #limitReads = pLimit(concurrentReadsMax);
+
+  readonly #ownsClient: boolean;
+  readonly #timeoutMs: number;
+
+  /** With `ownsClient`, closing the backend also closes the client. */
+  constructor(
+    client: ClusterClient,
+    { ownsClient = false, requestTimeoutMs = defaultRequestTimeoutMs } = {},
+  ) {
+    this.#client = client;
+    this.#timeoutMs = Math.min(Math.ceil(requestTimeoutMs), timerMaxMs);
+    this.#ownsClient = ownsClient;
+    this.#claims = new JobClaims(client);
+    this.#completions = new CompletionWaiters(client);
+  }
+
+  get address(): BackendAddress {
+    return { type: 'cluster', options: { ...this.#client.options, connectsAtOnce: false } };
+  }
+
+  async add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]> {
+    const isSingle = jobs.length === 1;
+    const newJobs = parseNewJobs(
+      jobs,
+      index => limit => serializeWithinLimit(jobs[index]?.payload, limit),
+      {
+        isSingle,
+      },
+    );
+    return toAddedJobs(newJobs, await this.#execute(toAddOperation(newJobs)));
+  }
+
+  async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
+    const deadlineMs = performance.now() + limitMs;
+    const finishedResult = waitMs === 0 ? undefined : await this.#waitUntilFinished(id, waitMs);
+    const job =
+      finishedResult === undefined
+        ? await this.#findJob(id, deadlineMs - performance.now())
+        : finishedResult.job;
+    return job && (JSON.parse(serializeJob(job)) as JobBody);
+  }
+
+  async #waitUntilFinished(id: string, waitMs: number): ReturnType<CompletionWaiters['wait']> {
+    try {
+      return await waitAtMost(waitMs, this.#completions.wait(id, AbortSignal.timeout(waitMs)));
+    } catch (error) {
+      // Ignore a failed wait, which has its own timeout. The job is read next, within the caller's
+      // time limit.
+      if (error instanceof ClusterError) return undefined;
+      throw error;
+    }
+  }
+
+  async #findJob(id: string, limitMs: number): Promise<FoundJob | undefined> {
+    const { answer } = await this.#read(Math.min(limitMs, this.#timeoutMs), timeoutMs =>
+      this.#client.query('jobs.get', { id }, leaseReadOptions, timeoutMs),
+    );
+    return answer.found;
+  }
+
+  /**
+   * Runs a read within `limitMs`, which includes the time spent queued behind other reads and
+   * connecting to the cluster.
+   */
+  async #read<Response>(
+    limitMs: number,
+    query: (timeoutMs: number) => Promise<Response>,
+  ): Promise<Response> {
+    const deadlineMs = performance.now() + limitMs;
+    const readPromise = this.#limitReads(async () => {
+      const remainingMs = Math.floor(deadlineMs - performance.now());
+      return remainingMs > 0 ? await query(remainingMs) : undefined;
+    });
+    const response = await waitAtMost(limitMs + timeoutMarginMs, readPromise);
+    if (response !== undefined) return response;
+    throw new ClusterError('noLeader', 'no leader responded before the deadline');
+  }
+
+  async applyAction(id: string, action: Exclude<AdminAction, 'remove'>): Promise<void> {
+    const { outcomes } = await this.#execute({ op: 'jobs.steer', action, ids: [id] });
+    const [{ type, state } = { type: 'notFound', state: undefined }] = outcomes;
+    if (type === 'notFound') throw jobNotFoundProblem(id);
+    if (type === 'unfit' && !(action === 'cancel' && state === 'cancelled')) {
+      throw wrongStateProblem(state, action);
+    }
+  }
+
+  async queue(name: string): Promise<QueueBody> {
+    const query = { queue: name };
+    const { answer } = await this.#read(this.#timeoutMs, timeoutMs =>
+      this.#client.query('jobs.queues', query, leaseReadOptions, timeoutMs),
+    );
+    const [queue] = answer.queues;
+    if (queue === undefined) throw new Error('the response does not contain the requested queue');
+    return toQueueBody(queue);
+  }
+
+  async configure(queue: string, settings: QueueSettingsInput): Promise<void> {
+    await this.#execute(toConfigureOperation(queue, validateInput(queueSettingsSchema, settings)));
+  }
+
+  async claim(
+    { worker, queues, max, leaseMs }: ClaimOptions,
+    options: ClaimWaitOptions,
+  ): Promise<readonly DeliveredJob[]> {
+    const claim = await this.#claims.claim({ worker, queues, max, leaseMs }, options);
+    return claim.map(job => {
+      const { progress } = job.run;
+      const payloadText = readStoredJson(job.payload);
+      const payload: unknown = JSON.parse(payloadText);
+      const deliveredJob = Object.assign(toClaimedJob(job), { payload, payloadText });
+      return progress === undefined
+        ? deliveredJob
+        : { ...deliveredJob, progress: JSON.parse(readStoredJson(progress)) };
+    });
+  }
+
+  async settle(requests: readonly SettleRequest[]): Promise<readonly SettleResult[]> {
+    const { outcomes } = await this.#execute({
+      op: 'jobs.settle',
+      words: requests.map(request =>
+        toSettleInput(request, (name, maxBytes) =>
+          serializeWithinLimit((request as Readonly<Record<string, unknown>>)[name], {
+            maxBytes,
+            fieldName: `"${name}"`,
+          }),
+        ),
+      ),
+    });
+    return outcomes.map(({ type, state }, index) => ({
+      id: requests[index]?.id ?? '',
+      accepted: type === 'accepted',
+      cancelled: type === 'cancelled',
+      state: state ?? null,
+    }));
+  }
+
+  async checkHeld(jobs: readonly JobToken[]): Promise<readonly HoldState[]> {
+    const { answer } = await this.#client.query(
+      'jobs.held',
+      { jobs },
+      leaseReadOptions,
+      this.#timeoutMs,
+    );
+    return answer.standings;
+  }
+
+  watch(
+    queue: string,
+    { onEvent, onError, onOpen }: EventListener,
+    withDetails: boolean,
+  ): () => void {
+    let isClosed = false;
+    let close = (): void => undefined;
+    const openWatch = async (): Promise<void> => {
+      const { answer } = await this.#client.query(
+        'jobs.newest',
+        {},
+        leaseReadOptions,
+        this.#timeoutMs,
+      );
+      if (isClosed) return;
+      const watch = this.#client.watch({
+        // The plain feed has the same fields, without the optional details.
+        machine: (withDetails ? 'jobs.details' : 'jobs') as 'jobs.details',
+        filter: { queue, id: undefined },
+        after: answer.revision,
+        onChanges: changes => {
+          for (const [state, event] of changes.map(serializeDetailedJobEvent))
+            onEvent({ state, ...event } as never);
+        },
+        onEnd: reportAndReopen,
+      });
+      close = () => watch.close();
+      onOpen?.();
+    };
+    const reportAndReopen = (error: ClusterError): void => {
+      if (isClosed) return;
+      onError(error);
+      if (!isAccessError(error) && !isClosed)
+        setTimeout(() => openWatch().catch(reportAndReopen), reopenDelayMs);
+    };
+    openWatch().catch(reportAndReopen);
+    return () => {
+      isClosed = true;
+      close();
+    };
+  }
+
+  close(): void {
+    this.#claims.close();
+    if (this.#ownsClient) this.#client.close();
+  }
+
+  async #execute<Op extends Operation['op']>(
+    operation: Operation & { readonly op: Op },
+  ): Promise<ResultFor<Op>> {
+    const { result } = await this.#client.transact(singleOperation(operation), {
+      timeoutMs: this.#timeoutMs,
+    });
+    if (result.type === 'aborted') throw abortProblem(result.reason);
+    return expectResult(operation.op, result.answers[0]);
+  }
+}

@@ -1,0 +1,141 @@
+import { randomUUID } from 'node:crypto';
+import { queueNameSchema } from '../../../api/jobs/job-fields.ts';
+import type { JobInput } from '../../../api/jobs/new-jobs.ts';
+import { assertArgument } from '../../../common/errors/arguments.ts';
+import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
+import type { AccessOptions } from '../../http/access-options.ts';
+import {
+  assertRequestFields,
+  clusterSchema,
+  flowListSchema,
+  flowNodeSchema,
+  flowOptionsSchema,
+} from '../argument-schemas.ts';
+import type { AddedJob, JobBackend } from '../backend/backend.ts';
+import { type Cluster, createBackend } from '../backend/create-backend.ts';
+import { unsupportedFlowMembers } from '../bullmq/advice.ts';
+import {
+  type BullMqJobOptions,
+  isObject,
+  renameOptions,
+  translateJobOptions,
+} from '../bullmq/options.ts';
+import { rejectMembers } from '../bullmq/unsupported.ts';
+import { type JobOptions, toJobInput } from '../job-options.ts';
+import { type QueuedJob, toQueuedJob } from './job-handle.ts';
+
+/** A job and the jobs that must finish before it. */
+export type FlowJob = (
+  | (Omit<JobOptions, 'deduplication'> & { readonly queue: string; readonly type: string })
+  | {
+      readonly queueName: string;
+      readonly name: string;
+      readonly opts?: Omit<BullMqJobOptions, 'deduplication'>;
+    }
+) & {
+  readonly data?: unknown;
+  /** Up to 1,000 jobs that run first. The handler reads their results with `dependencies()`. */
+  readonly children?: readonly FlowJob[];
+};
+
+/** The added jobs, in the shape of the flow. */
+export type FlowNode = { readonly job: QueuedJob; readonly children?: readonly FlowNode[] };
+
+export type FlowOptions = AccessOptions & {
+  /** Time limit in milliseconds for each request, including retries. Defaults to 30000. */
+  readonly requestTimeoutMs?: number;
+};
+
+type Node = JobOptions & {
+  readonly queue: string;
+  readonly type: string;
+  readonly data?: unknown;
+  readonly children?: readonly FlowJob[];
+};
+/** A job's index in the batch, and those of its children. */
+type Placed = { readonly id: string; readonly index: number; readonly children: readonly Placed[] };
+
+const depthMax = 100;
+const jobsMax = 10_000;
+
+/** Adds trees of jobs, in any queues, in which each job runs after its children. */
+export class FlowProducer {
+  readonly #backend: JobBackend;
+
+  constructor(cluster: Cluster, options: FlowOptions = {}) {
+    assertArgument('new FlowProducer', 'cluster', clusterSchema, cluster);
+    assertArgument('new FlowProducer', 'options', flowOptionsSchema, options);
+    this.#backend = createBackend('new FlowProducer', cluster, options);
+  }
+
+  /** Adds a flow of up to 10,000 jobs and 100 levels atomically. Jobs without an ID get a UUID. */
+  async add(flow: FlowJob, ...rest: never[]): Promise<FlowNode> {
+    if (rest.length > 0) {
+      throw new InvalidArgumentError(
+        'FlowProducer.add takes no options; set them on each job, or use queue.configure({ defaults })',
+      );
+    }
+    const [node] = await this.#add('FlowProducer.add', [flow], () => 'flow');
+    return node as FlowNode;
+  }
+
+  /** Adds several flows atomically. */
+  async addBulk(flows: readonly FlowJob[]): Promise<FlowNode[]> {
+    assertRequestFields('FlowProducer.addBulk', 'flows', flowListSchema, flows);
+    return await this.#add('FlowProducer.addBulk', flows, index => `flows.${index}`);
+  }
+
+  async #add(
+    call: string,
+    flows: readonly FlowJob[],
+    getPath: (index: number) => string,
+  ): Promise<FlowNode[]> {
+    const jobs: JobInput[] = [];
+    const place = (flow: FlowJob, path: string, depth: number): Placed => {
+      if (depth > depthMax || jobs.length >= jobsMax) {
+        throw new InvalidArgumentError(
+          `${call}: a flow has at most ${depthMax} levels and ${jobsMax} jobs`,
+        );
+      }
+      const {
+        queue,
+        children: subflows = [],
+        id = randomUUID(),
+        ...job
+      } = parseNode(call, path, flow);
+      const children = subflows.map((child, index) =>
+        place(child, `${path}.children.${index}`, depth + 1),
+      );
+      const after =
+        children.length === 0
+          ? job.after
+          : [...children.map(child => child.id), ...(job.after ?? [])];
+      return { id, children, index: jobs.push(toJobInput(queue, { ...job, id, after })) - 1 };
+    };
+    const roots = flows.map((flow, index) => place(flow, getPath(index), 1));
+    const added = await this.#backend.add(jobs);
+    const toNode = ({ index, children }: Placed): FlowNode => {
+      const { type = '', payload: data } = jobs[index] as JobInput;
+      const job = toQueuedJob(this.#backend, added[index] as AddedJob, { type, data });
+      return children.length === 0 ? { job } : { job, children: children.map(toNode) };
+    };
+    return roots.map(toNode);
+  }
+
+  close(): void {
+    this.#backend.close();
+  }
+}
+rejectMembers(FlowProducer.prototype, 'FlowProducer', unsupportedFlowMembers);
+
+function parseNode(call: string, path: string, flow: FlowJob): Node {
+  let node: unknown = flow;
+  if (isObject(flow) && 'name' in flow) {
+    const { opts = {}, ...fields } = flow;
+    const renamed = renameOptions(call, fields, { name: 'type', queueName: 'queue' });
+    node = { ...translateJobOptions(call, opts, true), ...renamed };
+  }
+  assertRequestFields(call, path, flowNodeSchema, node);
+  assertRequestFields(call, `${path}.queue`, queueNameSchema, (node as Node).queue);
+  return node as Node;
+}

@@ -1,0 +1,145 @@
+import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
+import type { HoldState, JobBackend, JobToken } from '../backend/backend.ts';
+
+export type HeldJob = JobToken & {
+  readonly leaseMs: number;
+  /**
+   * Time of the lease's last renewal, from `processNowMs`. Set when the job is taken over from
+   * another renewer.
+   */
+  readonly renewedAtMs?: number;
+};
+/** Leases that the cluster extended, and the `processNowMs` at which the request was sent. */
+export type LeaseRenewals = { readonly tokens: readonly number[]; readonly atMs: number };
+/** Instructs the renewer to start or stop renewing leases. */
+export type RenewerCommand =
+  | { readonly type: 'begin'; readonly jobs: readonly HeldJob[] }
+  | { readonly type: 'end'; readonly tokens: readonly number[] };
+/** Notifies the worker that it no longer holds a job. */
+export type LeaseLoss = { readonly token: number; readonly standing: Exclude<HoldState, 'held'> };
+
+export type RenewerMessage = LeaseLoss | LeaseRenewals | 'ready';
+
+/** Monotonic milliseconds with the same origin in every thread. */
+export const processNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
+
+/** Cancelled jobs are noticed within this time. */
+const pollIntervalMs = 500;
+/** A lease is renewed after this fraction of its duration. */
+const renewAfterFraction = 1 / 3;
+/** Fraction of a lease to rely on: the local clock may be 10% slow and the leader's 10% fast. */
+const trustedLeaseFraction = 0.8;
+
+type TrackedLease = HeldJob & { renewsAtMs: number; lostAtMs: number; readonly sinceMs: number };
+
+/**
+ * Renews job leases and reports lost ones. It runs in its own thread, so renewal continues while a
+ * handler blocks the worker's event loop.
+ */
+export class LeaseRenewer {
+  readonly #backend: JobBackend;
+  readonly #onLost: (leaseLoss: LeaseLoss) => void;
+  readonly #jobs = new Map<number, TrackedLease>();
+  readonly #timer: NodeJS.Timeout;
+  readonly #onRenewed: (renewals: LeaseRenewals) => void;
+  /**
+   * The kinds of request in flight. They are tracked separately, so that an unanswered status poll
+   * does not delay lease renewals.
+   */
+  readonly #requestsInFlight = new Set<'renew' | 'poll'>();
+
+  constructor(
+    backend: JobBackend,
+    onLost: (leaseLoss: LeaseLoss) => void,
+    onRenewed: (renewals: LeaseRenewals) => void = () => undefined,
+  ) {
+    this.#onRenewed = onRenewed;
+    this.#backend = backend;
+    this.#onLost = onLost;
+    this.#timer = setInterval(() => {
+      // Expire leases locally: in a partition, requests hang while another worker gets the job.
+      this.#expireOverdueLeases();
+      this.#tick().catch(() => undefined);
+    }, pollIntervalMs);
+  }
+
+  handle(command: RenewerCommand): void {
+    if (command.type === 'end') {
+      for (const token of command.tokens) this.#jobs.delete(token);
+      return;
+    }
+    const sinceMs = processNowMs();
+    for (const job of command.jobs) {
+      const lease = { ...job, sinceMs, renewsAtMs: 0, lostAtMs: 0 };
+      this.#setDeadlines(lease, job.renewedAtMs ?? sinceMs);
+      this.#jobs.set(job.token, lease);
+    }
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+  }
+
+  #setDeadlines(job: TrackedLease, sinceMs: number): void {
+    job.renewsAtMs = sinceMs + renewAfterFraction * job.leaseMs;
+    job.lostAtMs = sinceMs + trustedLeaseFraction * job.leaseMs;
+  }
+
+  async #tick(): Promise<void> {
+    const nowMs = processNowMs();
+    const eligibleJobs = [...this.#jobs.values()].filter(
+      ({ sinceMs }) => nowMs - sinceMs >= pollIntervalMs / 2,
+    );
+    const jobsToRenew = eligibleJobs.filter(
+      ({ renewsAtMs }) => renewsAtMs <= nowMs + pollIntervalMs,
+    );
+    const jobsNotDue = eligibleJobs.filter(({ renewsAtMs }) => renewsAtMs > nowMs + pollIntervalMs);
+    await Promise.all([this.#send('renew', jobsToRenew), this.#send('poll', jobsNotDue)]);
+  }
+
+  async #send(kind: 'renew' | 'poll', jobs: readonly TrackedLease[]): Promise<void> {
+    if (this.#requestsInFlight.has(kind)) return;
+    this.#requestsInFlight.add(kind);
+    await Promise.allSettled(
+      splitIntoChunks(jobs).map(chunk =>
+        kind === 'renew' ? this.#renew(chunk) : this.#poll(chunk),
+      ),
+    );
+    this.#requestsInFlight.delete(kind);
+  }
+
+  #expireOverdueLeases(): void {
+    const nowMs = processNowMs();
+    for (const job of this.#jobs.values()) if (job.lostAtMs <= nowMs) this.#reportLost(job, 'lost');
+  }
+
+  async #renew(jobs: readonly TrackedLease[]): Promise<void> {
+    const sentAtMs = processNowMs();
+    const requests = jobs.map(({ id, token }) => ({ action: 'heartbeat', id, token }) as const);
+    const results = await this.#backend.settle(requests);
+    for (const [index, job] of jobs.entries()) {
+      const { accepted, cancelled } = results[index] ?? { accepted: false, cancelled: false };
+      if (accepted) this.#setDeadlines(job, sentAtMs);
+      else this.#reportLost(job, cancelled ? 'cancelled' : 'lost');
+    }
+    const tokens = jobs.filter((_, index) => results[index]?.accepted).map(({ token }) => token);
+    this.#onRenewed({ tokens, atMs: sentAtMs });
+  }
+
+  async #poll(jobs: readonly TrackedLease[]): Promise<void> {
+    const statuses = await this.#backend.checkHeld(jobs);
+    for (const [index, job] of jobs.entries()) {
+      const status = statuses[index] ?? 'lost';
+      if (status !== 'held') this.#reportLost(job, status);
+    }
+  }
+
+  #reportLost({ token }: TrackedLease, status: LeaseLoss['standing']): void {
+    if (this.#jobs.delete(token)) this.#onLost({ token, standing: status });
+  }
+}
+
+const splitIntoChunks = (jobs: readonly TrackedLease[]): (readonly TrackedLease[])[] =>
+  Array.from({ length: Math.ceil(jobs.length / jobsPerClaimMax) }, (_, index) =>
+    jobs.slice(index * jobsPerClaimMax, (index + 1) * jobsPerClaimMax),
+  );

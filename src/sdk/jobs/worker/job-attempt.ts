@@ -1,0 +1,191 @@
+import { type EventEmitter, once } from 'node:events';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
+import { assertArgument } from '../../../common/errors/arguments.ts';
+import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
+import { jsonValueSchema } from '../argument-schemas.ts';
+import type { DeliveredJob, JobBackend, SettleResult } from '../backend/backend.ts';
+import { JobEnded } from '../job.ts';
+import { readDependencies } from '../queue/job-reads.ts';
+import { ActiveJob, type AttemptLink } from './active-job.ts';
+import { awaitHandler } from './await-handler.ts';
+import {
+  type HandlerOutcome,
+  outcomeFromError,
+  outcomeFromResult,
+  unstorableResultOutcome,
+} from './handler-outcome.ts';
+import { LogWriter } from './log-writer.ts';
+import type { SettleBatcher } from './settle-batcher.ts';
+import type { WorkerReporter } from './worker-reporter.ts';
+import type { Processor, WorkerEvents } from './worker-types.ts';
+
+/** A job that a worker holds. The worker calls either `run` or `release`, once. */
+export type ClaimedJob = {
+  readonly body: DeliveredJob;
+  /** Aborts with a JobEnded when the attempt must end. */
+  readonly controller: AbortController;
+  /** Whether the handler is running. */
+  readonly isHandling: boolean;
+  /** Runs the handler, calls `onHandlerEnded`, and resolves once the outcome is reported. */
+  run(onHandlerEnded: () => void): Promise<void>;
+  /** Returns the job to its queue without counting the attempt. */
+  release(): Promise<void>;
+};
+
+/** The parts of a worker that its attempts share. */
+export type AttemptContext<Data, Result, Type extends string> = {
+  /** Emits the job's events, and is the handler's `this`. */
+  readonly worker: EventEmitter<WorkerEvents<Data, Result, Type>>;
+  readonly handler: Processor<Data, Result, Type>;
+  readonly backend: JobBackend;
+  readonly batcher: SettleBatcher;
+  readonly reporter: WorkerReporter;
+  readonly abortGraceMs: number;
+  /** Aborts when the worker has closed and cancels its remaining requests. */
+  readonly closed: AbortSignal;
+};
+
+const retryDelayMs = 500;
+const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
+
+/** Runs the handler for one claimed job and reports its progress, log and outcome. */
+export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob {
+  readonly body: DeliveredJob;
+  readonly controller = new AbortController();
+  isHandling = false;
+  readonly #context: AttemptContext<Data, Result, Type>;
+  /** Created by the first log line. */
+  #logWriter: LogWriter | undefined;
+
+  constructor(context: AttemptContext<Data, Result, Type>, body: DeliveredJob) {
+    this.#context = context;
+    this.body = body;
+  }
+
+  async run(onHandlerEnded: () => void): Promise<void> {
+    const { worker, backend, reporter, abortGraceMs } = this.#context;
+    const { signal } = this.controller;
+    const link: AttemptLink<Result> = {
+      progress: value => this.#sendProgress(job, value),
+      log: line => this.#getLogWriter().write(line),
+      outcome: undefined,
+    };
+    const job = new ActiveJob<Data, Result, Type>(backend, this.body, link);
+    this.isHandling = true;
+    reporter.notify(() => worker.emit('active', job));
+    const limits = { timeoutMs: this.body.timeout_ms, abortGraceMs };
+    const outcome = await awaitHandler(() => this.#callHandler(job, link), this.controller, limits);
+    link.outcome = outcome;
+    this.isHandling = false;
+    onHandlerEnded();
+    // A reader of the finished job should find its whole log.
+    if (this.#logWriter !== undefined && !signal.aborted) {
+      await Promise.race([this.#logWriter.flushed, once(signal, 'abort')]);
+    }
+    if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, job);
+    const reason = signal.reason as JobEnded;
+    if (reason.reason === 'closed') await this.#settleInterrupted();
+    if (outcome === undefined && !worker.emit('stuck', job, reason)) {
+      reporter.warn(
+        `the handler of job ${job.id} ignored its abort signal (${reason.reason}) and may still ` +
+          'be running. Make it return when the signal aborts.',
+      );
+    }
+    worker.emit('ended', job, reason);
+  }
+
+  async release(): Promise<void> {
+    await this.#trySend({ action: 'release', id: this.body.id, token: this.body.token });
+  }
+
+  async #callHandler(
+    job: ActiveJob<Data, Result, Type>,
+    { progress, log }: AttemptLink<Result>,
+  ): Promise<HandlerOutcome<Result>> {
+    const { worker, handler, backend } = this.#context;
+    const { signal } = this.controller;
+    const dependencies = <Value>() => readDependencies<Value>(backend, job.id);
+    const context = { signal, progress, log, dependencies };
+    try {
+      // A BullMQ processor expects the signal as its third argument.
+      return outcomeFromResult(await Reflect.apply(handler, worker, [job, context, signal]));
+    } catch (thrownValue) {
+      return outcomeFromError(thrownValue);
+    }
+  }
+
+  async #sendProgress(job: ActiveJob<Data, Result, Type>, progress: unknown): Promise<void> {
+    assertArgument('progress', 'value', jsonValueSchema, progress);
+    const { worker, batcher, reporter, closed } = this.#context;
+    const { id, token } = job;
+    try {
+      const result = await batcher.submit({ action: 'heartbeat', id, token, progress });
+      if (result.accepted) reporter.notify(() => worker.emit('progress', job, progress));
+    } catch (error) {
+      // Handlers often do not await progress; a cancelled request must not crash the process.
+      if (!closed.aborted) throw error;
+    }
+  }
+
+  #getLogWriter(): LogWriter {
+    const { backend, reporter } = this.#context;
+    const { id, token } = this.body;
+    this.#logWriter ??= new LogWriter(
+      lines => backend.admin.appendLog(id, token, lines),
+      error => reporter.reportError(error),
+    );
+    return this.#logWriter;
+  }
+
+  /** Reports the outcome, retrying until the cluster responds or the job is lost. */
+  async #settle(
+    outcome: HandlerOutcome<Result>,
+    job: ActiveJob<Data, Result, Type>,
+  ): Promise<void> {
+    const { worker } = this.#context;
+    const { id, token } = this.body;
+    const response = await this.#sendUntilAnswered({ id, token, ...outcome.request });
+    if (response === undefined) worker.emit('ended', job, this.controller.signal.reason);
+    else if (response instanceof Error) {
+      if ('error' in outcome) throw response;
+      await this.#settle(unstorableResultOutcome(response), job);
+    } else if (!response.accepted) {
+      worker.emit('ended', job, new JobEnded(response.cancelled ? 'cancelled' : 'lost'));
+    } else if ('error' in outcome) worker.emit('failed', job, outcome.error);
+    else worker.emit('completed', job, outcome.result);
+  }
+
+  async #sendUntilAnswered(request: SettleRequest): Promise<SettleResult | Error | undefined> {
+    while (!this.controller.signal.aborted) {
+      const response = await this.#trySend(request);
+      if (response !== undefined) return response;
+      await wait(retryDelayMs);
+    }
+    return undefined;
+  }
+
+  /** Returns an Error if the request is invalid, and undefined if it can be retried. */
+  async #trySend(request: SettleRequest): Promise<SettleResult | Error | undefined> {
+    try {
+      return await this.#context.batcher.submit(request);
+    } catch (error) {
+      const isInvalid =
+        !(error instanceof ClusterError) || clusterErrors[error.code].status === 400;
+      if (isInvalid) return error as Error;
+      this.#context.reporter.reportError(error);
+      return undefined;
+    }
+  }
+
+  /**
+   * Reports a job whose handler was interrupted by `close`. The job is released, unless it allows
+   * only one attempt: a release does not count as an attempt, so such a job is failed instead.
+   */
+  async #settleInterrupted(): Promise<void> {
+    const { id, token, max_attempts: maxAttempts } = this.body;
+    if (maxAttempts === 1)
+      await this.#trySend({ action: 'fail', id, token, error: interruptedMessage, retry: false });
+    else await this.release();
+  }
+}

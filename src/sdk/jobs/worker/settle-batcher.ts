@@ -1,0 +1,56 @@
+import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
+import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
+import type { JobBackend, SettleResult } from '../backend/backend.ts';
+
+type PendingSettle = {
+  readonly request: SettleRequest;
+  readonly resolve: (result: SettleResult) => void;
+  readonly reject: (error: unknown) => void;
+};
+
+/**
+ * Batches a worker's job reports (complete, fail, release, heartbeat) from one event-loop iteration
+ * into one backend call.
+ */
+export class SettleBatcher {
+  readonly #backend: JobBackend;
+  #pendingRequests: PendingSettle[] = [];
+
+  constructor(backend: JobBackend) {
+    this.#backend = backend;
+  }
+
+  /** Whether requests will be sent at the end of this event-loop iteration. */
+  get hasPending(): boolean {
+    return this.#pendingRequests.length > 0;
+  }
+
+  /** Queues a request and resolves with its result. Rejects if the backend call fails. */
+  submit(request: SettleRequest): Promise<SettleResult> {
+    return new Promise((resolve, reject) => {
+      this.#pendingRequests.push({ request, resolve, reject });
+      if (this.#pendingRequests.length === 1) setImmediate(() => this.#flush());
+    });
+  }
+
+  #flush(): void {
+    const pendingRequests = this.#pendingRequests;
+    this.#pendingRequests = [];
+    for (let batchStart = 0; batchStart < pendingRequests.length; batchStart += jobsPerClaimMax) {
+      this.#sendBatch(pendingRequests.slice(batchStart, batchStart + jobsPerClaimMax)).catch(
+        () => undefined,
+      );
+    }
+  }
+
+  async #sendBatch(batch: readonly PendingSettle[]): Promise<void> {
+    try {
+      const results = await this.#backend.settle(batch.map(({ request }) => request));
+      for (const [index, { resolve }] of batch.entries()) resolve(results[index] as SettleResult);
+    } catch (error) {
+      // Retry individually, so that one invalid request does not fail the others.
+      if (batch.length === 1) batch[0]?.reject(error);
+      else await Promise.all(batch.map(pending => this.#sendBatch([pending])));
+    }
+  }
+}

@@ -1,0 +1,83 @@
+import type { AccessOptions } from '../../http/access-options.ts';
+import type { Dependency } from '../backend/admin-backend.ts';
+import type { Job, JobEnded } from '../job.ts';
+import type { ActiveJob } from './active-job.ts';
+
+export type HandlerContext = {
+  /** Aborts with a JobEnded if the job is cancelled, lost or timed out, or the worker closes. */
+  readonly signal: AbortSignal;
+  /** Reports progress: any JSON value of up to 4 KiB. */
+  readonly progress: (value: unknown) => Promise<void>;
+};
+
+/** A processor that uses only the job's fields, `signal` and `progress`. */
+export type Handler<Data, Result> = (
+  job: Job<Data>,
+  context: HandlerContext,
+) => Promise<Result> | Result;
+
+export type ProcessorContext = HandlerContext & {
+  /**
+   * Appends a line to the job's log and resolves with its number. A line is cut at 4 KiB, and the
+   * log keeps its newest 1,000 lines, up to 64 KiB. Awaiting it is optional.
+   */
+  readonly log: (line: string) => Promise<number>;
+  /** Returns the states and results of the jobs that this job ran after, in the order given. */
+  readonly dependencies: <Value = unknown>() => Promise<Dependency<Value>[]>;
+};
+
+/** Processes a job. The return value becomes the job's result; throwing fails the attempt. */
+export type Processor<Data, Result, Type extends string = string> = (
+  job: ActiveJob<Data, unknown, Type>,
+  context: ProcessorContext,
+) => Promise<Result> | Result;
+
+export type WorkerOptions = AccessOptions & {
+  /** Maximum number of jobs processed at the same time, from 1 to 100,000. Defaults to 1. */
+  readonly concurrency?: number;
+  /**
+   * Number of jobs to claim ahead of free slots, from 0 to 1,000. It raises the throughput of short
+   * jobs. A prefetched job starts within a second or is released, and loses an attempt if the
+   * worker crashes. Defaults to 0.
+   */
+  readonly prefetch?: number;
+  /** Name shown in worker lists and in a job's attempts. Defaults to `hostname/pid`. */
+  readonly name?: string;
+  /** Lease duration in milliseconds for claimed jobs. Defaults to each job's own `leaseMs`. */
+  readonly leaseMs?: number;
+  /**
+   * Milliseconds a handler has to return after its job timed out, was cancelled or was lost. The
+   * worker then emits `stuck` and reuses the slot, although the handler may still be running.
+   * Defaults to 5000.
+   */
+  readonly abortGraceMs?: number;
+  /** Whether to start claiming at once. If false, call `run` or `resume`. Defaults to true. */
+  readonly autorun?: boolean;
+  /** BullMQ's name for `leaseMs`. */
+  readonly lockDuration?: number;
+};
+
+export type WorkerEvents<Data, Result, Type extends string> = {
+  /** The handler is about to start. */
+  active: [job: ActiveJob<Data, Result, Type>];
+  /** The cluster has committed a progress value. */
+  progress: [job: ActiveJob<Data, Result, Type>, progress: unknown];
+  /** The cluster has committed the job's result. */
+  completed: [job: ActiveJob<Data, Result, Type>, result: Result];
+  /** The cluster has committed a failed attempt, whether or not the job will be retried. */
+  failed: [job: ActiveJob<Data, Result, Type>, error: Error];
+  /** The attempt was aborted: the job was cancelled, lost or timed out, or the worker closed. */
+  ended: [job: ActiveJob<Data, Result, Type>, reason: JobEnded];
+  /** A handler ignored its abort signal and its slot was freed. `ended` follows. */
+  stuck: [job: ActiveJob<Data, Result, Type>, reason: JobEnded];
+  /** The worker has processed jobs, has a free slot, and found no further job to claim. */
+  drained: [];
+  paused: [];
+  resumed: [];
+  closing: [];
+  closed: [];
+  /** The event loop was blocked for `ms` milliseconds while jobs were running. */
+  blocked: [ms: number];
+  /** A request, the lease renewal thread or a listener failed. The worker keeps running. */
+  error: [error: Error];
+};

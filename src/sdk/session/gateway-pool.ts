@@ -1,0 +1,140 @@
+import type { EventSourceMessage } from 'eventsource-parser';
+import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { Attempt } from '../client/transport.ts';
+import type { AccessOptions } from '../http/access-options.ts';
+import { readEventStream } from '../http/event-stream.ts';
+import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
+import { toError } from '../http/http-error.ts';
+import { exchange } from '../http/http-exchange.ts';
+import { isEndpointFault, isTransient, withCause } from './retry.ts';
+import { AbortScope } from './signals.ts';
+
+export type GatewayRequest = {
+  readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE';
+  readonly path: string;
+  readonly body?: string;
+  /** Defaults to JSON. */
+  readonly contentType?: string;
+  /** A field of the response, which tells it from that of another program on the same port. */
+  readonly expects: string;
+};
+
+/** The gateway should time out first, because it can tell whether a write may still commit. */
+const gatewayDeadlineShare = 0.8;
+const gatewayDeadlineMaxMs = 60_000;
+/** A gateway starts a stream within its default deadline of 5 s, and then pings every 10 s. */
+const streamTimeouts = { connectTimeoutMs: 6000, idleTimeoutMs: 15_000 };
+
+/** Sends requests to one of several gateways, and moves on to the next when that one fails. */
+export class GatewayPool {
+  readonly #urls: readonly string[];
+  readonly #send: GatewayFetch;
+  #index = 0;
+  /** Aborts when the pool moves on, so that streams do not wait for a hung gateway. */
+  #current = new AbortController();
+
+  constructor(urls: readonly string[], access: AccessOptions) {
+    this.#urls = urls;
+    this.#send = createGatewayFetch(access);
+  }
+
+  get size(): number {
+    return this.#urls.length;
+  }
+
+  get #url(): string {
+    return this.#urls[this.#index] ?? '';
+  }
+
+  /** Makes one attempt, and returns the JSON body of the response. */
+  async request<Body>(request: GatewayRequest, attempt: Attempt): Promise<Body> {
+    const { method, path, body = null, contentType = 'application/json', expects } = request;
+    const { timeoutMs, signal, idempotencyKey } = attempt;
+    const deadlineMs = Math.min(gatewayDeadlineMaxMs, Math.ceil(gatewayDeadlineShare * timeoutMs));
+    const headers = {
+      'x-gossip-raft': '1',
+      'x-deadline-ms': String(deadlineMs),
+      ...(body !== null && { 'content-type': contentType }),
+      ...(idempotencyKey !== undefined && { 'idempotency-key': idempotencyKey }),
+    };
+    const [url, current] = [this.#url, this.#current];
+    const timer = this.#failOverLater(attempt.failOverAfterMs);
+    try {
+      const httpAttempt = { method, path, headers, body, timeoutMs, signal, send: this.#send };
+      const { status, text } = await exchange(url, httpAttempt);
+      if (status >= 300) throw toError(status, text);
+      return parseResponse(url, text, expects) as Body;
+    } catch (error) {
+      if (!signal.aborted) this.#onFailure(current, error);
+      throw error;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  #failOverLater(delayMs: number | undefined): NodeJS.Timeout | undefined {
+    if (delayMs === undefined) return undefined;
+    const [url, current] = [this.#url, this.#current];
+    return setTimeout(() => {
+      const message = `no response from the gateway at ${url} within ${Math.round(delayMs)} ms`;
+      this.#onFailure(current, new ClusterError('serverUnreachable', message));
+    }, delayMs);
+  }
+
+  /** Yields the events of one connection, and throws the error of its `end` event. */
+  async *stream(path: string, signal: AbortSignal): AsyncGenerator<EventSourceMessage, void> {
+    const [url, current] = [this.#url, this.#current];
+    const scope = new AbortScope(signal, current.signal);
+    const onComment = (comment: string): void => {
+      if (comment !== noLeaderComment || this.size === 1) return;
+      throw new ClusterError('noLeader', `the gateway at ${url} knows no leader`);
+    };
+    try {
+      const options = { send: this.#send, signal: scope.signal, onComment, ...streamTimeouts };
+      for await (const event of readEventStream(`${url}${path}`, options)) {
+        if (event.event !== 'end') yield event;
+        // The gateway dropped a slow reader. The next connection continues where it stopped.
+        else if (JSON.parse(event.data).code === 'lagging') return;
+        else throw toError(200, event.data);
+      }
+      throw new Error('the gateway closed the connection');
+    } catch (cause) {
+      const error = toStreamError(url, cause);
+      if (!signal.aborted) this.#onFailure(current, error);
+      throw error;
+    } finally {
+      scope.detach();
+    }
+  }
+
+  /** Concurrent requests report the same failure, and only the first moves the pool on. */
+  #onFailure(used: AbortController, error: unknown): void {
+    if (this.size === 1 || used !== this.#current) return;
+    if (!isTransient(error) && !isEndpointFault(error)) return;
+    this.#index = (this.#index + 1) % this.size;
+    this.#current = new AbortController();
+    if (error.code !== 'overloaded') used.abort(error);
+  }
+}
+
+function parseResponse(url: string, text: string, expectedField: string): object {
+  try {
+    const body: object = JSON.parse(text);
+    if (expectedField in body) return body;
+  } catch {
+    // Reported below.
+  }
+  // A proxy may have passed the request on before it garbled the response.
+  const message = `the response from ${url} does not come from a gateway: ${text.slice(0, 200)}`;
+  throw new ClusterError('outcomeUnknown', message);
+}
+
+function toStreamError(url: string, error: unknown): Error {
+  if (error instanceof RequestProblem) return error;
+  if (error instanceof ClusterError && error.outcome === 'rejected') return error;
+  const { message, cause } = error as Error;
+  const reason = cause instanceof Error ? cause.message : message;
+  const failure = new ClusterError('serverUnreachable', `the stream from ${url} failed: ${reason}`);
+  return withCause(failure, error);
+}

@@ -1,0 +1,169 @@
+import { randomUUID } from 'node:crypto';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { WriteOptions } from '../client/call-options.ts';
+import { ClientClosedError } from '../client/errors.ts';
+import type { Transport } from '../client/transport.ts';
+import { backoffMs, type Call, isEndpointFault, isTransient, sendWithRetries } from './retry.ts';
+import { Semaphore } from './semaphore.ts';
+import { AbortScope, sleep, unlessAborted } from './signals.ts';
+
+export type SessionOptions = {
+  readonly timeoutMs: number;
+  readonly onRetry: ((error: ClusterError) => void) | undefined;
+};
+
+type RequestOptions = WriteOptions & {
+  /** Skips the concurrency limit, so that a burst of requests cannot make a lease expire. */
+  readonly isUrgent?: boolean;
+  /** A write that does no harm if it is applied twice, and so needs no idempotency record. */
+  readonly isRepeatable?: boolean;
+  /** Lets the request run while the client is closing. */
+  readonly outlivesClose?: boolean;
+};
+
+/** A write that is sent with less of its time left would probably end with an unknown outcome. */
+const queueShare = 0.9;
+/** How long `close` waits for the cluster to revoke leases. Otherwise they expire. */
+const cleanUpMaxMs = 2000;
+
+/** Runs the calls of one client on its transport, with deadlines, retries and cancellation. */
+export class Session {
+  readonly #transport: Transport;
+  readonly #options: SessionOptions;
+  readonly #permits: Semaphore;
+  readonly #closing = new AbortController();
+  readonly #closed = new AbortController();
+  readonly #cleanUps = new Set<Promise<unknown>>();
+  #closeResult: Promise<void> | undefined;
+
+  constructor(transport: Transport, options: SessionOptions) {
+    this.#transport = transport;
+    this.#options = options;
+    this.#permits = new Semaphore(transport.concurrencyMax);
+  }
+
+  /** The default time limit of a call. */
+  get timeoutMs(): number {
+    return this.#options.timeoutMs;
+  }
+
+  /** Aborts when `close` is called. */
+  get closing(): AbortSignal {
+    return this.#closing.signal;
+  }
+
+  /** Sends a request that is safe to repeat and whose outcome does not matter after a failure. */
+  read<Result>(options: RequestOptions, send: Call<Result>['send']): Promise<Result> {
+    return this.#request(options, {
+      send,
+      isWrite: false,
+      isRepeatable: true,
+      idempotencyKey: undefined,
+    });
+  }
+
+  /** Sends a request that takes effect at most once, however often it is retried. */
+  write<Result>(options: RequestOptions, send: Call<Result>['send']): Promise<Result> {
+    const needsKey = !options.isRepeatable && !this.#transport.retriesItself;
+    const idempotencyKey = options.idempotencyKey ?? (needsKey ? randomUUID() : undefined);
+    const isRepeatable = options.isRepeatable ?? idempotencyKey !== undefined;
+    return this.#request(options, { send, isWrite: true, isRepeatable, idempotencyKey });
+  }
+
+  async #request<Result>(
+    { signal: callerSignal, timeoutMs = this.timeoutMs, ...options }: RequestOptions,
+    request: Pick<Call<Result>, 'send' | 'isWrite' | 'isRepeatable' | 'idempotencyKey'>,
+  ): Promise<Result> {
+    const deadlineMs = performance.now() + timeoutMs;
+    const scope = new AbortScope(
+      callerSignal,
+      options.outlivesClose ? this.#closed.signal : this.closing,
+    );
+    const { signal } = scope;
+    let hasPermit = false;
+    try {
+      if (!options.isUrgent) {
+        const waitMs = Math.ceil(queueShare * timeoutMs);
+        hasPermit = this.#permits.tryAcquire() || (await this.#permits.acquire(waitMs, signal));
+        signal.throwIfAborted();
+        if (!hasPermit) throw this.#overloadedError(waitMs);
+      }
+      const call = { signal, deadlineMs, onRetry: this.#onRetry };
+      return await sendWithRetries(this.#transport, { ...request, ...call });
+    } finally {
+      if (hasPermit) this.#permits.release();
+      scope.detach();
+    }
+  }
+
+  #overloadedError(waitMs: number): ClusterError {
+    const message =
+      `the request was not sent within ${waitMs} ms, because the client's limit of ` +
+      `${this.#transport.concurrencyMax} requests in flight was reached; send fewer at once`;
+    return new ClusterError('overloaded', message);
+  }
+
+  // An exception in the callback must not change the outcome of the request.
+  readonly #onRetry = (error: ClusterError): void => {
+    queueMicrotask(() => this.#options.onRetry?.(error));
+  };
+
+  /**
+   * Yields the items of a stream, and reopens it until `signal` aborts or an error is permanent.
+   * `timeoutMs` limits the attempts to connect for the first time, or despite a stream limit.
+   */
+  async *follow<Item>(
+    { signal, timeoutMs = this.timeoutMs }: RequestOptions & { readonly signal: AbortSignal },
+    open: (transport: Transport) => AsyncIterable<Item>,
+  ): AsyncGenerator<Item, never> {
+    let deadlineMs = performance.now() + timeoutMs;
+    for (let failures = 0; ; failures += 1) {
+      signal.throwIfAborted();
+      try {
+        for await (const item of open(this.#transport)) {
+          deadlineMs = Number.POSITIVE_INFINITY;
+          failures = 0;
+          yield item;
+        }
+      } catch (error) {
+        signal.throwIfAborted();
+        if (!this.#canReopen(error) || performance.now() > deadlineMs) throw error;
+        // Unlike an outage, a stream limit may never end. A waiter could then hold a lock unawares.
+        if (error.code === 'overloaded')
+          deadlineMs = Math.min(deadlineMs, performance.now() + timeoutMs);
+        this.#onRetry(error);
+      }
+      await sleep(backoffMs(failures, this.#transport), signal);
+    }
+  }
+
+  #canReopen(error: unknown): error is ClusterError {
+    return isTransient(error) || (isEndpointFault(error) && this.#transport.endpointCount > 1);
+  }
+
+  /** Lets `close` wait for work that frees something in the cluster. A failure is ignored. */
+  cleanUp(work: Promise<unknown>): void {
+    const settled: Promise<unknown> = work
+      .catch(() => undefined)
+      .then(() => this.#cleanUps.delete(settled));
+    this.#cleanUps.add(settled);
+  }
+
+  close(): Promise<void> {
+    this.#closeResult ??= Promise.resolve().then(() => this.#finishClosing());
+    this.#closing.abort(new ClientClosedError());
+    return this.#closeResult;
+  }
+
+  async #finishClosing(): Promise<void> {
+    const { signal } = this.#closed;
+    const abort = (): void => this.#closed.abort(new ClientClosedError());
+    const timer = setTimeout(abort, cleanUpMaxMs);
+    while (this.#cleanUps.size > 0 && !signal.aborted) {
+      await unlessAborted(Promise.all(this.#cleanUps), signal).catch(() => undefined);
+    }
+    clearTimeout(timer);
+    abort();
+    this.#transport.close();
+  }
+}

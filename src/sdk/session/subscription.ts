@@ -1,0 +1,84 @@
+import type { CallOptions } from '../client/call-options.ts';
+import type { Batches, Transport } from '../client/transport.ts';
+import type { Session } from './session.ts';
+import { AbortScope } from './signals.ts';
+
+/**
+ * A stream for one `for await` loop. It reconnects by itself, however long the outage lasts. The
+ * loop ends on `break`, `close()` or `client.close()`, and throws when the signal aborts.
+ */
+export type Subscription<Item> = AsyncIterableIterator<Item> & {
+  /** Resolves once the starting point is fixed. The stream includes every later write. */
+  readonly ready: Promise<void>;
+  /** Ends the stream, also while the loop is waiting. */
+  close(): void;
+};
+
+export type StreamOptions = {
+  /** Ends the stream. The loop throws the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /** Time limit in milliseconds for starting the stream. Defaults to the client's. */
+  readonly timeoutMs?: number | undefined;
+};
+
+/** The options for the requests of a stream. Their signal aborts when the stream ends. */
+export type StreamCall = CallOptions & { readonly signal: AbortSignal };
+
+/** Calls `start` at once. The items that it returns are read only as fast as the caller asks. */
+export function subscribe<Item>(
+  session: Session,
+  { signal: callerSignal, timeoutMs }: StreamOptions,
+  start: (call: StreamCall) => Promise<AsyncIterable<Item>>,
+): Subscription<Item> {
+  const scope = new AbortScope(callerSignal, session.closing);
+  const { signal } = scope;
+  const started = start({ signal, timeoutMs });
+  const ready = started.then(() => undefined);
+  // The loop reports the error too, so the caller need not await `ready`.
+  ready.catch(() => scope.detach());
+
+  async function* read(): AsyncGenerator<Item, undefined> {
+    try {
+      for await (const item of await started) {
+        signal.throwIfAborted();
+        yield item;
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      callerSignal?.throwIfAborted();
+    } finally {
+      scope.abort();
+    }
+  }
+
+  const items = read();
+  const subscription: Subscription<Item> = {
+    ready,
+    close: () => scope.abort(),
+    next: () => items.next(),
+    return() {
+      // A generator finishes its pending `next` first, which could take forever.
+      scope.abort();
+      return items.return(undefined);
+    },
+    [Symbol.asyncIterator]: () => subscription,
+  };
+  return subscription;
+}
+
+/** Yields each change after `start` once. A new connection continues after the last whole batch. */
+export async function* followChanges<Change, Item>(
+  session: Session,
+  call: StreamCall,
+  feed: {
+    readonly start: number;
+    readonly open: (transport: Transport, after: number) => Batches<Change>;
+    readonly decode: (change: Change) => Item;
+  },
+): AsyncGenerator<Item, void> {
+  let cursor = feed.start;
+  for await (const batch of session.follow(call, transport => feed.open(transport, cursor))) {
+    for (const change of batch.changes) yield feed.decode(change);
+    cursor = Math.max(cursor, batch.through);
+  }
+}
