@@ -1,9 +1,9 @@
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
-import { findPlacementViolation } from '../../../src/simulation/checkers/placement-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { servicesModel } from '../../../src/simulation/models/services-model.ts';
+import { findPlacementViolation } from '../../simulation/checkers/placement-checker.ts';
 import { DifferentialLog, findQueryMismatch } from '../differential-log.ts';
 
 const entriesMax = 120;

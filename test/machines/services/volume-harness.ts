@@ -5,8 +5,8 @@ import { createRestoredState } from '../../../src/machines/runtime/restored-stat
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import type { Unit } from '../../../src/machines/services/unit.ts';
 import type { Volume } from '../../../src/machines/services/volumes/volume.ts';
-import { findPlacementViolation } from '../../../src/simulation/checkers/placement-checker.ts';
 import { defaultUnit, ServicesHarness } from '../../fixtures/services-harness.ts';
+import { findPlacementViolation } from '../../simulation/checkers/placement-checker.ts';
 
 export const servers = ['n0', 'n1', 'n2'];
 export const otherThan = (node: string | undefined): string => (node === 'n0' ? 'n1' : 'n0');

@@ -1,9 +1,9 @@
-import { explore } from '../../../src/simulation/explorer/explorer.ts';
 import { failoverScenarios } from '../../consensus/election/failover-scenarios.ts';
 import { validationScenarios } from '../../consensus/gossip/validation-scenarios.ts';
 import { leaseScenarios } from '../../consensus/reads/lease-scenarios.ts';
 import { syncSourceScenarios } from '../../consensus/replication/sync-source-scenarios.ts';
 import { safetyScenarios } from '../../consensus/safety-scenarios.ts';
+import { explore } from '../../simulation/explorer/explorer.ts';
 import { checkPullStreams, checkTailBytes } from '../../transport/peer/pull-streams.ts';
 import { streamOwnerScenarios } from '../../transport/peer/stream-owner-scenarios.ts';
 import { factCases } from '../../transport/wire/fact-cases.ts';

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { explore } from '../../../src/simulation/explorer/explorer.ts';
+import { explore } from './explorer.ts';
 
 const none = { timeouts: 0, proposals: 0, crashes: 0, gossips: 0 };
 const electionSteps = [

@@ -1,5 +1,11 @@
-import type { ConfigId, Fact, Message, MonotonicMs, WallMs } from '../../consensus/state/types.ts';
-import { SimulationFailure } from '../core/failure.ts';
+import type {
+  ConfigId,
+  Fact,
+  Message,
+  MonotonicMs,
+  WallMs,
+} from '../../../src/consensus/state/types.ts';
+import { SimulationFailure } from '../../../src/simulation/core/failure.ts';
 import {
   bootServer,
   completeDiskWrites,

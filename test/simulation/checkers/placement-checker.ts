@@ -1,11 +1,11 @@
-import type { States } from '../../machines/contract/draft.ts';
-import { type Instance, mayBeRunning } from '../../machines/services/instance.ts';
-import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
+import type { States } from '../../../src/machines/contract/draft.ts';
+import { type Instance, mayBeRunning } from '../../../src/machines/services/instance.ts';
+import { type ServicesState, servicesSlot } from '../../../src/machines/services/state.ts';
 import {
   describeVolume,
   getVolumeKey,
   type Volume,
-} from '../../machines/services/volumes/volume.ts';
+} from '../../../src/machines/services/volumes/volume.ts';
 
 /** Checks the invariants of the services state. Returns the first violation, or undefined. */
 export function findPlacementViolation(states: States): string | undefined {

@@ -1,12 +1,12 @@
-import { createReplica, emptyMetadata, step } from '../../consensus/index.ts';
+import { createReplica, emptyMetadata, step } from '../../../src/consensus/index.ts';
 import {
   findRegressions,
   findViolations,
   sampleReplica,
   termAt,
-} from '../../consensus/invariants.ts';
-import { noPosition } from '../../consensus/state/position.ts';
-import type { Replica } from '../../consensus/state/replica.ts';
+} from '../../../src/consensus/invariants.ts';
+import { noPosition } from '../../../src/consensus/state/position.ts';
+import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type {
   ClusterId,
   Config,
@@ -22,10 +22,10 @@ import type {
   Position,
   Term,
   Timings,
-} from '../../consensus/state/types.ts';
-import { toRecoveredLog } from '../../storage/log/memory-store.ts';
-import { assertDurable } from '../checkers/durability-checker.ts';
-import { assertInvariant, SimulationFailure } from '../core/failure.ts';
+} from '../../../src/consensus/state/types.ts';
+import { assertDurable } from '../../../src/simulation/checkers/durability-checker.ts';
+import { assertInvariant, SimulationFailure } from '../../../src/simulation/core/failure.ts';
+import { toRecoveredLog } from '../../../src/storage/log/memory-store.ts';
 
 /** One server in an explored state. It is immutable because states share it. */
 export type ExploredServer = {
