@@ -80,7 +80,9 @@ class Installation {
     // A server that crashes at every start has a process part of the time, but never listens.
     const isRunning = hasProcess && status.code !== 'ECONNREFUSED';
     return {
-      ...{ launch, isRunning, platform: detectPlatform() },
+      launch,
+      isRunning,
+      platform: detectPlatform(),
       isLeader: status.leader === name,
       hasRelease: fs.existsSync(this.#path('releases', release)),
       hasSystemd: this.#supervisor instanceof SystemdUnit,

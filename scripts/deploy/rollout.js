@@ -38,7 +38,10 @@ async function inspectHosts(targets, { id, nodeVersionMin }, cluster) {
 
 function planSteps(servers, release, cluster, options) {
   const describeLaunch = ({ host, bind, httpPort }) => ({
-    ...{ host, bind, httpPort, release: release.id },
+    host,
+    bind,
+    httpPort,
+    release: release.id,
     settingsHash: cluster.hashStartupSettings(),
   });
   const install = ({ target, platform }) => ({

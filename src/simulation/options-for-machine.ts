@@ -33,8 +33,13 @@ export function optionsForMachine(
     ),
     workload: {
       ...workload,
-      ...{ ttlMs: 0, watcherCount: 0, pipelineDepth: 0, holderCount: 0 },
-      ...{ hasStore: false, hasJobs: false, hasServices: false },
+      ttlMs: 0,
+      watcherCount: 0,
+      pipelineDepth: 0,
+      holderCount: 0,
+      hasStore: false,
+      hasJobs: false,
+      hasServices: false,
     },
     clients: {
       ...options.clients,

@@ -244,7 +244,10 @@ function withServices(options: SimulationOptions): SimulationOptions {
     ...options,
     timings: { ...timings, leaseMs: Math.min(options.timings.leaseMs, electionTimeoutMs) },
     faultKinds: kinds,
-    ...{ faultIntervalMs: 10_000, outageTimeouts: 16, stormMs: 100_000, upgradesAtMs: [] },
+    faultIntervalMs: 10_000,
+    outageTimeouts: 16,
+    stormMs: 100_000,
+    upgradesAtMs: [],
     workload: { ...workload, hasServices: true, ttlMs: 3000 },
     clients: { ...options.clients, count: 1, readerCount: 0, pauseMs: 200, timeoutMs: 2000 },
   };

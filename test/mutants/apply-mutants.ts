@@ -24,11 +24,7 @@ export const applyMutants: readonly Mutant[] = [
   ),
   mutant(
     'a snapshot omits the last issued token',
-    inFile(
-      records,
-      '...{ appliedIndex, level, clock, token, sessions },',
-      '...{ appliedIndex, level, clock, sessions },',
-    ),
+    inFile(records, '      clock,\n      token,\n      sessions,', '      clock,\n      sessions,'),
   ),
   mutant(
     'the changes of an aborted transaction are kept',

@@ -91,8 +91,8 @@ export const legacyMutants: readonly Mutant[] = [
     'expired legacy keys reappear after the upgrade',
     inFile(
       upgrade,
-      'expiresAtMs === undefined ? undefined : remainingTtlMs(expiresAtMs, nowMs);\n    if (ttlMs === 0) continue;\n    const record = {\n      ...{ value, type',
-      'expiresAtMs === undefined ? undefined : remainingTtlMs(expiresAtMs, nowMs) || undefined;\n    const record = {\n      ...{ value, type',
+      'expiresAtMs === undefined ? undefined : remainingTtlMs(expiresAtMs, nowMs);\n    if (ttlMs === 0) continue;\n    const record = {\n      value,',
+      'expiresAtMs === undefined ? undefined : remainingTtlMs(expiresAtMs, nowMs) || undefined;\n    const record = {\n      value,',
     ),
   ),
   legacyMutant(

@@ -109,8 +109,8 @@ export const runtimeMutants: readonly Mutant[] = [
     'a snapshot omits the feature level',
     inFile(
       records,
-      '...{ appliedIndex, level, clock, token, sessions },',
-      '...{ appliedIndex, clock, token, sessions },',
+      '...emptyState,\n      appliedIndex,\n      level,',
+      '...emptyState,\n      appliedIndex,',
     ),
   ),
 ];

@@ -29,7 +29,8 @@ export const toDeploymentBody = (
   // Services that must run on the same node form a `unit` and share its instances.
   services: plan.units.flatMap(({ unit: { name: unit, replicas, services } }) =>
     services.map(service => ({
-      ...{ name: service, replicas },
+      name: service,
+      replicas,
       instances: instances.filter(instance => instance.unit === unit).map(toInstanceBody),
     })),
   ),
@@ -49,7 +50,10 @@ export const toPublishedPorts = ({ plan }: Deployment, nodes: readonly ServiceNo
       const message =
         listeningNodes.length > 0 ? '' : 'no node is listening on this port; it may be in use';
       return {
-        ...{ host, port, service, target },
+        host,
+        port,
+        service,
+        target,
         ...(protocol && { protocol }),
         nodes: listeningNodes.map(({ name }) => name),
         message,
@@ -58,7 +62,10 @@ export const toPublishedPorts = ({ plan }: Deployment, nodes: readonly ServiceNo
 
 /** Describes an instance that the plan stops without replacing it. */
 export const toStoppedInstanceBody = ({ id, unit, node }: Instance) => ({
-  ...{ service: unit, instance: id, node: node ?? null, why: 'the deployment no longer needs it' },
+  service: unit,
+  instance: id,
+  node: node ?? null,
+  why: 'the deployment no longer needs it',
 });
 
 export const toNodeBody = (

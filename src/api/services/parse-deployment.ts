@@ -62,7 +62,8 @@ export function parseDeploymentRequest(
 }
 
 const nameErrorFormat: ValidationErrorFormat = {
-  ...{ code: 'wrongShape', noun: 'name' },
+  code: 'wrongShape',
+  noun: 'name',
   describePath: () => 'the name of the deployment',
   hint: 'Begin the document with a line such as "name: shop", or pass the parameter "name".',
 };

@@ -28,7 +28,11 @@ export const listPlacedServices = (
       placed
         .filter(({ unit }) => unit === name)
         .map(({ instance, node = null, level, message }) => ({
-          ...{ service, instance, node, level, message: decodeUtf8(message) },
+          service,
+          instance,
+          node,
+          level,
+          message: decodeUtf8(message),
         })),
     ),
   );

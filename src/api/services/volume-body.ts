@@ -24,9 +24,13 @@ export async function readVolumes(
 /** Describes where a deployment's data is, and the move in progress, if any. */
 export const toVolumesBody = ({ volumes, moves: [move] }: Volumes) => ({
   volumes: volumes.map(({ name, kind, services, replica, isShared, node, isMovable, message }) => ({
-    ...{ name, kind, services },
+    name,
+    kind,
+    services,
     replica: isShared ? null : replica,
-    ...{ node, movable: isMovable, message },
+    node,
+    movable: isMovable,
+    message,
   })),
   move:
     move === undefined

@@ -106,8 +106,13 @@ export class EtcdImport {
   async #copyKeys(leases: ImportedLeases): Promise<{ digest: string; bytes: number }> {
     const hash = createHash('sha256');
     const toPut = ({ key, value, lease }: SourceKey): Operation => ({
-      ...{ op: 'keys.put', key, value, type: 'application/octet-stream' },
-      ...{ ttlMs: undefined, lease: leases.get(lease), wantsPrevious: false },
+      op: 'keys.put',
+      key,
+      value,
+      type: 'application/octet-stream',
+      ttlMs: undefined,
+      lease: leases.get(lease),
+      wantsPrevious: false,
     });
     let bytes = 0;
     for await (const keys of this.#scanSource('copy')) {

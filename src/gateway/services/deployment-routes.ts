@@ -126,7 +126,11 @@ const scaleRoute = route({
   retryHint,
   async handle(ctx, context, { params: { name }, body: { services }, ...options }) {
     const scaleOperations = Object.entries(services).map(([service, settings]) => ({
-      ...{ op: 'services.scale' as const, name, service, replicas: settings.replicas, by: ctx.ip },
+      op: 'services.scale' as const,
+      name,
+      service,
+      replicas: settings.replicas,
+      by: ctx.ip,
     }));
     const { leader } = await transact(
       ctx,

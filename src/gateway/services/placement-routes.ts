@@ -54,7 +54,8 @@ const updatePolicyRoute = route({
   retryHint: 'Check GET /v1/placement. The request is safe to retry.',
   async handle(ctx, context, { body: { weights, balancing, ...timeouts }, ...options }) {
     const change = {
-      ...{ ...noPolicyChange, ...timeouts },
+      ...noPolicyChange,
+      ...timeouts,
       weights: { ...noPolicyChange.weights, ...weights },
       balancing: { ...noPolicyChange.balancing, ...balancing },
     };

@@ -96,7 +96,9 @@ export class NodeMonitor {
       .view()
       .memberFacts()
       .map(({ owner, incarnation, sequence, note }) => ({
-        ...{ name: owner, incarnation, sequence },
+        name: owner,
+        incarnation,
+        sequence,
         standing: decodeNodeStatus(note),
       }));
     const leader = host.view().identity.id;

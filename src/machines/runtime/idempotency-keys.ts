@@ -91,7 +91,11 @@ export function dedupWindowMs(
 
 const pageRowCodec = refined(
   fields({
-    ...{ term: count(), index: count(), atMs: count(), from: count(), count: count() },
+    term: count(),
+    index: count(),
+    atMs: count(),
+    from: count(),
+    count: count(),
     records: bytes(),
     answers: bytes(),
   }),

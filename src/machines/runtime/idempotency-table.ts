@@ -185,9 +185,14 @@ export class IdempotencyTable {
       return lastPage;
     }
     const page = {
-      ...{ term, index, atMs, from: 0, count: 0 },
+      term,
+      index,
+      atMs,
+      from: 0,
+      count: 0,
       records: new Uint32Array(initialSlotCount * recordLayout.size),
-      ...{ answers: new Uint8Array(resultBufferMinBytes), answersBytes: 0 },
+      answers: new Uint8Array(resultBufferMinBytes),
+      answersBytes: 0,
     };
     this.#pages.push(page);
     return page;

@@ -237,7 +237,10 @@ function installUpgradedState(state: ReplicatedState, legacy: LegacyState, level
   const emptyState = createReplicatedState(state.limits);
   replaceState(state, {
     ...emptyState,
-    ...{ appliedIndex: state.appliedIndex, level, clock, token },
+    appliedIndex: state.appliedIndex,
+    level,
+    clock,
+    token,
     // Machines that version 0.1 did not have start empty.
     states: { ...emptyState.states, ...states },
     idempotency: { ...createIdempotencyKeys(state.limits.idempotency), ...idempotency },

@@ -247,7 +247,11 @@ export class StateBuilder {
     const clock: LogClock = { nowMs, term, wallMs };
     return {
       ...emptyState,
-      ...{ appliedIndex, level, clock, token, sessions },
+      appliedIndex,
+      level,
+      clock,
+      token,
+      sessions,
       quotaBytes: quota,
       idempotency: { ...emptyState.idempotency, maxBytes, forgottenAtMs, uses: idempotencyTable },
       states: Object.fromEntries(

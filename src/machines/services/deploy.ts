@@ -227,7 +227,10 @@ function changeUnits(
     );
     const changedAtMs = fleet.at.wallMs;
     fleet.setDeployment(name, {
-      ...{ name, before: isRescaled ? plan : previousPlan, by: requestedBy, changedAtMs },
+      name,
+      before: isRescaled ? plan : previousPlan,
+      by: requestedBy,
+      changedAtMs,
       plan: updatedPlan,
     });
     resetFailures(fleet, ({ deployment }) => deployment === name);

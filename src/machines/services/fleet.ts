@@ -231,7 +231,11 @@ export class Fleet implements FleetView {
     const id = generateInstanceName(this.#nextToken(), name => this.instance(name) !== undefined);
     return {
       id,
-      ...{ deployment, unit: unit.name, replica, version, services: unit.services },
+      deployment,
+      unit: unit.name,
+      replica,
+      version,
+      services: unit.services,
       state: 'pending',
       node: undefined,
       epoch: 0,

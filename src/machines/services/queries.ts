@@ -141,16 +141,16 @@ const listValues = <Value extends object>(map: {
 }): Value[] => Array.from(map.entries(), ([, value]) => value);
 
 export const serviceQueries = {
-  ...{
-    list: listDeployments,
-    get: getDeploymentQuery,
-    instances: listInstances,
-    nodes,
-    decisions,
-    plan: dryRunQuery,
-    checksSpecLevel: specLevelQuery,
-    duties: assignmentsQuery,
-    volumes: volumesQuery,
-  },
-  ...{ routes: routesQuery, networks: networksQuery, ballot: refreshLoads },
+  list: listDeployments,
+  get: getDeploymentQuery,
+  instances: listInstances,
+  nodes,
+  decisions,
+  plan: dryRunQuery,
+  checksSpecLevel: specLevelQuery,
+  duties: assignmentsQuery,
+  volumes: volumesQuery,
+  routes: routesQuery,
+  networks: networksQuery,
+  ballot: refreshLoads,
 };

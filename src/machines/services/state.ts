@@ -123,7 +123,8 @@ export const policyChangeCodec = fields({
 type PolicyChange = ValueOf<typeof policyChangeCodec>;
 /** A policy update that changes nothing. */
 export const noPolicyChange: PolicyChange = {
-  ...{ fenceMs: undefined, graceMs: undefined },
+  fenceMs: undefined,
+  graceMs: undefined,
   weights: { level: undefined, recent: undefined, same: undefined },
   balancing: { levels: undefined, afterMs: undefined, quietMs: undefined },
 };

@@ -87,7 +87,8 @@ function readTraits(unit: Unit): UnitTraits {
       condition: conditions.find(known => known === condition) ?? 'started',
     })),
     services: services.map(({ name, after, volumes }) => ({
-      ...{ name, after },
+      name,
+      after,
       hasData: volumes.some(({ isReader }) => !isReader),
     })),
   };

@@ -47,11 +47,15 @@ export async function startProxy(
   );
   const followers = [
     new TableFollower(client, node, {
-      ...{ name: 'services.routes' as const, input: {}, startsCurrent: false },
+      name: 'services.routes' as const,
+      input: {},
+      startsCurrent: false,
       apply: table => ports.setRoutes(toProxyRoutes(table, node, credentials)),
     }),
     new TableFollower(client, node, {
-      ...{ name: 'services.networks' as const, input: { node }, startsCurrent: true },
+      name: 'services.networks' as const,
+      input: { node },
+      startsCurrent: true,
       apply: table => discovery.update(table),
     }),
   ];
@@ -60,7 +64,11 @@ export async function startProxy(
   const bindHost = resolveLocalhost(bindAddress?.host ?? host);
   const security = createAgentSecurity(client, credentials);
   const server = await AgentServer.start({
-    ...{ ...options, host, bindHost, security, port: workloads?.agentPort },
+    ...options,
+    host,
+    bindHost,
+    security,
+    port: workloads?.agentPort,
     findTunnel: (target, protocol) => discovery.findTunnel(target, protocol),
   }).catch((error: Error) => {
     process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);

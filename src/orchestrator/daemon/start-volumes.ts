@@ -38,7 +38,9 @@ export function startVolumes<Name>(
   const { node } = owner;
   const docker = [...drivers.values()].find(driver => driver instanceof DockerDriver);
   const store = new EngineVolumes({
-    ...{ owner, allow, getEngine: async () => docker?.getEngine() },
+    owner,
+    allow,
+    getEngine: async () => docker?.getEngine(),
     async download({ deployment, attempt, transfers }, index, signal) {
       const source = transfers[index]?.source.node ?? '';
       const readOptions = { consistency: 'local', server: node } as const;

@@ -162,8 +162,16 @@ export class LocalContainers {
     }
     const foundAtMs = performance.now();
     return {
-      ...{ id, instance, epoch, service: service.name, pid, bindings, declaredPorts },
-      ...{ ipByNetwork: new Map(addresses), foundAtMs, scannedAtMs: foundAtMs },
+      id,
+      instance,
+      epoch,
+      service: service.name,
+      pid,
+      bindings,
+      declaredPorts,
+      ipByNetwork: new Map(addresses),
+      foundAtMs,
+      scannedAtMs: foundAtMs,
       ports: pid === undefined ? declaredPorts : await readListeningPorts(pid, declaredPorts.udp),
     };
   }

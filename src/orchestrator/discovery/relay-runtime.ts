@@ -60,7 +60,11 @@ export async function buildRelayRequest({
   const paths = [process.execPath, ...libraryPaths, externalBuiltInsPath].filter(existsSync);
   const program = `${relayMountPath}/${relayProgramName}`;
   return {
-    ...{ name, Image: relayImage, Labels: labels, User: nobodyUser, StopSignal: 'SIGKILL' },
+    name,
+    Image: relayImage,
+    Labels: labels,
+    User: nobodyUser,
+    StopSignal: 'SIGKILL',
     Entrypoint: [process.execPath, '--max-semi-space-size=2', '--v8-pool-size=1', program],
     Env: [`LD_LIBRARY_PATH=${[...new Set(libraryPaths.map(dirname))].join(':')}`],
     HostConfig: {
@@ -81,5 +85,8 @@ export async function buildRelayRequest({
 }
 
 const bindReadOnly = (source: string, target: string): MountSettings => ({
-  ...{ Type: 'bind', Source: realpathSync(source), Target: target, ReadOnly: true },
+  Type: 'bind',
+  Source: realpathSync(source),
+  Target: target,
+  ReadOnly: true,
 });

@@ -22,7 +22,13 @@ export type Backend = Announcement & { readonly ip?: string };
  * healthy one serves. Lower ranks are preferred.
  */
 const rankByState: Partial<Record<InstanceState, number>> = {
-  ...{ healthy: 0, draining: 1, starting: 2, running: 2, unhealthy: 2, stopping: 3, overdue: 3 },
+  healthy: 0,
+  draining: 1,
+  starting: 2,
+  running: 2,
+  unhealthy: 2,
+  stopping: 3,
+  overdue: 3,
 };
 
 /**
@@ -59,7 +65,8 @@ export function buildRoutes(
 const listTargets = ({ id, ip, ports }: Backend, node: string) =>
   (['tcp', 'udp'] as const).flatMap(protocol =>
     ports[protocol].map(port => ({
-      ...{ protocol, port },
+      protocol,
+      port,
       target: ip === undefined ? { address: `${id}:${port}`, node } : { address: `${ip}:${port}` },
     })),
   );

@@ -101,8 +101,13 @@ export function assertAllowed(unit: UnitToRun, allow: AllowList): void {
   if (messages.length > 0) throw new Error([...new Set(messages)].join('; '));
 }
 const subjectByKey: Readonly<Record<string, string>> = {
-  ...{ volumes: 'mount', secrets: 'path', cap_add: 'capability', devices: 'device' },
-  ...{ networks: 'network', sysctls: 'sysctl', ulimits: 'ulimit' },
+  volumes: 'mount',
+  secrets: 'path',
+  cap_add: 'capability',
+  devices: 'device',
+  networks: 'network',
+  sysctls: 'sysctl',
+  ulimits: 'ulimit',
 };
 
 /** Returns the `workloads.allow` section that satisfies the requirements. */

@@ -60,7 +60,8 @@ async function listWithCli(labels: readonly string[]): Promise<FenceTarget[]> {
   return Array.from(
     output.matchAll(/^(\S+) (\S+) (\d+)$/gm),
     ([, id = '', instance = '', epoch]) => ({
-      ...{ instance, epoch: Number(epoch) },
+      instance,
+      epoch: Number(epoch),
       kill: () => runCommand(['docker', 'kill', id]),
     }),
   );

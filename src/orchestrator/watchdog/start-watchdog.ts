@@ -52,7 +52,8 @@ export class WatchdogLauncher {
     if (this.#child !== undefined || this.#isClosed) return;
     const env = {
       ...process.env,
-      ...{ WATCHDOG_PROGRAM: process.execPath, WATCHDOG_SCRIPT: scriptPath },
+      WATCHDOG_PROGRAM: process.execPath,
+      WATCHDOG_SCRIPT: scriptPath,
       WATCHDOG_SETTINGS: JSON.stringify(this.#settings),
     };
     const child = spawn('/bin/sh', ['-c', shellLoop], { env, detached: true, stdio: 'ignore' });

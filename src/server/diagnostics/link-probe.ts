@@ -46,7 +46,8 @@ export async function checkLinks(
   const tcpResults = new Map(silentPeers.map(peer => [peer, probeTcp(peer, remainingMs)]));
   await waitForReplies(remainingMs);
   const brokenLinks = silentPeers.map(async peer => ({
-    ...{ peer: peer.id, address: formatAddress(peer) },
+    peer: peer.id,
+    address: formatAddress(peer),
     tcp: (await tcpResults.get(peer)) ?? '',
   }));
   return { checkedPeers: peers.map(({ id }) => id), brokenLinks: await Promise.all(brokenLinks) };

@@ -252,14 +252,26 @@ export class SqliteMirror {
 }
 
 const toEntryRow = ({ index, term, kind, wallMs, payload }: Entry): EntryRow => ({
-  ...{ index, term, kind, wallMs, sizeBytes: payload.length },
+  index,
+  term,
+  kind,
+  wallMs,
+  sizeBytes: payload.length,
   payload: payload.length > entryTextMaxBytes ? undefined : payload,
 });
 
 function toJobRow(job: JobRecord): JobRow {
   const { number, queue, type, state, priority, run, addedAtMs, changedAtMs, payload } = job;
   return {
-    ...{ number, id: getJobId(job), queue, type, state, priority, addedAtMs, changedAtMs, payload },
+    number,
+    id: getJobId(job),
+    queue,
+    type,
+    state,
+    priority,
+    addedAtMs,
+    changedAtMs,
+    payload,
     attempt: run.attempt,
     worker: run.claim?.worker,
     result: run.result,

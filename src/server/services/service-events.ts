@@ -59,5 +59,8 @@ function findEndedInstances(before: ServicesState, after: ServicesState): Cluste
 }
 
 const toEndedEvent = ({ unit: service, node }: Instance, why: string): ClusterEvent => ({
-  ...{ type: 'serviceEnded', service, node, why },
+  type: 'serviceEnded',
+  service,
+  node,
+  why,
 });

@@ -57,7 +57,14 @@ export function buildJob(
   const startsLaterMs = startsAtMs > wallMs ? startsAtMs : 0;
   const isBlocked = (flow?.open.length ?? 0) > 0;
   return {
-    ...{ number, name, queue, type, group, payload, flow, run: initialRunState },
+    number,
+    name,
+    queue,
+    type,
+    group,
+    payload,
+    flow,
+    run: initialRunState,
     priority: request.priority ?? priority,
     rules: resolveRules(draft, request),
     state: isBlocked ? 'blocked' : delayMs + startsLaterMs > 0 ? 'scheduled' : 'ready',

@@ -300,9 +300,16 @@ function randomQuery(random: Random): NamedQuery {
   }
   const query = {
     ...randomBounds(random),
-    ...{ limit: 1 + random.below(4), revision: 0, withValues: random.chance(0.5) },
-    ...{ countOnly: random.chance(0.2), sort: 'key', isDescending: false },
-    ...{ createdFrom: 0, createdThrough: 0, modifiedFrom: 0, modifiedThrough: 0 },
+    limit: 1 + random.below(4),
+    revision: 0,
+    withValues: random.chance(0.5),
+    countOnly: random.chance(0.2),
+    sort: 'key',
+    isDescending: false,
+    createdFrom: 0,
+    createdThrough: 0,
+    modifiedFrom: 0,
+    modifiedThrough: 0,
   };
   return { name: 'keys.range', query };
 }

@@ -88,7 +88,10 @@ export class ServicesDraft {
   commit(): void {
     const { deployments, nodes, policy, balance } = this;
     this.draft.change<ServicesData>('services', {
-      ...{ deployments, nodes, policy, balance },
+      deployments,
+      nodes,
+      policy,
+      balance,
       ...this.view.volumes.state,
       progress: this.view.progress,
       instances: this.#instances,
@@ -136,10 +139,23 @@ export class ServicesDraft {
   createInstance({ of: deploymentName, unit, version }: DesiredUnit, replica: number): Instance {
     const id = generateInstanceName(this.draft.nextToken(), name => this.#instances.has(name));
     return {
-      ...{ id, deployment: deploymentName, unit: unit.name, replica, version, needs: unit.needs },
+      id,
+      deployment: deploymentName,
+      unit: unit.name,
+      replica,
+      version,
+      needs: unit.needs,
       services: unit.services,
-      ...{ state: 'pending', node: undefined, epoch: 0, prefers: undefined, dueAtMs: 0 },
-      ...{ replaces: undefined, comesFrom: undefined, failures: 0, starts: 0, addresses: [] },
+      state: 'pending',
+      node: undefined,
+      epoch: 0,
+      prefers: undefined,
+      dueAtMs: 0,
+      replaces: undefined,
+      comesFrom: undefined,
+      failures: 0,
+      starts: 0,
+      addresses: [],
       message: encodeUtf8(''),
       changedAtMs: this.draft.at.wallMs,
     };
@@ -217,7 +233,11 @@ export class ServicesDraft {
     if (blockingInstance !== undefined) nodeChoice = { scores: [], best: undefined };
     const { version, unit } = desiredUnit;
     const placedInstance = {
-      ...{ ...instance, version, needs: unit.needs, addresses: [], node: nodeChoice.best },
+      ...instance,
+      version,
+      needs: unit.needs,
+      addresses: [],
+      node: nodeChoice.best,
       services: unit.services,
       comesFrom: undefined,
     };

@@ -84,11 +84,16 @@ function randomRenewal(random: Random, context: GeneratorContext): OperationOf<'
       standing: random.chance(0.05)
         ? undefined
         : {
-            ...{ level: 1 + random.below(10), cpuMille: 100, memoryMille: 100 },
+            level: 1 + random.below(10),
+            cpuMille: 100,
+            memoryMille: 100,
             capacity: { cpuMille: 2000, memoryMib: 1000 },
             shownEpoch: random.chance(0.5) ? context.draft.token : 0,
             drivers: random.chance(0.9) ? ['mock'] : [],
-            ...{ labels: [], driverNotes: [], door: undefined, listensOn: [] },
+            labels: [],
+            driverNotes: [],
+            door: undefined,
+            listensOn: [],
           },
     })),
   };

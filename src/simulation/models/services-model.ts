@@ -218,7 +218,9 @@ function applyReport(
 export const servicesModel: MachineModel<'services'> = {
   name: 'services',
   create: (): ServicesData => ({
-    ...{ deployments: new Map(), instances: new Map(), nodes: new Map() },
+    deployments: new Map(),
+    instances: new Map(),
+    nodes: new Map(),
     ...createVolumeState(),
     progress: PersistentMap.empty(),
     policy: defaultPolicy,
@@ -350,7 +352,8 @@ export const servicesModel: MachineModel<'services'> = {
       const { level, recent, same: identicalUnit } = change.weights;
       const { levels, afterMs, quietMs } = change.balancing;
       const policy = {
-        ...{ fenceMs, graceMs },
+        fenceMs,
+        graceMs,
         settlesAtMs:
           graceMs < before.graceMs
             ? Math.max(before.settlesAtMs, draft.at.nowMs + before.graceMs)

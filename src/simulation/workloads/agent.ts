@@ -147,7 +147,8 @@ export class SimulatedAgent {
     const wait = (ms: number): Promise<void> =>
       new Promise(resolve => this.#schedule(clock.trueDuration(ms), () => runIfAlive(resolve)));
     const manager = new VolumeManager({
-      ...{ node, wait },
+      node,
+      wait,
       store: this.#runtime.volumes.createStore(node, this.#random, wait),
       backend: {
         submit: operation => this.#submit(runIfAlive, operation),
@@ -271,11 +272,15 @@ export class SimulatedAgent {
   #buildNodeStatus() {
     return {
       level: 1 + this.#random.below(5),
-      ...{ cpuMille: 100, memoryMille: 100, labels: [], driverNotes: [] },
+      cpuMille: 100,
+      memoryMille: 100,
+      labels: [],
+      driverNotes: [],
       drivers: this.#agent?.isOpen === true ? ['mock'] : [],
       capacity: { cpuMille: 4000, memoryMib: 1000 },
       shownEpoch: this.#agent?.shownEpoch ?? 0,
-      ...{ door: undefined, listensOn: [] },
+      door: undefined,
+      listensOn: [],
     };
   }
 

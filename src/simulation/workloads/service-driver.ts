@@ -114,7 +114,13 @@ export class SimulatedRuntime {
     // The cluster's record may already describe a later run of this instance, with other services.
     const services = recordedInstance?.epoch === epoch ? recordedInstance.services : [];
     const task = {
-      ...{ instance, epoch, node, replicaKey, deployment, services, running: runningInstance },
+      instance,
+      epoch,
+      node,
+      replicaKey,
+      deployment,
+      services,
+      running: runningInstance,
       end: (exit: ExitResult) => endInstance(exit),
     };
     this.#checkNoDuplicate(task);

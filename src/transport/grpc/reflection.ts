@@ -18,7 +18,9 @@ const loadedMethods = new Map<string, Method>();
 export const reflectionServices = ['v1', 'v1alpha'].map(version => {
   const path = `/grpc.reflection.${version}.ServerReflection/${methodName}`;
   const method: MethodDefinition<unknown, unknown> = {
-    ...{ path, requestStream: true, responseStream: true },
+    path,
+    requestStream: true,
+    responseStream: true,
     requestSerialize: request => loadMethod(path).requestSerialize(request),
     requestDeserialize: bytes => loadMethod(path).requestDeserialize(bytes),
     responseSerialize: response => loadMethod(path).responseSerialize(response),

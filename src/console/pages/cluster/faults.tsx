@@ -28,7 +28,9 @@ export function ProcessControls({ server, faults }: Props & { readonly server: s
     <Action
       class="quiet"
       isIconOnly
-      {...{ label, icon, needs }}
+      label={label}
+      icon={icon}
+      needs={needs}
       subject={server}
       obstacle={reason}
       run={() => control(server, label.toLowerCase())}

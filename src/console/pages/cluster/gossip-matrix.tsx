@@ -35,7 +35,7 @@ export function GossipMatrix({ cluster }: { readonly cluster: Cluster }) {
                   </td>
                 ) : (
                   members.map(({ id }) => (
-                    <AgeCell key={id} {...{ observer, staleMs }} subject={id} />
+                    <AgeCell key={id} observer={observer} staleMs={staleMs} subject={id} />
                   ))
                 )}
               </tr>

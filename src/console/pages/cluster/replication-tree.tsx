@@ -62,7 +62,7 @@ export function ReplicationTree({ cluster, faults, isBusy }: Props & { readonly 
                     height: `${cardHeight}px`,
                   }}
                 >
-                  <ServerCard {...{ member, cluster, faults }} />
+                  <ServerCard member={member} cluster={cluster} faults={faults} />
                 </li>
               ))}
             </ul>

@@ -54,7 +54,12 @@ export function KeyDetails({ name, prefix }: { readonly name: string; readonly p
               <KeyFacts item={item} />
               <Code label="Current value" text={formatValue(item)} />
               {item.version > 1 && (
-                <History key={item.create_revision} {...{ name, item, oldestRevision }} />
+                <History
+                  key={item.create_revision}
+                  name={name}
+                  item={item}
+                  oldestRevision={oldestRevision}
+                />
               )}
             </>
           )

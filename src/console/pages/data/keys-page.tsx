@@ -31,7 +31,12 @@ export function KeysPage() {
   const selected = param('key');
   return (
     <div class={selected === undefined ? 'columns' : 'columns has-selection'}>
-      <KeyList key={prefix} {...{ prefix, selected, readablePrefixes }} />
+      <KeyList
+        key={prefix}
+        prefix={prefix}
+        selected={selected}
+        readablePrefixes={readablePrefixes}
+      />
       <div class="stack">
         {selected !== undefined && <KeyDetails key={selected} name={selected} prefix={prefix} />}
         <FeedPanel
@@ -111,7 +116,12 @@ function KeyList({ prefix, selected, readablePrefixes }: ListProps) {
       note={count === undefined ? 'In byte order' : pluralize(count, 'key')}
       actions={<CreateKeyAction prefix={prefix} />}
     >
-      <PrefixFilter label="Key prefix" path="/data" {...{ prefix, readablePrefixes }} />
+      <PrefixFilter
+        label="Key prefix"
+        path="/data"
+        prefix={prefix}
+        readablePrefixes={readablePrefixes}
+      />
       <Loaded resource={page}>
         {({ keys }) => (
           <Table

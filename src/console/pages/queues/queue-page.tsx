@@ -98,7 +98,7 @@ function Jobs({ queue: { queue, jobs } }: { readonly queue: Queue }) {
   const state = jobStates.find(candidate => candidate === chosenState) ?? firstState;
   if (!useAccess().can('queues:read', queue)) return <Forbidden permission="queues:read" />;
   return (
-    <Panel title="Jobs" actions={<BulkActions {...{ queue, state }} count={jobs[state]} />}>
+    <Panel title="Jobs" actions={<BulkActions queue={queue} state={state} count={jobs[state]} />}>
       <nav class="state-tabs" aria-label="Job states">
         {jobStates.map(name => (
           <a

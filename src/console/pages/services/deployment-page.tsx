@@ -26,7 +26,7 @@ export function DeploymentPage({ name }: { readonly name: string }) {
         {deployment => (
           <>
             {deployment.services.map(service => (
-              <ServicePanel key={service.name} {...{ deployment, service }} />
+              <ServicePanel key={service.name} deployment={deployment} service={service} />
             ))}
             <Logs deployment={deployment} />
             <Panel title="Placements" note="Why each instance is where it is, newest first">
@@ -79,14 +79,14 @@ function ServicePanel({ deployment, service }: Props & { readonly service: Servi
     {
       title: 'Actions',
       kind: 'actions',
-      cell: instance => <MoveAction {...{ deployment, instance }} />,
+      cell: instance => <MoveAction deployment={deployment} instance={instance} />,
     },
   ];
   return (
     <Panel
       title={name}
       note={[`${healthyCount} of ${replicas} healthy`, ...ports].join(', ')}
-      actions={<ScaleAction {...{ deployment, service }} />}
+      actions={<ScaleAction deployment={deployment} service={service} />}
     >
       <Table
         label={`Instances of ${name}`}

@@ -96,8 +96,14 @@ function migrateKeys({ keys, locks }: LegacyContents, nowMs: number): readonly M
     const ttlMs = expiresAtMs === undefined ? undefined : remainingTtlMs(expiresAtMs, nowMs);
     if (ttlMs === 0) continue;
     const record = {
-      ...{ value, type: internContentType(type), version, createRevision, modRevision },
-      ...{ lease: 0, token: 0, ...emptyVersionLink },
+      value,
+      type: internContentType(type),
+      version,
+      createRevision,
+      modRevision,
+      lease: 0,
+      token: 0,
+      ...emptyVersionLink,
     };
     items.push({ key: toUserKey(key as ByteString, keys), record, ttlMs });
   }
@@ -105,8 +111,14 @@ function migrateKeys({ keys, locks }: LegacyContents, nowMs: number): readonly M
     const ttlMs = remainingTtlMs(expiresAtMs, nowMs);
     if (ttlMs === 0) continue;
     const record = {
-      ...{ value: encodeUtf8(holder), type: 'text/plain', version: 1 },
-      ...{ createRevision: token, modRevision: token, lease: 0, token, ...emptyVersionLink },
+      value: encodeUtf8(holder),
+      type: 'text/plain',
+      version: 1,
+      createRevision: token,
+      modRevision: token,
+      lease: 0,
+      token,
+      ...emptyVersionLink,
     };
     items.push({ key: lockKey(name), record, ttlMs });
   }

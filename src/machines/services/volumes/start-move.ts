@@ -122,7 +122,13 @@ function startMove(
   const { unit, id } = user ?? { unit: desiredUnit.unit.name, id: '-' };
   for (const volume of volumes) fleet.volumes.update(volume, { message: '', hasMoveFailed: false });
   fleet.volumes.setMove({
-    ...{ deployment, unit, instance: id, to, copiesData, phase: 'stopping', attempt: 0 },
+    deployment,
+    unit,
+    instance: id,
+    to,
+    copiesData,
+    phase: 'stopping',
+    attempt: 0,
     transfers: sources.map(source => ({ source, generation: 0 })),
     hasServed: false,
     addedKeys: [],

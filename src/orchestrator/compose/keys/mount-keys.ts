@@ -27,7 +27,9 @@ export function expandMount(shortSyntax: string): { readonly target: string } | 
     flags.findLast(flag => names.includes(flag)) ?? null;
   const mount = {
     type: /^[./~]|\\/.test(source ?? '') ? 'bind' : 'volume',
-    ...{ source, target, read_only: findFlag('ro', 'rw') === 'ro' },
+    source,
+    target,
+    read_only: findFlag('ro', 'rw') === 'ro',
     volume: { nocopy: flags.includes('nocopy') },
     bind: { propagation: findFlag(...propagations), selinux: findFlag('z', 'Z') },
     consistency: flags.find(flag => !knownFlags.includes(flag)) ?? null,

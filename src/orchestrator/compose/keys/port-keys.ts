@@ -36,7 +36,9 @@ function expandPort(shortSyntax: string): object {
   const [target, published] = [parts.pop(), parts.pop()];
   const host = parts.join(':');
   return {
-    ...{ target, published, host_ip: parseHost(host) ?? host },
+    target,
+    published,
+    host_ip: parseHost(host) ?? host,
     protocol: protocol.join('/') || undefined,
   };
 }

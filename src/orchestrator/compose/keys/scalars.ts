@@ -63,8 +63,16 @@ const quantitySchema = (parse: (text: string) => number, error: string) =>
 const decimalPattern = String.raw`(\d{1,18}(?:\.\d{0,18})?|\.\d{1,18})`;
 const hourMs = 3_600_000;
 const msPerUnit: Readonly<Record<string, number>> = {
-  ...{ ns: 1e-6, us: 1e-3, µs: 1e-3, μs: 1e-3, ms: 1, s: 1000, m: 60_000 },
-  ...{ h: hourMs, d: 24 * hourMs, w: 7 * 24 * hourMs },
+  ns: 1e-6,
+  us: 1e-3,
+  µs: 1e-3,
+  μs: 1e-3,
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: hourMs,
+  d: 24 * hourMs,
+  w: 7 * 24 * hourMs,
 };
 const durationPartPattern = new RegExp(
   `${decimalPattern}(${Object.keys(msPerUnit).join('|')})`,

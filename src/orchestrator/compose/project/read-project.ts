@@ -119,7 +119,8 @@ function chooseName(
   const declared = (node && variables.expand(text, node.position, dialect)) || undefined;
   const { name: file, folder = '' } = documents[0]?.position.source ?? {};
   const { name, warning } = dialect.chooseName({
-    ...{ requested: input.name, declared },
+    requested: input.name,
+    declared,
     variable: variables.values.get('COMPOSE_PROJECT_NAME') || undefined,
     location: file === undefined ? undefined : { file, folder: basename(folder) },
   });

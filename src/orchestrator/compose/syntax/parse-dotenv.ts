@@ -16,8 +16,16 @@ type ErrorHandler = (position: Position, message: string) => void;
 const namePattern = /(?:export[ \t]+)?([\p{L}\p{N}_.[\]-]+)[^\S\n]*(?:([=:])[^\S\n]*|$)/muy;
 const quotedPattern = /"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/sy;
 const escapedCharacters: Readonly<Record<string, string>> = {
-  ...{ a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' },
-  ...{ $: '$$', '"': '"', '\\': '\\' },
+  a: '\x07',
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+  $: '$$',
+  '"': '"',
+  '\\': '\\',
 };
 // Messages do not quote the line, because it may contain a secret.
 const lineError = 'expected NAME=value; correct the line or comment it out with #';

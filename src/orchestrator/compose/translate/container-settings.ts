@@ -34,20 +34,29 @@ export function translateContainerSettings(
     isStandard: project.dialect.hasEngineDefaults,
     usesImageStopSignal: service.stop_signal === undefined,
     pullPolicy: translatePullPolicy(service.pull_policy, warn),
-    ...{ platform: service.platform, runtime: service.runtime },
+    platform: service.platform,
+    runtime: service.runtime,
     capabilities: add.length + drop.length > 0 ? { add, drop } : undefined,
-    ...{ isPrivileged: service.privileged, securityOptions: service.security_opt },
+    isPrivileged: service.privileged,
+    securityOptions: service.security_opt,
     namespaces: translateNamespaces(project, service),
     ...translateDevices(service),
-    ...{ hostname: service.hostname, domainName: service.domainname },
-    ...{ extraHosts: service.extra_hosts, dnsServers: service.dns },
-    ...{ dnsSearch: service.dns_search, dnsOptions: service.dns_opt },
-    ...{ hasTty: service.tty, isStdinOpen: service.stdin_open, groups: service.group_add },
+    hostname: service.hostname,
+    domainName: service.domainname,
+    extraHosts: service.extra_hosts,
+    dnsServers: service.dns,
+    dnsSearch: service.dns_search,
+    dnsOptions: service.dns_opt,
+    hasTty: service.tty,
+    isStdinOpen: service.stdin_open,
+    groups: service.group_add,
     shmBytes: service.shm_size || undefined,
     pidsMax: (limits?.pids ?? service.pids_limit) || undefined,
-    ...{ cpuShares: service.cpu_shares || undefined, cpuSet: service.cpuset },
+    cpuShares: service.cpu_shares || undefined,
+    cpuSet: service.cpuset,
     memoryReservationMib: (reservations?.memory ?? service.mem_reservation) || undefined,
-    ...{ ulimits: service.ulimits, sysctls: service.sysctls },
+    ulimits: service.ulimits,
+    sysctls: service.sysctls,
     tmpfsOptions: omitUnset(
       Object.fromEntries(
         listTmpfsMounts(service).map(({ target, options }) => [target, options || undefined]),
@@ -87,9 +96,12 @@ function translateNamespaces(project: Project, service: ComposeService): Setting
   };
   // The key schemas accept only the modes that the specification has.
   return omitUnset({
-    ...{ network: translate(service.network_mode), pid: translate(service.pid) },
-    ...{ ipc: translate(service.ipc), uts: service.uts },
-    ...{ user: service.userns_mode, cgroup: service.cgroup },
+    network: translate(service.network_mode),
+    pid: translate(service.pid),
+    ipc: translate(service.ipc),
+    uts: service.uts,
+    user: service.userns_mode,
+    cgroup: service.cgroup,
   }) as Settings['namespaces'];
 }
 

@@ -70,7 +70,10 @@ function listPublished(
       ? chooseDefaultHost(project, allow, warn)
       : resolveLocalhost(parseHost(address) ?? address);
   return listPorts(target).map((targetPort, index) => ({
-    ...{ host, port: published.first + index, service, target: targetPort },
+    host,
+    port: published.first + index,
+    service,
+    target: targetPort,
     ...(protocol === 'udp' && { protocol }),
   }));
 }

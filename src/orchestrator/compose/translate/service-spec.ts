@@ -42,14 +42,22 @@ export function translateService(
   const { mounts, files, inlineFiles } = storage.translate(name, service);
   const limits = service.deploy?.resources?.limits;
   const spec = {
-    ...{ name, image: isProcess ? undefined : service.image },
-    ...{ labels: readLabels(project, entry), environment: readEnvironment(project, entry) },
+    name,
+    image: isProcess ? undefined : service.image,
+    labels: readLabels(project, entry),
+    environment: readEnvironment(project, entry),
     ...(isProcess ? { command: [...(entrypoint ?? []), ...command] } : { entrypoint, command }),
-    ...{ ports: ports.tcp, health: translateHealthCheck(service) },
-    ...{ stopGraceMs: service.stop_grace_period, stopSignal: service.stop_signal ?? 'SIGTERM' },
-    ...{ user: service.user, workingFolder: service.working_dir },
-    ...{ isReadOnly: service.read_only, hasInit: service.init },
-    ...{ memoryFolders: listTmpfsMounts(service).map(({ target }) => target), mounts, files },
+    ports: ports.tcp,
+    health: translateHealthCheck(service),
+    stopGraceMs: service.stop_grace_period,
+    stopSignal: service.stop_signal ?? 'SIGTERM',
+    user: service.user,
+    workingFolder: service.working_dir,
+    isReadOnly: service.read_only,
+    hasInit: service.init,
+    memoryFolders: listTmpfsMounts(service).map(({ target }) => target),
+    mounts,
+    files,
     cpuMille: limits?.cpus ?? service.cpus ?? 0,
     memoryMib: limits?.memory ?? service.mem_limit ?? 0,
     ...omitUnset({ udpPorts: ports.udp, inlineFiles }),
@@ -154,8 +162,10 @@ function translateImageHealth({
   if (check?.disable || check?.test?.length) return {};
   return {
     imageHealth: omitUnset({
-      ...{ intervalMs: check?.interval || undefined, timeoutMs: check?.timeout || undefined },
-      ...{ retries: check?.retries || undefined, startMs: check?.start_period || undefined },
+      intervalMs: check?.interval || undefined,
+      timeoutMs: check?.timeout || undefined,
+      retries: check?.retries || undefined,
+      startMs: check?.start_period || undefined,
     }),
   };
 }

@@ -314,7 +314,10 @@ function toSpecMount(
 ): ServiceSpec['mounts'][number] {
   const propagation = kind === 'folder' ? bind?.propagation : undefined;
   return {
-    ...{ kind, source, target, isReadOnly },
+    kind,
+    source,
+    target,
+    isReadOnly,
     ...(volume?.nocopy && kind !== 'folder' && { isNoCopy: true }),
     ...(propagation && { propagation }),
   };

@@ -11,8 +11,12 @@ type UnitSettings = Pick<
 >;
 
 const restartPolicies: Readonly<Record<string, Unit['restart']>> = {
-  ...{ always: 'always', 'unless-stopped': 'always', any: 'always' },
-  ...{ 'on-failure': 'onFailure', no: 'never', none: 'never' },
+  always: 'always',
+  'unless-stopped': 'always',
+  any: 'always',
+  'on-failure': 'onFailure',
+  no: 'never',
+  none: 'never',
 };
 const updateOrders = { 'start-first': 'startFirst', 'stop-first': 'stopFirst' } as const;
 

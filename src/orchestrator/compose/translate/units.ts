@@ -110,7 +110,9 @@ function toUnitSpec(
   const networks = unique(services.flatMap(service => service.networks));
   const spansDeployment = project.dialect.sharingScope === 'deployment';
   return {
-    ...{ services, volumes, networks },
+    services,
+    volumes,
+    networks,
     ...(spansDeployment &&
       mounts.length > 0 && {
         sharedVolumes: volumes.filter(volume => !privateVolumes.has(volume)),

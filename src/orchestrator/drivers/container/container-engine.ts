@@ -54,7 +54,9 @@ export async function findEngine(sockets: readonly string[]): Promise<ContainerE
       const isPodman = Components.some(({ Name }) => Name.startsWith('Podman'));
       const apiVersion = `v${negotiateApiVersion(range)}`;
       return {
-        ...{ socketPath, isPodman, version: `${isPodman ? 'podman' : 'Docker'} ${Version}` },
+        socketPath,
+        isPodman,
+        version: `${isPodman ? 'podman' : 'Docker'} ${Version}`,
         api: connect(apiVersion),
         slowApi: connect(apiVersion, slowIdleTimeoutMs),
         getFromPodman: path => get(connect(podmanApiVersion), `/libpod${path}`),

@@ -71,11 +71,15 @@ export function toPrivileges(service: ServiceSpec, hasDefaultCapabilities: boole
     Runtime: service.runtime,
     ReadonlyRootfs: service.isReadOnly,
     Devices: service.devices?.map(({ source, target, permissions }) => ({
-      ...{ PathOnHost: source, PathInContainer: target, CgroupPermissions: permissions },
+      PathOnHost: source,
+      PathInContainer: target,
+      CgroupPermissions: permissions,
     })),
     DeviceCgroupRules: service.deviceCgroupRules,
     DeviceRequests: service.deviceRequests?.map(({ driver, count, ids, capabilities }) => ({
-      ...{ Driver: driver, Count: count ?? (ids === undefined ? -1 : 0), DeviceIDs: ids },
+      Driver: driver,
+      Count: count ?? (ids === undefined ? -1 : 0),
+      DeviceIDs: ids,
       Capabilities: [capabilities],
     })),
   } satisfies HostConfig;

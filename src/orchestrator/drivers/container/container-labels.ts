@@ -56,7 +56,9 @@ export const buildServiceLabels = (service: ServiceSpec, serviceCount: number): 
 
 export const withoutSecrets = ({ inlineFiles: _, ...service }: ServiceSpec): ServiceSpec => ({
   ...service,
-  ...{ environment: {}, files: [], labels: {} },
+  environment: {},
+  files: [],
+  labels: {},
 });
 
 /** Builds an engine list filter that matches resources with all of these labels. */

@@ -97,7 +97,10 @@ const toStorage = (
   Mounts: [
     ...mounts.map(mount => toMount(mount, resolveMount(mount))),
     ...files.map(({ source, target }) => ({
-      ...{ Type: 'bind' as const, Source: resolvePath(source), Target: target, ReadOnly: true },
+      Type: 'bind' as const,
+      Source: resolvePath(source),
+      Target: target,
+      ReadOnly: true,
     })),
     ...inlineMounts,
   ],

@@ -80,9 +80,14 @@ export function buildCheckedRequest(
       return kind === 'volume' ? resources.getVolumeName(source) : resolvePath(source, isReadOnly);
     },
     inlineMounts: listInlineMounts(owner.folder, spec, service).map(({ source, file }) => ({
-      ...{ Type: 'bind', Source: source, Target: file.target, ReadOnly: file.isWritable !== true },
+      Type: 'bind',
+      Source: source,
+      Target: file.target,
+      ReadOnly: file.isWritable !== true,
     })),
-    ...{ resolvePath, getContainerName, hasHealthCommand: isPodman },
+    resolvePath,
+    getContainerName,
+    hasHealthCommand: isPodman,
     hasDefaultCapabilities: allow.defaultCapabilities === true,
   });
   if (isPodman) assertPlainMountPaths(request);

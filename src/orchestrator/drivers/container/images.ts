@@ -133,7 +133,8 @@ async function pullImage({ slowApi }: ContainerEngine, { image, platform }: Pull
     // Without a tag or digest, the engine would pull every tag.
     const fromImage = /:[^/]*$/.test(image) ? image : `${image}:latest`;
     const input = await slowApi.createImage({
-      ...{ fromImage, ...(platform && { platform }) },
+      fromImage,
+      ...(platform && { platform }),
       ...(authconfig && { authconfig }),
     });
     // Most failures arrive as a line of the progress stream, after status 200.

@@ -35,7 +35,11 @@ export function buildManifests(spec: InstanceSpec, options: ManifestOptions) {
   const volumes = new PodVolumes({ ...options, spec, unit, secretName: name });
   const { podSpec, serviceNames } = buildPodSpec(spec, unit, { ...options, volumes });
   const annotations = withPrefix({
-    ...{ cluster: owner.cluster, node: owner.node, deployment, unit: spec.unit, instance },
+    cluster: owner.cluster,
+    node: owner.node,
+    deployment,
+    unit: spec.unit,
+    instance,
     services: serviceNames.join(),
   });
   const podLabels = Object.assign({ ...labels }, ...serviceNames.map(buildServiceLabel));
@@ -47,7 +51,9 @@ export function buildManifests(spec: InstanceSpec, options: ManifestOptions) {
         ? // The cluster's restart policy decides about retries.
           { apiVersion: 'batch/v1', kind: 'Job', metadata, spec: { backoffLimit: 0, template } }
         : {
-            ...{ apiVersion: 'apps/v1', kind: 'Deployment', metadata },
+            apiVersion: 'apps/v1',
+            kind: 'Deployment',
+            metadata,
             spec: { replicas: 1, selector: { matchLabels: labels }, template },
           },
     secrets: volumes.buildSecrets(metadata),
@@ -78,12 +84,16 @@ const listRenamed = ({ services }: UnitSpec): string[] =>
 const buildServices = ({ services }: UnitSpec, deploymentLabels: Labels, metadata: object) =>
   services.flatMap(service =>
     listHostNames(service).map(host => ({
-      ...{ apiVersion: 'v1', kind: 'Service', metadata: { name: toName(host), ...metadata } },
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata: { name: toName(host), ...metadata },
       spec: {
         clusterIP: 'None',
         selector: { ...deploymentLabels, ...buildServiceLabel(service.name) },
         ports: listPorts(service).map(({ containerPort: port, protocol }) => ({
-          ...{ name: `${protocol.toLowerCase()}-${port}`, port, protocol },
+          name: `${protocol.toLowerCase()}-${port}`,
+          port,
+          protocol,
         })),
       },
     })),

@@ -34,7 +34,9 @@ export function buildPodSpec(spec: InstanceSpec, unit: UnitSpec, context: PodCon
       entry => entry.service === service.name && entry.is === 'healthy',
     );
     return {
-      ...{ ...container, restartPolicy: 'Always', readinessProbe: toReadinessProbe(service) },
+      ...container,
+      restartPolicy: 'Always',
+      readinessProbe: toReadinessProbe(service),
       startupProbe: isAwaited ? toStartupProbe(service) : undefined,
     };
   });
@@ -52,7 +54,9 @@ export function buildPodSpec(spec: InstanceSpec, unit: UnitSpec, context: PodCon
     ),
     ...toPodSettings(services),
     ...toNameResolution(services),
-    ...{ initContainers, containers, volumes: context.volumes.volumes },
+    initContainers,
+    containers,
+    volumes: context.volumes.volumes,
   };
   return { podSpec, serviceNames: [...dependencies, ...mainServices].map(({ name }) => name) };
 }
@@ -81,7 +85,9 @@ function toContainer(spec: InstanceSpec, service: ServiceSpec, context: PodConte
       name,
       value: escapeVariables(value),
     })),
-    ...{ ports: listPorts(service), tty: service.hasTty, stdin: service.isStdinOpen },
+    ports: listPorts(service),
+    tty: service.hasTty,
+    stdin: service.isStdinOpen,
     resources: {
       limits: {
         ...(memoryMib > 0 && { memory: `${memoryMib}Mi` }),
@@ -119,7 +125,10 @@ function toSecurityContext(service: ServiceSpec, hasDefaultCapabilities: boolean
     // Kubernetes rejects a privileged container that may not gain privileges.
     allowPrivilegeEscalation:
       service.isPrivileged === true || mayGainPrivileges(service, hasDefaultCapabilities),
-    ...{ capabilities, readOnlyRootFilesystem: service.isReadOnly, runAsUser, runAsGroup },
+    capabilities,
+    readOnlyRootFilesystem: service.isReadOnly,
+    runAsUser,
+    runAsGroup,
   };
 }
 
@@ -140,8 +149,10 @@ function toPodSettings(services: readonly ServiceSpec[]): object {
   const [os, architecture] = services.find(({ platform }) => platform)?.platform?.split('/') ?? [];
   const hostname = services.find(service => service.hostname)?.hostname;
   return {
-    ...{ hostNetwork: has('network', 'host'), hostPID: has('pid', 'host') },
-    ...{ hostIPC: has('ipc', 'host'), shareProcessNamespace: has('pid', 'service:') },
+    hostNetwork: has('network', 'host'),
+    hostPID: has('pid', 'host'),
+    hostIPC: has('ipc', 'host'),
+    shareProcessNamespace: has('pid', 'service:'),
     hostname: hostname && toName(hostname.toLowerCase()),
     runtimeClassName: services.find(({ runtime }) => runtime)?.runtime,
     nodeSelector: os && { 'kubernetes.io/os': os, 'kubernetes.io/arch': architecture },

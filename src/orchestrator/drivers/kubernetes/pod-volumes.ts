@@ -39,12 +39,15 @@ export class PodVolumes {
     const shm = shmBytes ? [{ emptyDir: { medium: 'Memory', sizeLimit: String(shmBytes) } }] : [];
     return [
       ...memoryFolders.map((mountPath, index) => ({
-        ...{ name: this.#add(tmpfsVolume), mountPath, subPath: `${name}-${index}` },
+        name: this.#add(tmpfsVolume),
+        mountPath,
+        subPath: `${name}-${index}`,
       })),
       ...shm.map(source => ({ name: this.#add(source), mountPath: '/dev/shm' })),
       ...mounts.map(mount => ({
         name: this.#add(this.#toSource(mount)),
-        ...{ mountPath: mount.target, readOnly: mount.isReadOnly },
+        mountPath: mount.target,
+        readOnly: mount.isReadOnly,
       })),
       ...[...files.map(file => this.#readServerFile(file)), ...inlineFiles].map(file =>
         this.#mountFiles(file),
@@ -54,7 +57,9 @@ export class PodVolumes {
 
   buildClaims(metadata: object) {
     return Array.from(this.#claimNames, name => ({
-      ...{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata: { name, ...metadata } },
+      apiVersion: 'v1',
+      kind: 'PersistentVolumeClaim',
+      metadata: { name, ...metadata },
       spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: claimSize } } },
     }));
   }

@@ -121,7 +121,8 @@ export class RunMonitor {
     if (host === undefined) return [];
     return listContainers(this.#workload).flatMap(({ service, ports }) =>
       ports.map(({ containerPort: port, protocol }) => ({
-        ...{ service, port },
+        service,
+        port,
         address: `${formatAddress({ host, port })}${protocol === 'UDP' ? '/udp' : ''}`,
       })),
     );

@@ -7,9 +7,14 @@ import { isNoNewPrivileges } from '../container/container-isolation.ts';
 type Checks = Readonly<Record<string, unknown>>;
 
 const listIgnored = (service: ServiceSpec, unit: UnitSpec): Checks => ({
-  ...{ ulimits: service.ulimits, pids_limit: service.pidsMax, init: service.hasInit },
-  ...{ cpu_shares: service.cpuShares, cpuset: service.cpuSet, domainname: service.domainName },
-  ...{ uts: service.namespaces?.uts, cgroup: service.namespaces?.cgroup },
+  ulimits: service.ulimits,
+  pids_limit: service.pidsMax,
+  init: service.hasInit,
+  cpu_shares: service.cpuShares,
+  cpuset: service.cpuSet,
+  domainname: service.domainName,
+  uts: service.namespaces?.uts,
+  cgroup: service.namespaces?.cgroup,
   labels: Object.keys(service.labels).length,
   stop_signal: service.stopSignal !== 'SIGTERM',
   security_opt: service.securityOptions?.some(option => !isNoNewPrivileges(option)),

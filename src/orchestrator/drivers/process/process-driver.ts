@@ -179,7 +179,9 @@ export class ProcessDriver implements Driver {
       // agent can still find the process by its environment.
       writeRecord(folder, toRecord(service, unit, { environment, pid: 0 }));
       child = spawn(program, args, {
-        ...{ cwd, detached: true, env: environment },
+        cwd,
+        detached: true,
+        env: environment,
         // Use a file rather than a pipe, because the service may outlive the agent.
         stdio: ['ignore', logFd, logFd],
       });
@@ -294,15 +296,17 @@ const toRecord = (
   { spec: { instance, epoch }, addresses, lasting: mainServices }: PlannedUnit,
   { pid, environment }: Pick<ProcessRecord, 'pid' | 'environment'>,
 ): ProcessRecord => ({
-  ...{
-    instance,
-    epoch,
-    service,
-    lasting: mainServices,
-    pid,
-    startedAt: readStartTime(pid) ?? '',
-    boot: readBootId(),
-  },
-  ...{ stopGraceMs, stopSignal, memoryMib, health, environment },
+  instance,
+  epoch,
+  service,
+  lasting: mainServices,
+  pid,
+  startedAt: readStartTime(pid) ?? '',
+  boot: readBootId(),
+  stopGraceMs,
+  stopSignal,
+  memoryMib,
+  health,
+  environment,
   addresses: [...(addresses.get(service) ?? [])],
 });
