@@ -44,7 +44,7 @@ const invalidCalls: readonly (readonly [object, string, readonly unknown[], stri
   [keys, 'add', ['k', 1n], 'by is a BigInt'],
   [keys, 'compact', [Number.NaN], 'revision is NaN'],
   [keys, 'list', [], 'prefix is missing'],
-  [keys, 'read', [{ prefix: undefined }], '"prefix" is undefined'],
+  [keys, 'deleteRange', [{ prefix: undefined }], '"prefix" is undefined'],
   [keys, 'read', [{ limit: 0 }], 'options.limit is 0'],
   [client, 'transact', [toTransaction(put), { timeout: 5 }], 'did you mean "timeoutMs"?'],
   [

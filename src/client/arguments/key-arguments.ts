@@ -28,13 +28,17 @@ const listUndefinedFields = (selector: Selector): string[] =>
     name => name in selector && selector[name] === undefined,
   );
 
-function findSelectorProblem(selector: Selector): string | undefined {
-  const hasBound = selector.start !== undefined || selector.end !== undefined;
-  if (selector.prefix !== undefined) {
-    return hasBound ? 'expected either "prefix" or "start" and "end", not both' : undefined;
-  }
+const hasBound = ({ start, end }: Selector): boolean => start !== undefined || end !== undefined;
+
+const findSelectorProblem = (selector: Selector): string | undefined =>
+  selector.prefix !== undefined && hasBound(selector)
+    ? 'expected either "prefix" or "start" and "end", not both'
+    : undefined;
+
+/** A read treats an undefined field as omitted. For a delete, that would select all keys. */
+function findUnsetSelector(selector: Selector): string | undefined {
   const [unsetField] = listUndefinedFields(selector);
-  return hasBound || unsetField === undefined
+  return selector.prefix !== undefined || hasBound(selector) || unsetField === undefined
     ? undefined
     : `but "${unsetField}" is undefined; ${allKeysHint}`;
 }
@@ -82,6 +86,7 @@ export const keyArgumentChecks = {
   deleteRange: createArgumentCheck('TextKeys.deleteRange', {
     range: optionsSchema(selectorFields)
       .superRefine(toRefinement(findSelectorProblem))
+      .superRefine(toRefinement(findUnsetSelector))
       .superRefine(toRefinement(findDeleteProblem)),
   }),
   compact: createArgumentCheck('TextKeys.compact', { revision: revisionSchema }),

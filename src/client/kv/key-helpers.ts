@@ -9,9 +9,10 @@ import {
 } from '../../common/codec/byte-string.ts';
 import { byteString, bytes } from '../../common/codec/codecs.ts';
 import { assertArgument, optionsSchema, stringSchema } from '../../common/errors/arguments.ts';
-import { type KeyRangeQuery, keyRange as uncheckedKeyRange } from '../../machines/kv/key-range.ts';
+import type { KeyRangeQuery } from '../../machines/kv/key-range.ts';
 import { codecSchema, integerSchema } from '../arguments/codec-schema.ts';
 import { rangeQueryFields } from '../arguments/key-arguments.ts';
+import { buildRangeQuery } from './range-query.ts';
 
 /* The key and value helpers that the SDK exports, with argument checks. */
 
@@ -52,5 +53,5 @@ export const keyRange = (
   options: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
 ): KeyRangeQuery => {
   assertArgument('keyRange', 'options', rangeSchema, options);
-  return uncheckedKeyRange(options);
+  return buildRangeQuery(options);
 };

@@ -6,12 +6,13 @@ import {
 } from '../../common/codec/byte-string.ts';
 import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
-import { type KeyRangeQuery, keyRange } from '../../machines/kv/key-range.ts';
+import type { KeyRangeQuery } from '../../machines/kv/key-range.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
 import type { Operation, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { keyArgumentChecks } from '../arguments/key-arguments.ts';
 import type { ClusterClient } from '../cluster-client.ts';
+import { buildRangeQuery } from './range-query.ts';
 
 type KeyRangePage = QueryResult<'keys.range'>;
 const pageLimit = 10_000;
@@ -158,7 +159,7 @@ export class TextKeys {
   async #readRange(
     fields: Partial<KeyRangeQuery> & { readonly limit: number },
   ): Promise<KeyRangePage> {
-    const query = keyRange(fields);
+    const query = buildRangeQuery(fields);
     const options = { consistency: 'lease' } as const;
     return (await this.#client.query('keys.range', query, options, this.#timeoutMs)).answer;
   }

@@ -1,3 +1,4 @@
+import { selectOptions } from '../listener-arguments.ts';
 import { expect, type FieldChecks, milliseconds, object, optional } from './checks.ts';
 
 export type CallOptions = {
@@ -38,3 +39,10 @@ export const writeFields: FieldChecks = {
 
 export const checkCallOptions = object(callFields);
 export const checkWriteOptions = object(writeFields);
+
+/** Returns the checked options of a method that may be bound as a signal or event listener. */
+export function selectCallOptions(args: readonly unknown[], path: string): CallOptions {
+  const options = selectOptions(args, Object.keys(callFields));
+  checkCallOptions(options, path);
+  return options as CallOptions;
+}

@@ -1,7 +1,7 @@
 import type { Session } from '../session/session.ts';
 import { type StreamOptions, type Subscription, subscribe } from '../session/subscription.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
-import { type CallOptions, checkCallOptions } from './call-options.ts';
+import { type CallOptions, checkCallOptions, selectCallOptions } from './call-options.ts';
 import { object, pathName } from './checks.ts';
 import {
   checkHolder,
@@ -44,9 +44,8 @@ export class Election {
       name,
       token,
       signal: keeper.signal,
-      async resign(resignOptions = {}) {
-        checkCallOptions(resignOptions, 'leadership.resign: options');
-        await keeper.revoke(resignOptions);
+      async resign(...args) {
+        await keeper.revoke(selectCallOptions(args, 'leadership.resign: options'));
       },
     };
   }

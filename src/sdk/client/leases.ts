@@ -4,6 +4,7 @@ import {
   callFields,
   checkCallOptions,
   checkWriteOptions,
+  selectCallOptions,
   type WriteOptions,
 } from './call-options.ts';
 import { integer, object } from './checks.ts';
@@ -65,9 +66,8 @@ export class Leases {
       id: keeper.id,
       ttlMs,
       signal: keeper.signal,
-      async revoke(revokeOptions = {}) {
-        checkCallOptions(revokeOptions, 'lease.revoke: options');
-        await keeper.revoke(revokeOptions);
+      async revoke(...args) {
+        await keeper.revoke(selectCallOptions(args, 'lease.revoke: options'));
       },
     };
   }

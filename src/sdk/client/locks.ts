@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import type { Session } from '../session/session.ts';
 import { AbortScope } from '../session/signals.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
-import { type CallOptions, checkCallOptions } from './call-options.ts';
+import { type CallOptions, checkCallOptions, selectCallOptions } from './call-options.ts';
 import { callback, object, optional, pathName } from './checks.ts';
 import { defaultTtlMs } from './lease-keeper.ts';
 import { checkHolder, type LockHolder, readHolder } from './lock-holders.ts';
@@ -87,9 +87,8 @@ export class Locks {
       name,
       token,
       signal: keeper.signal,
-      async release(releaseOptions = {}) {
-        checkCallOptions(releaseOptions, 'lock.release: options');
-        await keeper.revoke(releaseOptions);
+      async release(...args) {
+        await keeper.revoke(selectCallOptions(args, 'lock.release: options'));
       },
     };
   }

@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { isTerminal } from '../../../machines/jobs/job.ts';
+import { describeAssignableField } from '../assignable-field.ts';
 import type { AddedJob, JobBackend } from '../backend/backend.ts';
 import { unsupportedJobMembers } from '../bullmq/advice.ts';
 import { type BullMqState, bullMqStateOf } from '../bullmq/states.ts';
@@ -114,6 +115,6 @@ export const toQueuedJob = <Data, Result, Type extends string>(
 ): QueuedJob<Data, Result, Type> =>
   Object.defineProperties(Object.defineProperties(added, methods), {
     [backendKey]: { value: backend },
-    name: { value: type, writable: true },
-    data: { value: data, writable: true },
+    name: describeAssignableField('name', () => type),
+    data: describeAssignableField('data', () => data),
   }) as QueuedJob<Data, Result, Type>;

@@ -1,3 +1,4 @@
+import { describeAssignableField } from '../assignable-field.ts';
 import type { DeliveredJob, JobBackend } from '../backend/backend.ts';
 import type { Job } from '../job.ts';
 import { JobHandle } from '../queue/job-handle.ts';
@@ -104,4 +105,12 @@ export class ActiveJob<Data = unknown, Result = unknown, Type extends string = s
     const { outcome } = this.#link;
     return outcome !== undefined && 'error' in outcome ? outcome.error.message : undefined;
   }
+}
+
+// A handler may store its own values on a job, also under the names of these getters.
+for (const [name, { get }] of Object.entries(
+  Object.getOwnPropertyDescriptors(ActiveJob.prototype),
+)) {
+  if (get === undefined) continue;
+  Object.defineProperty(ActiveJob.prototype, name, describeAssignableField(name, get));
 }

@@ -38,6 +38,8 @@ export type AttemptContext<Data, Result, Type extends string> = {
   /** Emits the job's events, and is the handler's `this`. */
   readonly worker: EventEmitter<WorkerEvents<Data, Result, Type>>;
   readonly handler: Processor<Data, Result, Type>;
+  /** Whether the handler gets the abort signal as its third argument. */
+  readonly passesSignal: boolean;
   readonly backend: JobBackend;
   readonly batcher: SettleBatcher;
   readonly reporter: WorkerReporter;
@@ -88,7 +90,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     if (reason.reason === 'closed') await this.#settleInterrupted();
     if (outcome === undefined && !worker.emit('stuck', job, reason)) {
       reporter.warn(
-        `the handler of job ${job.id} ignored its abort signal (${reason.reason}) and may still ` +
+        `the handler of job ${this.body.id} ignored its abort signal (${reason.reason}) and may still ` +
           'be running. Make it return when the signal aborts.',
       );
     }
@@ -103,13 +105,13 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     job: ActiveJob<Data, Result, Type>,
     { progress, log }: AttemptLink<Result>,
   ): Promise<HandlerOutcome<Result>> {
-    const { worker, handler, backend } = this.#context;
+    const { worker, handler, passesSignal, backend } = this.#context;
     const { signal } = this.controller;
-    const dependencies = <Value>() => readDependencies<Value>(backend, job.id);
+    const dependencies = <Value>() => readDependencies<Value>(backend, this.body.id);
     const context = { signal, progress, log, dependencies };
+    const args = passesSignal ? [job, context, signal] : [job, context];
     try {
-      // A BullMQ processor expects the signal as its third argument.
-      return outcomeFromResult(await Reflect.apply(handler, worker, [job, context, signal]));
+      return outcomeFromResult(await Reflect.apply(handler, worker, args));
     } catch (thrownValue) {
       return outcomeFromError(thrownValue);
     }
@@ -118,7 +120,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   async #sendProgress(job: ActiveJob<Data, Result, Type>, progress: unknown): Promise<void> {
     assertArgument('progress', 'value', jsonValueSchema, progress);
     const { worker, batcher, reporter, closed } = this.#context;
-    const { id, token } = job;
+    const { id, token } = this.body;
     try {
       const result = await batcher.submit({ action: 'heartbeat', id, token, progress });
       if (result.accepted) reporter.notify(() => worker.emit('progress', job, progress));

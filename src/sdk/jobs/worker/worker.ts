@@ -1,6 +1,7 @@
 import { EventEmitter, once, setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
 import { assertArgument, functionSchema } from '../../../common/errors/arguments.ts';
+import { selectOptions } from '../../listener-arguments.ts';
 import {
   closeOptionsSchema,
   clusterSchema,
@@ -19,6 +20,7 @@ import { EventLoopMonitor } from './event-loop-monitor.ts';
 import { JobAttempt } from './job-attempt.ts';
 import { JobPool } from './job-pool.ts';
 import { SettleBatcher } from './settle-batcher.ts';
+import { takesSignalArgument } from './signal-parameter.ts';
 import { validateWorkerOptions } from './worker-options.ts';
 import { WorkerReporter } from './worker-reporter.ts';
 import type { Processor, WorkerEvents, WorkerOptions } from './worker-types.ts';
@@ -83,7 +85,12 @@ export class Worker<
     this.#loopMonitor = new EventLoopMonitor(ms => this.#reportStall(ms));
     const shared = { worker: this, backend, batcher: new SettleBatcher(backend), reporter, closed };
     const abortGraceMs = options.abortGraceMs ?? defaultAbortGraceMs;
-    const context = { ...shared, handler, abortGraceMs };
+    const context = {
+      ...shared,
+      handler,
+      passesSignal: takesSignalArgument(handler),
+      abortGraceMs,
+    };
     this.#claimLoop = new ClaimLoop({
       ...shared,
       request: { worker: name, queues: this.#queues, leaseMs },
@@ -110,7 +117,9 @@ export class Worker<
    * is resumed. With `wait: false` (`true` in BullMQ's form), resolves at once; a handler must use
    * that, or it would wait for itself.
    */
-  async pause(options: { readonly wait?: boolean } | boolean = {}): Promise<void> {
+  pause(options?: { readonly wait?: boolean } | boolean): Promise<void>;
+  async pause(...args: unknown[]): Promise<void> {
+    const options = selectOptions(args, ['wait']) as { readonly wait?: boolean } | boolean;
     const given = typeof options === 'boolean' ? { wait: !options } : options;
     assertArgument('Worker.pause', 'options', pauseOptionsSchema, given);
     if (!this.isPaused()) {
@@ -155,9 +164,11 @@ export class Worker<
    * Stops claiming and waits up to `graceMs` (default 30000) for running jobs. It then aborts their
    * handlers and requeues the jobs without counting the attempt; a started job with
    * `maxAttempts: 1` becomes `dead` instead. Returns within `graceMs` + 5 s, even in an outage.
-   * BullMQ's `close(true)` means `graceMs: 0`.
+   * BullMQ's `close(true)` means `graceMs: 0`. It can be bound as a signal or event listener.
    */
-  async close(given: { graceMs?: number | undefined } | boolean = {}): Promise<void> {
+  close(given?: { graceMs?: number | undefined } | boolean): Promise<void>;
+  async close(...args: unknown[]): Promise<void> {
+    const given = selectOptions(args, ['graceMs']) as { graceMs?: number | undefined } | boolean;
     const options = typeof given === 'boolean' ? { graceMs: given ? 0 : undefined } : given;
     assertArgument('Worker.close', 'options', closeOptionsSchema, options);
     const { graceMs = 30_000 } = options;
