@@ -1,4 +1,4 @@
-import { requestProblems } from '../../src/api/core/problem.ts';
+import { type RequestProblemCode, requestProblems } from '../../src/api/core/problem.ts';
 import { clusterErrors } from '../../src/common/errors/cluster-error.ts';
 import { GatewayMetrics } from '../../src/gateway/http/metrics/metrics.ts';
 import { collectMachineMetrics, collectMemoryMetrics } from '../../src/machines/runtime/metrics.ts';
@@ -8,6 +8,7 @@ import { renderCli } from './cli-reference.ts';
 import { renderConfiguration } from './configuration-reference.ts';
 import { code, codeList, renderTable } from './markdown.ts';
 import { readPage } from './pages.ts';
+import { requestErrorActions } from './request-error-actions.ts';
 
 /** For each reference page, the function that returns its generated Markdown blocks. */
 export const references: Readonly<Record<string, () => string[]>> = {
@@ -46,14 +47,14 @@ function renderErrors(): string[] {
   const requestRows = sortByStatus(requestProblems).map(([name, { status, title }]) => [
     `${status}`,
     code(name),
-    title,
+    `${title}. ${requestErrorActions[name as RequestProblemCode]}`,
   ]);
   return [
     '## Cluster errors',
     renderTable(['Status', 'Code', 'Outcome', 'Meaning and action'], clusterRows),
     '## Request errors',
-    'A request that fails with one of these codes had no effect.',
-    renderTable(['Status', 'Code', 'Meaning'], requestRows),
+    'A request that fails with one of these codes had no effect. The `hint` of the response gives the action for the specific case.',
+    renderTable(['Status', 'Code', 'Meaning and action'], requestRows),
   ];
 }
 
