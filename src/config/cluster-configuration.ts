@@ -163,7 +163,7 @@ const limitsSchema = z.strictObject(
      */
     checkBytesPerSecond: positiveInteger('bytes per second').default(8 * mebibyte),
     /**
-     * Memory in bytes for idempotency records: 76 bytes each plus the stored result. The leader's
+     * Memory in bytes for idempotency records: 50 bytes each plus the stored result. The leader's
      * value applies to all servers. Defaults to 64 MiB.
      */
     idempotencyMaxBytes: positiveInteger('bytes')
