@@ -1,12 +1,12 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { timerMaxMs } from '../../common/types.ts';
-import type { Session } from '../session/session.ts';
 import { AbortScope } from '../session/signals.ts';
 import type { StreamCall } from '../session/subscription.ts';
 import { callFields } from './call-options.ts';
 import { type Check, type FieldChecks, milliseconds } from './checks.ts';
 import { checkTtl, defaultTtlMs, type LeaseKeeper, requestLease } from './lease-keeper.ts';
 import { createHolderId, followHolders } from './lock-holders.ts';
+import type { ClientSession } from './transport.ts';
 
 export type AcquireOptions = {
   /**
@@ -40,7 +40,10 @@ type AcquireBody = { readonly lease: number; readonly token?: number };
  * belong to one lease and not to a connection. So they survive failovers, and revoking the lease
  * gives up whichever of them the caller has by then.
  */
-export async function acquireLock(session: Session, request: LockRequest): Promise<AcquiredLock> {
+export async function acquireLock(
+  session: ClientSession,
+  request: LockRequest,
+): Promise<AcquiredLock> {
   const { name, timeoutMs, waitMs = timeoutMs ?? Number.POSITIVE_INFINITY } = request;
   const waiting = new AbortScope(request.signal, session.closing);
   const giveUp = (): void => {
@@ -61,7 +64,7 @@ export async function acquireLock(session: Session, request: LockRequest): Promi
 
 /** Returns undefined if the lease ended during the wait, so that the caller must join again. */
 async function joinQueue(
-  session: Session,
+  session: ClientSession,
   request: LockRequest,
   waiting: AbortSignal,
 ): Promise<AcquiredLock | undefined> {
@@ -90,7 +93,7 @@ async function joinQueue(
 }
 
 async function waitForToken(
-  session: Session,
+  session: ClientSession,
   name: string,
   holder: string,
   call: StreamCall,

@@ -1,5 +1,4 @@
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import type { Session } from '../session/session.ts';
 import { ClusterInfo } from './cluster-status.ts';
 import { Election } from './election.ts';
 import { Journal } from './journal.ts';
@@ -15,6 +14,7 @@ import {
   type TxnRequest,
   type TxnResult,
 } from './transaction.ts';
+import type { ClientSession } from './transport.ts';
 import { automaticFormat } from './values.ts';
 
 /**
@@ -22,7 +22,7 @@ import { automaticFormat } from './values.ts';
  * effect at most once. A failed write had no effect unless the error's `outcome` is `unknown`.
  */
 export class Client {
-  readonly #session: Session;
+  readonly #session: ClientSession;
   /** The key-value store. */
   readonly kv: KeyValueStore;
   /** The journal. */
@@ -32,7 +32,7 @@ export class Client {
   readonly services: Services;
   readonly cluster: ClusterInfo;
 
-  constructor(session: Session) {
+  constructor(session: ClientSession) {
     this.#session = session;
     this.kv = new KeyValueStore(session, automaticFormat);
     this.log = new Journal(session);

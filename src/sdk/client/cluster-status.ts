@@ -1,6 +1,5 @@
-import type { Session } from '../session/session.ts';
 import { type CallOptions, checkCallOptions } from './call-options.ts';
-import type { StatusBody } from './transport.ts';
+import type { ClientSession, StatusBody } from './transport.ts';
 
 export type MemberStatus = {
   readonly id: string;
@@ -33,9 +32,9 @@ export type ClusterStatus = {
 };
 
 export class ClusterInfo {
-  readonly #session: Session;
+  readonly #session: ClientSession;
 
-  constructor(session: Session) {
+  constructor(session: ClientSession) {
     this.#session = session;
   }
 
@@ -47,7 +46,12 @@ export class ClusterInfo {
     );
     const { cluster: name, health, reason, survives, term, changes } = body;
     return {
-      ...{ name, health, reason, survives, leader: body.leader ?? undefined, term },
+      name,
+      health,
+      reason,
+      survives,
+      leader: body.leader ?? undefined,
+      term,
       commitIndex: body.commit_index,
       members: body.members.map(decodeMember),
       changes,

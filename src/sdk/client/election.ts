@@ -1,4 +1,3 @@
-import type { Session } from '../session/session.ts';
 import { type StreamOptions, type Subscription, subscribe } from '../session/subscription.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
 import { type CallOptions, checkCallOptions, selectCallOptions } from './call-options.ts';
@@ -11,6 +10,7 @@ import {
   readHolder,
 } from './lock-holders.ts';
 import type { HeldLock } from './locks.ts';
+import type { ClientSession } from './transport.ts';
 
 /** A term as leader. Its `signal` aborts when the term ends; its `token` fences writes. */
 export type Leadership = HeldLock & {
@@ -22,10 +22,10 @@ const checkCampaign = object(acquireFields);
 
 /** Elects one leader among processes. The leader holds the lock with the election's name. */
 export class Election {
-  readonly #session: Session;
+  readonly #session: ClientSession;
   readonly name: string;
 
-  constructor(session: Session, name: string) {
+  constructor(session: ClientSession, name: string) {
     pathName(name, 'election: name');
     this.#session = session;
     this.name = name;

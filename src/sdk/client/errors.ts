@@ -1,14 +1,3 @@
-/** The client was closed before the request was sent. */
-export class ClientClosedError extends Error {
-  override readonly name = 'ClientClosedError';
-  readonly code = 'clientClosed';
-  readonly outcome = 'rejected';
-
-  constructor() {
-    super('the client is closed');
-  }
-}
-
 /**
  * A lease, or the lock or leadership that depends on it, has ended or could not be renewed in time.
  * Another holder may take over.

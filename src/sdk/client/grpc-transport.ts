@@ -40,11 +40,11 @@ import type {
   WatchChange,
 } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import type { Attempt } from '../session/attempt.ts';
 import { unlessAborted } from '../session/signals.ts';
+import type { Batches } from '../session/subscription.ts';
 import { readWatch } from './grpc-streams.ts';
 import {
-  type Attempt,
-  type Batches,
   type DeployBody,
   type DeploymentBody,
   type DeploymentChange,

@@ -1,8 +1,8 @@
 import { RequestProblem, type RequestProblemCode } from '../../api/core/problem.ts';
+import type { Attempt } from '../session/attempt.ts';
 import type { GatewayPool, GatewayRequest } from '../session/gateway-pool.ts';
+import type { Batches } from '../session/subscription.ts';
 import {
-  type Attempt,
-  type Batches,
   type DeploymentChange,
   formatParameters,
   type HolderBody,
@@ -11,17 +11,14 @@ import {
   type Transport,
 } from './transport.ts';
 
-/** Each request needs a connection, and a gateway accepts only so many. */
-const concurrencyMax = 128;
-
 /** Creates the transport for the HTTP API. */
 export function createHttpTransport(pool: GatewayPool): Transport {
   const get = <Body>(path: string, expects: string, attempt: Attempt): Promise<Body> =>
     pool.request({ method: 'GET', path, expects }, attempt);
   return {
-    endpointCount: pool.size,
-    concurrencyMax,
-    retriesItself: false,
+    endpointCount: pool.endpointCount,
+    concurrencyMax: pool.concurrencyMax,
+    retriesItself: pool.retriesItself,
     transact: (body, attempt) =>
       pool.request({ method: 'POST', path: '/v1/txn', body, expects: 'succeeded' }, attempt),
     listKeys: (parameters, attempt) => get(withQuery('/v1/kv', parameters), 'keys', attempt),
@@ -67,8 +64,9 @@ export function createHttpTransport(pool: GatewayPool): Transport {
         change: body as never,
         position: body.seq,
       })),
-    watchLock: (name, signal) => readLockEvents(pool.stream(`${lockPath(name)}/watch`, signal)),
-    close: () => undefined,
+    watchLock: (name, signal, connectTimeoutMs) =>
+      readLockEvents(pool.stream(`${lockPath(name)}/watch`, signal, { connectTimeoutMs })),
+    close: () => pool.close(),
   };
 }
 

@@ -1,4 +1,5 @@
 export { RequestProblem } from '../../api/core/problem.ts';
+export { ClientClosedError } from '../session/client-closed-error.ts';
 export type { StreamOptions, Subscription } from '../session/subscription.ts';
 export type { AcquireOptions } from './acquire-lock.ts';
 export type { CallOptions, WriteOptions } from './call-options.ts';
@@ -7,7 +8,7 @@ export type { ClusterInfo, ClusterStatus, MemberStatus } from './cluster-status.
 export type { KeyTest, TxnComparison } from './comparisons.ts';
 export { type ClientOptions, createClient } from './create-client.ts';
 export type { Election, Leadership } from './election.ts';
-export { ClientClosedError, LeaseLostError, ValueFormatError } from './errors.ts';
+export { LeaseLostError, ValueFormatError } from './errors.ts';
 export type { Journal, LogEntry, LogPage, LogReadOptions, TailOptions } from './journal.ts';
 export type { KeyReadOptions } from './key-pages.ts';
 export type { KeyRange } from './key-range.ts';

@@ -1,5 +1,4 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { Session } from '../session/session.ts';
 import {
   followChanges,
   type StreamOptions,
@@ -10,7 +9,7 @@ import { type CallOptions, callFields } from './call-options.ts';
 import { integer, object, optional } from './checks.ts';
 import { type AppendResult, checkEntries, operations, pageMaxItems } from './operations.ts';
 import { checkFencedWriteOptions, type FencedWriteOptions, sendOperation } from './transaction.ts';
-import type { EntryBody, EntryPageBody, EntryRange } from './transport.ts';
+import type { ClientSession, EntryBody, EntryPageBody, EntryRange } from './transport.ts';
 
 type JsonObject = Record<string, unknown>;
 
@@ -51,9 +50,9 @@ const bounds = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
 
 /** The journal: an append-only sequence of JSON objects. `Data` is not checked at run time. */
 export class Journal {
-  readonly #session: Session;
+  readonly #session: ClientSession;
 
-  constructor(session: Session) {
+  constructor(session: ClientSession) {
     this.#session = session;
   }
 

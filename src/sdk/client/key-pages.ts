@@ -1,7 +1,6 @@
-import type { Session } from '../session/session.ts';
 import { type CallOptions, callFields } from './call-options.ts';
 import { type FieldChecks, integer, milliseconds, oneOf, optional } from './checks.ts';
-import type { KeyPageBody, QueryParameters } from './transport.ts';
+import type { ClientSession, KeyPageBody, QueryParameters } from './transport.ts';
 
 export type KeyReadOptions = CallOptions & {
   /** Reads the keys as of this revision. Defaults to the latest. */
@@ -23,7 +22,7 @@ export const keyReadFields: FieldChecks = {
 };
 
 export function readKeyPage(
-  session: Session,
+  session: ClientSession,
   parameters: QueryParameters,
   options: KeyReadOptions,
 ): Promise<KeyPageBody> {
@@ -34,7 +33,7 @@ export function readKeyPage(
 
 /** Yields `first` and the pages after it, all as of its revision. */
 export async function* followPages(
-  session: Session,
+  session: ClientSession,
   first: KeyPageBody,
   parameters: QueryParameters,
   options: KeyReadOptions,

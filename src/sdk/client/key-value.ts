@@ -1,4 +1,3 @@
-import type { Session } from '../session/session.ts';
 import type { Subscription } from '../session/subscription.ts';
 import { all, type Check, integer, nonEmptyText, object, optional } from './checks.ts';
 import { encodeKeyTest, hasOneTest, type KeyTest, keyTestFields } from './comparisons.ts';
@@ -29,6 +28,7 @@ import {
   sendOperation,
   sendTransaction,
 } from './transaction.ts';
+import type { ClientSession } from './transport.ts';
 import {
   bytesFormat,
   decodeItem,
@@ -80,11 +80,11 @@ const checkDeleteRange = all(object({ ...rangeFields, ...fencedWriteFields }), h
  * Buffer. `text()`, `json()` and `bytes()` return a store for one format, whatever the content type.
  */
 export class KeyValueStore<Type = Value> {
-  readonly #session: Session;
+  readonly #session: ClientSession;
   readonly #format: ValueFormat<Type>;
   readonly #checkTest: Check;
 
-  constructor(session: Session, format: ValueFormat<Type>) {
+  constructor(session: ClientSession, format: ValueFormat<Type>) {
     this.#session = session;
     this.#format = format;
     this.#checkTest = all(object(keyTestFields(format)), hasOneTest);

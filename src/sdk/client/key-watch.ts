@@ -1,5 +1,4 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { Session } from '../session/session.ts';
 import {
   followChanges,
   type StreamOptions,
@@ -10,7 +9,7 @@ import { callFields } from './call-options.ts';
 import { all, boolean, exclusive, integer, nonEmptyText, object, optional } from './checks.ts';
 import { followPages, readKeyPage } from './key-pages.ts';
 import { hasKeyOrRange, type KeyRange, rangeFields, rangeOfKey, selectRange } from './key-range.ts';
-import type { KeyEventBody, KeyPageBody } from './transport.ts';
+import type { ClientSession, KeyEventBody, KeyPageBody } from './transport.ts';
 import { decodeItem, decodeKey, type KeyItem, type Value, type ValueFormat } from './values.ts';
 
 export type KeyWatchOptions = ({ readonly key: string } | KeyRange) &
@@ -55,7 +54,7 @@ const hasOneStart = exclusive(['after', 'includeExisting'], { isOptional: true }
 
 /** Implements `kv.watch`. */
 export function watchKeys<Type>(
-  session: Session,
+  session: ClientSession,
   options: KeyWatchOptions,
   format: ValueFormat<Type>,
 ): Subscription<KeyChange<Type>> {

@@ -1,10 +1,10 @@
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
-import type { Session } from '../session/session.ts';
 import { AbortScope, onAbort, sleep, unlessAborted } from '../session/signals.ts';
 import { type CallOptions, timeoutMaxMs } from './call-options.ts';
 import { milliseconds, optional } from './checks.ts';
 import { LeaseLostError } from './errors.ts';
 import { sendOperation } from './transaction.ts';
+import type { ClientSession } from './transport.ts';
 
 export const defaultTtlMs = 10_000;
 export const checkTtl = optional(milliseconds(100, 86_400_000));
@@ -34,7 +34,7 @@ type GrantedLease = {
 
 /** Renews a lease until it is revoked or lost, or the client closes. */
 export class LeaseKeeper {
-  readonly #session: Session;
+  readonly #session: ClientSession;
   readonly #lease: GrantedLease;
   readonly #stopped = new AbortController();
   readonly #unsubscribe: () => void;
@@ -45,7 +45,7 @@ export class LeaseKeeper {
   #revocation: Promise<void> | undefined;
   #hasEnded = false;
 
-  constructor(session: Session, lease: GrantedLease) {
+  constructor(session: ClientSession, lease: GrantedLease) {
     this.#session = session;
     this.#lease = lease;
     this.#renewedAtMs = lease.sentAtMs;
@@ -195,7 +195,7 @@ export class LeaseKeeper {
  * the request runs on so that its lease can be revoked instead of lingering for its TTL.
  */
 export async function requestLease<Body extends { readonly lease: number }>(
-  session: Session,
+  session: ClientSession,
   operation: object,
   options: CallOptions & Pick<GrantedLease, 'ttlMs'> & { describe(id: number): string },
 ): Promise<{ readonly body: Body; readonly keeper: LeaseKeeper }> {

@@ -1,4 +1,3 @@
-import type { Session } from '../session/session.ts';
 import {
   type CallOptions,
   callFields,
@@ -10,6 +9,7 @@ import {
 import { integer, object } from './checks.ts';
 import { checkTtl, defaultTtlMs, requestLease } from './lease-keeper.ts';
 import { sendOperation } from './transaction.ts';
+import type { ClientSession } from './transport.ts';
 
 export type LeaseOptions = CallOptions & {
   /**
@@ -41,9 +41,9 @@ const checkId = integer(1, undefined, 'a lease ID');
 
 /** Leases, which delete their keys when the process that holds them stops. */
 export class Leases {
-  readonly #session: Session;
+  readonly #session: ClientSession;
 
-  constructor(session: Session) {
+  constructor(session: ClientSession) {
     this.#session = session;
   }
 

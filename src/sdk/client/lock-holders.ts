@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import type { Session } from '../session/session.ts';
 import type { StreamCall } from '../session/subscription.ts';
 import type { CallOptions } from './call-options.ts';
 import { all, expect, nonEmptyText } from './checks.ts';
-import type { HolderBody } from './transport.ts';
+import type { ClientSession, HolderBody } from './transport.ts';
 
 /** The holder of a lock, or the leader of an election. */
 export type LockHolder = {
@@ -28,7 +27,7 @@ export const decodeHolder = ({ holder, token }: HolderBody): LockHolder => ({
 });
 
 export async function readHolder(
-  session: Session,
+  session: ClientSession,
   name: string,
   options: CallOptions,
 ): Promise<LockHolder | undefined> {
@@ -43,12 +42,14 @@ export async function readHolder(
  * in time, but it skips holders that came and went while it was disconnected.
  */
 export async function* followHolders(
-  session: Session,
+  session: ClientSession,
   name: string,
   call: StreamCall,
 ): AsyncGenerator<HolderBody | undefined, void> {
   let last: { readonly revision: number; readonly token: number | undefined } | undefined;
-  const events = session.follow(call, transport => transport.watchLock(name, call.signal));
+  const events = session.follow(call, (transport, connectTimeoutMs) =>
+    transport.watchLock(name, call.signal, connectTimeoutMs),
+  );
   for await (const { revision, holder = '', token } of events) {
     if (last !== undefined && revision < last.revision) continue;
     const isNew = last === undefined || token !== last.token;

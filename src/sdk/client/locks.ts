@@ -1,11 +1,11 @@
 import { hostname } from 'node:os';
-import type { Session } from '../session/session.ts';
 import { AbortScope } from '../session/signals.ts';
 import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
 import { type CallOptions, checkCallOptions, selectCallOptions } from './call-options.ts';
 import { callback, object, optional, pathName } from './checks.ts';
 import { defaultTtlMs } from './lease-keeper.ts';
 import { checkHolder, type LockHolder, readHolder } from './lock-holders.ts';
+import type { ClientSession } from './transport.ts';
 
 export type LockOptions = AcquireOptions & {
   /** Tells others who holds the lock. It need not be unique. Defaults to `hostname/pid`. */
@@ -34,7 +34,7 @@ const checkOptions = object(
   { wait: 'use "waitMs"; 0 tries once' },
 );
 
-function acquire(session: Session, call: string, name: string, options: LockOptions) {
+function acquire(session: ClientSession, call: string, name: string, options: LockOptions) {
   pathName(name, `${call}: name`);
   checkOptions(options, `${call}: options`);
   const { holder = `${hostname()}/${process.pid}` } = options;
@@ -43,7 +43,7 @@ function acquire(session: Session, call: string, name: string, options: LockOpti
 
 /** Implements `client.lock`. */
 export async function runWithLock<Result>(
-  session: Session,
+  session: ClientSession,
   name: string,
   run: (lock: HeldLock) => Result,
   options: LockOptions,
@@ -74,9 +74,9 @@ export async function runWithLock<Result>(
 
 /** Locks whose lifetime is not that of one function. Otherwise, prefer `client.lock`. */
 export class Locks {
-  readonly #session: Session;
+  readonly #session: ClientSession;
 
-  constructor(session: Session) {
+  constructor(session: ClientSession) {
     this.#session = session;
   }
 

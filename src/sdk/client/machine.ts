@@ -1,12 +1,12 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import type { Session } from '../session/session.ts';
 import { type CallOptions, callFields } from './call-options.ts';
 import { expect, isRecord, json, milliseconds, object, oneOf, optional } from './checks.ts';
 import type { KeyReadOptions } from './key-pages.ts';
 import type { MachineOperation } from './operations.ts';
 import { encodeOperation } from './operations.ts';
 import { checkFencedWriteOptions, type FencedWriteOptions, sendOperation } from './transaction.ts';
+import type { ClientSession } from './transport.ts';
 
 export type MachineQueryOptions = CallOptions &
   Pick<KeyReadOptions, 'consistency' | 'maxStalenessMs'>;
@@ -61,7 +61,7 @@ const checkQueryOptions = object({
 
 /** Implements `client.machine`. */
 export function createMachineClient<Definition extends MachineDefinition>(
-  session: Session,
+  session: ClientSession,
   definition: Definition,
 ): MachineClient<Definition> {
   checkDefinition(definition, 'machine: definition');

@@ -1,4 +1,3 @@
-import type { Session } from '../session/session.ts';
 import {
   type CallOptions,
   checkCallOptions,
@@ -7,7 +6,7 @@ import {
   writeFields,
 } from './call-options.ts';
 import { integer, isRecord, json, nonEmptyText, object, optional, pathName } from './checks.ts';
-import type { DeploymentBody, DeploymentChange } from './transport.ts';
+import type { ClientSession, DeploymentBody, DeploymentChange } from './transport.ts';
 
 export type DeployOptions = WriteOptions & {
   /** The name of the deployment. In a file with `ServiceType`, the file's own `name` wins. */
@@ -56,9 +55,9 @@ const checkReplicas = integer(0);
 
 /** Deployments of the orchestrator. A change resolves once it is committed, before it is rolled out. */
 export class Services {
-  readonly #session: Session;
+  readonly #session: ClientSession;
 
-  constructor(session: Session) {
+  constructor(session: ClientSession) {
     this.#session = session;
   }
 
@@ -144,7 +143,12 @@ const decodeDeployment = (body: DeploymentBody): Deployment => ({
     name,
     replicas,
     instances: instances.map(({ id, node, state, restarts, addresses, message }) => ({
-      ...{ id, node: node ?? undefined, state, restarts, addresses, message },
+      id,
+      node: node ?? undefined,
+      state,
+      restarts,
+      addresses,
+      message,
     })),
   })),
   published: body.published,

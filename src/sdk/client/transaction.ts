@@ -1,4 +1,3 @@
-import type { Session } from '../session/session.ts';
 import { type WriteOptions, writeFields } from './call-options.ts';
 import { arrayOf, expect, type FieldChecks, isRecord, object, optional } from './checks.ts';
 import { checkComparison, encodeComparison, type TxnComparison } from './comparisons.ts';
@@ -9,7 +8,7 @@ import {
   type TxnOperation,
   type TxnOperationResult,
 } from './operations.ts';
-import type { TransactionResponseBody } from './transport.ts';
+import type { ClientSession, TransactionResponseBody } from './transport.ts';
 
 export type FencedWriteOptions = WriteOptions & {
   /** A held lock or leadership. Once it is lost, the write is rejected with `staleToken`. */
@@ -63,7 +62,7 @@ const checkRequest = object(
 
 /** Implements `client.transaction`. */
 export async function runTransaction<Success extends Operations, Failure extends Operations>(
-  session: Session,
+  session: ClientSession,
   request: TxnRequest<Success, Failure>,
   options: FencedWriteOptions,
 ): Promise<TxnResult<Success, Failure>> {
@@ -88,10 +87,10 @@ export async function runTransaction<Success extends Operations, Failure extends
 type EncodedTransaction = {
   readonly [Part in 'compare' | 'success' | 'failure']?: readonly object[];
 };
-type SendOptions = FencedWriteOptions & Parameters<Session['write']>[0];
+type SendOptions = FencedWriteOptions & Parameters<ClientSession['write']>[0];
 
 export function sendTransaction(
-  session: Session,
+  session: ClientSession,
   { compare = [], success = [], failure = [] }: EncodedTransaction,
   options: SendOptions,
 ): Promise<TransactionResponseBody> {
@@ -110,7 +109,7 @@ export function sendTransaction(
 
 /** Runs one encoded operation. `decode` states and converts the body of its result. */
 export async function sendOperation<Body, Result>(
-  session: Session,
+  session: ClientSession,
   operation: object,
   options: SendOptions,
   decode: (body: Body) => Result,

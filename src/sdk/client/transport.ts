@@ -1,30 +1,16 @@
 import type { toStatusBody } from '../../api/cluster/status-body.ts';
 import type { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import type { PlacedService } from '../../api/services/placed-services.ts';
+import type { Attempt, Endpoints } from '../session/attempt.ts';
+import type { Session } from '../session/session.ts';
+import type { Batches } from '../session/subscription.ts';
 
 /*
  * The interface below the client's features. Requests and responses have the shape of the HTTP API,
  * whose parsers the gRPC transport shares, so that both validate and behave alike.
  */
 
-/** One attempt to send a request. The session decides about retries. */
-export type Attempt = {
-  readonly timeoutMs: number;
-  readonly signal: AbortSignal;
-  /** The same for all attempts of a write. */
-  readonly idempotencyKey: string | undefined;
-  /** Without a response by then, other requests go to the next endpoint. This one runs on. */
-  readonly failOverAfterMs?: number;
-};
-
-export type Transport = {
-  /** Number of endpoints that attempts can go to. */
-  readonly endpointCount: number;
-  /** Maximum number of requests in flight. */
-  readonly concurrencyMax: number;
-  /** True if one attempt fails over and deduplicates by itself, until its timeout. */
-  readonly retriesItself: boolean;
-
+export type Transport = Endpoints & {
   transact(request: TransactionRequestBody, attempt: Attempt): Promise<TransactionResponseBody>;
   listKeys(parameters: QueryParameters, attempt: Attempt): Promise<KeyPageBody>;
   readEntries(range: EntryRange, attempt: Attempt): Promise<EntryPageBody>;
@@ -46,14 +32,10 @@ export type Transport = {
   watchKeys(filter: KeyFilter, after: number, signal: AbortSignal): Batches<KeyEventBody>;
   tailEntries(after: number, signal: AbortSignal): Batches<EntryBody>;
   /** Yields the current state, then changes. Changes before the current state may be repeated. */
-  watchLock(name: string, signal: AbortSignal): AsyncIterable<LockEvent>;
-
-  close(): void;
+  watchLock(name: string, signal: AbortSignal, connectTimeoutMs: number): AsyncIterable<LockEvent>;
 };
 
-/** Changes of complete revisions. With each batch, all changes up to `through` are delivered. */
-export type Batch<Change> = { readonly changes: readonly Change[]; readonly through: number };
-export type Batches<Change> = AsyncIterable<Batch<Change>>;
+export type ClientSession = Session<Transport>;
 
 /** Undefined parameters are left out. */
 export type QueryParameters = Readonly<Record<string, string | number | boolean | undefined>>;

@@ -1,23 +1,36 @@
 import type { EventSourceMessage } from 'eventsource-parser';
 import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { Attempt } from '../client/transport.ts';
 import type { AccessOptions } from '../http/access-options.ts';
-import { readEventStream } from '../http/event-stream.ts';
+import { type EventStreamOptions, readEventStream } from '../http/event-stream.ts';
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
 import { toError } from '../http/http-error.ts';
 import { exchange } from '../http/http-exchange.ts';
+import type { Attempt, Endpoints } from './attempt.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
 import { AbortScope } from './signals.ts';
 
 export type GatewayRequest = {
-  readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly body?: string;
   /** Defaults to JSON. */
   readonly contentType?: string;
   /** A field of the response, which tells it from that of another program on the same port. */
   readonly expects: string;
+  readonly headers?: Readonly<Record<string, string>>;
+  /** Limits how long the gateway waits for the cluster, in milliseconds. Defaults to 60,000. */
+  readonly deadlineMaxMs?: number;
+  /** While the response keeps arriving, the attempt may outlast its timeout, up to this duration. */
+  readonly slowResponseMaxMs?: number;
+};
+
+type GatewayStreamOptions = Pick<
+  EventStreamOptions,
+  'lastEventId' | 'idleTimeoutMs' | 'connectTimeoutMs'
+> & {
+  /** The name of the first event, which tells the stream from that of another program. */
+  readonly expects?: string;
 };
 
 /** The gateway should time out first, because it can tell whether a write may still commit. */
@@ -27,7 +40,10 @@ const gatewayDeadlineMaxMs = 60_000;
 const streamTimeouts = { connectTimeoutMs: 6000, idleTimeoutMs: 15_000 };
 
 /** Sends requests to one of several gateways, and moves on to the next when that one fails. */
-export class GatewayPool {
+export class GatewayPool implements Endpoints {
+  /** Each request needs a connection, and a gateway accepts only so many. */
+  readonly concurrencyMax = 128;
+  readonly retriesItself = false;
   readonly #urls: readonly string[];
   readonly #send: GatewayFetch;
   #index = 0;
@@ -39,7 +55,7 @@ export class GatewayPool {
     this.#send = createGatewayFetch(access);
   }
 
-  get size(): number {
+  get endpointCount(): number {
     return this.#urls.length;
   }
 
@@ -50,9 +66,11 @@ export class GatewayPool {
   /** Makes one attempt, and returns the JSON body of the response. */
   async request<Body>(request: GatewayRequest, attempt: Attempt): Promise<Body> {
     const { method, path, body = null, contentType = 'application/json', expects } = request;
-    const { timeoutMs, signal, idempotencyKey } = attempt;
-    const deadlineMs = Math.min(gatewayDeadlineMaxMs, Math.ceil(gatewayDeadlineShare * timeoutMs));
+    const { deadlineMaxMs = gatewayDeadlineMaxMs, slowResponseMaxMs } = request;
+    const { timeoutMs, waitMs = 0, signal, idempotencyKey } = attempt;
+    const deadlineMs = Math.min(deadlineMaxMs, Math.ceil(gatewayDeadlineShare * timeoutMs));
     const headers = {
+      ...request.headers,
       'x-gossip-raft': '1',
       'x-deadline-ms': String(deadlineMs),
       ...(body !== null && { 'content-type': contentType }),
@@ -61,7 +79,8 @@ export class GatewayPool {
     const [url, current] = [this.#url, this.#current];
     const timer = this.#failOverLater(attempt.failOverAfterMs);
     try {
-      const httpAttempt = { method, path, headers, body, timeoutMs, signal, send: this.#send };
+      const limits = { timeoutMs: waitMs + timeoutMs, slowResponseMaxMs, signal };
+      const httpAttempt = { method, path, headers, body, ...limits, send: this.#send };
       const { status, text } = await exchange(url, httpAttempt);
       if (status >= 300) throw toError(status, text);
       return parseResponse(url, text, expects) as Body;
@@ -83,16 +102,28 @@ export class GatewayPool {
   }
 
   /** Yields the events of one connection, and throws the error of its `end` event. */
-  async *stream(path: string, signal: AbortSignal): AsyncGenerator<EventSourceMessage, void> {
+  async *stream(
+    path: string,
+    signal: AbortSignal,
+    options: GatewayStreamOptions = {},
+  ): AsyncGenerator<EventSourceMessage, void> {
     const [url, current] = [this.#url, this.#current];
     const scope = new AbortScope(signal, current.signal);
     const onComment = (comment: string): void => {
-      if (comment !== noLeaderComment || this.size === 1) return;
+      if (comment !== noLeaderComment || this.endpointCount === 1) return;
       throw new ClusterError('noLeader', `the gateway at ${url} knows no leader`);
     };
+    const reading = { send: this.#send, signal: scope.signal, onComment, ...limitStream(options) };
+    let { expects } = options;
     try {
-      const options = { send: this.#send, signal: scope.signal, onComment, ...streamTimeouts };
-      for await (const event of readEventStream(`${url}${path}`, options)) {
+      for await (const event of readEventStream(`${url}${path}`, reading)) {
+        if (expects !== undefined && event.event !== expects) {
+          throw new ClusterError(
+            'notUnderstood',
+            `the stream from ${url} does not come from a gateway`,
+          );
+        }
+        expects = undefined;
         if (event.event !== 'end') yield event;
         // The gateway dropped a slow reader. The next connection continues where it stopped.
         else if (JSON.parse(event.data).code === 'lagging') return;
@@ -108,14 +139,24 @@ export class GatewayPool {
     }
   }
 
+  /** Does nothing, because idle connections close by themselves. */
+  close(): void {}
+
   /** Concurrent requests report the same failure, and only the first moves the pool on. */
   #onFailure(used: AbortController, error: unknown): void {
-    if (this.size === 1 || used !== this.#current) return;
+    if (this.endpointCount === 1 || used !== this.#current) return;
     if (!isTransient(error) && !isEndpointFault(error)) return;
-    this.#index = (this.#index + 1) % this.size;
+    this.#index = (this.#index + 1) % this.endpointCount;
     this.#current = new AbortController();
     if (error.code !== 'overloaded') used.abort(error);
   }
+}
+
+function limitStream(options: GatewayStreamOptions): GatewayStreamOptions {
+  const { lastEventId, idleTimeoutMs = streamTimeouts.idleTimeoutMs } = options;
+  const { connectTimeoutMs: maxMs } = streamTimeouts;
+  const connectTimeoutMs = Math.min(options.connectTimeoutMs ?? maxMs, maxMs);
+  return { lastEventId, idleTimeoutMs, connectTimeoutMs };
 }
 
 function parseResponse(url: string, text: string, expectedField: string): object {

@@ -1,9 +1,25 @@
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
-import type { Attempt, Transport } from '../client/transport.ts';
+import { computeBackoffMs } from '../../common/platform/backoff.ts';
+import type { Attempt, Endpoints } from './attempt.ts';
 import { sleep, unlessAborted } from './signals.ts';
 
+/** Settings of a request that is not limited by its deadline alone. Times are in milliseconds. */
+export type RetryOptions = {
+  /**
+   * Makes the first attempt a long poll, which the endpoint may hold for this long. The time that
+   * it is held does not count towards the deadline.
+   */
+  readonly longPollMs?: number;
+  /** Replaces the default time limit of the first attempt: 3 s, or 10 s with one endpoint. */
+  readonly firstAttemptMs?: number | undefined;
+  /** Attempts that time out get longer, up to this limit. Defaults to no limit. */
+  readonly attemptMaxMs?: number;
+  /** Makes one attempt only. */
+  readonly isSingleAttempt?: boolean;
+};
+
 /** A request with everything that its retries depend on. */
-export type Call<Result> = {
+export type Call<Transport, Result> = RetryOptions & {
   readonly send: (transport: Transport, attempt: Attempt) => Promise<Result>;
   readonly isWrite: boolean;
   /** Whether it may be sent again after an attempt with an unknown outcome. */
@@ -12,19 +28,19 @@ export type Call<Result> = {
   readonly signal: AbortSignal;
   /** On the clock of `performance.now()`. */
   readonly deadlineMs: number;
+  /** A long poll does not move the deadline beyond this time. */
+  readonly latestDeadlineMs: number;
   readonly onRetry: (error: ClusterError) => void;
 };
 
 /** An endpoint that is silent for this long is probably hung, so the next one is tried. */
-const firstAttemptMaxMs = 3000;
+export const firstAttemptMaxMs = 3000;
 /** With one endpoint, an early retry helps only if that is a load balancer. */
 const soleAttemptMaxMs = 10_000;
 /** Attempts that time out get longer, so that a large or slow request succeeds eventually. */
 const attemptGrowth = 1.5;
 /** A shorter retry would probably time out, and turn a rejection into an unknown outcome. */
 const retryMinMs = 100;
-const backoffMinMs = 25;
-const backoffMaxMs = 500;
 
 const transientCodes: ReadonlySet<ClusterErrorCode> = new Set([
   'noLeader',
@@ -43,24 +59,22 @@ export const isEndpointFault = (error: unknown): error is ClusterError =>
   error instanceof ClusterError && endpointCodes.has(error.code);
 
 /** Returns a jittered delay. It grows only once all endpoints have failed. */
-export function backoffMs(failures: number, { endpointCount }: Transport): number {
-  const rounds = Math.floor(failures / endpointCount);
-  return Math.min(backoffMaxMs, backoffMinMs * 2 ** rounds) * (0.5 + Math.random() / 2);
+export function backoffMs(failures: number, { endpointCount }: Endpoints): number {
+  return computeBackoffMs(Math.floor(failures / endpointCount));
 }
 
 /** Sends a request until it succeeds, fails for good, is aborted or runs out of time. */
-export async function sendWithRetries<Result>(
+export async function sendWithRetries<Transport extends Endpoints, Result>(
   transport: Transport,
-  call: Call<Result>,
+  call: Call<Transport, Result>,
 ): Promise<Result> {
-  const { signal, deadlineMs, idempotencyKey } = call;
+  const { signal } = call;
   const policy = new RetryPolicy(transport, call);
   for (;;) {
     if (signal.aborted) throw policy.toFinalError(signal.reason);
     const startedAtMs = performance.now();
-    const timeoutMs = Math.max(1, Math.ceil(Math.min(policy.attemptMs, deadlineMs - startedAtMs)));
     try {
-      const response = call.send(transport, { timeoutMs, signal, idempotencyKey });
+      const response = call.send(transport, policy.planAttempt(startedAtMs));
       return await unlessAborted(response, signal);
     } catch (error) {
       if (signal.aborted) throw call.isWrite ? abortedWriteError(signal) : signal.reason;
@@ -72,38 +86,65 @@ export async function sendWithRetries<Result>(
 }
 
 class RetryPolicy {
-  readonly #transport: Transport;
-  readonly #call: Call<unknown>;
-  attemptMs: number;
+  readonly #transport: Endpoints;
+  readonly #call: Omit<Call<never, unknown>, 'send'>;
+  #deadlineMs: number;
+  #waitMs: number;
+  #attemptMs: number;
   #failures = 0;
   #endpointFaults = 0;
   /** The latest attempt that may have committed, or still may. */
   #unknownOutcome: ClusterError | undefined;
 
-  constructor(transport: Transport, call: Call<unknown>) {
+  constructor(transport: Endpoints, call: Omit<Call<never, unknown>, 'send'>) {
     this.#transport = transport;
     this.#call = call;
-    const totalMs = call.deadlineMs - performance.now();
+    this.#waitMs = call.longPollMs ?? 0;
+    this.#deadlineMs = call.deadlineMs;
+    const totalMs = this.#getRemainingMs(performance.now());
     // Even a short deadline leaves time for a second endpoint.
     const limitMs =
-      transport.endpointCount > 1 ? Math.min(firstAttemptMaxMs, totalMs / 2) : soleAttemptMaxMs;
-    this.attemptMs = transport.retriesItself ? totalMs : limitMs;
+      transport.endpointCount > 1
+        ? Math.min(call.firstAttemptMs ?? firstAttemptMaxMs, totalMs / 2)
+        : (call.firstAttemptMs ?? soleAttemptMaxMs);
+    this.#attemptMs = transport.retriesItself ? totalMs : limitMs;
+  }
+
+  planAttempt(nowMs: number): Attempt {
+    const { signal, idempotencyKey, isRepeatable, isSingleAttempt } = this.#call;
+    const { attemptMaxMs = Number.POSITIVE_INFINITY } = this.#call;
+    const waitMs = this.#waitMs;
+    const remainingMs = Math.min(this.#getRemainingMs(nowMs), attemptMaxMs);
+    // No retry could follow a timeout, so ending the attempt early would only lose its result.
+    const isLast = isSingleAttempt === true || !isRepeatable;
+    const limitMs = isLast ? remainingMs : Math.min(this.#attemptMs, remainingMs);
+    const attempt = { timeoutMs: Math.max(1, Math.ceil(limitMs)), waitMs, signal, idempotencyKey };
+    if (this.#attemptMs >= limitMs) return attempt;
+    return { ...attempt, failOverAfterMs: waitMs + this.#attemptMs };
+  }
+
+  /** The time that is left after the long poll, if the next attempt is one. */
+  #getRemainingMs(nowMs: number): number {
+    return Math.min(this.#deadlineMs, this.#call.latestDeadlineMs - this.#waitMs) - nowMs;
   }
 
   /** Records a failed attempt. Returns the delay before the next, or undefined to give up. */
   onFailure(error: unknown, elapsedMs: number): number | undefined {
-    const { isWrite, isRepeatable, deadlineMs, onRetry } = this.#call;
+    const { isWrite, isRepeatable, isSingleAttempt, onRetry } = this.#call;
     if (isWrite && isUnknown(error)) {
       this.#unknownOutcome = error;
       if (!isRepeatable) return undefined;
     }
     if (isEndpointFault(error)) this.#endpointFaults += 1;
     else if (!isTransient(error)) return undefined;
-    if (this.#endpointFaults >= this.#transport.endpointCount) return undefined;
-    if (elapsedMs > this.attemptMs / 2) this.attemptMs *= attemptGrowth;
+    if (isSingleAttempt || this.#endpointFaults >= this.#transport.endpointCount) return undefined;
+    const heldMs = Math.min(elapsedMs, this.#waitMs);
+    this.#deadlineMs += heldMs;
+    this.#waitMs = 0;
+    if (elapsedMs - heldMs > this.#attemptMs / 2) this.#attemptMs *= attemptGrowth;
     this.#failures += 1;
     const delayMs = backoffMs(this.#failures, this.#transport);
-    if (performance.now() + delayMs + retryMinMs > deadlineMs) return undefined;
+    if (delayMs + retryMinMs > this.#getRemainingMs(performance.now())) return undefined;
     onRetry(error);
     return delayMs;
   }

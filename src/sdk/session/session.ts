@@ -1,9 +1,17 @@
 import { randomUUID } from 'node:crypto';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { WriteOptions } from '../client/call-options.ts';
-import { ClientClosedError } from '../client/errors.ts';
-import type { Transport } from '../client/transport.ts';
-import { backoffMs, type Call, isEndpointFault, isTransient, sendWithRetries } from './retry.ts';
+import { timerMaxMs } from '../../common/types.ts';
+import type { Endpoints } from './attempt.ts';
+import type { WriteOptions } from './call-options.ts';
+import { ClientClosedError } from './client-closed-error.ts';
+import {
+  backoffMs,
+  type Call,
+  isEndpointFault,
+  isTransient,
+  type RetryOptions,
+  sendWithRetries,
+} from './retry.ts';
 import { Semaphore } from './semaphore.ts';
 import { AbortScope, sleep, unlessAborted } from './signals.ts';
 
@@ -12,14 +20,22 @@ export type SessionOptions = {
   readonly onRetry: ((error: ClusterError) => void) | undefined;
 };
 
-type RequestOptions = WriteOptions & {
-  /** Skips the concurrency limit, so that a burst of requests cannot make a lease expire. */
-  readonly isUrgent?: boolean;
-  /** A write that does no harm if it is applied twice, and so needs no idempotency record. */
-  readonly isRepeatable?: boolean;
-  /** Lets the request run while the client is closing. */
-  readonly outlivesClose?: boolean;
-};
+export type RequestOptions = WriteOptions &
+  RetryOptions & {
+    /** Skips the concurrency limit, so that a burst of requests cannot make a lease expire. */
+    readonly isUrgent?: boolean;
+    /**
+     * Sends a write without an idempotency key. If true, applying it twice does no harm. If false, it
+     * is not sent again after an attempt with an unknown outcome.
+     */
+    readonly isRepeatable?: boolean;
+    /** Lets the request run while the client is closing. */
+    readonly outlivesClose?: boolean;
+    /** Limits the whole call in milliseconds, including a long poll, which `timeoutMs` does not. */
+    readonly limitMs?: number;
+    /** Like the session's `onRetry`, for this request only. */
+    readonly onRetry?: SessionOptions['onRetry'];
+  };
 
 /** A write that is sent with less of its time left would probably end with an unknown outcome. */
 const queueShare = 0.9;
@@ -27,7 +43,7 @@ const queueShare = 0.9;
 const cleanUpMaxMs = 2000;
 
 /** Runs the calls of one client on its transport, with deadlines, retries and cancellation. */
-export class Session {
+export class Session<Transport extends Endpoints = Endpoints> {
   readonly #transport: Transport;
   readonly #options: SessionOptions;
   readonly #permits: Semaphore;
@@ -53,7 +69,7 @@ export class Session {
   }
 
   /** Sends a request that is safe to repeat and whose outcome does not matter after a failure. */
-  read<Result>(options: RequestOptions, send: Call<Result>['send']): Promise<Result> {
+  read<Result>(options: RequestOptions, send: Call<Transport, Result>['send']): Promise<Result> {
     return this.#request(options, {
       send,
       isWrite: false,
@@ -63,8 +79,8 @@ export class Session {
   }
 
   /** Sends a request that takes effect at most once, however often it is retried. */
-  write<Result>(options: RequestOptions, send: Call<Result>['send']): Promise<Result> {
-    const needsKey = !options.isRepeatable && !this.#transport.retriesItself;
+  write<Result>(options: RequestOptions, send: Call<Transport, Result>['send']): Promise<Result> {
+    const needsKey = options.isRepeatable === undefined && !this.#transport.retriesItself;
     const idempotencyKey = options.idempotencyKey ?? (needsKey ? randomUUID() : undefined);
     const isRepeatable = options.isRepeatable ?? idempotencyKey !== undefined;
     return this.#request(options, { send, isWrite: true, isRepeatable, idempotencyKey });
@@ -72,9 +88,11 @@ export class Session {
 
   async #request<Result>(
     { signal: callerSignal, timeoutMs = this.timeoutMs, ...options }: RequestOptions,
-    request: Pick<Call<Result>, 'send' | 'isWrite' | 'isRepeatable' | 'idempotencyKey'>,
+    request: Pick<Call<Transport, Result>, 'send' | 'isWrite' | 'isRepeatable' | 'idempotencyKey'>,
   ): Promise<Result> {
+    const { limitMs = Number.POSITIVE_INFINITY } = options;
     const deadlineMs = performance.now() + timeoutMs;
+    const latestDeadlineMs = performance.now() + limitMs;
     const scope = new AbortScope(
       callerSignal,
       options.outlivesClose ? this.#closed.signal : this.closing,
@@ -83,13 +101,14 @@ export class Session {
     let hasPermit = false;
     try {
       if (!options.isUrgent) {
-        const waitMs = Math.ceil(queueShare * timeoutMs);
+        const waitMs = Math.ceil(queueShare * Math.min(timeoutMs, limitMs, timerMaxMs));
         hasPermit = this.#permits.tryAcquire() || (await this.#permits.acquire(waitMs, signal));
         signal.throwIfAborted();
         if (!hasPermit) throw this.#overloadedError(waitMs);
       }
-      const call = { signal, deadlineMs, onRetry: this.#onRetry };
-      return await sendWithRetries(this.#transport, { ...request, ...call });
+      const onRetry = (error: ClusterError): void => this.#reportRetry(error, options);
+      const call = { ...options, ...request, signal, deadlineMs, latestDeadlineMs, onRetry };
+      return await sendWithRetries(this.#transport, call);
     } finally {
       if (hasPermit) this.#permits.release();
       scope.detach();
@@ -103,41 +122,47 @@ export class Session {
     return new ClusterError('overloaded', message);
   }
 
-  // An exception in the callback must not change the outcome of the request.
-  readonly #onRetry = (error: ClusterError): void => {
-    queueMicrotask(() => this.#options.onRetry?.(error));
-  };
+  #reportRetry(error: ClusterError, request: Pick<RequestOptions, 'onRetry'>): void {
+    // An exception in a callback must not change the outcome of the request.
+    for (const { onRetry } of [this.#options, request]) queueMicrotask(() => onRetry?.(error));
+  }
 
   /**
    * Yields the items of a stream, and reopens it until `signal` aborts or an error is permanent.
    * `timeoutMs` limits the attempts to connect for the first time, or despite a stream limit.
+   * `open` receives the share of that time which one attempt may take to connect.
    */
   async *follow<Item>(
-    { signal, timeoutMs = this.timeoutMs }: RequestOptions & { readonly signal: AbortSignal },
-    open: (transport: Transport) => AsyncIterable<Item>,
+    options: RequestOptions & { readonly signal: AbortSignal },
+    open: (transport: Transport, connectTimeoutMs: number) => AsyncIterable<Item>,
   ): AsyncGenerator<Item, never> {
+    const { signal, timeoutMs = this.timeoutMs } = options;
+    // Even a short deadline leaves time for a second endpoint.
+    const shareMs = this.#transport.endpointCount > 1 ? timeoutMs / 2 : timeoutMs;
     let deadlineMs = performance.now() + timeoutMs;
     for (let failures = 0; ; failures += 1) {
       signal.throwIfAborted();
+      const connectTimeoutMs = Number.isFinite(deadlineMs) ? Math.ceil(shareMs) : deadlineMs;
       try {
-        for await (const item of open(this.#transport)) {
+        for await (const item of open(this.#transport, connectTimeoutMs)) {
           deadlineMs = Number.POSITIVE_INFINITY;
           failures = 0;
           yield item;
         }
       } catch (error) {
         signal.throwIfAborted();
-        if (!this.#canReopen(error) || performance.now() > deadlineMs) throw error;
+        if (!this.canReopen(error) || performance.now() > deadlineMs) throw error;
         // Unlike an outage, a stream limit may never end. A waiter could then hold a lock unawares.
         if (error.code === 'overloaded')
           deadlineMs = Math.min(deadlineMs, performance.now() + timeoutMs);
-        this.#onRetry(error);
+        this.#reportRetry(error, options);
       }
       await sleep(backoffMs(failures, this.#transport), signal);
     }
   }
 
-  #canReopen(error: unknown): error is ClusterError {
+  /** Whether `follow` reopens a stream that fails with this error. */
+  canReopen(error: unknown): error is ClusterError {
     return isTransient(error) || (isEndpointFault(error) && this.#transport.endpointCount > 1);
   }
 

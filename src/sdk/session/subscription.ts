@@ -1,5 +1,5 @@
-import type { CallOptions } from '../client/call-options.ts';
-import type { Batches, Transport } from '../client/transport.ts';
+import type { Endpoints } from './attempt.ts';
+import type { CallOptions } from './call-options.ts';
 import type { Session } from './session.ts';
 import { AbortScope } from './signals.ts';
 
@@ -26,7 +26,7 @@ export type StreamCall = CallOptions & { readonly signal: AbortSignal };
 
 /** Calls `start` at once. The items that it returns are read only as fast as the caller asks. */
 export function subscribe<Item>(
-  session: Session,
+  session: Pick<Session, 'closing'>,
   { signal: callerSignal, timeoutMs }: StreamOptions,
   start: (call: StreamCall) => Promise<AsyncIterable<Item>>,
 ): Subscription<Item> {
@@ -66,9 +66,13 @@ export function subscribe<Item>(
   return subscription;
 }
 
+/** Changes of complete revisions. With each batch, all changes up to `through` are delivered. */
+export type Batch<Change> = { readonly changes: readonly Change[]; readonly through: number };
+export type Batches<Change> = AsyncIterable<Batch<Change>>;
+
 /** Yields each change after `start` once. A new connection continues after the last whole batch. */
-export async function* followChanges<Change, Item>(
-  session: Session,
+export async function* followChanges<Transport extends Endpoints, Change, Item>(
+  session: Session<Transport>,
   call: StreamCall,
   feed: {
     readonly start: number;
