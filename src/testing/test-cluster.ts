@@ -3,18 +3,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { toStatusBody } from '../api/cluster/status-body.ts';
-import { PortReservations } from '../cli/support/port-reservations.ts';
 import { ClusterError } from '../common/errors/cluster-error.ts';
 import { describeValue, InvalidArgumentError } from '../common/errors/invalid-argument.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { parseConfiguration } from '../config/cluster-configuration.ts';
+import { PortReservations } from '../launcher/port-reservations.ts';
 import {
   type ResolvedClusterOptions,
   resolveClusterOptions,
   type TestClusterOptions,
 } from './cluster-options.ts';
+import { ClusterServer } from './cluster-server.ts';
 import { Janitor } from './janitor.ts';
-import { ServerProcess } from './server-process.ts';
 
 /** A cluster of real server processes on this machine, each with its own gateway. */
 export type TestCluster = {
@@ -66,7 +66,7 @@ class ProcessCluster implements TestCluster {
   readonly config = join(this.directory, 'cluster-configuration.json');
   readonly #janitor = new Janitor(this.directory);
   readonly #ports = new PortReservations();
-  readonly #processes: ServerProcess[] = [];
+  readonly #processes: ClusterServer[] = [];
   readonly #options: ResolvedClusterOptions;
   #stopping: Promise<void> | undefined;
 
@@ -89,7 +89,7 @@ class ProcessCluster implements TestCluster {
       nodes[id] = { host: '127.0.0.1', port: await this.#ports.reserve() };
       const own = { id, httpPort: await this.#ports.reserve(), janitor: this.#janitor };
       const files = { config: this.config, logPath: join(this.directory, `${id}.log`) };
-      this.#processes.push(new ServerProcess({ ...this.#options, ...own, ...files }));
+      this.#processes.push(new ClusterServer({ ...this.#options, ...own, ...files }));
     }
     const configuration = { ...this.#options.configuration, nodes };
     const parsed = parseConfiguration(configuration);
@@ -142,7 +142,7 @@ class ProcessCluster implements TestCluster {
     this.#ports.close();
   }
 
-  #requireServer(method: string, name: string): ServerProcess {
+  #requireServer(method: string, name: string): ClusterServer {
     this.#assertOpen();
     const server = this.#processes.find(({ id }) => id === name);
     if (server !== undefined) return server;

@@ -60,7 +60,8 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
 export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   ...libraries,
   console: {},
-  cli: { values: Object.keys(libraries) },
-  testing: { values: [...Object.keys(libraries), 'cli'] },
+  launcher: { values: ['transport'] },
+  cli: { values: [...Object.keys(libraries), 'launcher'] },
+  testing: { values: [...Object.keys(libraries), 'launcher'] },
   'index.ts': { values: Object.keys(libraries) },
 };

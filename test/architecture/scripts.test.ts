@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import test from 'ava';
-import { nodeFlags } from '../../src/cli/node-command.ts';
+import { nodeFlags } from '../../src/launcher/node-command.ts';
 
 test('start scripts pass the same Node.js flags as the CLI', t => {
   const scripts = readdirSync('scripts', { withFileTypes: true })

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { stopChild } from '../../src/cli/run/local-servers.ts';
+import { stopChild } from '../../src/launcher/stop-child.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';

@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, openSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { nodeFlags } from '../../src/cli/node-command.ts';
+import { nodeFlags } from '../../src/launcher/node-command.ts';
 import { etcdFlags, etcdStatus } from '../fixtures/etcd.ts';
 import type { ClusterBody } from '../fixtures/test-cluster.ts';
 import { inNamespace, serverAddress } from './network.ts';

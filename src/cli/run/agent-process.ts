@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import { mainPath } from '../node-command.ts';
+import { mainPath } from '../../launcher/node-command.ts';
 
 const restartDelayMs = 1000;
 const livenessCheckIntervalMs = 2000;

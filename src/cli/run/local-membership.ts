@@ -1,5 +1,3 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -13,9 +11,9 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
-import { mainPath, nodeFlags } from '../node-command.ts';
+import { buildServerArguments } from '../../launcher/server-arguments.ts';
+import { ServerProcess } from '../../launcher/server-process.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
-import { stopChild } from './local-servers.ts';
 
 const pollIntervalMs = 100;
 /** Reconciliation fails if its status does not change for this long. */
@@ -75,7 +73,7 @@ export async function reconcileAsServer(
  */
 export class LocalMembership {
   readonly #options: ReconcileOptions;
-  readonly #retiringServers = new Map<string, ChildProcess | undefined>();
+  readonly #retiringServers = new Map<string, ServerProcess | undefined>();
 
   constructor(options: ReconcileOptions) {
     this.#options = options;
@@ -98,7 +96,7 @@ export class LocalMembership {
         await wait(pollIntervalMs);
       }
     } finally {
-      await Promise.all(this.#runningChildren.map(stopChild));
+      await Promise.all(this.#startedServers.map(server => server.stop()));
     }
   }
 
@@ -167,20 +165,21 @@ export class LocalMembership {
   }
 
   #retireIfUnlisted({ id, address, reachable, isFollowing }: MemberView): void {
-    const { nodes, path, dataRoot } = this.#options.configuration;
+    const { configuration, machineFiles, log } = this.#options;
+    const { nodes, path: config, dataRoot: dataDir } = configuration;
     if (nodes[id] !== undefined || reachable || isFollowing || this.#retiringServers.has(id))
       return;
     if (this.#readDirectoryId(id) === undefined) return;
     this.#retiringServers.set(id, undefined);
     if (Object.values(nodes).some(node => isSameEndpoint(node, parseAddress(address)))) return;
-    const flags = [id, '--config', path, '--data-dir', dataRoot, '--unlisted-address', address];
-    flags.push(...(this.#options.machineFiles ?? []).flatMap(file => ['--machine', file]));
-    const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
-      // The IPC channel stops the server if this process dies.
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    const flags = ['--unlisted-address', address];
+    const server = new ServerProcess({
+      args: buildServerArguments({ id, config, dataDir, machineFiles, flags }),
+      output: ['ignore', 'inherit'],
+      onSpawnError: ({ message }) => log(`cannot start ${id}: ${message}`),
     });
-    child.on('error', ({ message }) => this.#options.log(`cannot start ${id}: ${message}`));
-    this.#retiringServers.set(id, child);
+    server.start();
+    this.#retiringServers.set(id, server);
   }
 
   /**
@@ -196,15 +195,13 @@ export class LocalMembership {
     }
   }
 
-  get #runningChildren(): ChildProcess[] {
-    return [...this.#retiringServers.values()]
-      .flatMap(child => child ?? [])
-      .filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
+  get #startedServers(): ServerProcess[] {
+    return [...this.#retiringServers.values()].flatMap(server => server ?? []);
   }
 
   async #waitForExits(): Promise<void> {
-    const signal = AbortSignal.timeout(exitTimeoutMs);
-    await Promise.allSettled(this.#runningChildren.map(child => once(child, 'exit', { signal })));
+    const exits = Promise.all(this.#startedServers.map(({ exited }) => exited));
+    await Promise.race([exits, wait(exitTimeoutMs, undefined, { ref: false })]);
   }
 
   #createReconcileError(reason: string): StartupError {

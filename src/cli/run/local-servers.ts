@@ -1,20 +1,14 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { setTimeout as wait } from 'node:timers/promises';
 import type { EventLevel } from '../../common/events/messages.ts';
 import type { ProcessAction, ProcessState } from '../../gateway/console/fault-injector.ts';
+import { buildServerArguments } from '../../launcher/server-arguments.ts';
+import { ServerProcess } from '../../launcher/server-process.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
-import { mainPath, nodeFlags } from '../node-command.ts';
-import type { ParentMessage, ServerMessage } from '../support/parent-ipc.ts';
 
 /** Delay before a crashed server is restarted. */
 const restartDelayMs = 3000;
 /** A server that crashes this many times within `crashWindowMs` is not restarted. */
 const crashesMax = 5;
 const crashWindowMs = 60_000;
-/** Timeouts for a server to acknowledge the shutdown notice, and then to exit. */
-const shutdownAckTimeoutMs = 1000;
-const stopTimeoutMs = 10_000;
 
 export type LocalServersOptions = {
   readonly config: string;
@@ -30,7 +24,7 @@ export type LocalServersOptions = {
 
 /** State of one supervised server process. */
 type LocalServer = {
-  child: ChildProcess | undefined;
+  process: ServerProcess | undefined;
   /** The server has reported that it is listening. */
   isServing: boolean;
   /** The server has reported its removal from the cluster. */
@@ -74,7 +68,7 @@ export class LocalServers {
     for (const name of names) {
       const server = this.#servers.get(name);
       if (server === undefined) this.#start(name, createServerState());
-      else if (server.child !== undefined) server.isRelisted = !previousServers.includes(name);
+      else if (server.process !== undefined) server.isRelisted = !previousServers.includes(name);
       else if (server.restart === undefined) this.#start(name, { ...server, crashTimesMs: [] });
     }
   }
@@ -93,9 +87,9 @@ export class LocalServers {
     }
     clearTimeout(server.restart);
     server.restart = undefined;
-    if (server.child !== undefined) {
+    if (server.process !== undefined) {
       server.afterExit = action === 'kill' ? 'stayStopped' : 'start';
-      server.child.kill('SIGKILL');
+      server.process.child.kill('SIGKILL');
     } else if (action === 'restart') this.#start(name, server);
   }
 
@@ -116,49 +110,42 @@ export class LocalServers {
       clearTimeout(server.restart);
       setPaused(server, false);
     }
-    const children = [...this.#servers.values()].flatMap(({ child }) => child ?? []);
-    await Promise.all(children.map(announceShutdown));
-    await Promise.all(children.map(stopChild));
+    const processes = [...this.#servers.values()].flatMap(server => server.process ?? []);
+    await Promise.all(processes.map(running => running.announceShutdown()));
+    await Promise.all(processes.map(running => running.stop()));
   }
 
   #start(name: string, server: LocalServer): void {
-    const { config, dataDir, logFormat, machineFiles = [] } = this.#options;
-    const dataDirFlags = dataDir === undefined ? [] : ['--data-dir', dataDir];
-    const loggingFlags = ['--log-format', logFormat, '--text-records'];
-    const machines = machineFiles.flatMap(file => ['--machine', file]);
-    const flags = [name, '--config', config, ...loggingFlags, ...dataDirFlags, ...machines];
-    flags.push(...this.#etcdFlags(name));
-    const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
-      // The IPC channel closes when this process exits for any reason, which stops the child.
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      // Keep Ctrl-C from reaching the servers directly, so that `stop` controls the order.
-      detached: true,
+    const { config, dataDir, logFormat, machineFiles } = this.#options;
+    const etcdPort = this.#assignEtcdPort(name);
+    const flags = ['--log-format', logFormat, '--text-records'];
+    server.process = new ServerProcess({
+      args: buildServerArguments({ id: name, config, dataDir, etcdPort, machineFiles, flags }),
+      output: ['inherit', 'inherit'],
+      isDetached: true,
+      onMessage: ({ type }) => {
+        if (type === 'listening') server.isServing = true;
+        if (type === 'removed') server.isRemoved = true;
+      },
+      onExit: (code, signal) => this.#onExit(name, server, code, signal),
+      onSpawnError: ({ code }) => this.#onSpawnError(name, server, code),
     });
-    server.child = child;
+    server.process.start();
     this.#servers.set(name, server);
     if (server.cutPeers.length > 0) sendCutPeers(server);
-    child.on('message', ({ type }: ServerMessage) => {
-      if (type === 'listening') server.isServing = true;
-      if (type === 'removed') server.isRemoved = true;
-    });
-    child.once('exit', (code, signal) => this.#onExit(name, server, code, signal));
-    // Handles spawn failures, such as hitting the process limit. A started child emits 'exit'.
-    child.on('error', ({ code }: NodeJS.ErrnoException) => {
-      if (child.pid === undefined) this.#onSpawnError(name, server, code);
-    });
   }
 
   /** A server keeps its port when it restarts. */
-  #etcdFlags(name: string): string[] {
+  #assignEtcdPort(name: string): number | undefined {
     const { firstEtcdPort } = this.#options;
-    if (firstEtcdPort === undefined) return [];
+    if (firstEtcdPort === undefined) return undefined;
     const port = this.#etcdPorts.get(name) ?? firstEtcdPort + this.#etcdPorts.size;
     this.#etcdPorts.set(name, port);
-    return ['--etcd', String(port)];
+    return port;
   }
 
   #onSpawnError(name: string, server: LocalServer, reason = 'unknown reason'): void {
-    server.child = undefined;
+    server.process = undefined;
     if (this.#isStopping) return;
     this.#scheduleRestart(name, server, `${name} cannot be started (${reason})`);
     this.#notifyIfAllExited();
@@ -172,7 +159,7 @@ export class LocalServers {
   ): void {
     const hadStarted = server.isServing || signal !== null;
     const { afterExit } = server;
-    server.child = undefined;
+    server.process = undefined;
     server.isServing = false;
     server.isPaused = false;
     server.afterExit = undefined;
@@ -190,7 +177,7 @@ export class LocalServers {
 
   #notifyIfAllExited(): void {
     const haveAllExited = [...this.#servers.values()].every(
-      ({ child, restart }) => child === undefined && restart === undefined,
+      server => server.process === undefined && server.restart === undefined,
     );
     if (haveAllExited) this.#options.onAllExited();
   }
@@ -217,7 +204,7 @@ export class LocalServers {
 }
 
 const createServerState = (): LocalServer => ({
-  child: undefined,
+  process: undefined,
   isServing: false,
   isRemoved: false,
   isRelisted: false,
@@ -228,52 +215,24 @@ const createServerState = (): LocalServer => ({
   crashTimesMs: [],
 });
 
-function getProcessState({ child, isServing, isPaused, afterExit }: LocalServer): ProcessState {
-  if (child === undefined || afterExit === 'stayStopped') return 'stopped';
+function getProcessState(server: LocalServer): ProcessState {
+  const { isServing, isPaused, afterExit } = server;
+  if (server.process === undefined || afterExit === 'stayStopped') return 'stopped';
   if (afterExit === 'start') return 'starting';
   if (isPaused) return 'paused';
   return isServing ? 'running' : 'starting';
 }
 
 function setPaused(server: LocalServer, isPaused: boolean): void {
-  if (server.child === undefined || server.isPaused === isPaused) return;
-  server.child.kill(isPaused ? 'SIGSTOP' : 'SIGCONT');
+  if (server.process === undefined || server.isPaused === isPaused) return;
+  server.process.child.kill(isPaused ? 'SIGSTOP' : 'SIGCONT');
   server.isPaused = isPaused;
 }
 
-function sendCutPeers({ child, cutPeers }: LocalServer): void {
-  const message: ParentMessage = { type: 'cutPeers', peers: cutPeers };
-  // Sending fails only if the process has exited, and its successor gets the list when it starts.
-  if (child?.connected) child.send(message, () => undefined);
+/** If the process has exited, its successor gets the list when it starts. */
+function sendCutPeers(server: LocalServer): void {
+  server.process?.send({ type: 'cutPeers', peers: server.cutPeers });
 }
 
 const describeExit = (name: string, code: number | null, signal: NodeJS.Signals | null): string =>
   signal === null ? `${name} exited (exit code ${code})` : `${name} was killed (${signal})`;
-
-const hasExited = ({ exitCode, signalCode }: ChildProcess): boolean =>
-  exitCode !== null || signalCode !== null;
-
-/** Announces the cluster shutdown. Resolves when the server acknowledges, exits or times out. */
-async function announceShutdown(child: ChildProcess): Promise<void> {
-  const message: ParentMessage = { type: 'clusterShutdown' };
-  const ackPromise = new Promise<void>(resolve => {
-    child.on('message', ({ type }: ServerMessage) => {
-      if (type === 'readyToStop') resolve();
-    });
-    child.once('exit', () => resolve());
-    child.send(message, error => {
-      // The server has exited or is still starting, so it has no leadership to transfer.
-      if (error !== null) resolve();
-    });
-  });
-  await Promise.race([ackPromise, wait(shutdownAckTimeoutMs, undefined, { ref: false })]);
-}
-
-export async function stopChild(child: ChildProcess): Promise<void> {
-  if (hasExited(child)) return;
-  const exitPromise = once(child, 'exit');
-  child.kill('SIGTERM');
-  const timer = setTimeout(() => child.kill('SIGKILL'), stopTimeoutMs);
-  await exitPromise;
-  clearTimeout(timer);
-}

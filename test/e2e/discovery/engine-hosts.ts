@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
-import { nodeFlags } from '../../../src/cli/node-command.ts';
+import { nodeFlags } from '../../../src/launcher/node-command.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import { noPolicyChange } from '../../../src/machines/services/state.ts';
 import { connect } from '../../../src/sdk/client.ts';

@@ -1,14 +1,16 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../../common/errors/startup-error.ts';
+import { PortReservations } from '../../../launcher/port-reservations.ts';
+import { buildServerArguments } from '../../../launcher/server-arguments.ts';
+import { ServerProcess } from '../../../launcher/server-process.ts';
 import { connect } from '../../../sdk/client.ts';
-import { mainPath, nodeFlags } from '../../node-command.ts';
-import { PortReservations } from '../../support/port-reservations.ts';
 
+const startTimeoutMs = 60_000;
 const leaderTimeoutMs = 30_000;
+/** Long enough for a server's agent to stop all instances of an orchestration trial. */
+const stopTimeoutMs = 120_000;
 const pollIntervalMs = 50;
 
 type Client = ReturnType<typeof connect>;
@@ -21,7 +23,7 @@ export class TrialServers {
   readonly #folder: string;
   readonly #ports: PortReservations;
   readonly #environment: NodeJS.ProcessEnv;
-  readonly #children = new Map<string, ChildProcess>();
+  readonly #processes = new Map<string, ServerProcess>();
   /** HTTP port by server name. Empty unless `hasHttp` is set. */
   readonly #httpPorts = new Map<string, number>();
   /** Message counters of each process, keyed by server name and start time. */
@@ -57,6 +59,7 @@ export class TrialServers {
         if (hasHttp) servers.#httpPorts.set(id, await ports.reserve());
         servers.#startServer(id);
       }
+      await servers.#waitForStartup();
       await servers.leader();
     } catch (error) {
       await servers.stop();
@@ -104,12 +107,10 @@ export class TrialServers {
 
   async #killAndRestart(): Promise<void> {
     const id = await this.leader();
-    const child = this.#children.get(id);
-    if (child === undefined || this.#isStopping) return;
-    const exitPromise = once(child, 'exit');
-    child.kill('SIGKILL');
-    await exitPromise;
-    if (!this.#isStopping) this.#startServer(id);
+    const server = this.#processes.get(id);
+    if (server === undefined || this.#isStopping) return;
+    await server.kill();
+    if (!this.#isStopping) server.start();
   }
 
   /** Samples the message counters. Call it often, because a killed server loses its counters. */
@@ -139,14 +140,7 @@ export class TrialServers {
     this.#isStopping = true;
     await this.#pendingKill?.catch(() => undefined);
     this.client.close();
-    await Promise.all(
-      [...this.#children.values()].map(async child => {
-        if (child.exitCode !== null || child.signalCode !== null) return;
-        const exitPromise = once(child, 'exit');
-        child.kill('SIGTERM');
-        await exitPromise;
-      }),
-    );
+    await Promise.all([...this.#processes.values()].map(server => server.stop(stopTimeoutMs)));
     this.#ports.close();
   }
 
@@ -157,17 +151,23 @@ export class TrialServers {
   }
 
   #startServer(id: string): void {
-    const outputFd = openSync(join(this.#folder, `${id}.out`), 'a');
     const httpPort = this.#httpPorts.get(id);
-    const httpFlags = httpPort === undefined ? [] : ['--http', String(httpPort)];
-    const flags = ['server', id, '--config', this.configuration, ...httpFlags];
-    const child = spawn(process.execPath, [...nodeFlags, mainPath, ...flags], {
-      // The IPC channel stops the server if this process dies. `detached` shields it from Ctrl-C.
-      stdio: ['ignore', outputFd, outputFd, 'ipc'],
+    const server = new ServerProcess({
+      args: buildServerArguments({ id, config: this.configuration, httpPort }),
+      output: { logPath: join(this.#folder, `${id}.out`) },
       env: { ...process.env, ...this.#environment },
-      detached: true,
+      isDetached: true,
+      onSpawnError: ({ message }) => process.emitWarning(`cannot start ${id}: ${message}`),
     });
-    closeSync(outputFd);
-    this.#children.set(id, child);
+    server.start();
+    this.#processes.set(id, server);
+  }
+
+  async #waitForStartup(): Promise<void> {
+    for (const [id, server] of this.#processes) {
+      const problem = await server.waitForStartup(startTimeoutMs);
+      if (problem === undefined) continue;
+      throw new StartupError(`the server ${id} ${problem}; see the logs in ${this.#folder}`);
+    }
   }
 }

@@ -1,7 +1,8 @@
 import { fileURLToPath } from 'node:url';
+import { packageRoot } from '../common/platform/package.ts';
 
-/** Path of the CLI entry point, for child processes. It is next to this file, bundled or not. */
-export const mainPath = fileURLToPath(new URL('./main.js', import.meta.url));
+/** Path of the CLI entry point, for child processes. */
+export const mainPath = fileURLToPath(new URL('dist/main.js', packageRoot));
 
 /**
  * Node.js flags for server and gateway processes. Buffers count towards V8's old-space limit, which

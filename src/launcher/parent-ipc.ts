@@ -1,4 +1,4 @@
-/* IPC messages between `gossip-raft dev` and the server processes it starts. */
+/* IPC messages between a server and the process that started it, such as `gossip-raft dev`. */
 
 export type ParentMessage =
   /** Announces that all local servers are about to stop. The server replies `readyToStop`. */

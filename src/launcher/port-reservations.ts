@@ -1,15 +1,16 @@
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
-import { StartupError } from '../../common/errors/startup-error.ts';
-import { checkPort } from '../../transport/grpc/check-port.ts';
+import { StartupError } from '../common/errors/startup-error.ts';
+import { checkPort } from '../transport/grpc/check-port.ts';
 
 const host = '127.0.0.1';
-/**
- * Start of the reserved port range. It is below the ephemeral ports, which outgoing connections
- * could take.
- */
-const firstPort = 10_100;
-const lastPort = 11_999;
+
+/** An inclusive range of ports that starts with an even one. */
+export type PortRange = { readonly firstPort: number; readonly lastPort: number };
+
+/** Below the ephemeral ports, which an outgoing connection can take at any time. */
+const defaultRange: PortRange = { firstPort: 10_100, lastPort: 11_999 };
 
 /**
  * Reserves loopback ports among concurrent local clusters. Probing is not enough: a port looks free
@@ -18,13 +19,20 @@ const lastPort = 11_999;
  */
 export class PortReservations {
   readonly #locks: Server[] = [];
-  #next = firstPort;
+  readonly #range: PortRange;
+
+  constructor(range = defaultRange) {
+    this.#range = range;
+  }
 
   /** Returns a free port. Throws a StartupError if the range is exhausted. */
   async reserve(): Promise<number> {
-    while (this.#next < lastPort) {
-      const port = this.#next + 1;
-      this.#next += 2;
+    const { firstPort, lastPort } = this.#range;
+    const pairCount = Math.floor((lastPort - firstPort + 1) / 2);
+    // A random start rarely picks a port that was just released, which old clients may still call.
+    const firstPair = randomInt(pairCount);
+    for (let tried = 0; tried < pairCount; tried += 1) {
+      const port = firstPort + 2 * ((firstPair + tried) % pairCount) + 1;
       const lock = await tryListen(port - 1);
       if (lock === undefined) continue;
       if ((await checkPort({ host, port })) === undefined) {
