@@ -71,10 +71,7 @@ export async function runAgent(name: string): Promise<void> {
 }
 
 async function startAgent(node: string, configuration: LoadedConfiguration, directory: string) {
-  const { workloads } = configuration;
-  if (workloads === undefined) {
-    throw new StartupError('cannot run services: the configuration has no "workloads" section');
-  }
+  const workloads = requireWorkloads(configuration);
   await replacePreviousAgent(directory);
   const loadSampler = new LoadSampler(process.env['LOAD_LEVEL_FILE']);
   const { client, credentials } = connectAsServer(node, configuration);
@@ -84,7 +81,9 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   const discovery = new Discovery(driverContext, credentials, workloads.allow.externalNetworks);
   const watchdog = new WatchdogLauncher(driverContext, workloads.drivers);
   const backend: ClusterAgentBackend = new ClusterAgentBackend(client, node, () => ({
-    ...{ ...loadSampler.load, ...proxy.status(), labels },
+    ...loadSampler.load,
+    ...proxy.status(),
+    labels,
     shownEpoch: agent.shownEpoch,
     drivers: agent.isOpen ? driverMonitor.names : [],
     driverNotes: driverMonitor.notes,
@@ -97,16 +96,18 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   const driverMonitor = new DriverMonitor(drivers, getEnabledDrivers(workloads));
   const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));
   const proxy = await startProxy(node, configuration, {
-    ...{ client, logs, credentials, discovery },
+    client,
+    logs,
+    credentials,
+    discovery,
     serveVolume: volumes.serveVolume,
     isLocalInstance: address => agent.addresses.includes(address),
   });
   const agent: Agent = new Agent({
-    ...{ backend, drivers, now: monotonicNowMs },
-    after: (delayMs, run) => {
-      const timer = setTimeout(run, delayMs);
-      return () => clearTimeout(timer);
-    },
+    backend,
+    drivers,
+    now: monotonicNowMs,
+    after: schedule,
     ...loadAgentState(directory),
   });
   await agent.start();
@@ -138,6 +139,17 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     client.close();
   };
   return { agent, close };
+}
+
+function requireWorkloads({ workloads }: LoadedConfiguration) {
+  if (workloads !== undefined) return workloads;
+  throw new StartupError('cannot run services: the configuration has no "workloads" section');
+}
+
+/** Calls `run` after the delay. Returns a function that cancels the call. */
+function schedule(delayMs: number, run: () => void): () => void {
+  const timer = setTimeout(run, delayMs);
+  return () => clearTimeout(timer);
 }
 
 /**

@@ -54,7 +54,11 @@ export function addEvaluateCommands(program: Command): void {
     messages: number,
     size: number,
   ): TrialLoad => ({
-    ...{ messages, payloadBytes: size, clients, workers, rate },
+    messages,
+    payloadBytes: size,
+    clients,
+    workers,
+    rate,
   });
 
   addCommonOptions(

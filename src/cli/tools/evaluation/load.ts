@@ -101,8 +101,13 @@ export async function runLoad(
 }
 
 const createRecord = (id: string, plannedMs: number): MessageRecord => ({
-  ...{ id, plannedMs, outcome: 'open', committedMs: undefined, doneMs: undefined },
-  ...{ executions: 0, accepted: 0 },
+  id,
+  plannedMs,
+  outcome: 'open',
+  committedMs: undefined,
+  doneMs: undefined,
+  executions: 0,
+  accepted: 0,
 });
 
 /** Returns a string whose JSON encoding is `bytes` long, or longer if `number` does not fit. */

@@ -96,11 +96,9 @@ async function runRollout(
     const instances = await waitForHealthy(servers, acceptedNames, signal);
     await wait(flushWaitMs);
     return {
-      ...{
-        ...options,
-        latenciesMs: latenciesMs.sort((a, b) => a - b),
-        accepted: acceptedNames.length,
-      },
+      ...options,
+      latenciesMs: latenciesMs.sort((a, b) => a - b),
+      accepted: acceptedNames.length,
       ...countOutcomes(acceptedNames, instances, listRunningInstances(dataDirectory)),
       phases: readRows(dataDirectory, 'times').map(toPhaseRow),
       resources: readRows(dataDirectory, 'resources').map(toResourceRow),
@@ -190,9 +188,15 @@ const readRows = (dataDirectory: string, folder: string): readonly CsvRow[] =>
   );
 
 const toPhaseRow = ([server = '', request = '', , phase = '', time]: CsvRow): PhaseRow => ({
-  ...{ server, request, phase, microseconds: Number(time) },
+  server,
+  request,
+  phase,
+  microseconds: Number(time),
 });
 
 const toResourceRow = ([server = '', at = '', cpu, memory]: CsvRow): ResourceRow => ({
-  ...{ server, at, cpu: Number(cpu), memory: Number(memory) },
+  server,
+  at,
+  cpu: Number(cpu),
+  memory: Number(memory),
 });

@@ -55,7 +55,10 @@ const toLineSeries = (
   sortedLatencies: readonly number[],
   type: 'solid' | 'dashed',
 ): object => ({
-  ...{ name, type: 'line', showSymbol: false, lineStyle: { type, width: 2 } },
+  name,
+  type: 'line',
+  showSymbol: false,
+  lineStyle: { type, width: 2 },
   data: Array.from({ length: pointsPerLine + 1 }, (_, index) => {
     const percent = (100 * index) / pointsPerLine;
     return [Math.max(0.1, percentile(sortedLatencies, Math.max(percent, 0.01))), percent];
@@ -72,7 +75,10 @@ const buildMessageChart = (results: readonly TrialResult[]): object => {
     series: messageKinds
       .filter(kind => !faultCounters.has(kind))
       .map(kind => ({
-        ...{ name: kind, type: 'bar', stack: 'all', barMaxWidth: 90 },
+        name: kind,
+        type: 'bar',
+        stack: 'all',
+        barMaxWidth: 90,
         data: results.map(({ sentByKind, acknowledged }) =>
           Number(((sentByKind.get(kind) ?? 0) / Math.max(1, acknowledged)).toFixed(3)),
         ),

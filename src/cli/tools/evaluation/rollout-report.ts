@@ -152,7 +152,8 @@ const buildPhaseChart = (rollouts: readonly DeploymentTrial[]): object => ({
   xAxis: { type: 'category', data: rollouts.map(formatLabel) },
   yAxis: { type: 'log', min: 1 },
   series: phaseNames.map(name => ({
-    ...{ name, type: 'bar' },
+    name,
+    type: 'bar',
     data: rollouts.map(rollout => Math.max(1, medianDuration(rollout, name))),
   })),
 });
@@ -163,7 +164,9 @@ const buildResourceChart = (rollouts: readonly DeploymentTrial[]): object => ({
   xAxis: { type: 'category', data: rollouts.map(formatLabel) },
   yAxis: { type: 'value', name: '%', max: 100 },
   series: (['cpu', 'memory'] as const).map(kind => ({
-    ...{ name: kind, type: 'bar', barMaxWidth: 60 },
+    name: kind,
+    type: 'bar',
+    barMaxWidth: 60,
     data: rollouts.map(({ resources }) => Math.round(mean(resources.map(row => row[kind])))),
   })),
 });
