@@ -1,3 +1,4 @@
+import type { CallOptions } from '../session/call-options.ts';
 import { selectOptions } from '../listener-arguments.ts';
 import { expect, type FieldChecks, milliseconds, object, optional } from './checks.ts';
 
