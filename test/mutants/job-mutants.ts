@@ -318,14 +318,26 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: a rejected retry hides an unknown outcome',
-    inFile('sdk/jobs/backend/http-backend.ts', 'unknownOutcomeError ?? error', 'error'),
+    inFile(
+      'sdk/session/retry.ts',
+      'this.#unknownOutcome === undefined || isUnknown(error)',
+      'this.#unknownOutcome !== error',
+    ),
   ),
   sdkMutant(
     'jobs SDK: a bulk retry is repeated after an unknown outcome',
+    inFile('sdk/jobs/backend/http-admin.ts', 'isRepeatable: false', 'isRepeatable: true'),
+  ),
+  sdkMutant(
+    'jobs SDK: any JSON response with status 200 counts as a stored job',
+    inFile('sdk/session/gateway-pool.ts', 'expectedField in body', 'expectedField in body || body'),
+  ),
+  sdkMutant(
+    'jobs SDK: a claim that arrived while the event loop was blocked is discarded',
     inFile(
-      'sdk/jobs/backend/http-backend.ts',
-      "if (isBulk && outcome === 'unknown') return false;",
-      '',
+      'sdk/http/http-exchange.ts',
+      'timer = setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));',
+      'if (lateMs > 0 && lateTimerGraceMaxMs > 0) onTimeout();',
     ),
   ),
   sdkMutant(

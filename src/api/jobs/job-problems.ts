@@ -1,3 +1,4 @@
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import { RequestProblem } from '../core/problem.ts';
@@ -40,3 +41,7 @@ export const scheduleNotFound = (id: string): RequestProblem =>
     `there is no schedule ${JSON.stringify(id)}`,
     'List the schedules with GET /v1/schedules.',
   );
+
+/** A bulk action failed after it had changed `count` jobs, so it must not count as rejected. */
+export const partialBulkError = (count: number, { message }: Error): ClusterError =>
+  new ClusterError('outcomeUnknown', `the bulk action stopped after ${count} jobs: ${message}`);

@@ -13,10 +13,10 @@ import {
 import {
   formatAllowedStates,
   jobNotFoundProblem,
+  partialBulkError,
   wrongStateProblem,
 } from '../../api/jobs/job-problems.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
 import { jobStates, parentsMax } from '../../machines/jobs/job.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
@@ -203,9 +203,6 @@ const bulkActionRoute = route({
 });
 
 type ChunkResult = { readonly count: number; readonly next: JobCursor | undefined };
-
-const partialBulkError = (count: number, { message }: Error): ClusterError =>
-  new ClusterError('outcomeUnknown', `the bulk action stopped after ${count} jobs: ${message}`);
 
 /** Processes one bounded chunk of a bulk action, so that it does not block other requests. */
 async function processChunk(

@@ -1,10 +1,15 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { AccessOptions } from '../http/access-options.ts';
+import type { SessionOptions } from '../session/session.ts';
 
 /** How a client reaches its cluster. Queues and workers use it to open their own backend. */
 export type Connection =
   | { readonly cluster: ClusterClient }
-  | { readonly urls: readonly string[]; readonly access: AccessOptions };
+  | {
+      readonly urls: readonly string[];
+      readonly access: AccessOptions;
+      readonly onRetry?: SessionOptions['onRetry'];
+    };
 
 /** A registered symbol, because the client may come from another copy of this package. */
 const connectionKey = Symbol.for('gossip-raft.connection');

@@ -116,5 +116,6 @@ function resolveConnection(options: ClientOptions): Connection {
     // A failover would send the token in the clear.
     throw new InvalidArgumentError('createClient: options.endpoints mixes http:// and https://');
   }
-  return { urls, access: resolveAccess('createClient', urls[0], options) };
+  const access = resolveAccess('createClient', urls[0], options);
+  return { urls, access, onRetry: options.onRetry };
 }

@@ -3,6 +3,7 @@ import {
   type Problem,
   RequestProblem,
   type RequestProblemCode,
+  requestProblems,
 } from '../../api/core/problem.ts';
 import {
   ClusterError,
@@ -31,7 +32,9 @@ export function toError(status: number, text: string): Error {
     return new ClusterError('outcomeUnknown', `request failed with HTTP ${status}: ${message}`);
   }
   const more = reason === undefined ? {} : { reason };
-  if (code !== '') return new RequestProblem(code as RequestProblemCode, detail, hint, more);
+  // Other programs have a `code` in their errors too. That of a newer gateway comes with a hint.
+  const isProblem = Object.hasOwn(requestProblems, code) || (code !== '' && hint !== '');
+  if (isProblem) return new RequestProblem(code as RequestProblemCode, detail, hint, more);
   const message = `the response does not come from a gateway: HTTP ${status} ${text.slice(0, 200)}`;
   return new ClusterError('notUnderstood', message);
 }

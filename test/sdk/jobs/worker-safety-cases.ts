@@ -5,10 +5,12 @@ import { json } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { SettleRequest } from '../../../src/api/jobs/settle-request.ts';
 import type { JobBackend } from '../../../src/sdk/jobs/backend/backend.ts';
+import { HttpBackend } from '../../../src/sdk/jobs/backend/http-backend.ts';
 import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
 import { LeaseRenewerHandle } from '../../../src/sdk/jobs/renewal/lease-renewer-handle.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
+import { respond, withMockGateways } from '../client/mock-gateways.ts';
 import { withMockGateway } from './mock-gateway.ts';
 
 /** Closes a worker that has claimed one job; returns the actions that it sent for the job. */
@@ -57,6 +59,35 @@ export const workerSafetyCases: readonly Case[] = [
       );
       assert.deepEqual(keys, [String(keys[0]), keys[0]]);
     },
+  },
+  {
+    title: 'add fails over instead of taking the response of another program for success',
+    run: () =>
+      withMockGateways(
+        [
+          (_, response) => respond(response, { ok: true }),
+          (_, response) => respond(response, { id: 'j-1', state: 'ready' }),
+        ],
+        async ({ client }) => assert.equal((await new Queue(client, 'q').add('a', 1)).id, 'j-1'),
+      ),
+  },
+  {
+    title: 'a response that arrived while the event loop was blocked past its timeout is used',
+    run: () =>
+      withMockGateway(
+        (_, response) => {
+          response.end('{"jobs":[]}');
+          setImmediate(() => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1200));
+        },
+        async url => {
+          const backend = new HttpBackend([url], { requestTimeoutMs: 1000 });
+          const options = { waitMs: 0, signal: new AbortController().signal };
+          assert.deepEqual(
+            await backend.claim({ worker: 'w', queues: ['q'], max: 1 }, options),
+            [],
+          );
+        },
+      ),
   },
   {
     title: 'retryAll is not sent again after an unknown outcome',

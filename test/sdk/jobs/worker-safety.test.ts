@@ -1,6 +1,8 @@
 import test from 'ava';
 import { HttpEvents } from '../../../src/sdk/jobs/backend/http-events.ts';
 import { Queue } from '../../../src/sdk/jobs/index.ts';
+import { GatewayPool } from '../../../src/sdk/session/gateway-pool.ts';
+import { Session } from '../../../src/sdk/session/session.ts';
 import { until } from '../../fixtures/until.ts';
 import { withMockGateway } from './mock-gateway.ts';
 import { workerSafetyCases } from './worker-safety-cases.ts';
@@ -35,7 +37,8 @@ test('HttpEvents reports an error and reconnects with Last-Event-ID when the job
     async url => {
       const errors: Error[] = [];
       const events = new HttpEvents(
-        [url],
+        new Session(new GatewayPool([url], {}), { timeoutMs: 1000, onRetry: undefined }),
+        '/v1/jobs/events',
         { onEvent: () => t.fail(), onError: error => errors.push(error) },
         { idleTimeoutMs: 500 },
       );

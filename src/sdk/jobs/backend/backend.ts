@@ -3,6 +3,7 @@ import type { JobInput } from '../../../api/jobs/new-jobs.ts';
 import type { QueueSettingsInput, toQueueBody } from '../../../api/jobs/queue-settings.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import type { ClusterClientOptions } from '../../../client/cluster-client.ts';
+import type { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import type { Attempt, JobState } from '../../../machines/jobs/job.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
@@ -37,6 +38,8 @@ export type BackendOptions = AccessOptions & {
   readonly requestTimeoutMs?: number;
   /** Cancels HTTP requests. gRPC requests end when their client is closed. */
   readonly signal?: AbortSignal;
+  /** Receives each error after which an HTTP request is retried or a stream is reopened. */
+  readonly onRetry?: ((error: ClusterError) => void) | undefined;
 };
 
 export type ClaimOptions = {
@@ -51,6 +54,8 @@ export type ClaimWaitOptions = {
   readonly signal: AbortSignal;
   /** A settle request is sent next, so the leader can replicate the claim together with it. */
   readonly settleFollows?: boolean;
+  /** Receives each error after which the claim is sent again over HTTP. */
+  readonly onRetry?: (error: ClusterError) => void;
 };
 
 /** A job entered a new state or was deleted (`removed`). */
@@ -97,10 +102,16 @@ export type JobBackend = {
   configure(queue: string, settings: QueueSettingsInput): Promise<void>;
   /** Waits for jobs. Returns an empty array if `waitMs` passes or `signal` aborts first. */
   claim(request: ClaimOptions, options: ClaimWaitOptions): Promise<readonly DeliveredJob[]>;
-  /** Completes, fails, releases or renews jobs. Returns one result per request, in order. */
-  settle(requests: readonly SettleRequest[]): Promise<readonly SettleResult[]>;
+  /**
+   * Completes, fails, releases or renews jobs. Returns one result per request, in order. Over HTTP,
+   * it retries on another connection after `firstAttemptMs` without a response.
+   */
+  settle(
+    requests: readonly SettleRequest[],
+    firstAttemptMs?: number,
+  ): Promise<readonly SettleResult[]>;
   /** Checks whether the workers still hold these jobs, without writing to the log. */
-  checkHeld(jobs: readonly JobToken[]): Promise<readonly HoldState[]>;
+  checkHeld(jobs: readonly JobToken[], firstAttemptMs?: number): Promise<readonly HoldState[]>;
   /**
    * Subscribes to a queue's future events and returns a function that unsubscribes. `withDetails`
    * adds results, errors and progress; releases up to 0.3.0 reject it.

@@ -19,9 +19,10 @@ export function createBackend(call: string, cluster: Cluster, options: BackendOp
     const access = resolveAccess(call, connection.cluster, options);
     return createGrpcBackend(connection.cluster, { ...options, ...access });
   }
-  const { urls, access: inherited } = connection;
+  const { urls, access: inherited, onRetry } = connection;
   const { token = inherited.token, ca = inherited.ca } = options;
-  return new HttpBackend(urls, { ...options, ...resolveAccess(call, urls[0], { token, ca }) });
+  const access = resolveAccess(call, urls[0], { token, ca });
+  return new HttpBackend(urls, { ...options, ...access, onRetry });
 }
 
 function createGrpcBackend(cluster: ClusterClient, options: BackendOptions): JobBackend {

@@ -3,7 +3,11 @@ import { validateInput } from '../../../api/core/validate.ts';
 import { serializeParents, toJobSummary } from '../../../api/jobs/job-body.ts';
 import { formatJobCursor, jobCursorSchema } from '../../../api/jobs/job-fields.ts';
 import { requireLogged, toLogBody, toLogOperation } from '../../../api/jobs/job-log.ts';
-import { jobNotFoundProblem, scheduleNotFound } from '../../../api/jobs/job-problems.ts';
+import {
+  jobNotFoundProblem,
+  partialBulkError,
+  scheduleNotFound,
+} from '../../../api/jobs/job-problems.ts';
 import {
   cleanSchema,
   requireRemoved,
@@ -54,6 +58,8 @@ export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
         op: 'jobs.steerMany',
         ...request,
         from,
+      }).catch((error: Error) => {
+        throw total === 0 ? error : partialBulkError(total, error);
       });
       total += page.count;
       from = page.next;

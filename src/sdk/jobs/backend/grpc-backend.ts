@@ -25,6 +25,7 @@ import { JobClaims } from '../../../client/jobs/claims.ts';
 import { CompletionWaiters, type FoundJob } from '../../../client/jobs/completion-waiters.ts';
 import { readStoredJson } from '../../../common/codec/stored-json.ts';
 import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
+import { Backoff } from '../../../common/platform/backoff.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import type { Operation } from '../../../machines/runtime/registry.ts';
@@ -49,8 +50,6 @@ import {
 import { createGrpcAdmin } from './grpc-admin.ts';
 
 const leaseReadOptions = { consistency: 'lease' } as const;
-/** Delay before reopening a failed watch. */
-const reopenDelayMs = 300;
 const concurrentReadsMax = 50;
 /**
  * Added to the backend's time limit, so that the cluster client's more specific timeout error
@@ -165,7 +164,9 @@ export class GrpcBackend implements JobBackend {
       this.#client.query('jobs.queues', query, leaseReadOptions, timeoutMs),
     );
     const [queue] = answer.queues;
-    if (queue === undefined) throw new Error('the response does not contain the requested queue');
+    if (queue === undefined) {
+      throw new ClusterError('notUnderstood', 'the response does not contain the requested queue');
+    }
     return toQueueBody(queue);
   }
 
@@ -224,6 +225,7 @@ export class GrpcBackend implements JobBackend {
     { onEvent, onError, onOpen }: EventListener,
     withDetails: boolean,
   ): () => void {
+    const backoff = new Backoff();
     let isClosed = false;
     let close = (): void => undefined;
     const openWatch = async (): Promise<void> => {
@@ -251,8 +253,9 @@ export class GrpcBackend implements JobBackend {
     const reportAndReopen = (error: ClusterError): void => {
       if (isClosed) return;
       onError(error);
-      if (!isAccessError(error) && !isClosed)
-        setTimeout(() => openWatch().catch(reportAndReopen), reopenDelayMs);
+      if (isAccessError(error) || isClosed) return;
+      const timer = setTimeout(() => openWatch().catch(reportAndReopen), backoff.nextMs());
+      close = () => clearTimeout(timer);
     };
     openWatch().catch(reportAndReopen);
     return () => {

@@ -1,41 +1,45 @@
 import type { AdminBackend } from './admin-backend.ts';
-
-/** Sends a request to the gateway, with retries, and returns the parsed response. */
-type Send = <Body>(
-  method: 'GET' | 'POST' | 'PUT' | 'DELETE',
-  path: string,
-  body?: unknown,
-  options?: { readonly isBulk: boolean },
-) => Promise<Body>;
+import type { HttpCalls } from './http-calls.ts';
 
 const encode = encodeURIComponent;
+export const jobPath = (id: string): string => `/v1/jobs/${encode(id)}`;
+export const queuePath = (name: string): string => `/v1/queues/${encode(name)}`;
+const schedulePath = (id: string): string => `/v1/schedules/${encode(id)}`;
 
 const toQuery = (params: Readonly<Record<string, string | number | undefined>>): string =>
   Object.entries(params)
     .flatMap(([name, value]) => (value === undefined ? [] : [`${name}=${encode(value)}`]))
     .join('&');
 
-export const createHttpAdmin = (send: Send): AdminBackend => ({
-  list: request => send('GET', `/v1/jobs?${toQuery(request)}`),
-  dependencies: (id, from) => send('GET', `/v1/jobs/${encode(id)}/after?from=${from}`),
-  remove: id => send('POST', `/v1/jobs/${encode(id)}/remove`),
-  clean: (queue, request) => send('POST', `/v1/queues/${encode(queue)}/clean`, request),
-  async applyToAll(request) {
-    return (
-      await send<{ readonly count: number }>('POST', '/v1/jobs/bulk', request, { isBulk: true })
-    ).count;
-  },
-  async releaseDeduplication(queue, id) {
-    const path = `/v1/queues/${encode(queue)}/deduplication/${encode(id)}`;
-    return (await send<{ readonly released: boolean }>('DELETE', path)).released;
-  },
-  async appendLog(id, token, lines) {
-    const path = `/v1/jobs/${encode(id)}/logs`;
-    return (await send<{ readonly total: number }>('POST', path, { token, lines })).total;
-  },
-  readLog: id => send('GET', `/v1/jobs/${encode(id)}/logs`),
-  putSchedule: (id, schedule) => send('PUT', `/v1/schedules/${encode(id)}`, schedule),
-  getSchedule: id => send('GET', `/v1/schedules/${encode(id)}`),
-  listSchedules: (queue, start) => send('GET', `/v1/schedules?${toQuery({ queue, start })}`),
-  removeSchedule: id => send('DELETE', `/v1/schedules/${encode(id)}`),
-});
+export function createHttpAdmin(calls: HttpCalls): AdminBackend {
+  const get = <Body>(path: string, expects: string): Promise<Body> =>
+    calls.read({ method: 'GET', path, expects });
+  return {
+    list: request => get(`/v1/jobs?${toQuery(request)}`, 'jobs'),
+    dependencies: (id, from) => get(`${jobPath(id)}/after?from=${from}`, 'jobs'),
+    remove: id => calls.write({ method: 'POST', path: `${jobPath(id)}/remove`, expects: 'id' }),
+    clean: (queue, body) =>
+      calls.write({ method: 'POST', path: `${queuePath(queue)}/clean`, body, expects: 'ids' }),
+    async applyToAll(body) {
+      const route = { method: 'POST', path: '/v1/jobs/bulk', body, expects: 'count' } as const;
+      // The route takes no idempotency key. Repeating it could requeue a job that has run again.
+      return (await calls.write<{ readonly count: number }>(route, { isRepeatable: false })).count;
+    },
+    async releaseDeduplication(queue, id) {
+      const path = `${queuePath(queue)}/deduplication/${encode(id)}`;
+      const route = { method: 'DELETE', path, expects: 'released' } as const;
+      return (await calls.write<{ readonly released: boolean }>(route)).released;
+    },
+    async appendLog(id, token, lines) {
+      const path = `${jobPath(id)}/logs`;
+      const route = { method: 'POST', path, body: { token, lines }, expects: 'total' } as const;
+      return (await calls.write<{ readonly total: number }>(route)).total;
+    },
+    readLog: id => get(`${jobPath(id)}/logs`, 'lines'),
+    putSchedule: (id, body) =>
+      calls.write({ method: 'PUT', path: schedulePath(id), body, expects: 'id' }),
+    getSchedule: id => get(schedulePath(id), 'queue'),
+    listSchedules: (queue, start) => get(`/v1/schedules?${toQuery({ queue, start })}`, 'schedules'),
+    removeSchedule: id => calls.write({ method: 'DELETE', path: schedulePath(id), expects: 'id' }),
+  };
+}

@@ -1,22 +1,17 @@
-import { setTimeout as wait } from 'node:timers/promises';
-import { isAccessError } from '../../../common/errors/cluster-error.ts';
-import { readEventStream } from '../../http/event-stream.ts';
-import { createGatewayFetch, type GatewayFetch } from '../../http/gateway-fetch.ts';
-import { toError } from '../../http/http-error.ts';
+import type { EventSourceMessage } from 'eventsource-parser';
+import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
+import type { GatewayPool } from '../../session/gateway-pool.ts';
+import { isTransient, withCause } from '../../session/retry.ts';
+import type { Session } from '../../session/session.ts';
 import type { EventListener, StreamEvent } from './backend.ts';
 
-const reconnectDelayMs = 200;
 /** Stream control events, which do not describe a job. */
 const controlEvents: ReadonlySet<string> = new Set(['start', 'progress']);
 
-type HttpEventsOptions = { readonly idleTimeoutMs?: number; readonly send?: GatewayFetch };
-
-/** Reads a queue's server-sent events and reconnects when the connection fails. */
+/** Passes a queue's server-sent events to a listener, until it is closed or access is denied. */
 export class HttpEvents {
-  /** Each connection uses the next URL. */
-  readonly #urls: readonly string[];
-  #connectionCount = 0;
-  readonly #send: GatewayFetch;
+  readonly #session: Session<GatewayPool>;
+  readonly #path: string;
   readonly #listener: EventListener;
   readonly #idleTimeoutMs: number | undefined;
   readonly #closeController = new AbortController();
@@ -24,14 +19,16 @@ export class HttpEvents {
   #lastEventId: string | undefined;
 
   constructor(
-    urls: readonly string[],
+    session: Session<GatewayPool>,
+    path: string,
     listener: EventListener,
-    { idleTimeoutMs, send = createGatewayFetch({}) }: HttpEventsOptions = {},
+    { idleTimeoutMs }: { readonly idleTimeoutMs?: number } = {},
   ) {
-    this.#send = send;
-    this.#idleTimeoutMs = idleTimeoutMs;
-    this.#urls = urls;
+    this.#session = session;
+    this.#path = path;
     this.#listener = listener;
+    this.#idleTimeoutMs = idleTimeoutMs;
+    // The listener has received the error that ends the stream.
     this.#listen().catch(() => undefined);
   }
 
@@ -41,34 +38,51 @@ export class HttpEvents {
 
   async #listen(): Promise<void> {
     const { signal } = this.#closeController;
-    while (!signal.aborted) {
-      await this.#read().catch((error: Error) => {
-        if (!signal.aborted) this.#listener.onError(error);
-        if (isAccessError(error)) this.close();
-      });
-      await wait(reconnectDelayMs);
+    const options = { signal, timeoutMs: Number.POSITIVE_INFINITY };
+    for await (const event of this.#session.follow(options, pool => this.#read(pool))) {
+      signal.throwIfAborted();
+      try {
+        this.#deliver(event);
+      } catch (error) {
+        this.#listener.onError(error as Error);
+      }
     }
   }
 
-  async #read(): Promise<void> {
-    const url = this.#urls[this.#connectionCount % this.#urls.length] ?? '';
-    this.#connectionCount += 1;
-    const events = readEventStream(url, {
-      send: this.#send,
-      signal: this.#closeController.signal,
+  #deliver({ id, event: state = '', data }: EventSourceMessage): void {
+    this.#lastEventId = id ?? this.#lastEventId;
+    if (state === 'start') this.#listener.onOpen?.();
+    if (controlEvents.has(state)) return;
+    this.#listener.onEvent({ state, ...JSON.parse(data) } as StreamEvent);
+  }
+
+  /** Yields the events of one connection, and reports its failure. */
+  async *#read(pool: GatewayPool): AsyncGenerator<EventSourceMessage, void> {
+    const { signal } = this.#closeController;
+    const options = {
+      expects: 'start',
       lastEventId: this.#lastEventId,
       idleTimeoutMs: this.#idleTimeoutMs,
-    });
-    for await (const { id, event: state = '', data } of events) {
-      if (state === 'end') {
-        this.#lastEventId = undefined;
-        const error = toError(200, data);
-        throw isAccessError(error) ? error : new Error(`events were missed: ${data}`);
+    };
+    let hasStarted = false;
+    try {
+      for await (const event of pool.stream(this.#path, signal, options)) {
+        hasStarted = true;
+        yield event;
       }
-      this.#lastEventId = id ?? this.#lastEventId;
-      if (state === 'start') this.#listener.onOpen?.();
-      if (!controlEvents.has(state))
-        this.#listener.onEvent({ state, ...JSON.parse(data) } as StreamEvent);
+    } catch (error) {
+      signal.throwIfAborted();
+      // The gateway cannot continue from the last event, for example after compaction.
+      const hasGap = hasStarted && !isTransient(error) && !isAccessError(error);
+      if (hasGap) this.#lastEventId = undefined;
+      this.#listener.onError(hasGap ? toGapError(error as Error) : (error as Error));
+      // Only denied access is final. After a return, the session opens the next connection too.
+      if (isAccessError(error) || this.#session.canReopen(error)) throw error;
     }
   }
+}
+
+function toGapError(cause: Error): ClusterError {
+  const code = cause instanceof ClusterError ? cause.code : 'notUnderstood';
+  return withCause(new ClusterError(code, `events were missed: ${cause.message}`), cause);
 }

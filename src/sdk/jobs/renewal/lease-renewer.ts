@@ -1,4 +1,5 @@
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
+import { firstAttemptMaxMs } from '../../session/retry.ts';
 import type { HoldState, JobBackend, JobToken } from '../backend/backend.ts';
 
 export type HeldJob = JobToken & {
@@ -29,6 +30,9 @@ const pollIntervalMs = 500;
 const renewAfterFraction = 1 / 3;
 /** Fraction of a lease to rely on: the local clock may be 10% slow and the leader's 10% fast. */
 const trustedLeaseFraction = 0.8;
+/** A request moves to another connection after this fraction of a lease, in time to renew it. */
+const attemptLeaseFraction = 0.2;
+const attemptMinMs = 500;
 
 type TrackedLease = HeldJob & { renewsAtMs: number; lostAtMs: number; readonly sinceMs: number };
 
@@ -116,7 +120,7 @@ export class LeaseRenewer {
   async #renew(jobs: readonly TrackedLease[]): Promise<void> {
     const sentAtMs = processNowMs();
     const requests = jobs.map(({ id, token }) => ({ action: 'heartbeat', id, token }) as const);
-    const results = await this.#backend.settle(requests);
+    const results = await this.#backend.settle(requests, computeAttemptMs(jobs));
     for (const [index, job] of jobs.entries()) {
       const { accepted, cancelled } = results[index] ?? { accepted: false, cancelled: false };
       if (accepted) this.#setDeadlines(job, sentAtMs);
@@ -127,7 +131,7 @@ export class LeaseRenewer {
   }
 
   async #poll(jobs: readonly TrackedLease[]): Promise<void> {
-    const statuses = await this.#backend.checkHeld(jobs);
+    const statuses = await this.#backend.checkHeld(jobs, computeAttemptMs(jobs));
     for (const [index, job] of jobs.entries()) {
       const status = statuses[index] ?? 'lost';
       if (status !== 'held') this.#reportLost(job, status);
@@ -137,6 +141,14 @@ export class LeaseRenewer {
   #reportLost({ token }: TrackedLease, status: LeaseLoss['standing']): void {
     if (this.#jobs.delete(token)) this.#onLost({ token, standing: status });
   }
+}
+
+function computeAttemptMs(jobs: readonly HeldJob[]): number {
+  const shortestLeaseMs = Math.min(...jobs.map(({ leaseMs }) => leaseMs));
+  return Math.min(
+    firstAttemptMaxMs,
+    Math.max(attemptMinMs, attemptLeaseFraction * shortestLeaseMs),
+  );
 }
 
 const splitIntoChunks = (jobs: readonly TrackedLease[]): (readonly TrackedLease[])[] =>

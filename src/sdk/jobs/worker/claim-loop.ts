@@ -1,4 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { Backoff } from '../../../common/platform/backoff.ts';
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
 import type { ClaimOptions, DeliveredJob, JobBackend } from '../backend/backend.ts';
 import type { JobPool } from './job-pool.ts';
@@ -6,7 +7,6 @@ import type { SettleBatcher } from './settle-batcher.ts';
 import type { WorkerReporter } from './worker-reporter.ts';
 
 const claimWaitMs = 30_000;
-const retryDelayMs = 500;
 
 type ClaimLoopOptions = {
   readonly worker: {
@@ -33,6 +33,7 @@ export class ClaimLoop {
   readonly #options: ClaimLoopOptions;
   /** Aborted while the loop is paused or stopped. It ends the claim that is waiting for jobs. */
   #claiming = new AbortController();
+  readonly #backoff = new Backoff();
   #isStopped = false;
   #isClaimInFlight = false;
   /** Whether jobs have arrived since a claim for a free slot last found none. */
@@ -98,7 +99,7 @@ export class ClaimLoop {
       } catch (error) {
         if (closed.aborted) return;
         reporter.reportError(error);
-        await wait(retryDelayMs);
+        await wait(this.#backoff.nextMs());
         continue;
       }
       await new Promise<void>(resolve => {
@@ -117,7 +118,8 @@ export class ClaimLoop {
     const waitMs = isProbe || !hasFreeSlot ? 0 : claimWaitMs;
     this.#isClaimInFlight = true;
     try {
-      const options = { waitMs, signal, settleFollows: batcher.hasPending };
+      const onRetry = (error: Error): void => reporter.reportError(error);
+      const options = { waitMs, signal, settleFollows: batcher.hasPending, onRetry };
       const jobs = await backend.claim({ max, ...request }, options);
       if (hasFreeSlot || jobs.length > 0) this.#hasFoundJobs = jobs.length > 0;
       this.#hasBacklog = jobs.length === max;

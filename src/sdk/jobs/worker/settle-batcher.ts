@@ -1,5 +1,6 @@
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
+import { isTransient } from '../../session/retry.ts';
 import type { JobBackend, SettleResult } from '../backend/backend.ts';
 
 type PendingSettle = {
@@ -48,8 +49,10 @@ export class SettleBatcher {
       const results = await this.#backend.settle(batch.map(({ request }) => request));
       for (const [index, { resolve }] of batch.entries()) resolve(results[index] as SettleResult);
     } catch (error) {
-      // Retry individually, so that one invalid request does not fail the others.
-      if (batch.length === 1) batch[0]?.reject(error);
+      // Retry individually, so that one invalid request does not fail the others. The backend has
+      // already retried an outage, and a second rejection would hide an unknown outcome.
+      const isOutage = isTransient(error) && error.code !== 'overloaded';
+      if (batch.length === 1 || isOutage) for (const { reject } of batch) reject(error);
       else await Promise.all(batch.map(pending => this.#sendBatch([pending])));
     }
   }
