@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
+import { computeBackoffMs } from '../../common/platform/backoff.ts';
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import { readFact } from '../../transport/wire/fact.ts';
 import { createNoLeaderError, type LeaderSearch } from './no-leader-error.ts';
@@ -26,7 +27,7 @@ const responseMarginMs = 100;
  * Exponential backoff between searches. Without it, probes from thousands of clients could keep the
  * servers too busy to elect a leader.
  */
-const searchBackoff = { first: 50, growth: 1.25, max: 1000 };
+const searchBackoff = { firstMs: 50, growth: 1.25, maxMs: 1000 };
 /** The backoff resets after this long without a search. */
 const backoffResetMs = 5000;
 
@@ -114,9 +115,7 @@ export class LeaderFinder {
     this.#searchCount += 1;
     this.#searchedAtMs = nowMs;
     if (this.#searchCount === 1) return 0;
-    const { first, growth, max } = searchBackoff;
-    // Jitter spreads out clients that lost the same leader.
-    return Math.min(max, first * growth ** (this.#searchCount - 2)) * (0.5 + Math.random() / 2);
+    return computeBackoffMs(this.#searchCount - 2, searchBackoff);
   }
 }
 

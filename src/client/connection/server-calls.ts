@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ServiceError } from '@grpc/grpc-js';
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
+import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { tlsRequiredMessage } from '../../transport/grpc/tls-required.ts';
 import { isDenial } from '../../transport/wire/access.ts';
@@ -10,7 +11,6 @@ import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
 const attemptTimeoutMs = 1000;
-const retryDelayMs = 50;
 /** How long a server that failed to respond stays at the end of the round-robin order. */
 const unresponsivePenaltyMs = 10_000;
 
@@ -114,6 +114,7 @@ export class ServerCalls {
     send: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
     { isChange = false } = {},
   ): Promise<Reply> {
+    const backoff = new Backoff(failoverBackoff);
     let mayHaveEffect = false;
     let lastRefusal: Refused | undefined;
     let leaderHint = this.#getLeaderHint() ?? this.#leader;
@@ -133,7 +134,7 @@ export class ServerCalls {
       leaderHint = this.#leader;
       if (reply !== undefined && !reply.refused) return reply;
       lastRefusal = requireRetryable(reply, mayHaveEffect) ?? lastRefusal;
-      await wait(Math.min(retryDelayMs, remainingMs));
+      await wait(Math.min(backoff.nextMs(), remainingMs));
     }
     throw timeoutError(mayHaveEffect, lastRefusal, this.#noResponseError);
   }

@@ -1,5 +1,6 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
+import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
 import {
@@ -24,7 +25,6 @@ export type WorkListener = {
   denied?(error: ClusterError, id: string | undefined): void;
 };
 
-const reconnectDelayMs = 50;
 /**
  * The stream counts as dead after this long without a message. The leader sends a keep-alive every
  * second.
@@ -39,6 +39,7 @@ export class WorkStream {
   readonly #leaderFinder: LeaderFinder;
   readonly #listener: WorkListener;
   readonly #token: ForwardedToken;
+  readonly #backoff = new Backoff(failoverBackoff);
   /** Leader hint for the next connection attempt only. */
   #leaderHint: string | undefined;
   #call: Call | undefined;
@@ -142,6 +143,6 @@ export class WorkStream {
     if (this.#isClosed) return;
     this.#timer = setTimeout(() => {
       this.#connect().catch(() => this.#scheduleReconnect());
-    }, reconnectDelayMs);
+    }, this.#backoff.nextMs());
   }
 }

@@ -3,6 +3,7 @@ import { EventEmitter, once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import { encode } from '../../common/codec/codec.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { Backoff } from '../../common/platform/backoff.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
 import { type ClaimRequest, claimRequestCodec } from '../../machines/jobs/worker-operations.ts';
 import { decodeQueryResult } from '../../machines/runtime/query.ts';
@@ -20,7 +21,6 @@ export type Claim = readonly ClaimedJob[];
 /** Time that the leader has to report the result of a cancelled claim request. */
 const cancelTimeoutMs = 3000;
 const releaseTimeoutMs = 10_000;
-const retryDelayMs = 100;
 const abandonedRequestsMax = 10_000;
 
 type ClaimAction =
@@ -290,7 +290,12 @@ class ClaimStream {
   }
 
   /** Applies the same action to all jobs and returns those for which it was accepted. */
-  async #applyAction(action: ClaimAction, claim: Claim, timeoutMs: number): Promise<Claim> {
+  async #applyAction(
+    action: ClaimAction,
+    claim: Claim,
+    timeoutMs: number,
+    backoff = new Backoff(),
+  ): Promise<Claim> {
     if (claim.length === 0) return claim;
     const deadlineMs = performance.now() + timeoutMs;
     const requests = claim.map(job => ({ id: getJobId(job), token: job.run.token, ...action }));
@@ -305,12 +310,14 @@ class ClaimStream {
     } catch (error) {
       // Right after a partition, queued writes may still fill the client's buffer.
       const isOverloaded = error instanceof ClusterError && error.code === 'overloaded';
-      if (!isOverloaded || performance.now() + retryDelayMs >= deadlineMs) throw error;
-      await wait(retryDelayMs);
+      const delayMs = backoff.nextMs();
+      if (!isOverloaded || performance.now() + delayMs >= deadlineMs) throw error;
+      await wait(delayMs);
       return this.#applyAction(
         action,
         claim,
         Math.max(1, Math.floor(deadlineMs - performance.now())),
+        backoff,
       );
     }
   }

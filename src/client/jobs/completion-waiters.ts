@@ -1,4 +1,5 @@
 import pLimit from 'p-limit';
+import { Backoff } from '../../common/platform/backoff.ts';
 import { getJobId, isTerminal } from '../../machines/jobs/job.ts';
 import type { QueryResult, WatchChange } from '../../machines/runtime/registry.ts';
 import type { ClusterClient } from '../cluster-client.ts';
@@ -14,8 +15,6 @@ const leaseReadOptions = { consistency: 'lease' } as const;
 const queryTimeoutMs = 5000;
 /** Limits concurrent reads, because thousands of awaited jobs can finish at the same time. */
 const concurrentReadsMax = 50;
-/** Delay before reopening a failed watch, to avoid a tight retry loop. */
-const reopenDelayMs = 300;
 
 type WaitResult = { readonly job: FoundJob | undefined } | undefined;
 
@@ -61,6 +60,7 @@ class CompletionGroup {
   /** Keyed by job ID. */
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #readLimiter = pLimit(concurrentReadsMax);
+  readonly #backoff = new Backoff();
   #watch: ClusterWatch<'jobs'> | undefined;
   /** Resolves once the watch covers all future changes. */
   #watchReady: Promise<void> | undefined;
@@ -108,7 +108,7 @@ class CompletionGroup {
         onChanges: changes => {
           for (const change of changes) this.#onChange(change);
         },
-        onEnd: () => setTimeout(() => this.#restartWatch(), reopenDelayMs),
+        onEnd: () => setTimeout(() => this.#restartWatch(), this.#backoff.nextMs()),
       });
       // All waiters may have left during the query.
       if (this.#waiters.size === 0) this.#closeWatch();

@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ByteString, encodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
+import { Backoff } from '../../common/platform/backoff.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
 import { type KeyRange, lockKey, lockKeyRange, parseLockName } from '../../machines/kv/reserved.ts';
 import type { WatchChange } from '../../machines/runtime/registry.ts';
@@ -45,8 +46,6 @@ type Waiter = {
 const requestTimeoutMs = 5000;
 const pollIntervalMaxMs = 10_000;
 const pollIntervalMinMs = 100;
-/** Delay before reopening a failed watch, to avoid a tight retry loop. */
-const reopenDelayMs = 300;
 
 type WaitOptions = {
   readonly waitMs: number;
@@ -94,6 +93,7 @@ class LockWaitGroup {
   readonly #range: KeyRange;
   readonly #client: ClusterClient;
   readonly #waiters = new Set<Waiter>();
+  readonly #backoff = new Backoff();
   #watch: ClusterWatch<'keys'> | undefined;
 
   constructor(client: ClusterClient, lock: string | undefined) {
@@ -169,7 +169,7 @@ class LockWaitGroup {
    * each waiter reads its lock again.
    */
   async #restartWatch(): Promise<void> {
-    await wait(reopenDelayMs);
+    await wait(this.#backoff.nextMs());
     while (this.#waiters.size > 0) {
       const newestRevision = await this.#readNewestRevision().catch(() => undefined);
       if (newestRevision !== undefined && this.#waiters.size > 0) {
@@ -177,7 +177,7 @@ class LockWaitGroup {
         await Promise.all([...this.#waiters].map(waiter => this.#checkGranted(waiter)));
         return;
       }
-      await wait(pollIntervalMinMs);
+      await wait(this.#backoff.nextMs());
     }
   }
 
@@ -193,13 +193,14 @@ class LockWaitGroup {
   }
 
   async #checkGranted(waiter: Waiter): Promise<void> {
+    const backoff = new Backoff();
     while (this.#waiters.has(waiter)) {
       try {
         const heldLock = await this.#readHeldLock(waiter.entry);
         if (heldLock !== undefined) waiter.granted(heldLock);
         return;
       } catch {
-        await wait(pollIntervalMinMs);
+        await wait(backoff.nextMs());
       }
     }
   }

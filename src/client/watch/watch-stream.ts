@@ -1,5 +1,6 @@
 import { type ClientReadableStream, type ServiceError, status } from '@grpc/grpc-js';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { decodeChange, encodeFilter } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -45,7 +46,6 @@ const permanentRefusals: ReadonlySet<Refused['reason']> = new Set([
   'REFUSAL_INVALID',
   'REFUSAL_TOO_LARGE',
 ]);
-const failoverDelayMs = 100;
 /** A server that sends nothing for this long may be partitioned, so the watch fails over. */
 const idleTimeoutMs = 5000;
 
@@ -58,6 +58,7 @@ export class GrpcWatchStream<Name extends WatchName> {
   #deliveredRevision: number | undefined;
   #serverIndex: number;
   #stream: ClientReadableStream<WatchReply> | undefined;
+  readonly #backoff = new Backoff(failoverBackoff);
   #timer: NodeJS.Timeout | undefined;
   #isIdentified = false;
   #isClosed = false;
@@ -198,7 +199,7 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#stream = undefined;
     this.#serverIndex += 1;
     clearTimeout(this.#timer);
-    if (!this.#isClosed) this.#timer = setTimeout(() => this.#open(), failoverDelayMs);
+    if (!this.#isClosed) this.#timer = setTimeout(() => this.#open(), this.#backoff.nextMs());
   }
 }
 

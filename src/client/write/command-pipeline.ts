@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { mebibyte } from '../../common/types.ts';
 import {
   encodeRequest,
@@ -36,7 +37,6 @@ import { StallDetector } from './stall-detector.ts';
 
 const messageMaxBytes = mebibyte;
 const attemptTimeoutMs = 1000;
-const retryDelayMs = 50;
 
 /**
  * Sends commands to the leader over one session and one stream, batching those that arrive while a
@@ -67,6 +67,7 @@ export class CommandPipeline {
   #isConnecting = false;
   /** The reason for which a server last refused the connection, for timeout errors. */
   #lastConnectRefusal: Refused | undefined;
+  readonly #backoff = new Backoff(failoverBackoff);
   readonly #closeController = new AbortController();
   #isPaused = false;
   #isFlushScheduled = false;
@@ -254,7 +255,7 @@ export class CommandPipeline {
     setTimeout(() => {
       this.#isPaused = false;
       this.#flush();
-    }, retryDelayMs);
+    }, this.#backoff.nextMs());
   }
 
   #onAck({ acks }: AckReply): void {
@@ -339,7 +340,7 @@ export class CommandPipeline {
       const refusal = await this.#tryConnect(connection).catch(readAccessStatus);
       this.#recordRefusal(refusal);
       if (this.#onDenied(refusal)) return;
-      if (this.#streams === undefined) await wait(retryDelayMs);
+      if (this.#streams === undefined) await wait(this.#backoff.nextMs());
     }
     this.#isConnecting = false;
     if (this.#closeController.signal.aborted) this.#streams?.close();

@@ -3,6 +3,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
+import { Backoff } from '../../../common/platform/backoff.ts';
 import { jsonValueSchema } from '../argument-schemas.ts';
 import type { DeliveredJob, JobBackend, SettleResult } from '../backend/backend.ts';
 import { JobEnded } from '../job.ts';
@@ -48,7 +49,6 @@ export type AttemptContext<Data, Result, Type extends string> = {
   readonly closed: AbortSignal;
 };
 
-const retryDelayMs = 500;
 const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
 
 /** Runs the handler for one claimed job and reports its progress, log and outcome. */
@@ -159,10 +159,11 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   }
 
   async #sendUntilAnswered(request: SettleRequest): Promise<SettleResult | Error | undefined> {
+    const backoff = new Backoff();
     while (!this.controller.signal.aborted) {
       const response = await this.#trySend(request);
       if (response !== undefined) return response;
-      await wait(retryDelayMs);
+      await wait(backoff.nextMs());
     }
     return undefined;
   }

@@ -75,7 +75,11 @@ export class Worker<
     const reporter = this.#reporter;
     this.#backend = backend;
     this.#pool = new JobPool({
-      ...{ backend, queues: this.#queues, concurrency, prefetch, closed },
+      backend,
+      queues: this.#queues,
+      concurrency,
+      prefetch,
+      closed,
       onChange: () => {
         this.#claimLoop.wake();
         this.#changes.emit('change');
