@@ -1,5 +1,4 @@
-import { abortProblem } from '../../api/abort-problem.ts';
-import { expectResult } from '../../api/core/operation-result.ts';
+import { requireAnswer } from '../../api/transaction-result.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { singleOperation, type TransactionResult } from '../../machines/runtime/transaction.ts';
@@ -21,7 +20,5 @@ export async function runOperation<Op extends Operation['op']>(
   operation: Operation & { readonly op: Op },
   timeoutMs = commandTimeoutMs,
 ) {
-  const result = await submitOperation(client, operation, timeoutMs);
-  if (result.type === 'done') return expectResult(operation.op, result.answers[0]);
-  throw abortProblem(result.reason);
+  return requireAnswer<Op>(operation.op, await submitOperation(client, operation, timeoutMs));
 }

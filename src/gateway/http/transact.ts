@@ -1,5 +1,5 @@
-import { abortProblem } from '../../api/abort-problem.ts';
 import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
+import { requireApplied } from '../../api/transaction-result.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
@@ -24,8 +24,7 @@ export async function transact(
   options: WriteOptions,
 ): Promise<AppliedTransaction> {
   const { result, leader, term, index } = await sendTransaction(ctx, context, transaction, options);
-  if (result.type === 'aborted') throw abortProblem(result.reason);
-  const { succeeded, answers } = result;
+  const { succeeded, answers } = requireApplied(result);
   return { succeeded, answers, leader, term, index };
 }
 

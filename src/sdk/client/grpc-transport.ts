@@ -1,9 +1,8 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { z } from 'zod';
-import { abortProblem } from '../../api/abort-problem.ts';
 import { toStatusBody } from '../../api/cluster/status-body.ts';
-import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
+import type { ResultFor } from '../../api/core/operation-result.ts';
 import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
 import { toInputText } from '../../api/custom/call-fields.ts';
 import {
@@ -19,6 +18,7 @@ import { deploymentName, replicas, serviceName } from '../../api/services/deploy
 import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
 import { submitDeployment } from '../../api/services/submit-deployment.ts';
+import { requireAnswer } from '../../api/transaction-result.ts';
 import { parseTransaction } from '../../api/txn/parse.ts';
 import { toTransactionBody } from '../../api/txn/response.ts';
 import { transactionSchema } from '../../api/txn/schema.ts';
@@ -233,8 +233,7 @@ export class GrpcTransport implements Transport {
   ): Promise<ResultFor<Op>> {
     const options = toTransactOptions(attempt, JSON.stringify(request));
     const { result } = await this.#cluster.transact(singleOperation(operation), options);
-    if (result.type === 'aborted') throw abortProblem(result.reason);
-    return expectResult(operation.op, result.answers[0]);
+    return requireAnswer(operation.op, result);
   }
 }
 

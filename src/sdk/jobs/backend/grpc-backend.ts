@@ -1,6 +1,5 @@
 import pLimit from 'p-limit';
-import { abortProblem } from '../../../api/abort-problem.ts';
-import { expectResult, type ResultFor } from '../../../api/core/operation-result.ts';
+import type { ResultFor } from '../../../api/core/operation-result.ts';
 import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
 import { validateInput } from '../../../api/core/validate.ts';
 import { toAddOperation } from '../../../api/jobs/add-operation.ts';
@@ -20,6 +19,7 @@ import {
   toQueueBody,
 } from '../../../api/jobs/queue-settings.ts';
 import { type SettleRequest, toSettleInput } from '../../../api/jobs/settle-request.ts';
+import { requireAnswer } from '../../../api/transaction-result.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import { JobClaims } from '../../../client/jobs/claims.ts';
 import { CompletionWaiters, type FoundJob } from '../../../client/jobs/completion-waiters.ts';
@@ -275,7 +275,6 @@ export class GrpcBackend implements JobBackend {
     const { result } = await this.#client.transact(singleOperation(operation), {
       timeoutMs: this.#timeoutMs,
     });
-    if (result.type === 'aborted') throw abortProblem(result.reason);
-    return expectResult(operation.op, result.answers[0]);
+    return requireAnswer(operation.op, result);
   }
 }
