@@ -1,27 +1,51 @@
-import { execFile } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
+import { join, resolve } from 'node:path';
 import test from 'ava';
 
-const run = promisify(execFile);
-const folder = 'src/transport/generated';
+test('the generator rewrites its output only after the proto files or the output have changed', t => {
+  const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-types-'));
+  t.teardown(() => rmSync(cwd, { recursive: true }));
+  cpSync('proto', join(cwd, 'proto'), { recursive: true });
+  const proto = join(cwd, 'proto/client.proto');
+  const schema = join(cwd, 'src/transport/generated/schema.ts');
+  const addedType = join(cwd, 'src/transport/generated/gossipraft/Added.ts');
+  const run = () =>
+    spawnSync(process.execPath, [resolve('scripts/generate-proto.js')], { cwd, encoding: 'utf8' });
+  const generate = (): void => {
+    t.like(run(), { status: 0, stderr: '' });
+  };
 
-test('the generated types and schema are up to date with the proto files', async t => {
-  const target = mkdtempSync(join(tmpdir(), 'gossip-raft-types-'));
-  t.teardown(() => rmSync(target, { recursive: true }));
-  const { scripts } = JSON.parse(readFileSync('package.json', 'utf8'));
-  const [program = '', ...flags] = scripts.generate.split(' ') as string[];
-  const elsewhere = flags.map(flag => (flag.startsWith('--outDir') ? `--outDir=${target}` : flag));
-  await run(join('node_modules/.bin', program), elsewhere);
-  await run(process.execPath, ['scripts/embed-proto.js', target]);
-  const files = readdirSync(target, { recursive: true, withFileTypes: true })
-    .filter(entry => entry.isFile())
-    .map(({ parentPath, name }) => join(parentPath, name));
-  t.true(files.length > 30);
-  for (const file of files) {
-    const checkedInPath = file.replace(target, folder);
-    t.is(readFileSync(checkedInPath, 'utf8'), readFileSync(file, 'utf8'), checkedInPath);
-  }
+  appendFileSync(proto, 'message Added { string name = 1; }\n');
+  generate();
+  t.true(existsSync(addedType));
+  t.true(readFileSync(schema, 'utf8').includes('"Added"'));
+
+  const { mtimeMs } = statSync(schema);
+  generate();
+  t.is(statSync(schema).mtimeMs, mtimeMs, 'unchanged input rewrites nothing');
+
+  rmSync(addedType);
+  generate();
+  t.true(existsSync(addedType), 'a deleted file is restored');
+
+  writeFileSync(proto, 'message {');
+  const { status, stderr } = run();
+  t.is(status, 1);
+  t.regex(stderr, /^cannot generate .*client\.proto, line 1/);
+
+  cpSync('proto/client.proto', proto);
+  generate();
+  t.false(existsSync(addedType), 'the type of a removed message is deleted');
+  t.is(readFileSync(schema, 'utf8'), readFileSync('src/transport/generated/schema.ts', 'utf8'));
 });
