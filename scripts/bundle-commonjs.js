@@ -5,17 +5,10 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
 import { embedConsole } from './bundle-console.js';
+import { keepExternal, programOptions } from './bundle-options.js';
 import { importGrpc, resolvePackages } from './bundle-packages.js';
 
-const keepImportFileSeparate = {
-  name: 'keep-import-file-separate',
-  setup({ onResolve }) {
-    onResolve({ filter: /\/import-file\.ts$/ }, () => ({
-      path: './import-file.js',
-      external: true,
-    }));
-  },
-};
+const keepImportFileSeparate = keepExternal(/\/import-file\.ts$/, './import-file.js');
 
 /** esbuild assumes that an external package is CommonJS, whose default export is the whole module. */
 const requireEsModule = {
@@ -32,13 +25,10 @@ const requireEsModule = {
 
 const outfile = 'dist/cli.cjs';
 await build({
+  ...programOptions,
   entryPoints: ['src/cli/run-cli.ts'],
   outfile,
-  bundle: true,
-  conditions: [],
   plugins: [keepImportFileSeparate, requireEsModule, embedConsole, importGrpc, resolvePackages],
-  platform: 'node',
-  target: 'node20',
   format: 'cjs',
   // Cached code cannot call `import()`, so packages are loaded with `require()`.
   supported: { 'dynamic-import': false },
@@ -46,9 +36,6 @@ await build({
   banner: {
     js: "'use strict';\nconst bundleUrl = require('node:url').pathToFileURL(__filename).href;",
   },
-  sourcemap: true,
-  sourcesContent: false,
-  logLevel: 'warning',
 });
 
 // esbuild escapes strings, but not comments or regular expressions. One such character would make

@@ -5,6 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { build } from 'esbuild';
+import { baseOptions } from './bundle-options.js';
 
 const read = path => readFileSync(path, 'utf8');
 
@@ -14,16 +15,15 @@ const notices = ['preact', 'uplot', 'eventsource-parser']
   .join('\n');
 
 const { outputFiles } = await build({
+  ...baseOptions,
   entryPoints: ['src/console/main.tsx', 'src/console/styles/index.css'],
   entryNames: 'console',
   outdir: 'dist',
-  bundle: true,
   minify: true,
   write: false,
   format: 'esm',
   target: ['chrome123', 'firefox128', 'safari17.5'],
   footer: { js: notices },
-  logLevel: 'warning',
 });
 
 const assets = Object.fromEntries([

@@ -5,6 +5,7 @@
 import { relative } from 'node:path';
 import { build } from 'esbuild';
 import { sharedModules } from '../dist/src/sdk/shared-modules.js';
+import { externalPackageOptions } from './bundle-options.js';
 
 const useSharedModules = {
   name: 'use-shared-modules',
@@ -24,16 +25,12 @@ const useSharedModules = {
 };
 
 await build({
+  ...externalPackageOptions,
   entryPoints: ['src/sdk/grpc.ts'],
   outfile: 'dist/src/sdk/grpc-commonjs.cjs',
-  bundle: true,
   packages: 'external',
-  conditions: [],
   plugins: [useSharedModules],
-  platform: 'node',
-  target: 'node20',
   format: 'cjs',
   banner: { js: "'use strict';\nmodule.exports = sharedModules => {\nconst module = {};" },
   footer: { js: 'return module.exports;\n};' },
-  logLevel: 'warning',
 });

@@ -1,6 +1,6 @@
 /*
  * Node.js resolves, reads and links each ES module separately, so a package with many of them slows
- * down the start of every process. The CLI bundle therefore loads two such packages differently.
+ * down the start of every process. The bundles therefore load two such packages differently.
  */
 import { readFileSync } from 'node:fs';
 

@@ -1,11 +1,12 @@
 /*
- * Bundles the CLI into a few files, which cuts its load time by a third. The package's library
- * entry points use the unbundled TypeScript output.
+ * Builds every bundle. dist/main.js only loads the CLI: from dist/cli.cjs if it can, and otherwise
+ * from the TypeScript output in dist/src, which the package's library entry points also use.
  */
 import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
-import { assetsModule, embedConsole } from './bundle-console.js';
+import { assetsModule } from './bundle-console.js';
 import './bundle-grpc.js';
+import { keepExternal, nodeOptions, programOptions } from './bundle-options.js';
 import { importGrpc, resolvePackages } from './bundle-packages.js';
 import './bundle-commonjs.js';
 
@@ -19,22 +20,14 @@ const threads = [
 ];
 
 const { metafile } = await build({
+  ...programOptions,
   entryPoints: ['cli/main', 'cli/support/import-file', ...threads].map(name => `src/${name}.ts`),
   entryNames: '[name]',
   outdir: folder,
-  bundle: true,
   splitting: true,
-  // Node.js loads the external packages, so the default `module` condition must not apply.
-  conditions: [],
-  plugins: [embedConsole, importGrpc, resolvePackages],
-  platform: 'node',
-  target: 'node20',
+  plugins: [keepExternal(/\/run-cli\.ts$/, './src/cli/run-cli.js'), importGrpc, resolvePackages],
   format: 'esm',
-  sourcemap: true,
-  // With --enable-source-maps, Node.js parses every map at startup and reads sources from disk.
-  sourcesContent: false,
   metafile: true,
-  logLevel: 'warning',
 });
 
 writeFileSync(`${folder}/src/gateway/console/assets.js`, assetsModule);
@@ -46,13 +39,10 @@ for (const name of readdirSync(folder).filter(file => /\.js(?:\.map)?$/.test(fil
 
 // A relay container sees a single file, so it cannot share chunks with the CLI.
 await build({
+  ...nodeOptions,
   entryPoints: ['src/orchestrator/discovery/relay-main.ts'],
   outfile: `${folder}/relay.js`,
-  bundle: true,
-  platform: 'node',
-  target: 'node20',
   format: 'cjs',
-  logLevel: 'warning',
 });
 
 // A user's bundle does not contain the lease renewal thread's file, so the SDK carries a copy of
@@ -68,15 +58,12 @@ const withoutEventParser = {
   },
 };
 const { outputFiles } = await build({
+  ...nodeOptions,
   entryPoints: ['src/sdk/jobs/renewal/lease-renewer-embedded.ts'],
-  bundle: true,
   minify: true,
   write: false,
-  platform: 'node',
-  target: 'node20',
   format: 'cjs',
   plugins: [withoutEventParser],
-  logLevel: 'warning',
 });
 writeFileSync(
   `${folder}/src/sdk/jobs/renewal/lease-renewer-source.js`,

@@ -21,13 +21,15 @@ export class Release {
     if (!existsSync(this.main)) {
       throw new Error(`${this.main} does not exist; run "npm ci" in that checkout`);
     }
-    const list = (directory, pattern) =>
-      readdirSync(join(root, directory))
+    const list = (directory, pattern, options) =>
+      readdirSync(join(root, directory), options)
         .filter(name => pattern.test(name))
         .map(name => `${directory}/${name}`);
     this.#files = [
       ...['package.json', 'package-lock.json', 'LICENSE'],
       ...list('dist', /\.c?js(\.map)?$/),
+      // Node.js 21 to 22.11 cannot run the bundle, and load these files instead.
+      ...list('dist/src', /\.c?js$/, { recursive: true }),
       ...list('proto', /./),
     ].sort((a, b) => (a < b ? -1 : 1));
     const hash = createHash('sha256');

@@ -4,7 +4,8 @@ import { runCachedBundle } from './startup/cached-bundle.ts';
 
 const bundle = new URL('cli.cjs', import.meta.url);
 
-// The unbundled build has no CommonJS bundle, and that bundle requires ES modules.
+// The bundle calls `require()` on ES modules, which Node.js 21 to 22.11 cannot do. Those versions
+// run the unbundled files in dist/src/cli, as does the copy of this file in that directory.
 if (process.features.require_module && existsSync(bundle)) {
   await runCachedBundle(bundle);
 } else {

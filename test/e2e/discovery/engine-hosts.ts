@@ -102,9 +102,11 @@ export class EngineHosts {
   #startServer(host: Host): void {
     const [program, ...args] = host.launcher;
     const command = [process.execPath, ...nodeFlags, main, 'server', host.name];
+    // One host runs the unbundled CLI, as Node.js 21 to 22.11 do.
+    const fallback = host.name === 'n2' && { NODE_OPTIONS: '--no-experimental-require-module' };
     host.server = spawn(program, [...args, ...command, `--config=${this.#config}`], {
       cwd: this.folder,
-      env: { ...process.env, DOCKER_HOST: `unix://${host.podman.socketPath}` },
+      env: { ...process.env, ...fallback, DOCKER_HOST: `unix://${host.podman.socketPath}` },
     });
     for (const stream of [host.server.stdout, host.server.stderr]) {
       stream?.on('data', chunk => {
