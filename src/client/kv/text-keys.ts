@@ -184,7 +184,7 @@ function toBounds({ prefix, start = '', end = '' }: KeySelector) {
   return { start: prefixBytes, end: prefix === '' ? prefixBytes : endOfPrefix(prefixBytes) };
 }
 
-const abortMessages: Readonly<Record<string, string>> = {
+export const abortMessages: Readonly<Record<string, string>> = {
   notANumber: 'the value is not an integer',
   outOfRange: 'the sum does not fit into 64 bits',
   leaseNotFound: 'the lease does not exist or has expired',
@@ -199,12 +199,12 @@ const abortMessages: Readonly<Record<string, string>> = {
  * Encodes a key for a read or delete. These allow longer keys than writes do, because an upgrade
  * may have lengthened a stored key.
  */
-function parseStoredKey(text: string): ByteString {
+export function parseStoredKey(text: string): ByteString {
   const key = encodeUtf8(text);
   return isLongMigratedKey(key) ? key : parseKey(text);
 }
 
-function parseKey(text: string): ByteString {
+export function parseKey(text: string): ByteString {
   const key = encodeUtf8(text);
   if (key.length > 0 && key.length <= keyMaxBytes) return key;
   throw new KeyValueError(`a key must have 1 to ${keyMaxBytes} bytes, but has ${key.length}`);

@@ -114,6 +114,11 @@ export class LeaseKeeper {
     return this.#revocation;
   }
 
+  /** Stops renewing, and leaves the lease to expire or to another renewer. */
+  abandon(): void {
+    this.#stop(this.#endedError('is no longer renewed'));
+  }
+
   /** Like `revoke`, in the background. If that fails, the lease expires. */
   discard(reason?: unknown): void {
     this.revoke({}, reason).catch(() => undefined);

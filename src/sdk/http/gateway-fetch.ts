@@ -1,4 +1,4 @@
-import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
 import { request as httpsRequest } from 'node:https';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
@@ -25,6 +25,7 @@ export type GatewayFetch = (
 ) => Promise<{
   readonly ok: boolean;
   readonly status: number;
+  readonly headers: IncomingHttpHeaders;
   readonly body: AsyncIterable<Uint8Array> | null;
   text(): Promise<string>;
 }>;
@@ -48,7 +49,13 @@ export function createGatewayFetch({ token, ca }: AccessOptions): GatewayFetch {
       const location = findRedirect(response, request);
       if (location === undefined || redirects === redirectsMax) {
         const ok = status >= 200 && status < 300;
-        return { ok, status, body: response, text: () => readText(response) };
+        return {
+          ok,
+          status,
+          headers: response.headers,
+          body: response,
+          text: () => readText(response),
+        };
       }
       response.destroy();
       url = new URL(location, url);

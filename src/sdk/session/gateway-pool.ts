@@ -65,6 +65,14 @@ export class GatewayPool implements Endpoints {
 
   /** Makes one attempt, and returns the JSON body of the response. */
   async request<Body>(request: GatewayRequest, attempt: Attempt): Promise<Body> {
+    return (await this.exchange(request, attempt)).body as Body;
+  }
+
+  /** Like `request`, and also returns the text, in which numbers keep their precision. */
+  async exchange(
+    request: GatewayRequest,
+    attempt: Attempt,
+  ): Promise<{ readonly body: object; readonly text: string }> {
     const { method, path, body = null, contentType = 'application/json', expects } = request;
     const { deadlineMaxMs = gatewayDeadlineMaxMs, slowResponseMaxMs } = request;
     const { timeoutMs, waitMs = 0, signal, idempotencyKey } = attempt;
@@ -83,7 +91,7 @@ export class GatewayPool implements Endpoints {
       const httpAttempt = { method, path, headers, body, ...limits, send: this.#send };
       const { status, text } = await exchange(url, httpAttempt);
       if (status >= 300) throw toError(status, text);
-      return parseResponse(url, text, expects) as Body;
+      return { body: parseResponse(url, text, expects), text };
     } catch (error) {
       if (!signal.aborted) this.#onFailure(current, error);
       throw error;

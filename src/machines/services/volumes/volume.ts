@@ -64,7 +64,11 @@ export const getVolumeKey = ({ deployment, replica, kind, name, owner }: VolumeI
 /** Whether the operator provides the data, as opposed to the cluster creating the volume. */
 export const isHostData = ({ kind }: VolumeId): boolean => kind === 'bind' || kind === 'external';
 
-export const describeVolume = ({ kind, name, owner }: VolumeId): string =>
+export const describeVolume = ({
+  kind,
+  name,
+  owner,
+}: Pick<VolumeId, 'kind' | 'name' | 'owner'>): string =>
   ({
     volume: `volume ${name}`,
     image: `volume ${name} of ${owner}`,
