@@ -29,7 +29,7 @@ for (const path of ['/v1/endpoints', '/v1/cluster']) {
       else response.writeHead(404).end(JSON.stringify({ code: 'notFound', message: 'no route' }));
     });
     const gateway = new Gateway(url, {});
-    const error = await t.throwsAsync(discoverCluster(gateway, 0), { code: 'refused' });
+    const error = await t.throwsAsync(discoverCluster(gateway), { code: 'refused' });
     t.true(error.message.includes(`redirects to ${other}`));
     t.is(otherRequests, 0);
     t.is(await gateway.request(path), 'other');

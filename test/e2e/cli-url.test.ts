@@ -97,7 +97,9 @@ test.serial(
     await once(gateway.listen(0, '127.0.0.1'), 'listening');
     t.teardown(() => void gateway.close());
     const url = `http://127.0.0.1:${(gateway.address() as AddressInfo).port}`;
-    const { code, stderr } = await runCli(['kv', 'SET', 'a', 'b', '--url', url]);
+    const file = join(other.folder, 'logs.txt');
+    writeFileSync(file, 'SET a b 1\n');
+    const { code, stderr } = await runCli(['restore', '--from-text', file, '--url', url]);
     t.is(code, 1);
     t.regex(stderr, /belong to another cluster/);
     t.is((await other.send('GET', '/v1/kv/a')).status, 404);

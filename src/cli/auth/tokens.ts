@@ -5,19 +5,12 @@ import { listSeedServers } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
-import { formatGrant } from '../../machines/auth/grant.ts';
-import { createToken, parseToken, type TokenDigest } from '../../security/token.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
-import { commandTimeoutMs } from '../support/with-client.ts';
-import {
-  commitAuthChange,
-  formatTime,
-  leaseReadOptions,
-  requireSecurity,
-  withUserClient,
-} from './requests.ts';
+import type { NewToken } from './auth-backend.ts';
+import { registerToken } from './grpc-auth.ts';
 import { formatGrants } from './users.ts';
+import { requireSecurity, withAuth } from './with-auth.ts';
 
 type IssueOptions = ClientOptions & { readonly out?: string };
 
@@ -30,10 +23,8 @@ export const createUserToken = (
     ...options
   }: IssueOptions & { readonly label?: string; readonly ttl?: number },
 ): Promise<void> =>
-  withUserClient(options, client =>
-    issueToken(user, options, digest =>
-      commitAuthChange(client, { op: 'auth.createToken', ...digest, user, label, ttlMs }),
-    ),
+  withAuth(options, backend =>
+    issueToken(user, options, () => backend.createToken({ user, label, ttlMs })),
   );
 
 /**
@@ -55,106 +46,78 @@ export async function recoverAdminToken(name: string, options: IssueOptions): Pr
     stallMs: configuration.timing.electionMs,
     security: { security, identity: { kind: 'server', name } },
   });
-  const registerToken = (digest: TokenDigest) =>
-    commitAuthChange(client, { op: 'auth.recover', ...digest });
-  await issueToken('admin', options, registerToken).finally(() => client.close());
+  const create = () => registerToken(client, digest => ({ op: 'auth.recover', ...digest }));
+  await issueToken('admin', options, create).finally(() => client.close());
   process.stderr.write(
     'the lost token is still valid; see "token list admin" and "token revoke ID"\n',
   );
 }
 
 export const revokeToken = (id: string, options: ClientOptions): Promise<void> =>
-  withUserClient(options, async client => {
-    await commitAuthChange(client, { op: 'auth.revokeToken', id });
+  withAuth(options, async backend => {
+    await backend.commit({ op: 'auth.revokeToken', id });
     printResult(options, { id, revoked: true }, `revoked token ${id}`);
   });
 
 export const listTokens = (user: string | undefined, options: ClientOptions): Promise<void> =>
-  withUserClient(options, async client => {
-    const { answer } = await client.query(
-      'auth.tokens',
-      { user },
-      leaseReadOptions,
-      commandTimeoutMs,
-    );
-    if (answer.tokens.length === 0) {
-      const { users } = (await client.query('auth.users', {}, leaseReadOptions, commandTimeoutMs))
-        .answer;
-      if (!users.some(({ name }) => name === user))
-        throw new StartupError(`there is no user ${user}`);
-    }
-    for (const token of answer.tokens.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
-      const status = formatTokenStatus(token.expiresAtMs, token.revokedAtMs);
-      const body = {
-        id: token.id,
-        user: token.user,
-        label: token.label,
-        created_at: formatTime(token.createdAtMs),
-        expires_at: formatOptionalTime(token.expiresAtMs),
-        revoked_at: formatOptionalTime(token.revokedAtMs),
-      };
-      printResult(
-        options,
-        body,
-        formatRow(body.id, body.user, body.created_at, status, body.label),
-      );
+  withAuth(options, async backend => {
+    const tokens = await backend.listTokens(user);
+    if (tokens.length === 0 && !(await backend.listUsers()).some(({ name }) => name === user))
+      throw new StartupError(`there is no user ${user}`);
+    const byAge = tokens.toSorted((a, b) => Date.parse(a.created_at) - Date.parse(b.created_at));
+    for (const token of byAge) {
+      const status = formatTokenStatus(token.expires_at, token.revoked_at);
+      const row = formatRow(token.id, token.user, token.created_at, status, token.label);
+      printResult(options, token, row);
     }
   });
 
 /** `gossip-raft whoami`: prints the identity behind the caller's token. */
 export const showOwnToken = (options: ClientOptions): Promise<void> =>
-  withUserClient(options, async (client, token) => {
-    const id = parseToken(token)?.id ?? '';
-    const { found } = (
-      await client.query('auth.whoami', { id }, leaseReadOptions, commandTimeoutMs)
-    ).answer;
-    if (found === undefined) throw new StartupError(`token ${id} is revoked`);
-    const { user, roles, grants, expiresAtMs } = found;
-    const tokenBody = { id, expires_at: formatOptionalTime(expiresAtMs) };
-    printResult(options, { user, token: tokenBody, roles, grants: grants.map(formatGrant) }, [
+  withAuth(options, async backend => {
+    const { id, user, roles, grants, expires_at: expiresAt } = await backend.getCaller();
+    printResult(options, { user, token: { id, expires_at: expiresAt }, roles, grants }, [
       formatRow('user', user),
-      formatRow('token', id, formatTokenStatus(expiresAtMs)),
+      formatRow('token', id, formatTokenStatus(expiresAt, null)),
       formatRow('roles', roles.join(' ') || '-'),
       formatRow('grants', formatGrants(grants)),
     ]);
   });
 
-const formatOptionalTime = (wallMs: number | undefined): string | null =>
-  wallMs === undefined ? null : formatTime(wallMs);
-
-function formatTokenStatus(expiresAtMs: number | undefined, revokedAtMs?: number): string {
-  if (revokedAtMs !== undefined) return `revoked ${formatTime(revokedAtMs)}`;
-  if (expiresAtMs === undefined) return 'valid';
-  return `${Date.now() < expiresAtMs ? 'valid until' : 'expired'} ${formatTime(expiresAtMs)}`;
+function formatTokenStatus(expiresAt: string | null, revokedAt: string | null): string {
+  if (revokedAt !== null) return `revoked ${revokedAt}`;
+  if (expiresAt === null) return 'valid';
+  return `${Date.now() < Date.parse(expiresAt) ? 'valid until' : 'expired'} ${expiresAt}`;
 }
 
 /**
- * Generates a token and registers its hash with the cluster. The token file, if requested, is
- * written first, so that an unwritable path leaves the cluster unchanged.
+ * Creates a token and prints it. The token file, if requested, is created first, so that an
+ * unwritable path leaves the cluster unchanged.
  */
 async function issueToken(
   user: string,
   options: IssueOptions,
-  register: (digest: TokenDigest) => Promise<void>,
+  create: () => Promise<NewToken>,
 ): Promise<void> {
   const { out: file } = options;
-  const { token, id, hash } = createToken();
-  if (file !== undefined) writeTokenFile(file, token);
-  try {
-    await register({ id, hash });
-  } catch (error) {
+  if (file !== undefined) reserveTokenFile(file);
+  const { id, token } = await create().catch((error: unknown) => {
     if (file !== undefined) rmSync(file, { force: true });
     throw error;
-  }
+  });
   if (file === undefined) printResult(options, { id, user, token }, token);
-  else printResult(options, { id, user, file });
+  else {
+    writeFileSync(file, `${token}\n`, { flag: 'r+', flush: true });
+    printResult(options, { id, user, file });
+  }
   const locationSuffix = file === undefined ? '; it cannot be shown again' : ` in ${file}`;
   printNotice(`created token ${id} for ${user}${locationSuffix}`);
 }
 
-function writeTokenFile(file: string, token: string): void {
+/** Writes an empty line, which the token overwrites, so that a full disk is noticed now. */
+function reserveTokenFile(file: string): void {
   try {
-    writeFileSync(file, `${token}\n`, { flag: 'wx', mode: 0o600, flush: true });
+    writeFileSync(file, '\n', { flag: 'wx', mode: 0o600, flush: true });
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
     const reason = code === 'EEXIST' ? 'already exists' : `cannot be written (${code})`;

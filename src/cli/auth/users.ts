@@ -1,10 +1,9 @@
 import { quoteToken } from '../../common/tokenize.ts';
 import { formatGrant, type Grant } from '../../machines/auth/grant.ts';
-import type { Operation } from '../../machines/runtime/registry.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printResult } from '../support/print.ts';
-import { commandTimeoutMs } from '../support/with-client.ts';
-import { commitAuthChange, formatTime, leaseReadOptions, withUserClient } from './requests.ts';
+import type { AuthChange } from './auth-backend.ts';
+import { withAuth } from './with-auth.ts';
 
 /* The `user` and `role` commands. */
 
@@ -30,19 +29,19 @@ export const removeUser = (name: string, options: ClientOptions) =>
   );
 
 export const listUsers = (options: ClientOptions) =>
-  withUserClient(options, async client => {
-    const { answer } = await client.query('auth.users', {}, leaseReadOptions, commandTimeoutMs);
-    for (const { name, roles, createdAtMs } of answer.users) {
-      const createdAt = formatTime(createdAtMs);
-      const row = formatRow(name, roles.join(' ') || '-', createdAt);
-      printResult(options, { name, roles, created_at: createdAt }, row);
-    }
+  withAuth(options, async backend => {
+    for (const user of await backend.listUsers())
+      printResult(
+        options,
+        user,
+        formatRow(user.name, user.roles.join(' ') || '-', user.created_at),
+      );
   });
 
 export const putRole = (name: string, grants: readonly Grant[], options: ClientOptions) =>
   commitAndPrint(
     { op: 'auth.putRole', name, grants },
-    `role ${name}: ${formatGrants(grants)}`,
+    `role ${name}: ${formatGrants(grants.map(formatGrant))}`,
     options,
   );
 
@@ -55,23 +54,22 @@ export const removeRole = (name: string, options: ClientOptions) =>
   commitAndPrint({ op: 'auth.removeRole', name }, `removed role ${name}`, options);
 
 export const listRoles = (options: ClientOptions) =>
-  withUserClient(options, async client => {
-    const { answer } = await client.query('auth.roles', {}, leaseReadOptions, commandTimeoutMs);
-    for (const { name, grants, isBuiltIn } of answer.roles) {
+  withAuth(options, async backend => {
+    for (const { name, built_in: isBuiltIn, grants } of await backend.listRoles()) {
       const row = formatRow(name, isBuiltIn ? 'built-in' : 'custom', formatGrants(grants));
-      printResult(options, { name, built_in: isBuiltIn, grants: grants.map(formatGrant) }, row);
+      printResult(options, { name, built_in: isBuiltIn, grants }, row);
     }
   });
 
-export const formatGrants = (grants: readonly Grant[]): string =>
-  grants.map(grant => quoteToken(formatGrant(grant))).join(' ') || '-';
+export const formatGrants = (grants: readonly string[]): string =>
+  grants.map(grant => quoteToken(grant)).join(' ') || '-';
 
 const commitAndPrint = (
-  operation: Operation & { readonly name: string },
+  change: AuthChange & { readonly name: string },
   message: string,
   options: ClientOptions,
 ): Promise<void> =>
-  withUserClient(options, async client => {
-    await commitAuthChange(client, operation);
-    printResult(options, { name: operation.name, message }, message);
+  withAuth(options, async backend => {
+    await backend.commit(change);
+    printResult(options, { name: change.name, message }, message);
   });

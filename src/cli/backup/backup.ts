@@ -11,8 +11,9 @@ import { type BackupItem, CorruptBackupError } from '../../formats/backup-items.
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { partialBackupPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { printResult } from '../support/print.ts';
-import { commandTimeoutMs, openClient } from '../support/with-client.ts';
+import { openClient } from '../support/with-client.ts';
 
 /** `gossip-raft backup FILE`: writes a point-in-time backup of the cluster to one file. */
 export async function createBackup(file: string, options: ClientOptions): Promise<void> {

@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import { addInvitationCommands } from '../security/invitation-commands.ts';
 import { configOption, integerParser } from '../support/options.ts';
-import { printResult } from '../support/print.ts';
 
 /** Registers `leader`, `member` and `config`. */
 export function addClusterCommands(program: Command): void {
@@ -13,11 +12,8 @@ export function addClusterCommands(program: Command): void {
     .argument('[to]', 'name of the new leader (default: chosen by the current leader)')
     .addOption(configOption())
     .action(async (to: string | undefined, options) => {
-      const { commandTimeoutMs, withClient } = await import('../support/with-client.ts');
-      await withClient(options, async client => {
-        const leader = await client.transferLeadership(to, commandTimeoutMs);
-        printResult(options, { leader }, `${leader} is the leader`);
-      });
+      const { transferLeadership } = await import('./member.ts');
+      await transferLeadership(to, options);
     });
 
   addMemberCommands(program);

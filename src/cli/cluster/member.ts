@@ -1,22 +1,21 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
-import type { ClusterClient } from '../../client/cluster-client.ts';
-import {
-  type PutChange,
-  planAddition,
-  planReplacement,
-  planVoting,
-} from '../../client/write/change-members.ts';
+import type { PutChange } from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
-import type { MemberChange, NodeId } from '../../common/types.ts';
-import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import type { NodeId } from '../../common/types.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { print, printNotice, printResult } from '../support/print.ts';
-import { commandTimeoutMs as timeoutMs, withClient } from '../support/with-client.ts';
+import { type Backends, withBackend } from '../support/with-backend.ts';
+import { createGatewayMembers } from './gateway-members.ts';
+import { createGrpcMembers } from './grpc-members.ts';
+import type { MemberBackend } from './member-backend.ts';
 
 const pollIntervalMs = 200;
+const backends: Backends<MemberBackend> = {
+  grpc: createGrpcMembers,
+  gateway: createGatewayMembers,
+};
 
 type ChangeOptions = ClientOptions & {
   readonly wait: boolean;
@@ -24,19 +23,25 @@ type ChangeOptions = ClientOptions & {
   readonly timeout: number;
 };
 
+/** `gossip-raft leader transfer [TO]` */
+export const transferLeadership = (to: string | undefined, options: ClientOptions): Promise<void> =>
+  withBackend(options, backends, async backend => {
+    const leader = await backend.transferLeadership(to);
+    printResult(options, { leader }, `${leader} is the leader`);
+  });
+
 /** `gossip-raft member list`: prints the members and pending membership changes. */
 export async function listMembers(options: ClientOptions): Promise<void> {
-  await withClient(options, async client => {
-    await client.currentConfig(timeoutMs);
-    const { members, leader, changes } = await fetchClusterView(client);
+  await withBackend(options, backends, async backend => {
+    const { members, leader, changes } = await backend.getMembership();
     const idColumnWidth = Math.max(...members.map(({ id }) => id.length));
     const roleColumnWidth = Math.max(7, ...members.map(({ standing }) => standing.length));
-    for (const { id, address, standing, reachable, isLeaving } of members) {
+    for (const { id, address, standing, reachable, leaving } of members) {
       const role = id === leader ? 'leader' : standing;
       const unreachableSuffix = reachable ? '' : '  (cannot be reached)';
       printResult(
         options,
-        { id, address, standing, leader: id === leader, reachable, leaving: isLeaving },
+        { id, address, standing, leader: id === leader, reachable, leaving },
         `${id.padEnd(idColumnWidth)}  ${role.padEnd(roleColumnWidth)}  ${address}${unreachableSuffix}`,
       );
     }
@@ -50,29 +55,19 @@ export async function addMember(
   address: string | undefined,
   options: ChangeOptions & { readonly nonVoter?: boolean },
 ): Promise<void> {
-  await submitMemberChanges(options, (client, configuration) =>
-    planAddition(
-      buildPutChange(configuration, id, address),
-      options.nonVoter === true ? false : undefined,
-      configuration.nodes[id],
-      () => client.currentConfig(timeoutMs),
-    ),
+  const isVoter = options.nonVoter === true ? false : undefined;
+  await changeMembers(options, async backend =>
+    backend.add(await buildPutChange(backend, id, address), isVoter),
   );
 }
 
 /** `gossip-raft member promote NAME` and `member demote NAME` */
 export const setVoter = (name: string, isVoter: boolean, options: ChangeOptions): Promise<void> =>
-  submitMemberChanges(options, async client => {
-    const { id } = await client.member(name, timeoutMs);
-    return planVoting(id, isVoter);
-  });
+  changeMembers(options, backend => backend.setVoter(name, isVoter));
 
 /** `gossip-raft member remove NAME` */
 export const removeMember = (name: string, options: ChangeOptions): Promise<void> =>
-  submitMemberChanges(options, async client => {
-    const { id } = await client.member(name, timeoutMs);
-    return [{ type: 'remove', id }];
-  });
+  changeMembers(options, backend => backend.remove(name));
 
 /**
  * `gossip-raft member replace NAME`: lets the member rejoin with an empty data directory, or swaps
@@ -98,36 +93,23 @@ export async function replaceMember(
       `${name} cannot replace itself; omit --with to let it rejoin with an empty data directory`,
     );
   }
-  await submitMemberChanges(options, async (client, configuration) => {
-    const member = await client.member(name, timeoutMs);
-    if (replacement !== undefined) {
-      const put = buildPutChange(configuration, replacement, address);
-      const plan = planReplacement(await client.currentConfig(timeoutMs), member, put);
-      if (typeof plan !== 'string') return plan;
-      throw new StartupError(
-        `${plan}; name a new server, or use "gossip-raft member remove ${name}"`,
-      );
-    }
-    if (options.force !== true && (await client.hasDataDirectory(member))) {
-      throw new StartupError(
-        `${name} is still running and would lose its data if it were replaced; stop ` +
-          `${name} first, or pass --force`,
-      );
-    }
-    const { id, directoryId } = member;
-    return directoryId === undefined ? [] : [{ type: 'replace', id, directoryId }];
-  });
+  await changeMembers(options, async backend =>
+    replacement === undefined
+      ? backend.resetDirectory(name, options.force === true)
+      : backend.replace(name, await buildPutChange(backend, replacement, address)),
+  );
 }
 
 /** Builds the change that adds or moves a member. `address` defaults to the configured address. */
-function buildPutChange(
-  { nodes, path }: LoadedConfiguration,
+async function buildPutChange(
+  backend: MemberBackend,
   id: string,
   address: string | undefined,
-): PutChange {
+): Promise<PutChange> {
   if (!serverNamePattern.test(id)) {
     throw new StartupError(`${invalidServerNameMessage}, got ${JSON.stringify(id.slice(0, 64))}`);
   }
+  const { nodes, path } = await backend.getConfiguration();
   const node = nodes[id];
   const memberAddress = address ?? (node === undefined ? undefined : encodeAddress(node));
   if (memberAddress === undefined) {
@@ -138,28 +120,25 @@ function buildPutChange(
   return { type: 'put', id: id as NodeId, address: memberAddress };
 }
 
-async function submitMemberChanges(
+async function changeMembers(
   options: ChangeOptions,
-  buildChanges: (
-    client: ClusterClient,
-    configuration: LoadedConfiguration,
-  ) => Promise<readonly MemberChange[]>,
+  submit: (backend: MemberBackend) => Promise<void>,
 ): Promise<void> {
-  await withClient(options, async (client, configuration) => {
-    await client.changeMembers(await buildChanges(client, configuration), timeoutMs);
-    if (options.wait) await showProgress(client, options);
+  await withBackend(options, backends, async backend => {
+    await submit(backend);
+    if (options.wait) await showProgress(backend, options);
     else printResult(options, { done: false }, 'accepted; GET /v1/cluster shows the progress');
   });
 }
 
 /** Prints pending membership changes until all complete. Throws if progress stalls. */
-async function showProgress(client: ClusterClient, options: ChangeOptions): Promise<void> {
+async function showProgress(backend: MemberBackend, options: ChangeOptions): Promise<void> {
   const { timeout: timeoutSeconds } = options;
   let lastStatus = '';
   let lastProgressAtMs = performance.now();
   for (;;) {
-    const { changes, members, leader } = await refreshView(client);
-    if (changes.length === 0 && leader !== undefined) {
+    const { changes, members, leader } = await backend.pollMembership(1000 * timeoutSeconds);
+    if (changes.length === 0 && leader !== null) {
       const ids = members.map(({ id }) => id);
       printResult(
         options,
@@ -181,12 +160,6 @@ async function showProgress(client: ClusterClient, options: ChangeOptions): Prom
     }
     await wait(pollIntervalMs);
   }
-}
-
-/** Returns the cluster view. Uses the last known membership if no leader responds. */
-async function refreshView(client: ClusterClient): Promise<ClusterView> {
-  await client.currentConfig(timeoutMs).catch(() => undefined);
-  return fetchClusterView(client);
 }
 
 const printProgress = ({ json }: ClientOptions, line: string): void =>

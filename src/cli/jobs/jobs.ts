@@ -1,25 +1,16 @@
 import { buffer } from 'node:stream/consumers';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
-import { serializeJob, toAddedJobs, toJobSummary } from '../../api/jobs/job-body.ts';
-import { jobNotFoundProblem } from '../../api/jobs/job-problems.ts';
 import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
-import type { ClusterClient } from '../../client/cluster-client.ts';
-import { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
-import type { Read } from '../../client/read/query.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
-import type { JobCursor } from '../../machines/jobs/queue-index.ts';
-import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { Queue } from '../../sdk/jobs/queue/queue.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { formatRow, parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
-import { runOperation } from '../support/run-operation.ts';
-import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import { withJobs } from './with-jobs.ts';
 
 const msPerSecond = 1000;
-const pageLimit = 1000;
-const leaseReadOptions = { consistency: 'lease' } as const;
 
 type AddJobOptions = ClientOptions & {
   readonly type?: string;
@@ -40,34 +31,27 @@ export const addJob = (
   payloadArg: string | undefined,
   { type, wait = false, ...options }: AddJobOptions,
 ): Promise<void> =>
-  withClient(options, async client => {
+  withJobs(options, async backend => {
     const payloadText =
       payloadArg === undefined || payloadArg === '-'
         ? decodeUtf8(await buffer(process.stdin), 'the payload')
         : payloadArg;
     const payload = parseJsonArgument(payloadText, 'the payload');
-    const body = { ...toJobOptions(options), queue, type, payload };
+    const fields = { ...toJobOptions(options), queue, type };
     // Use the original JSON text so that large numbers keep their precision.
-    const rawJson = Buffer.from(`{"payload":${payloadText}}`);
-    const readRawPayload = (limit: JsonSizeLimit) => extractRawMember(rawJson, 'payload', limit);
-    const jobs = parseNewJobs([body], () => readRawPayload, { isSingle: true });
-    const [addedJob] = toAddedJobs(jobs, await runOperation(client, { op: 'jobs.add', jobs }));
+    const json = `${JSON.stringify(fields).slice(0, -1)},"payload":${payloadText}}`;
+    const readRawPayload = (limit: JsonSizeLimit) =>
+      extractRawMember(Buffer.from(json), 'payload', limit);
+    const jobs = parseNewJobs([{ ...fields, payload }], () => readRawPayload, { isSingle: true });
+    const addedJob = await backend.add(jobs, json);
     const { id = '' } = addedJob ?? {};
-    if (!wait) return printResult(options, addedJob, id);
-    await waitUntilFinished(client, id);
-    await printJob(client, id, options);
+    if (wait) printJob(await backend.getFinished(id), options);
+    else printResult(options, addedJob, id);
   });
 
-async function waitUntilFinished(client: ClusterClient, id: string): Promise<void> {
-  const unusedAbortController = new AbortController();
-  await new CompletionWaiters(client).wait(id, unusedAbortController.signal);
-}
-
-async function printJob(client: ClusterClient, id: string, { json }: ClientOptions): Promise<void> {
-  const { answer } = await client.query('jobs.get', { id }, leaseReadOptions, commandTimeoutMs);
-  if (answer.found === undefined) throw jobNotFoundProblem(id);
+function printJob(job: string, { json }: ClientOptions): void {
   // In JSON a raw carriage return is white space; escaping it would make the output invalid.
-  const text = serializeJob(answer.found).replaceAll('\r', '');
+  const text = job.replaceAll('\r', '');
   print(json === true ? toJsonLine(text) : text);
 }
 
@@ -82,7 +66,12 @@ function toJobOptions({
   timeout,
 }: AddJobOptions): Omit<JobInput, 'payload'> {
   return {
-    ...{ id, group, after, priority, runAt: at, maxAttempts: attempts },
+    id,
+    group,
+    after,
+    priority,
+    runAt: at,
+    maxAttempts: attempts,
     delayMs: delay === undefined ? undefined : msPerSecond * delay,
     timeoutMs: timeout === undefined ? undefined : msPerSecond * timeout,
   };
@@ -90,7 +79,7 @@ function toJobOptions({
 
 /** `gossip-raft job get ID`: prints the job as JSON. */
 export const showJob = (id: string, options: ClientOptions): Promise<void> =>
-  withClient(options, client => printJob(client, id, options));
+  withJobs(options, async backend => printJob(await backend.get(id), options));
 
 type ListJobsOptions = ClientOptions & {
   readonly queue?: string;
@@ -107,30 +96,16 @@ export const listJobs = ({
   worker,
   ...options
 }: ListJobsOptions): Promise<void> =>
-  withClient(options, async client => {
+  withJobs(options, async backend => {
     if (state !== undefined && !(jobStates as readonly string[]).includes(state)) {
       throw new StartupError(
         `unknown job state "${state}"; expected one of ${jobStates.join(', ')}`,
       );
     }
-    const filter = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
-    for (let cursor: JobCursor | undefined = { line: 0, place: 0 }; cursor !== undefined; ) {
-      const fields: QueryFields<'jobs.list'> = { ...filter, from: cursor };
-      const page: Read<'jobs.list'> = await client.query(
-        'jobs.list',
-        fields,
-        leaseReadOptions,
-        commandTimeoutMs,
-      );
-      for (const job of page.answer.jobs.map(toJobSummary)) {
-        const { id, attempt, max_attempts: max } = job;
-        printResult(
-          options,
-          job,
-          formatRow(id, job.queue, job.type, job.state, `${attempt}/${max}`),
-        );
-      }
-      cursor = page.answer.next;
+    const filter = { queue, state: state as JobState | undefined, type, worker };
+    for await (const job of backend.list(filter)) {
+      const attempts = `${job.attempt}/${job.max_attempts}`;
+      printResult(options, job, formatRow(job.id, job.queue, job.type, job.state, attempts));
     }
   });
 
@@ -140,8 +115,8 @@ export const applyJobAction = (
   ids: readonly string[],
   options: ClientOptions,
 ): Promise<void> =>
-  withClient(options, async client => {
-    const queue = new Queue(client, 'any', { requestTimeoutMs: commandTimeoutMs });
+  withJobs(options, async backend => {
+    const queue = new Queue(backend.cluster, 'any', { requestTimeoutMs: commandTimeoutMs });
     for (const id of ids) {
       await queue[action](id);
       printResult(options, { id, action });

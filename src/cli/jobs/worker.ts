@@ -1,7 +1,11 @@
+import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import type { Client } from '../../sdk/client/client.ts';
 import { Worker } from '../../sdk/jobs/worker/worker.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { fetchConfiguration } from '../support/discover-cluster.ts';
 import { exitWithError } from '../support/fail.ts';
+import { Gateway } from '../support/gateway.ts';
 import { printJson, printNotice } from '../support/print.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { openClient } from '../support/with-client.ts';
@@ -25,7 +29,7 @@ export async function runWorker(
     throw new StartupError('--exec is empty; pass the command to run for each job');
   }
   process.once('exit', killRunningCommands);
-  const { client } = await openClient(options);
+  const client = await connect(options);
   const { queue, exec, concurrency, name, grace } = options;
   const nameOption = name === undefined ? {} : { name };
   const runJob = (
@@ -57,6 +61,14 @@ export async function runWorker(
   stopOnSignal(async () => {
     printNotice('shutting down: no longer claiming jobs');
     await worker.close({ graceMs: msPerSecond * grace });
-    client.close();
+    await client.close();
   });
+}
+
+async function connect(options: ClientOptions): Promise<Client | ClusterClient> {
+  if (options.url === undefined) return (await openClient(options)).client;
+  const gateway = new Gateway(options.url, options);
+  // A running worker bears with any outage, so it would also wait forever for a wrong URL.
+  await fetchConfiguration(gateway);
+  return gateway.createClient();
 }

@@ -4,8 +4,8 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { JournalPage } from '../../client/read/journal-page.ts';
 import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { readWatch } from '../../sdk/client/grpc-streams.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { runOperation } from '../support/run-operation.ts';
-import { commandTimeoutMs } from '../support/with-client.ts';
 import type { Entry, Journal } from './journal.ts';
 
 const toEntry = ({ seq, term, data }: JournalPage['entries'][number]): Entry => ({

@@ -1,6 +1,6 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { commandTimeoutMs } from '../support/with-client.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import type { Journal } from './journal.ts';
 import { InputError, type ObjectText } from './object-splitter.ts';
 

@@ -1,15 +1,15 @@
 import type { ClientOptions } from '../support/access.ts';
-import { Gateway } from '../support/gateway.ts';
-import { withClient } from '../support/with-client.ts';
+import { type Backends, withBackend } from '../support/with-backend.ts';
 import { createGatewayJournal } from './gateway-journal.ts';
 import { createGrpcJournal } from './grpc-journal.ts';
 import type { Journal } from './journal.ts';
 
-/** Calls `run` with the journal. With `--url`, only the gateway has to be reachable. */
+const backends: Backends<Journal> = {
+  grpc: (client, { limits }) => createGrpcJournal(client, limits),
+  gateway: createGatewayJournal,
+};
+
 export const withJournal = (
   options: ClientOptions,
   run: (journal: Journal) => Promise<void>,
-): Promise<void> =>
-  options.url === undefined
-    ? withClient(options, (client, { limits }) => run(createGrpcJournal(client, limits)))
-    : run(createGatewayJournal(new Gateway(options.url, options)));
+): Promise<void> => withBackend(options, backends, run);

@@ -3,13 +3,16 @@ import { hasControlCharacters } from '../../common/events/control-characters.ts'
 import { quoteToken } from '../../common/tokenize.ts';
 import { type FlagKinds, type Flags, splitFlags, UsageError } from './kv-flags.ts';
 
+/** The methods of `TextKeys`, which `GatewayKeys` has too. */
+export type Keys = Pick<TextKeys, keyof TextKeys>;
+
 /** The output of a command as text, and as the value that `--json` prints. */
 export type KvResult = { readonly text: string; readonly body: object };
 
 type KvCommand = {
   readonly usage: string;
   readonly help: string;
-  run(keys: TextKeys, args: readonly string[]): Promise<KvResult>;
+  run(keys: Keys, args: readonly string[]): Promise<KvResult>;
 };
 
 const msPerSecond = 1000;
@@ -20,10 +23,10 @@ function defineCommand<const Kinds extends FlagKinds>(fields: {
   readonly help: string;
   readonly argCount: { readonly min: number; readonly max: number };
   readonly flags: Kinds;
-  run(keys: TextKeys, args: readonly string[], flags: Flags<Kinds>): Promise<KvResult>;
+  run(keys: Keys, args: readonly string[], flags: Flags<Kinds>): Promise<KvResult>;
 }): KvCommand {
   const { usage, help, argCount: count, flags: kinds } = fields;
-  const run = (keys: TextKeys, rawArgs: readonly string[]): Promise<KvResult> => {
+  const run = (keys: Keys, rawArgs: readonly string[]): Promise<KvResult> => {
     // A command without flags takes its arguments verbatim, even if they start with `--`.
     const hasNoFlags = Object.keys(kinds).length === 0;
     const { words: args, flags } = hasNoFlags
@@ -165,7 +168,7 @@ const toNumberResult = (field: string, value: number): KvResult => ({
 const formatKey = (key: string): string => (hasControlCharacters(key) ? quoteToken(key) : key);
 
 /** Lists keys and values, quoted so that each line is valid input for `SET`. */
-async function listKeyValues(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<KvResult> {
+async function listKeyValues(keys: Keys, flags: Flags<typeof listFlags>): Promise<KvResult> {
   const isKeysOnly = flags['keys-only'] ?? false;
   const { items, count, isMore } = await keys.read({
     ...toKeyRange(flags),
@@ -213,7 +216,7 @@ export const formatKvHelp = (): string =>
 
 /** Runs one kv command, given as its name and arguments, and returns the output. */
 export async function runKvCommand(
-  keys: TextKeys,
+  keys: Keys,
   [name = '', ...args]: readonly string[],
 ): Promise<KvResult> {
   if (name.toUpperCase() === 'HELP') {

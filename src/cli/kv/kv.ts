@@ -5,25 +5,26 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { TokenizeError, tokenize } from '../../common/tokenize.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { printJson, printNotice, printRaw } from '../support/print.ts';
-import { commandTimeoutMs, openClient } from '../support/with-client.ts';
-import { type KvResult, runKvCommand } from './kv-commands.ts';
+import { type Backends, withBackend } from '../support/with-backend.ts';
+import { GatewayKeys } from './gateway-keys.ts';
+import { type Keys, type KvResult, runKvCommand } from './kv-commands.ts';
 import { UsageError } from './kv-flags.ts';
 
+const backends: Backends<Keys> = {
+  grpc: client => new TextKeys(client, { timeoutMs: commandTimeoutMs }),
+  gateway: gateway => new GatewayKeys(gateway),
+};
+
 /** `gossip-raft kv`: runs the given command, or reads commands from stdin if there is none. */
-export async function runKv(args: readonly string[], options: ClientOptions): Promise<void> {
-  const { client } = await openClient(options);
-  try {
-    const keys = new TextKeys(client, { timeoutMs: commandTimeoutMs });
-    if (args.length > 0) await runSingleCommand(keys, args, options);
-    else await runStdinCommands(keys, options);
-  } finally {
-    client.close();
-  }
-}
+export const runKv = (args: readonly string[], options: ClientOptions): Promise<void> =>
+  withBackend(options, backends, keys =>
+    args.length > 0 ? runSingleCommand(keys, args, options) : runStdinCommands(keys, options),
+  );
 
 async function runSingleCommand(
-  keys: TextKeys,
+  keys: Keys,
   args: readonly string[],
   options: ClientOptions,
 ): Promise<void> {
@@ -31,7 +32,7 @@ async function runSingleCommand(
   if (problem !== undefined) process.exitCode = problem instanceof ClusterError ? 1 : 2;
 }
 
-async function runStdinCommands(keys: TextKeys, options: ClientOptions): Promise<void> {
+async function runStdinCommands(keys: Keys, options: ClientOptions): Promise<void> {
   const isInteractive = process.stdin.isTTY === true;
   const lineReader = createInterface({
     input: process.stdin,

@@ -1,89 +1,51 @@
-import type { ClusterClient } from '../../client/cluster-client.ts';
-import type { Read } from '../../client/read/query.ts';
-import type { ByteString } from '../../common/codec/byte-string.ts';
-import { toBuffer } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { keepLeasesAlive } from '../../gateway/kv/keep-alive.ts';
-import type { QueryFields } from '../../machines/runtime/registry.ts';
+import { LeaseKeeper } from '../../sdk/client/lease-keeper.ts';
+import { sendOperation } from '../../sdk/client/transaction.ts';
+import type { ClientSession } from '../../sdk/client/transport.ts';
+import { onAbort } from '../../sdk/session/signals.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printResult } from '../support/print.ts';
-import { runOperation } from '../support/run-operation.ts';
-import { commandTimeoutMs, withClient } from '../support/with-client.ts';
-import { keepAlive } from './keep-alive.ts';
+import { withBackend } from '../support/with-backend.ts';
+import { type Lease, leaseBackends, type Renewal } from './lease-backend.ts';
 
 const msPerSecond = 1000;
-const pageLimit = 1000;
-/**
- * Read options that send a query to the leader, the only server that knows when each lease expires.
- */
-const leaseReadOptions = { consistency: 'lease' } as const;
+/** A longer lease is renewed as if it had this TTL, because a timer cannot wait for a year. */
+const keptTtlMaxMs = 86_400_000;
 
 /** `gossip-raft lease grant SECONDS`: grants a lease and prints its ID. */
 export const grantLease = (seconds: number, options: ClientOptions): Promise<void> =>
-  withClient(options, async client => {
+  withBackend(options, leaseBackends, async ({ session }) => {
     const ttlMs = msPerSecond * seconds;
-    const { lease } = await runOperation(client, { op: 'leases.grant', ttlMs });
-    printResult(options, { id: lease, ttl_ms: ttlMs }, String(lease));
+    const toId = ({ lease }: { readonly lease: number }): number => lease;
+    const id = await sendOperation(session, { op: 'grant', ttlMs }, {}, toId);
+    printResult(options, { id, ttl_ms: ttlMs }, String(id));
   });
 
 /** `gossip-raft lease revoke ID...`: revokes the leases and prints how many were still active. */
 export const revokeLeases = (leases: readonly number[], options: ClientOptions): Promise<void> =>
-  withClient(options, async client => {
-    const { ended } = await runOperation(client, { op: 'leases.revoke', leases });
-    printResult(options, { revoked: ended }, String(ended));
+  withBackend(options, leaseBackends, async ({ session }) => {
+    const toCount = ({ ended }: { readonly ended: number }): number => ended;
+    const revoked = await sendOperation(session, { op: 'revoke', leases }, {}, toCount);
+    printResult(options, { revoked }, String(revoked));
   });
 
 /** `gossip-raft lease show ID`: prints the remaining time and the attached keys and locks. */
-export const showLease = (lease: number, options: ClientOptions): Promise<void> =>
-  withClient(options, async client => {
-    const { answer } = await client.query(
-      'leases.get',
-      { lease },
-      leaseReadOptions,
-      commandTimeoutMs,
-    );
-    if (answer.found === undefined) throw leaseEndedError(lease);
-    const { keys, locks } = await listAttached(client, lease);
-    printResult(options, { ...toLeaseBody(answer.found), keys, locks }, [
-      formatLease(answer.found),
-      ...keys.map(key => `key ${quoteToken(key)}`),
-      ...locks.map(lock => `lock ${quoteToken(lock)}`),
+export const showLease = (id: number, options: ClientOptions): Promise<void> =>
+  withBackend(options, leaseBackends, async backend => {
+    const lease = await backend.get(id);
+    if (lease === undefined) throw leaseEndedError(id);
+    printResult(options, lease, [
+      formatLease(lease),
+      ...lease.keys.map(key => `key ${quoteToken(key)}`),
+      ...lease.locks.map(lock => `lock ${quoteToken(lock)}`),
     ]);
   });
 
-async function listAttached(client: ClusterClient, lease: number) {
-  const attached = { keys: [] as string[], locks: [] as string[] };
-  for (let start: ByteString | undefined = '' as ByteString; start !== undefined; ) {
-    const query: QueryFields<'keys.attached'> = { lease, start, limit: pageLimit };
-    const page: Read<'keys.attached'> = await client.query(
-      'keys.attached',
-      query,
-      leaseReadOptions,
-      commandTimeoutMs,
-    );
-    attached.keys.push(...page.answer.keys.map(key => toBuffer(key).toString()));
-    attached.locks.push(...page.answer.locks);
-    start = page.answer.next;
-  }
-  return attached;
-}
-
 /** `gossip-raft lease list`: prints the active leases, ordered by ID. */
 export const listLeases = (options: ClientOptions): Promise<void> =>
-  withClient(options, async client => {
-    for (let start: number | undefined = 1; start !== undefined; ) {
-      const query: QueryFields<'leases.list'> = { start, limit: pageLimit };
-      const page: Read<'leases.list'> = await client.query(
-        'leases.list',
-        query,
-        leaseReadOptions,
-        commandTimeoutMs,
-      );
-      for (const lease of page.answer.leases)
-        printResult(options, toLeaseBody(lease), formatLease(lease));
-      start = page.answer.next;
-    }
+  withBackend(options, leaseBackends, async backend => {
+    for await (const lease of backend.list()) printResult(options, lease, formatLease(lease));
   });
 
 /**
@@ -91,12 +53,13 @@ export const listLeases = (options: ClientOptions): Promise<void> =>
  * ends. With `--once`, renews them a single time.
  */
 export const renewLeases = (
-  leases: readonly number[],
+  ids: readonly number[],
   options: ClientOptions & { readonly once?: boolean },
 ): Promise<void> =>
-  withClient(options, async client => {
-    const { answer } = await keepLeasesAlive(client, leases, commandTimeoutMs);
-    for (const { lease, ttlMs } of answer.leases) {
+  withBackend(options, leaseBackends, async backend => {
+    const sentAtMs = performance.now();
+    const renewals = await backend.renew(ids);
+    for (const { lease, ttlMs } of renewals) {
       if (ttlMs === 0) throw leaseEndedError(lease);
       printResult(
         options,
@@ -104,23 +67,33 @@ export const renewLeases = (
         `lease ${lease} renewed for ${formatSeconds(ttlMs)}`,
       );
     }
-    if (options.once !== true) await renewUntilStopped(client, answer.leases);
+    if (options.once !== true) await renewUntilStopped(backend.session, renewals, sentAtMs);
   });
 
+/** The leases outlive the command: they are not revoked, but expire unless another client renews. */
 function renewUntilStopped(
-  client: ClusterClient,
-  leases: readonly { readonly lease: number; readonly ttlMs: number }[],
+  session: ClientSession,
+  renewals: readonly Renewal[],
+  sentAtMs: number,
 ): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const stopCallbacks = leases.map(entry =>
-      keepAlive(client, entry, () => stopRenewing(entry.lease)),
-    );
-    const stopRenewing = (lostLeaseId?: number): void => {
-      for (const stop of stopCallbacks) stop();
-      if (lostLeaseId === undefined) resolve();
-      else reject(leaseEndedError(lostLeaseId));
-    };
-    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => stopRenewing());
+  const keepers = renewals.map(
+    ({ lease: id, ttlMs }) =>
+      new LeaseKeeper(session, {
+        id,
+        ttlMs: Math.min(ttlMs, keptTtlMaxMs),
+        sentAtMs,
+        description: `lease ${id}`,
+      }),
+  );
+  return new Promise<void>((resolve, reject) => {
+    for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => resolve());
+    for (const keeper of keepers) {
+      const reportLoss = (): void => reject(leaseEndedError(keeper.id));
+      onAbort(keeper.signal, reportLoss);
+      keeper.guard({}).catch(reportLoss);
+    }
+  }).finally(() => {
+    for (const keeper of keepers) keeper.abandon();
   });
 }
 
@@ -129,22 +102,8 @@ const leaseEndedError = (lease: number): StartupError =>
 
 const formatSeconds = (ms: number): string => `${ms / msPerSecond} s`;
 
-type LeaseInfo = {
-  readonly lease: number;
-  readonly ttlMs: number;
-  readonly remainingMs?: number | undefined;
-  readonly isPrivate: boolean;
-};
-
-const toLeaseBody = ({ lease, ttlMs, remainingMs, isPrivate }: LeaseInfo) => ({
-  id: lease,
-  ttl_ms: ttlMs,
-  remaining_ms: remainingMs ?? null,
-  private: isPrivate,
-});
-
-const formatLease = ({ lease, ttlMs, remainingMs, isPrivate }: LeaseInfo): string => {
-  const remainingSuffix = remainingMs === undefined ? '' : `, ${formatSeconds(remainingMs)} left`;
-  const privateSuffix = isPrivate ? ', private to one key or lock' : '';
-  return `lease ${lease} of ${formatSeconds(ttlMs)}${remainingSuffix}${privateSuffix}`;
-};
+function formatLease({ id, ttl_ms: ttlMs, remaining_ms: remainingMs, ...lease }: Lease): string {
+  const remainingSuffix = remainingMs === null ? '' : `, ${formatSeconds(remainingMs)} left`;
+  const privateSuffix = lease.private ? ', private to one key or lock' : '';
+  return `lease ${id} of ${formatSeconds(ttlMs)}${remainingSuffix}${privateSuffix}`;
+}

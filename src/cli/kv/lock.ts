@@ -1,15 +1,17 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
 import { constants, hostname } from 'node:os';
-import type { ClusterClient } from '../../client/cluster-client.ts';
-import { type HeldLock, LockWaiters } from '../../client/kv/lock-waiters.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import type { TransactionResult } from '../../machines/runtime/transaction.ts';
+import { acquireLock } from '../../sdk/client/acquire-lock.ts';
+import { LeaseLostError } from '../../sdk/client/errors.ts';
+import type { HeldLock } from '../../sdk/client/locks.ts';
+import type { ClientSession } from '../../sdk/client/transport.ts';
+import { onAbort } from '../../sdk/session/signals.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printNotice, printResult } from '../support/print.ts';
-import { submitOperation } from '../support/run-operation.ts';
+import { isPathSegment } from '../support/url-path.ts';
+import { type Backends, createGrpcSession, withBackend } from '../support/with-backend.ts';
 import { withClient } from '../support/with-client.ts';
-import { keepAlive } from './keep-alive.ts';
 
 type LockOptions = ClientOptions & {
   /** Seconds after which the lock expires unless it is renewed. */
@@ -27,74 +29,67 @@ const killGraceMs = 5000;
  * `gossip-raft lock NAME -- command`: runs the command while holding the lock, and terminates it if
  * the lock is lost. Exits with the command's exit code.
  */
-export const runWithLock = (
+export function runWithLock(
   name: string,
   args: readonly string[],
   options: LockOptions,
-): Promise<void> =>
-  withClient(options, async client => {
-    const ttlMs = msPerSecond * options.ttl;
-    const heldLock = await acquireLock(client, name, { ttlMs, waitMs: msPerSecond * options.wait });
-    if (heldLock === undefined) {
+): Promise<void> {
+  const run = async (session: ClientSession): Promise<void> => {
+    const { token, keeper } = await waitForLock(session, name, options);
+    printResult(options, { lock: name, token });
+    try {
+      process.exitCode = await runWhileHeld({ name, token, signal: keeper.signal }, args);
+    } finally {
+      // A failed release is harmless: the lock is already lost or will expire.
+      await keeper.revoke().catch(() => undefined);
+    }
+  };
+  // The route with which a client waits has the name in its path.
+  return options.wait > 0 && !isPathSegment(name)
+    ? withClient(options, client => run(createGrpcSession(client)))
+    : withBackend(options, sessions, run);
+}
+
+const sessions: Backends<ClientSession> = {
+  grpc: createGrpcSession,
+  gateway: ({ session }) => session,
+};
+
+/** SIGINT and SIGTERM end the wait, and give up the place in the queue. */
+async function waitForLock(session: ClientSession, name: string, { ttl, wait }: LockOptions) {
+  const interruption = new AbortController();
+  const interrupt = (): void => interruption.abort();
+  process.once('SIGINT', interrupt).once('SIGTERM', interrupt);
+  try {
+    return await acquireLock(session, {
+      name,
+      holder: `${hostname()}:${process.pid}`,
+      ttlMs: msPerSecond * ttl,
+      waitMs: msPerSecond * wait,
+      signal: interruption.signal,
+    });
+  } catch (error) {
+    // Waits until the session has revoked the lease, which would otherwise stay in the queue.
+    await session.close();
+    const isHeld = error instanceof RequestProblem && error.code === 'lockHeld';
+    if (isHeld || interruption.signal.aborted) {
       throw new StartupError(
         `lock ${name} is held by another client; try again later or use --wait`,
       );
     }
-    printResult(options, { lock: name, token: heldLock.token });
-    try {
-      process.exitCode = await runWhileHeld(client, { ...heldLock, ttlMs }, name, args);
-    } finally {
-      // A failed release is harmless: the lock is already lost or will expire.
-      await submitOperation(client, {
-        op: 'keys.release',
-        lock: name,
-        token: heldLock.token,
-      }).catch(() => undefined);
-    }
-  });
-
-async function acquireLock(
-  client: ClusterClient,
-  name: string,
-  { ttlMs, waitMs }: { readonly ttlMs: number; readonly waitMs: number },
-): Promise<HeldLock | undefined> {
-  const holder = `${hostname()}:${process.pid}:${randomUUID()}`;
-  const leaseOptions = { ttlMs, lease: undefined, waits: waitMs > 0 };
-  const result = await submitOperation(client, {
-    op: 'keys.acquire',
-    lock: name,
-    holder,
-    ...leaseOptions,
-  });
-  if (result.type === 'aborted' && result.reason === 'lockHeld') return undefined;
-  const [answer] = result.type === 'done' ? result.answers : [];
-  if (answer?.op !== 'keys.acquire') {
-    throw new StartupError(`cannot acquire lock ${name}: ${describeFailure(result)}`);
+    if (!(error instanceof RequestProblem || error instanceof LeaseLostError)) throw error;
+    throw new StartupError(`cannot acquire lock ${name}: ${error.message}`);
+  } finally {
+    process.off('SIGINT', interrupt).off('SIGTERM', interrupt);
   }
-  const { token, lease, revision, ticket = 0 } = answer;
-  if (token !== undefined) return { type: 'held', token, lease, revision };
-  const controller = new AbortController();
-  const cancel = (): void => controller.abort();
-  process.once('SIGINT', cancel);
-  process.once('SIGTERM', cancel);
-  const waiter = { ...answer, lock: name, holder, ticket, isPrivate: true };
-  const outcome = await new LockWaiters(client).wait(waiter, { waitMs, signal: controller.signal });
-  process.off('SIGINT', cancel);
-  process.off('SIGTERM', cancel);
-  return outcome.type === 'held' ? outcome : undefined;
 }
 
-const describeFailure = (result: TransactionResult): string =>
-  result.type === 'aborted' ? result.reason : 'unexpected response from the cluster';
-
-/** Runs the command while renewing the lock. Returns its exit code, or 128 + the signal number. */
+/** Runs the command until it exits. Returns its exit code, or 128 + the signal number. */
 async function runWhileHeld(
-  client: ClusterClient,
-  heldLock: HeldLock & { readonly ttlMs: number },
-  name: string,
+  lock: HeldLock,
   [program = '', ...args]: readonly string[],
 ): Promise<number> {
-  const env = { ...process.env, LOCK_NAME: name, LOCK_TOKEN: String(heldLock.token) };
+  const env = { ...process.env, LOCK_NAME: lock.name, LOCK_TOKEN: String(lock.token) };
   const child = spawn(program, args, { stdio: 'inherit', env });
   const exitCodePromise = new Promise<number>((resolve, reject) => {
     child.once('error', ({ message }) => {
@@ -111,8 +106,8 @@ async function runWhileHeld(
     if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, forwardSignal);
-  const stopRenewing = keepAlive(client, heldLock, () => terminateOnLockLoss(child, name));
-  return await exitCodePromise.finally(stopRenewing);
+  const unsubscribe = onAbort(lock.signal, () => terminateOnLockLoss(child, lock.name));
+  return await exitCodePromise.finally(unsubscribe);
 }
 
 function terminateOnLockLoss(child: ChildProcess, name: string): void {

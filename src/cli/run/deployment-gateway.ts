@@ -16,8 +16,8 @@ import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';
 import { isParsableDocument } from '../../orchestrator/compose/read-deployment.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { runOperation } from '../support/run-operation.ts';
-import { commandTimeoutMs } from '../support/with-client.ts';
 
 /** Opens the TCP listener for compose files if workloads are enabled. Logs its address or error. */
 export async function openDeploymentGateway(

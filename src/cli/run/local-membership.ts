@@ -13,7 +13,7 @@ import type { MemberChange, NodeId } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { buildServerArguments } from '../../launcher/server-arguments.ts';
 import { ServerProcess } from '../../launcher/server-process.ts';
-import { commandTimeoutMs } from '../support/with-client.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 
 const pollIntervalMs = 100;
 /** Reconciliation fails if its status does not change for this long. */

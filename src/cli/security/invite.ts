@@ -19,9 +19,10 @@ import {
 } from '../../security/invitation.ts';
 import { toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { printResult } from '../support/print.ts';
 import { runOperation } from '../support/run-operation.ts';
-import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import { withClient } from '../support/with-client.ts';
 import {
   buildAllowedHosts,
   formatConfiguration,

@@ -16,10 +16,11 @@ import {
 } from '../../security/invitation.ts';
 import { assertAbsent, toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { caFile } from '../../security/tls-files.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { print } from '../support/print.ts';
 import { readText } from '../support/read-text.ts';
 import { runOperation } from '../support/run-operation.ts';
-import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import { withClient } from '../support/with-client.ts';
 import { configurationFileName } from './configuration-file.ts';
 
 /**

@@ -1,28 +1,20 @@
 import {
   type DeploymentRequest,
   type DesiredDeployment,
-  getDeploymentRules,
   toDeploymentRequest,
 } from '../../api/services/parse-deployment.ts';
-import {
-  collectLoadReports,
-  formatPlacement,
-  listPlacedServices,
-} from '../../api/services/placed-services.ts';
-import { submitDeployment } from '../../api/services/submit-deployment.ts';
-import type { ClusterClient } from '../../client/cluster-client.ts';
+import { formatPlacement } from '../../api/services/placed-services.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { planDeployment, toPlanBody } from '../../gateway/services/plan-deployment.ts';
 import { formatDiagnostic } from '../../orchestrator/compose/bad-deployment.ts';
 import { inspectDeployment } from '../../orchestrator/compose/read-deployment.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
-import { runOperation } from '../support/run-operation.ts';
-import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 import { checkDeployment, countOf, formatDiagnostics } from './check-deployment.ts';
 import { createLocalWorkspace } from './local-workspace.ts';
-import { getUserName } from './services.ts';
+import type { Placement, Plan, ServiceBackend, Submitted } from './service-backend.ts';
+import { getUserName } from './user-name.ts';
+import { withServices } from './with-services.ts';
 
 type DeployOptions = ClientOptions & {
   readonly file?: readonly string[];
@@ -33,7 +25,7 @@ type DeployOptions = ClientOptions & {
   readonly plan?: boolean;
   readonly check?: boolean;
 };
-type Output = { readonly json: object; readonly lines: readonly string[] };
+type Output = Submitted<object> & { readonly lines: readonly string[] };
 
 /** `gossip-raft deploy`: deploys a project and prints the placement. `--plan` is a dry run. */
 export async function deploy(files: readonly string[], options: DeployOptions): Promise<void> {
@@ -43,12 +35,15 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
       'the order of the files is ambiguous: put -f before every file, or before none',
     );
   const project = {
-    ...{ workspace: createLocalWorkspace(), paths: [...files, ...namedFiles] },
-    ...{ profiles, envFiles, projectFolder: options.projectDirectory },
+    workspace: createLocalWorkspace(),
+    paths: [...files, ...namedFiles],
+    profiles,
+    envFiles,
+    projectFolder: options.projectDirectory,
   };
   if (options.check === true) return checkDeployment({ from: project, name }, options);
-  await withClient(options, async (client, { workloads }) => {
-    const rules = getDeploymentRules({ client, workloads });
+  await withServices(options, async backend => {
+    const rules = await backend.getRules();
     const { deployment, failure, warnings } = inspectDeployment({ from: project, name }, rules);
     for (const line of formatDiagnostics('warning', warnings)) printNotice(line);
     if (failure !== undefined || deployment === undefined) {
@@ -58,32 +53,38 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
       throw new StartupError([...heading, ...errors].join('\n'));
     }
     const request = toDeploymentRequest(deployment, { by: getUserName() });
-    await collectLoadReports(client, workloads, commandTimeoutMs);
-    const { result, warnings: clusterWarnings } = await submit(client, request, options);
+    const replacementWarnings = await warnOfReplacedProject(backend, request.desired);
+    const output = await submit(backend, request, options);
+    const clusterWarnings = [...replacementWarnings, ...output.warnings];
     for (const warning of clusterWarnings) printNotice(`warning: ${warning}`);
     const allWarnings = [...warnings.map(({ message }) => message), ...clusterWarnings];
-    printResult(options, { ...result.json, warnings: allWarnings }, result.lines);
+    printResult(options, { ...output.result, warnings: allWarnings }, output.lines);
   });
 }
 
-async function submit(client: ClusterClient, request: DeploymentRequest, { plan }: DeployOptions) {
-  const warnings = await warnOfReplacedProject(client, request.desired);
-  const send = plan === true ? previewDeployment : applyDeployment;
-  const target = { client, timeoutMs: commandTimeoutMs };
-  return await submitDeployment({ ...request, warnings }, target, desired => send(client, desired));
+async function submit(
+  backend: ServiceBackend,
+  request: DeploymentRequest,
+  { plan }: DeployOptions,
+): Promise<Output> {
+  if (plan === true) {
+    const preview = await backend.plan(request);
+    return { ...preview, lines: formatPlan(preview.result) };
+  }
+  const deployed = await backend.deploy(request);
+  return { ...deployed, lines: formatInstances(deployed.result) };
 }
 
 /** Names come from files and folders, so two unrelated projects can have the same one. */
 async function warnOfReplacedProject(
-  client: ClusterClient,
+  backend: ServiceBackend,
   { name, units }: DesiredDeployment,
 ): Promise<readonly string[]> {
-  const query = client.query('services.get', { name }, { consistency: 'lease' }, commandTimeoutMs);
-  const response = await query.catch(error => {
+  const deployed = await backend.listServiceNames(name).catch((error): readonly string[] => {
     // A user may be allowed to deploy but not to read.
-    if (!isAccessError(error)) throw error;
+    if (isAccessError(error)) return [];
+    throw error;
   });
-  const deployed = response?.answer.found?.plan.units.flatMap(({ unit }) => unit.services) ?? [];
   const isRelated = units.some(({ services }) =>
     services.some(service => deployed.includes(service)),
   );
@@ -93,32 +94,18 @@ async function warnOfReplacedProject(
   ];
 }
 
-async function previewDeployment(
-  client: ClusterClient,
-  desired: DesiredDeployment,
-): Promise<Output> {
-  const plan = await planDeployment(client, desired, commandTimeoutMs);
-  const decisionLines = plan.decisions.map(({ unit, from = '-', to = 'nowhere', why, scores }) => {
+const formatPlan = ({ decisions, ends, whole, changes }: Plan): readonly string[] => [
+  ...decisions.map(({ service, from, to, why, scores }) => {
     const scoreList = scores.map(({ node, score, why: reason }) => `${node} ${score ?? reason}`);
-    return formatRow(unit, `${from} -> ${to}`, why, `(${scoreList.join(', ')})`);
-  });
-  const lines = [
-    ...decisionLines,
-    ...plan.ends.map(({ unit, node = '-' }) => formatRow(unit, `${node} -> ends`)),
-    ...(plan.isWhole ? [] : ['(further changes omitted)']),
-    ...(plan.isChanged ? [] : ['nothing would change']),
-  ];
-  return { json: toPlanBody(plan), lines };
-}
+    const move = `${from ?? '-'} -> ${to ?? 'nowhere'}`;
+    return formatRow(service, move, why, `(${scoreList.join(', ')})`);
+  }),
+  ...ends.map(({ service, node }) => formatRow(service, `${node ?? '-'} -> ends`)),
+  ...(whole ? [] : ['(further changes omitted)']),
+  ...(changes ? [] : ['nothing would change']),
+];
 
-async function applyDeployment(client: ClusterClient, desired: DesiredDeployment): Promise<Output> {
-  const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
-  const instances = listPlacedServices(desired.units, placed);
-  const lines = instances.map(entry =>
-    formatRow(entry.service, entry.instance, formatPlacement(entry)),
-  );
-  return {
-    json: { name: desired.name, changed: isChanged, instances },
-    lines: isChanged ? lines : [...lines, 'nothing has changed'],
-  };
-}
+const formatInstances = ({ instances, changed }: Placement): readonly string[] => [
+  ...instances.map(entry => formatRow(entry.service, entry.instance, formatPlacement(entry))),
+  ...(changed ? [] : ['nothing has changed']),
+];

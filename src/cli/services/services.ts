@@ -1,63 +1,35 @@
-import { userInfo } from 'node:os';
 import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import {
-  toDecisionBody,
-  toDeploymentBody,
-  toInstanceBody,
-  toNodeBody,
-  toPublishedPorts,
-} from '../../api/services/deployment-body.ts';
-import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
-import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
-import { decodeUtf8 } from '../../common/codec/byte-string.ts';
-import { isAccessError } from '../../common/errors/cluster-error.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { toEventMessage } from '../../common/events/messages.ts';
-import type { Instance } from '../../machines/services/instance.ts';
-import type { ServiceNode } from '../../machines/services/node.ts';
-import type { Policy } from '../../machines/services/state.ts';
-import { describeVolume, type Volume } from '../../machines/services/volumes/volume.ts';
-import { readLogs } from '../../orchestrator/proxy/log-client.ts';
+import { describeVolume } from '../../machines/services/volumes/volume.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printResult } from '../support/print.ts';
-import { runOperation } from '../support/run-operation.ts';
-import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import type {
+  DecisionBody,
+  DeploymentDetails,
+  ListedInstance,
+  NodeState,
+} from './service-backend.ts';
+import { withServices } from './with-services.ts';
 
-const leaseReadOptions = { consistency: 'lease' } as const;
-
-/** Returns the user name that is recorded as the author of a change. */
-export function getUserName(): string {
-  try {
-    return userInfo().username;
-  } catch {
-    // In containers a user often has no name.
-    return `uid ${process.getuid?.()}`;
-  }
-}
-
-function toInstanceColumns({ id, unit, node, state, message }: Instance): string[] {
-  const [summary] = decodeUtf8(message).split(/\r?\n/);
-  return [unit, id, node ?? '-', state, ...(summary ? [summary] : [])];
+function toInstanceColumns({ id, service, node, state, message }: ListedInstance): string[] {
+  const [summary] = message.split(/\r?\n/);
+  return [service, id, node ?? '-', state, ...(summary ? [summary] : [])];
 }
 
 export const listServices = (options: ClientOptions): Promise<void> =>
-  withClient(options, async client => {
-    const allNodesQuery = { node: undefined };
-    const { answer } = await client.query(
-      'services.instances',
-      allNodesQuery,
-      leaseReadOptions,
-      commandTimeoutMs,
-    );
-    for (const instance of answer.instances) {
-      const { deployment, unit: service } = instance;
-      const row = formatRow(deployment, ...toInstanceColumns(instance));
-      printResult(options, { deployment, service, ...toInstanceBody(instance) }, row);
-    }
+  withServices(options, async backend => {
+    for (const instance of await backend.listInstances())
+      printResult(
+        options,
+        instance,
+        formatRow(instance.deployment, ...toInstanceColumns(instance)),
+      );
   });
 
 type LogOptions = ClientOptions & {
@@ -72,13 +44,13 @@ export const showLogs = (
   service: string | undefined,
   { instance, follow: follows = false, tail, ...options }: LogOptions,
 ): Promise<void> =>
-  withClient(options, async client => {
+  withServices(options, async backend => {
     const logSelector = { deployment, service, instance, tail, follows };
-    const { text, count, failures: unreachable } = await readLogs(client, logSelector);
+    const { text, isFound, unreachable } = await backend.readLogs(logSelector);
     if (unreachable.length > 0) {
       process.stderr.write(`logs may be incomplete: no response from ${unreachable.join(', ')}\n`);
     }
-    if (count === 0) throw new StartupError(`no logs found for deployment "${deployment}"`);
+    if (!isFound) throw new StartupError(`no logs found for deployment "${deployment}"`);
     if (options.json === true || process.stdout.isTTY) {
       for await (const line of createInterface({ input: Readable.from(text) }))
         printResult(options, { line }, line);
@@ -86,73 +58,62 @@ export const showLogs = (
     }
     // The reader may close the pipe early, as in `service logs shop | head`.
     await pipeline(text, process.stdout, { end: false }).catch(error => {
-      if (isAccessError(error)) throw error;
+      if (error instanceof ClusterError) throw error;
     });
   });
 
-/** Number of recent placement decisions that `service show` prints. */
-const shownDecisionsMax = 20;
-
 /** `gossip-raft service show`: prints the instances, ports, volumes and recent decisions. */
 export const showService = (name: string, options: ClientOptions): Promise<void> =>
-  withClient(options, async client => {
-    const historyQuery = { deployment: name, instance: undefined, limit: shownDecisionsMax };
-    const [deployment, nodes, history, volumes] = await Promise.all([
-      client.query('services.get', { name }, leaseReadOptions, commandTimeoutMs),
-      client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs),
-      client.query('services.decisions', historyQuery, leaseReadOptions, commandTimeoutMs),
-      readVolumes(client, name, leaseReadOptions, commandTimeoutMs),
-    ]);
-    const { found, instances } = deployment.answer;
-    if (found === undefined) throw new StartupError(`there is no deployment "${name}"`);
-    const { decisions } = history.answer;
-    const published = toPublishedPorts(found, nodes.answer.nodes);
-    const body = { ...toDeploymentBody(found, instances), published, ...toVolumesBody(volumes) };
-    printResult(options, { ...body, decisions: decisions.map(toDecisionBody) }, [
-      formatRow(`${name}, by ${found.by} at ${formatDate(found.changedAtMs)}`),
+  withServices(options, async backend => {
+    const deployment = await backend.getDeployment(name);
+    if (deployment === undefined) throw new StartupError(`there is no deployment "${name}"`);
+    const { body, instances } = deployment;
+    printResult(options, body, [
+      formatRow(`${name}, by ${body.by} at ${body.changed_at}`),
       ...instances.flatMap(formatInstance),
-      ...published.map(({ host, port, service, message }) =>
+      ...body.published.map(({ host, port, service, message }) =>
         formatRow(service, formatAddress({ host, port }), message),
       ),
-      ...volumes.volumes.map(formatVolume),
-      ...volumes.moves.map(({ to, phase }) => formatRow(`moving volumes to ${to}`, phase)),
-      ...decisions
-        .toReversed()
-        .map(decision =>
-          formatRow(formatDate(decision.atMs), toEventMessage(toDecisionEvent(decision)).text),
-        ),
+      ...body.volumes.map(formatVolume),
+      ...(body.move ? [formatRow(`moving volumes to ${body.move.to}`, body.move.phase)] : []),
+      ...body.decisions.toReversed().map(formatDecision),
     ]);
   });
 
-function formatInstance(instance: Instance): readonly string[] {
+function formatInstance(instance: ListedInstance): readonly string[] {
   const addresses = instance.addresses.map(({ port, address }) => `${port} at ${address}`);
-  const output = decodeUtf8(instance.message).split('\n').slice(1);
+  const output = instance.message.split('\n').slice(1);
   return [
     formatRow(...toInstanceColumns(instance), ...addresses),
     ...output.map(line => `  ${line}`),
   ];
 }
 
-function formatVolume(volume: Volume): string {
-  const { services, replica, node, message } = volume;
-  const name = `${describeVolume(volume)}${replica === 0 ? '' : ` (replica ${replica})`}`;
-  return formatRow(services.join(','), name, `on ${node}`, message);
+function formatVolume(volume: DeploymentDetails['volumes'][number]): string {
+  const { kind, name, services, replica, node, message } = volume;
+  // Only the owner of an image's volume mounts it.
+  const description = describeVolume({ kind, name, owner: services[0] ?? '' });
+  const suffix = replica ? ` (replica ${replica})` : '';
+  return formatRow(services.join(','), `${description}${suffix}`, `on ${node}`, message);
 }
 
-const formatDate = (ms: number): string => new Date(ms).toISOString();
+function formatDecision({ at, service, from, to, why, scores }: DecisionBody): string {
+  const event = toDecisionEvent({
+    unit: service,
+    from: from ?? undefined,
+    to: to ?? undefined,
+    why,
+    scores: scores.map(entry => ({ ...entry, score: entry.score ?? undefined })),
+  });
+  return formatRow(at, toEventMessage(event).text);
+}
 
 export const scaleService = (
   { name, service, replicas }: { name: string; service: string; replicas: number },
   options: ClientOptions,
 ): Promise<void> =>
-  withClient(options, async client => {
-    await runOperation(client, {
-      op: 'services.scale',
-      name,
-      service,
-      replicas,
-      by: getUserName(),
-    });
+  withServices(options, async backend => {
+    await backend.scale(name, service, replicas);
     printResult(options, { name, service, replicas }, `${service}: ${replicas}`);
   });
 
@@ -161,14 +122,8 @@ export const moveService = (
   to: string | undefined,
   options: ClientOptions & { readonly emptyVolumes?: boolean },
 ): Promise<void> =>
-  withClient(options, async client => {
-    await runOperation(client, {
-      op: options.emptyVolumes === true ? 'services.moveEmpty' : 'services.move',
-      deployment: undefined,
-      instance,
-      to,
-      by: getUserName(),
-    });
+  withServices(options, async backend => {
+    await backend.move(instance, to, options.emptyVolumes === true);
     printResult(options, { instance, to: to ?? null }, `moving ${instance}`);
   });
 
@@ -177,79 +132,32 @@ export const restartServices = (
   service: string | undefined,
   options: ClientOptions,
 ): Promise<void> =>
-  withClient(options, async client => {
-    await runOperation(client, { op: 'services.restart', name, service, by: getUserName() });
+  withServices(options, async backend => {
+    await backend.restart(name, service);
     printResult(options, { name, service: service ?? null }, `restarting ${service ?? name}`);
   });
 
 export const removeServices = (name: string, options: ClientOptions): Promise<void> =>
-  withClient(options, async client => {
-    const { wasThere } = await runOperation(client, {
-      op: 'services.remove',
-      name,
-      by: getUserName(),
-    });
-    if (!wasThere) throw new StartupError(`there is no deployment "${name}"`);
+  withServices(options, async backend => {
+    if (!(await backend.remove(name))) throw new StartupError(`there is no deployment "${name}"`);
     printResult(options, { name }, `removing ${name}`);
   });
 
-/** Returns the instances for `node list --json`. Undefined without that option or the permission. */
-export async function readListedInstances(
-  client: Pick<ClusterClient, 'query'>,
-  { json }: Pick<ClientOptions, 'json'>,
-): Promise<readonly Instance[] | undefined> {
-  if (json !== true) return undefined;
-  try {
-    const { answer } = await client.query(
-      'services.instances',
-      { node: undefined },
-      leaseReadOptions,
-      commandTimeoutMs,
-    );
-    return answer.instances;
-  } catch (error) {
-    // The monitor role may list nodes, but not instances.
-    if (isAccessError(error)) return undefined;
-    throw error;
-  }
-}
-
-/** `instances` is null in the result if they are unknown. */
-const toListedNode = (
-  node: ServiceNode,
-  instances: readonly Instance[] | undefined,
-  policy: Policy,
-) => ({
-  ...toNodeBody(node, instances ?? [], policy),
-  ...(instances === undefined && { instances: null }),
-});
-
 export const listNodes = (options: ClientOptions): Promise<void> =>
-  withClient(options, async client => {
-    const [{ answer }, instances] = await Promise.all([
-      client.query('services.nodes', {}, leaseReadOptions, commandTimeoutMs),
-      readListedInstances(client, options),
-    ]);
-    for (const node of answer.nodes) {
-      const { name, standing: status, isLost, isCordoned, isDraining } = node;
-      const availability = isDraining ? 'draining' : isCordoned ? 'cordoned' : 'open';
-      const drivers = status?.drivers.join(', ') || 'no drivers';
-      const row = formatRow(
-        name,
-        isLost ? 'lost' : availability,
-        `load ${status?.level ?? '?'}`,
-        drivers,
-      );
-      printResult(options, toListedNode(node, instances, answer.policy), row);
+  withServices(options, async backend => {
+    for (const { body, availability, drivers } of await backend.listNodes(options)) {
+      const load = `load ${body.level ?? '?'}`;
+      const row = formatRow(body.name, availability, load, drivers.join(', ') || 'no drivers');
+      printResult(options, body, row);
     }
   });
 
 export const setNodeState = (
   node: string,
-  as: 'open' | 'cordoned' | 'draining',
+  state: NodeState,
   options: ClientOptions,
 ): Promise<void> =>
-  withClient(options, async client => {
-    await runOperation(client, { op: 'services.mark', node, as, by: getUserName() });
-    printResult(options, { node, state: as }, `${node} is ${as}`);
+  withServices(options, async backend => {
+    await backend.setNodeState(node, state);
+    printResult(options, { node, state }, `${node} is ${state}`);
   });

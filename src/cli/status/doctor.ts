@@ -33,7 +33,7 @@ const diagnoseFromHere = (options: ClientOptions): Promise<DiagnosticsBody> =>
 
 async function askGateway(url: string, options: ClientOptions): Promise<DiagnosticsBody> {
   try {
-    return await new Gateway(url, options).getJson<DiagnosticsBody>('/v1/diagnostics', 'findings');
+    return await new Gateway(url, options).probe<DiagnosticsBody>('/v1/diagnostics', 'findings');
   } catch (error) {
     // A gateway of release 0.3.0 lacks the route.
     if (error instanceof RequestProblem && error.code === 'notFound') {

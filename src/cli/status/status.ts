@@ -4,10 +4,11 @@ import { formatHealth } from '../../client/cluster/health.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { formatBytes } from '../../common/format-bytes.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { Gateway } from '../support/gateway.ts';
 import { print, printJson } from '../support/print.ts';
 import { type Cell, colors, printTable } from '../support/table.ts';
-import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import { withClient } from '../support/with-client.ts';
 
 type Status = ReturnType<typeof toStatusBody>;
 type Member = Status['members'][number];
@@ -31,7 +32,7 @@ export async function showStatus(options: ClientOptions): Promise<void> {
 
 function fetchStatus(options: ClientOptions): Promise<Status> {
   if (options.url !== undefined) {
-    return new Gateway(options.url, options).getJson<Status>('/v1/cluster', 'members');
+    return new Gateway(options.url, options).probe<Status>('/v1/cluster', 'members');
   }
   return withClient(options, async (client, configuration) => {
     const view = await fetchClusterView(client);

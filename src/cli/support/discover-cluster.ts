@@ -9,20 +9,33 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { parseConfiguration } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { workloadsSchema } from '../../config/workloads-settings.ts';
+import { commandTimeoutMs } from './command-timeout.ts';
 import type { Gateway } from './gateway.ts';
 
 const retryDelayMs = 100;
 /** The response decides which servers get the token, so only the named gateway may send it. */
 const discoveryRequest = { isSameOriginOnly: true };
 
+export type Connected = {
+  readonly client: ClusterClient;
+  readonly configuration: LoadedConfiguration;
+};
+
 /**
- * Asks a gateway for the addresses of the servers and connects to them. The returned configuration
- * has the gateway's URL as its `path`, and defaults for everything that a client does not need.
+ * Returns a configuration with the servers that a gateway knows. It has the gateway's URL as its
+ * `path`, and defaults for everything that a client does not need.
+ */
+export const fetchConfiguration = async (gateway: Gateway): Promise<LoadedConfiguration> =>
+  toConfiguration(gateway.url, await fetchEndpoints(gateway));
+
+/**
+ * Asks a gateway for the addresses of the servers and connects to their gRPC ports. If that fails,
+ * `reason` tells the user why the gateway is not enough.
  */
 export async function discoverCluster(
   gateway: Gateway,
-  timeoutMs: number,
-): Promise<{ readonly client: ClusterClient; readonly configuration: LoadedConfiguration }> {
+  { reason = 'this command has no HTTP route' }: { readonly reason?: string } = {},
+): Promise<Connected> {
   const endpoints = await fetchEndpoints(gateway);
   const configuration = toConfiguration(gateway.url, endpoints);
   // HTTPS may use a public certificate, so the servers' CA comes from the verified gateway.
@@ -36,7 +49,7 @@ export async function discoverCluster(
     security: ca === undefined ? undefined : { ca, token: gateway.access.token },
   });
   try {
-    await assertSameCluster(client, gateway.url, endpoints, timeoutMs);
+    await assertSameCluster(client, gateway.url, endpoints, reason);
   } catch (error) {
     client.close();
     throw error;
@@ -46,7 +59,7 @@ export async function discoverCluster(
 
 async function fetchEndpoints(gateway: Gateway): Promise<EndpointsBody> {
   const body = await gateway
-    .getJson<EndpointsBody>('/v1/endpoints', 'servers', discoveryRequest)
+    .probe<EndpointsBody>('/v1/endpoints', 'servers', discoveryRequest)
     .catch(error => {
       if (error instanceof RequestProblem && error.code === 'notFound') return readStatus(gateway);
       throw error;
@@ -58,7 +71,7 @@ async function fetchEndpoints(gateway: Gateway): Promise<EndpointsBody> {
 
 /** A gateway of release 0.3.0 lists the servers only in its status, which needs `cluster:monitor`. */
 async function readStatus(gateway: Gateway): Promise<EndpointsBody> {
-  const status = await gateway.getJson<ReturnType<typeof toStatusBody>>(
+  const status = await gateway.probe<ReturnType<typeof toStatusBody>>(
     '/v1/cluster',
     'members',
     discoveryRequest,
@@ -95,7 +108,7 @@ async function assertSameCluster(
   client: ClusterClient,
   url: string,
   { cluster_id: expectedId, servers }: EndpointsBody,
-  timeoutMs: number,
+  reason: string,
 ): Promise<void> {
   const addresses = servers.map(({ address }) => address).join(', ');
   if (expectedId === null) {
@@ -104,7 +117,7 @@ async function assertSameCluster(
         'or run "gossip-raft doctor"',
     );
   }
-  const deadlineMs = performance.now() + timeoutMs;
+  const deadlineMs = performance.now() + commandTimeoutMs;
   let clusterId = await client.fetchClusterId();
   while (clusterId === undefined && performance.now() < deadlineMs) {
     await wait(retryDelayMs);
@@ -113,7 +126,7 @@ async function assertSameCluster(
   if (clusterId === expectedId) return;
   const problem = clusterId === undefined ? 'do not respond' : 'belong to another cluster';
   throw new StartupError(
-    `from this machine, the servers of ${url} (${addresses}) ${problem}; this command needs ` +
-      'their gRPC ports: run it where they can be reached, or check them with "gossip-raft doctor"',
+    `${reason}, but from this machine, the gRPC ports of the servers of ${url} (${addresses}) ` +
+      `${problem}; run the command where they can be reached, or check them with "gossip-raft doctor"`,
   );
 }

@@ -1,27 +1,39 @@
+import type { IncomingHttpHeaders } from 'node:http';
+import { RequestProblem, type RequestProblemCode } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import type { Client } from '../../sdk/client/client.ts';
+import { createClient } from '../../sdk/client/create-client.ts';
+import { createHttpTransport } from '../../sdk/client/http-transport.ts';
+import type { ClientSession, QueryParameters } from '../../sdk/client/transport.ts';
 import { createGatewayFetch, type GatewayFetch } from '../../sdk/http/gateway-fetch.ts';
 import { toError } from '../../sdk/http/http-error.ts';
 import { exchange } from '../../sdk/http/http-exchange.ts';
+import { GatewayPool, type GatewayRequest } from '../../sdk/session/gateway-pool.ts';
+import { type RequestOptions, Session } from '../../sdk/session/session.ts';
 import { type AccessOptions, readAccessOptions } from './access.ts';
+import { commandTimeoutMs } from './command-timeout.ts';
+import { printNotice } from './print.ts';
+import { withQuery } from './url-path.ts';
 
 /** Twice the gateway's default request deadline, so that its own error message arrives first. */
-const requestTimeoutMs = 10_000;
+const singleAttemptTimeoutMs = 10_000;
 
-type GatewayRequest = {
-  readonly method?: string;
-  readonly headers?: Readonly<Record<string, string>>;
-  readonly body?: string;
-  readonly timeoutMs?: number;
+type ProbeOptions = {
   /** Rejects a redirect to another origin instead of following it. */
   readonly isSameOriginOnly?: boolean;
 };
 
-/** The gateway that `--url` names. */
+/**
+ * The gateway that `--url` names. Deadlines, retries and reconnection are those of the SDK's session.
+ * `expects` names a field of the response, which tells it from that of another program.
+ */
 export class Gateway {
   readonly url: string;
   readonly access: ReturnType<typeof readAccessOptions>;
-  readonly fetch: GatewayFetch;
+  readonly session: ClientSession;
+  readonly #pool: GatewayPool;
+  readonly #fetch: GatewayFetch;
 
   constructor(url: string, options: AccessOptions) {
     const isHttps = url.startsWith('https:');
@@ -31,52 +43,167 @@ export class Gateway {
     this.url = url;
     // Like the SDK, never send the token from the environment without TLS.
     this.access = isHttps ? readAccessOptions(options) : {};
-    this.fetch = createGatewayFetch(this.access);
+    this.#fetch = createGatewayFetch(this.access);
+    this.#pool = new GatewayPool([url], this.access);
+    this.session = new Session(createHttpTransport(this.#pool), {
+      timeoutMs: commandTimeoutMs,
+      onRetry: undefined,
+    });
   }
 
-  /** Returns the body of a successful response. Throws a ClusterError or a RequestProblem. */
-  async request(path: string, request: GatewayRequest = {}): Promise<string> {
-    const { method = 'GET', headers = {}, body = null, timeoutMs = requestTimeoutMs } = request;
-    const { isSameOriginOnly = false } = request;
-    const send: GatewayFetch = (url, options) => this.fetch(url, { ...options, isSameOriginOnly });
-    const attempt = { method, path, headers, body, timeoutMs, signal: undefined, send };
-    try {
-      const { status, text } = await exchange(this.url, attempt);
-      if (status >= 300) throw toError(status, text);
-      return text;
-    } catch (error) {
-      throw this.#addAdvice(error);
+  /** Returns an SDK client for queues and workers. */
+  createClient(): Client {
+    return createClient({ endpoints: [this.url], ...this.access });
+  }
+
+  read<Body>(path: string, expects: string, options: RequestOptions = {}): Promise<Body> {
+    return this.session.read(options, (_, attempt) =>
+      this.#pool.request({ method: 'GET', path, expects }, attempt),
+    );
+  }
+
+  /** Like `read`, but returns the JSON text, in which numbers keep their precision. */
+  async readText(path: string, expects: string, options: RequestOptions = {}): Promise<string> {
+    const { text } = await this.session.read(options, (_, attempt) =>
+      this.#pool.exchange({ method: 'GET', path, expects }, attempt),
+    );
+    return text;
+  }
+
+  /** Yields the items in the array `field` of each page of a listing. */
+  async *readPages<Item>(
+    path: string,
+    field: string,
+    parameters: QueryParameters = {},
+  ): AsyncGenerator<Item> {
+    type Page = { readonly cursor?: string | null; readonly next?: string | number | null };
+    for (let position: QueryParameters = {}; ; ) {
+      const page: Page = await this.read(withQuery(path, { ...parameters, ...position }), field);
+      yield* Reflect.get(page, field);
+      if (page.cursor) position = { cursor: page.cursor };
+      else if (page.next) position = { start: page.next };
+      else return;
     }
   }
 
-  async getJson<Body extends object>(
+  /** Sends a write with an idempotency key, unless `isRepeatable` is set. */
+  write<Body>(request: GatewayRequest, options: RequestOptions = {}): Promise<Body> {
+    return this.session.write(options, (_, attempt) => this.#pool.request(request, attempt));
+  }
+
+  /** Yields the items of a stream, and reopens it however long an outage lasts. */
+  async *follow<Item>(open: (signal: AbortSignal) => AsyncIterable<Item>): AsyncGenerator<Item> {
+    const { closing: signal } = this.session;
+    let isConnected = true;
+    const onRetry = (): void => {
+      if (isConnected) printNotice(`lost the connection to ${this.url}; reconnecting`);
+      isConnected = false;
+    };
+    for await (const item of this.session.follow({ signal, onRetry }, () => open(signal))) {
+      isConnected = true;
+      yield item;
+    }
+  }
+
+  /** Yields the server-sent events of one connection. */
+  streamEvents(path: string, signal: AbortSignal): ReturnType<GatewayPool['stream']> {
+    return this.#pool.stream(path, signal);
+  }
+
+  /** Makes one attempt to open a response in plain text, whose body has no time limit. */
+  async openText(
     path: string,
-    field: keyof Body,
-    request?: GatewayRequest,
+  ): Promise<{ readonly headers: IncomingHttpHeaders; readonly body: AsyncIterable<Uint8Array> }> {
+    const connection = new AbortController();
+    const timeOut = (): void =>
+      connection.abort(new Error(`timed out after ${singleAttemptTimeoutMs} ms`));
+    const timer = setTimeout(timeOut, singleAttemptTimeoutMs);
+    const fail = (error: Error): never => {
+      if (error instanceof ClusterError || error instanceof RequestProblem) throw error;
+      const message = `the stream from ${this.url} failed: ${error.message}`;
+      throw new ClusterError('serverUnreachable', message);
+    };
+    try {
+      const { signal } = connection;
+      const response = await this.#fetch(`${this.url}${path}`, { headers: {}, signal });
+      if (!response.ok) throw toError(response.status, await response.text());
+      async function* readBody(): AsyncGenerator<Uint8Array> {
+        try {
+          yield* response.body ?? [];
+        } catch (error) {
+          fail(error as Error);
+        }
+      }
+      return { headers: response.headers, body: readBody() };
+    } catch (error) {
+      return fail(error as Error);
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+
+  /** Makes one attempt to read JSON, so that a failure shows at once. */
+  async probe<Body extends object>(
+    path: string,
+    expects: keyof Body,
+    options?: ProbeOptions,
   ): Promise<Body> {
-    return this.parse(await this.request(path, request), field);
+    const body = parseObject(await this.request(path, options));
+    if (body !== undefined && expects in body) return body as Body;
+    throw new StartupError(this.#wrongUrlMessage);
   }
 
-  /** Parses a response. Throws unless it has the member `field`, which shows that it is ours. */
-  parse<Body extends object>(text: string, field: keyof Body): Body {
-    const body = parseObject(text);
-    if (body !== undefined && field in body) return body as Body;
-    throw new StartupError(`${this.url} is not a Gossip-Raft gateway; check the URL`);
+  /** Makes one attempt, and returns the body. Throws a ClusterError or a RequestProblem. */
+  async request(path: string, { isSameOriginOnly = false }: ProbeOptions = {}): Promise<string> {
+    try {
+      const { status, text } = await exchange(this.url, {
+        method: 'GET',
+        path,
+        headers: {},
+        body: null,
+        timeoutMs: singleAttemptTimeoutMs,
+        signal: undefined,
+        send: (url, options) => this.#fetch(url, { ...options, isSameOriginOnly }),
+      });
+      if (status >= 300) throw toError(status, text);
+      return text;
+    } catch (error) {
+      throw this.addAdvice(error);
+    }
   }
 
-  #addAdvice(error: unknown): unknown {
+  get #wrongUrlMessage(): string {
+    return `${this.url} is not a Gossip-Raft gateway; check the URL`;
+  }
+
+  /** Rewrites an error of the SDK so that it fits on one line and names the flag to correct. */
+  addAdvice(error: unknown): unknown {
     if (!(error instanceof ClusterError)) return error;
     const { token, ca } = this.access;
     if (error.code === 'unauthenticated' && token === undefined) {
       const advice = 'pass --token-file FILE or set GOSSIP_RAFT_TOKEN';
       return new ClusterError(error.code, `${this.url} needs a token; ${advice}`);
     }
-    if (ca === undefined && error.message.includes('trusted CA')) {
-      return new ClusterError(error.code, `${error.message}: pass it with --ca FILE`);
-    }
+    if (error.message.includes('does not come from a gateway'))
+      return new ClusterError(error.code, this.#wrongUrlMessage);
+    const caAdvice = ': pass it with --ca FILE';
+    const needsCa =
+      ca === undefined && error.message.includes('trusted CA') && !error.message.endsWith(caAdvice);
+    // The message may quote the error page of a proxy.
+    error.message = `${error.message.replace(/\s*[\r\n]\s*/g, ' ')}${needsCa ? caAdvice : ''}`;
     return error;
   }
 }
+
+/** Resolves with undefined if the request is rejected with `code`. */
+export const unlessRejected = <Body>(
+  code: RequestProblemCode,
+  request: Promise<Body>,
+): Promise<Body | undefined> =>
+  request.catch((error: unknown) => {
+    if (error instanceof RequestProblem && error.code === code) return undefined;
+    throw error;
+  });
 
 function parseObject(text: string): object | undefined {
   try {

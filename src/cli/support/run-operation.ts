@@ -2,7 +2,7 @@ import { requireAnswer } from '../../api/transaction-result.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { singleOperation, type TransactionResult } from '../../machines/runtime/transaction.ts';
-import { commandTimeoutMs } from './with-client.ts';
+import { commandTimeoutMs } from './command-timeout.ts';
 
 /** Submits a transaction with a single operation and returns its result. */
 export async function submitOperation(

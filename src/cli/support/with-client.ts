@@ -9,24 +9,21 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { Identity } from '../../security/identity.ts';
 import { type ClientOptions, readAccessOptions } from './access.ts';
-import { discoverCluster } from './discover-cluster.ts';
+import { type Connected, discoverCluster } from './discover-cluster.ts';
 import { Gateway } from './gateway.ts';
-
-/** Timeout for each cluster request of a CLI command, including retries. */
-export const commandTimeoutMs = 5000;
 
 type Certificate = { readonly identity: Identity };
 
 /**
- * Connects to the cluster that `--url` or the configuration file names. The caller closes the
- * client. With `certificate`, the client acts as that identity and sends no token.
+ * Connects to the gRPC ports of the cluster that `--url` or the configuration file names. The caller
+ * closes the client. With `certificate`, the client acts as that identity and sends no token.
  */
 export async function openClient(
   options: ClientOptions,
   certificate?: Certificate,
-): Promise<{ readonly client: ClusterClient; readonly configuration: LoadedConfiguration }> {
+): Promise<Connected> {
   if (options.url !== undefined) {
-    return await discoverCluster(new Gateway(options.url, options), commandTimeoutMs);
+    return await discoverCluster(new Gateway(options.url, options));
   }
   const path = resolve(options.config);
   if (!existsSync(path)) {
@@ -41,13 +38,29 @@ export async function openClient(
   return { client, configuration };
 }
 
-/** Calls `run` with the result of `openClient`, then closes it. Request errors become StartupErrors. */
+/** Calls `run` with the result of `openClient`, then closes it. */
 export async function withClient<Result>(
   options: ClientOptions,
   run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<Result>,
   certificate?: Certificate,
 ): Promise<Result> {
-  const { client, configuration } = await openClient(options, certificate);
+  return await useClient(await openClient(options, certificate), run);
+}
+
+/** Like `withClient`, for a request that the gateway cannot serve. `reason` says why. */
+export async function withServers<Result>(
+  gateway: Gateway,
+  reason: string,
+  run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<Result>,
+): Promise<Result> {
+  return await useClient(await discoverCluster(gateway, { reason }), run);
+}
+
+/** Calls `run`, then closes the client. Request errors become StartupErrors. */
+async function useClient<Result>(
+  { client, configuration }: Connected,
+  run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<Result>,
+): Promise<Result> {
   try {
     return await run(client, configuration);
   } catch (error) {

@@ -1,0 +1,33 @@
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { LogRequest } from '../../orchestrator/proxy/log-client.ts';
+import { type Gateway, unlessRejected } from '../support/gateway.ts';
+import { urlPath, withQuery } from '../support/url-path.ts';
+import type { Logs } from './service-backend.ts';
+
+/** Reads the logs of a deployment through the HTTP API. */
+export async function readGatewayLogs(gateway: Gateway, request: LogRequest): Promise<Logs> {
+  const { deployment, service, instance, follows: follow } = request;
+  const path = urlPath`/v1/deployments/${deployment}/logs`;
+  const open = (tail: number) =>
+    unlessRejected(
+      'deploymentNotFound',
+      gateway.openText(withQuery(path, { service, instance, tail, follow })),
+    );
+  // Logs are plain text, which any other program could send too.
+  await gateway.read('/v1/deployments?limit=1', 'deployments');
+  let response = await open(request.tail);
+  const unreachable = String(response?.headers['x-raft-missing'] ?? '')
+    .split(', ')
+    .filter(Boolean);
+  const isFound = response !== undefined;
+  async function* readConnection(): AsyncGenerator<string | Uint8Array> {
+    const { body } = response ?? (await open(0)) ?? {};
+    response = undefined;
+    // After a restart, the gateway may reach the agents only later.
+    if (body === undefined) throw new ClusterError('serverUnreachable', 'no agent has the logs');
+    // Tells the session that it is connected, because a service may log nothing for hours.
+    yield '';
+    yield* body;
+  }
+  return { text: follow ? gateway.follow(readConnection) : readConnection(), unreachable, isFound };
+}

@@ -1,0 +1,213 @@
+import { isDeepStrictEqual } from 'node:util';
+import { abortProblem } from '../../api/abort-problem.ts';
+import type { toNodeBody } from '../../api/services/deployment-body.ts';
+import { type DeploymentRequest, getDeploymentRules } from '../../api/services/parse-deployment.ts';
+import { listSeedServers } from '../../client/create-client.ts';
+import { toBuffer } from '../../common/codec/byte-string.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import {
+  type DeploymentRules,
+  inspectDeployment,
+} from '../../orchestrator/compose/read-deployment.ts';
+import type { LogRequest } from '../../orchestrator/proxy/log-client.ts';
+import type { GatewayRequest } from '../../sdk/session/gateway-pool.ts';
+import { fetchConfiguration } from '../support/discover-cluster.ts';
+import { type Gateway, unlessRejected } from '../support/gateway.ts';
+import { urlPath, withQuery } from '../support/url-path.ts';
+import { withServers } from '../support/with-client.ts';
+import { readGatewayLogs } from './gateway-logs.ts';
+import { GrpcServices } from './grpc-services.ts';
+import type {
+  DeploymentDetails,
+  ListedInstance,
+  ListedNode,
+  Logs,
+  NodeState,
+  Placement,
+  Plan,
+  ServiceBackend,
+  Submitted,
+} from './service-backend.ts';
+
+const nodeActions = { draining: 'drain', cordoned: 'cordon', open: 'uncordon' } as const;
+const localProjectReason =
+  'the project uses variables, profiles or further files, which no HTTP route accepts';
+
+/** Deployments and nodes, reached through the HTTP API wherever a route can do the same. */
+export class GatewayServices implements ServiceBackend {
+  readonly #gateway: Gateway;
+
+  constructor(gateway: Gateway) {
+    this.#gateway = gateway;
+  }
+
+  async getRules(): Promise<DeploymentRules> {
+    const configuration = await fetchConfiguration(this.#gateway);
+    const client = { servers: listSeedServers(configuration) };
+    return getDeploymentRules({ client, workloads: configuration.workloads });
+  }
+
+  async listServiceNames(deployment: string): Promise<readonly string[]> {
+    return (await this.getDeployment(deployment))?.body.services.map(({ name }) => name) ?? [];
+  }
+
+  async plan(request: DeploymentRequest): Promise<Submitted<Plan>> {
+    const response = await this.#sendDocument<Plan>(request, { plan: true });
+    if (response === undefined)
+      return this.#overGrpc(localProjectReason, grpc => grpc.plan(request));
+    const { changes, decisions, ends, whole } = response.result;
+    return { ...response, result: { changes, decisions, ends, whole } };
+  }
+
+  async deploy(request: DeploymentRequest): Promise<Submitted<Placement>> {
+    const response = await this.#sendDocument<Placement>(request, { plan: false });
+    if (response === undefined)
+      return this.#overGrpc(localProjectReason, grpc => grpc.deploy(request));
+    const { name, changed, instances } = response.result;
+    return { ...response, result: { name, changed, instances } };
+  }
+
+  /**
+   * Sends the project's first file. Sends nothing and returns undefined if the gateway, which has
+   * neither this machine's files nor its variables, would read another deployment from it.
+   */
+  async #sendDocument<Result>(
+    { desired: { name, source, units } }: DeploymentRequest,
+    { plan }: { readonly plan: boolean },
+  ): Promise<Submitted<Result> | undefined> {
+    const document = toBuffer(source);
+    const noRules = { takenPorts: new Set<number>(), allow: undefined };
+    const report = inspectDeployment({ from: document, name }, noRules);
+    const body = document.toString();
+    const isSame =
+      report.failure === undefined &&
+      report.deployment?.name === name &&
+      isDeepStrictEqual(report.deployment.units, units) &&
+      document.equals(Buffer.from(body));
+    if (!isSame) return undefined;
+    const result = await this.#gateway.write<Result & { readonly warnings?: readonly string[] }>(
+      {
+        method: 'POST',
+        path: withQuery('/v1/deployments', { name, plan }),
+        body,
+        contentType: 'application/yaml',
+        expects: plan ? 'whole' : 'changed',
+      },
+      plan ? { isRepeatable: true } : {},
+    );
+    const fileWarnings = new Set(report.warnings.map(({ message }) => message));
+    return { result, warnings: (result.warnings ?? []).filter(text => !fileWarnings.has(text)) };
+  }
+
+  async listInstances(): Promise<readonly ListedInstance[]> {
+    const instances: ListedInstance[] = [];
+    const deployments = this.#gateway.readPages<{ readonly name: string }>(
+      '/v1/deployments',
+      'deployments',
+    );
+    for await (const { name } of deployments)
+      instances.push(...((await this.getDeployment(name))?.instances ?? []));
+    return instances.sort(byId);
+  }
+
+  async getDeployment(name: string): ReturnType<ServiceBackend['getDeployment']> {
+    const request = this.#gateway.read<DeploymentDetails>(deploymentPath(name), 'services');
+    const body = await unlessRejected('deploymentNotFound', request);
+    if (body === undefined) return undefined;
+    // The services of a unit list the same instances.
+    const instances = new Map<string, ListedInstance>();
+    for (const service of body.services) {
+      for (const instance of service.instances.filter(({ id }) => !instances.has(id)))
+        instances.set(instance.id, { deployment: name, service: service.name, ...instance });
+    }
+    // A gateway of release 0.3.0 reports no volumes.
+    const { volumes = [], move = null } = body;
+    return { body: { ...body, volumes, move }, instances: [...instances.values()].sort(byId) };
+  }
+
+  readLogs(request: LogRequest): Promise<Logs> {
+    return readGatewayLogs(this.#gateway, request);
+  }
+
+  scale(name: string, service: string, replicas: number): Promise<void> {
+    return this.#change('PATCH', deploymentPath(name), { services: { [service]: { replicas } } });
+  }
+
+  move(instance: string, to: string | undefined, emptyVolumes: boolean): Promise<void> {
+    return this.#readFirst(
+      this.listInstances(),
+      grpc => grpc.move(instance, to, emptyVolumes),
+      instances => {
+        const name = instances.find(({ id }) => id === instance)?.deployment;
+        if (name === undefined) throw abortProblem('instanceNotFound');
+        const body = { instance, to, ...(emptyVolumes && { emptyVolumes }) };
+        return this.#change('POST', `${deploymentPath(name)}/migrate`, body);
+      },
+    );
+  }
+
+  restart(name: string, service: string | undefined): Promise<void> {
+    return this.#change('POST', `${deploymentPath(name)}/restart`, { service });
+  }
+
+  remove(name: string): Promise<boolean> {
+    // The response to the removal does not say whether the deployment existed.
+    return this.#readFirst(
+      this.getDeployment(name),
+      grpc => grpc.remove(name),
+      async deployment => {
+        await this.#change('DELETE', deploymentPath(name));
+        return deployment !== undefined;
+      },
+    );
+  }
+
+  listNodes(options: { readonly json?: boolean }): Promise<readonly ListedNode[]> {
+    type Body = { readonly nodes: readonly ReturnType<typeof toNodeBody>[] };
+    return this.#readFirst(
+      this.#gateway.read<Body>('/v1/nodes', 'nodes'),
+      grpc => grpc.listNodes(options),
+      async ({ nodes }) =>
+        nodes.map(body => ({
+          body,
+          availability: body.state === 'without services' ? 'open' : body.state,
+          drivers: Object.keys(body.drivers).filter(driver => body.drivers[driver]?.usable),
+        })),
+    );
+  }
+
+  setNodeState(node: string, state: NodeState): Promise<void> {
+    return this.#change('POST', urlPath`/v1/nodes/${node}/${nodeActions[state]}`);
+  }
+
+  async #change(method: GatewayRequest['method'], path: string, body?: object): Promise<void> {
+    const bodyField = body && { body: JSON.stringify(body) };
+    await this.#gateway.write({ method, path, ...bodyField, expects: 'leader' });
+  }
+
+  /** Continues with the result of a read, or over gRPC, where the command needs no such read. */
+  #readFirst<Body, Result>(
+    read: Promise<Body>,
+    overGrpc: (backend: ServiceBackend) => Promise<Result>,
+    onBody: (body: Body) => Promise<Result>,
+  ): Promise<Result> {
+    return read.then(onBody, (error: unknown) => {
+      if (!(error instanceof ClusterError && error.code === 'permissionDenied')) throw error;
+      return this.#overGrpc('over HTTP, this command needs the grant services:read', overGrpc);
+    });
+  }
+
+  #overGrpc<Result>(
+    reason: string,
+    run: (backend: ServiceBackend) => Promise<Result>,
+  ): Promise<Result> {
+    return withServers(this.#gateway, reason, (client, configuration) =>
+      run(new GrpcServices(client, configuration)),
+    );
+  }
+}
+
+const deploymentPath = (name: string): string => urlPath`/v1/deployments/${name}`;
+
+const byId = (first: ListedInstance, second: ListedInstance): number =>
+  first.id < second.id ? -1 : 1;

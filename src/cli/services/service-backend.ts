@@ -1,0 +1,74 @@
+import type {
+  toDecisionBody,
+  toInstanceBody,
+  toNodeBody,
+} from '../../api/services/deployment-body.ts';
+import type { DeploymentRequest } from '../../api/services/parse-deployment.ts';
+import type { PlacedService } from '../../api/services/placed-services.ts';
+import type { toVolumesBody } from '../../api/services/volume-body.ts';
+import type { toPlanBody } from '../../gateway/services/plan-deployment.ts';
+import type { DeploymentRules } from '../../orchestrator/compose/read-deployment.ts';
+import type { LogRequest } from '../../orchestrator/proxy/log-client.ts';
+import type { DeploymentBody } from '../../sdk/client/transport.ts';
+
+/** `service` is the first service of the instance's unit, which is also the unit's name. */
+export type ListedInstance = {
+  readonly deployment: string;
+  readonly service: string;
+} & ReturnType<typeof toInstanceBody>;
+
+export type DecisionBody = ReturnType<typeof toDecisionBody>;
+/** The body of `GET /v1/deployments/{name}`. */
+export type DeploymentDetails = DeploymentBody &
+  ReturnType<typeof toVolumesBody> & { readonly decisions: readonly DecisionBody[] };
+
+export type ListedNode = {
+  /** `instances` is null if they are unknown. */
+  readonly body: Omit<ReturnType<typeof toNodeBody>, 'instances'> & {
+    readonly instances: readonly string[] | null;
+  };
+  readonly availability: string;
+  readonly drivers: readonly string[];
+};
+export type NodeState = 'open' | 'cordoned' | 'draining';
+
+export type Logs = {
+  readonly text: AsyncIterable<string | Uint8Array>;
+  /** The nodes whose logs are missing. */
+  readonly unreachable: readonly string[];
+  readonly isFound: boolean;
+};
+
+export type Plan = ReturnType<typeof toPlanBody>;
+export type Placement = {
+  readonly name: string;
+  readonly changed: boolean;
+  readonly instances: readonly PlacedService[];
+};
+/** `warnings` has only those of the cluster, not those about the Compose file. */
+export type Submitted<Result> = { readonly result: Result; readonly warnings: readonly string[] };
+
+/** The requests of the `deploy`, `service` and `node` commands. */
+export type ServiceBackend = {
+  getRules(): Promise<DeploymentRules>;
+  /** Returns the names of a deployment's services, or none if there is no such deployment. */
+  listServiceNames(deployment: string): Promise<readonly string[]>;
+  plan(request: DeploymentRequest): Promise<Submitted<Plan>>;
+  deploy(request: DeploymentRequest): Promise<Submitted<Placement>>;
+  /** Returns the instances, ordered by ID. */
+  listInstances(): Promise<readonly ListedInstance[]>;
+  getDeployment(
+    name: string,
+  ): Promise<
+    { readonly body: DeploymentDetails; readonly instances: readonly ListedInstance[] } | undefined
+  >;
+  readLogs(request: LogRequest): Promise<Logs>;
+  scale(name: string, service: string, replicas: number): Promise<void>;
+  move(instance: string, to: string | undefined, emptyVolumes: boolean): Promise<void>;
+  restart(name: string, service: string | undefined): Promise<void>;
+  /** Returns whether the deployment existed. */
+  remove(name: string): Promise<boolean>;
+  /** Without `json`, the instances of the nodes may be unknown. */
+  listNodes(options: { readonly json?: boolean }): Promise<readonly ListedNode[]>;
+  setNodeState(node: string, state: NodeState): Promise<void>;
+};
