@@ -1,0 +1,201 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { tokenize } from '../../src/common/tokenize.ts';
+
+/** A command line. `$NAME` stands for a value that an earlier row has saved. */
+export type Row = {
+  readonly line: string;
+  /** Matches stdout followed by stderr. */
+  readonly output: RegExp;
+  /** The exit code. Defaults to 0. */
+  readonly code?: number;
+  /** Also runs the command with `--json`. */
+  readonly alsoJson?: true;
+  /** Saves the first group of `output` under this name. */
+  readonly saves?: string;
+  /** Repeats the command until its output matches. */
+  readonly polls?: true;
+  /** Stops the command with SIGTERM once its output matches. */
+  readonly runsForever?: true;
+};
+
+const row = (line: string, output: RegExp, options: Partial<Row> = {}): Row => ({
+  line,
+  output,
+  ...options,
+});
+const read = (line: string, output: RegExp): Row => row(line, output, { alsoJson: true });
+const fails = (line: string, output: RegExp, code = 1): Row => row(line, output, { code });
+
+const longestKey = 'k'.repeat(1024);
+const bigNumber = '12345678901234567890.10';
+
+/**
+ * The commands that need only the gateway. The rows of a group run in order, and depend on no other
+ * group.
+ */
+export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
+  keys: [
+    row('kv SET "a b/é" one', /^OK\n$/),
+    row('kv SET "a b/é" two --prev', /^one\n$/),
+    row(`kv SET ${longestKey} long --ttl 600`, /^OK\n$/),
+    row(`kv GET ${longestKey}`, /^long\n$/),
+    read('kv GET a', /^\n$/),
+    row('kv INCR .. -5', /^-5\n$/),
+    read('kv LIST --sort mod-revision --order descend --limit 1', /^\.\. -5\n$/),
+    row('kv LIST --start z --end a --count-only', /^0\n$/),
+    row('kv KEYS a', /^"?a b\/é"?\n$/),
+    fails('kv INCR "a b/é"', /^the value is not an integer\n$/, 2),
+    fails('kv SET a b --lease 999', /^the lease does not exist/, 2),
+    fails('kv GET ""', /a key must have 1 to/, 2),
+    fails('kv GET a --revision 999999', /revision/),
+    fails('kv COMPACT 999999', /newer than the current/, 2),
+    row('kv COMPACT 3', /^3\n$/),
+    fails('kv GET a --revision 1', /revision/),
+    row('kv DEL ..', /^1\n$/),
+    row('kv DEL --prefix k', /^1\n$/),
+  ],
+  leases: [
+    row('lease grant 31536000', /^(\d+)\n$/, { saves: 'LEASE' }),
+    row('kv SET leased 1 --lease $LEASE', /^OK\n$/),
+    row('lease keep-alive --once $LEASE', /renewed for 31536000 s\n$/),
+    row('lease keep-alive $LEASE', /^[^\n]* renewed for 31536000 s\n$/, { runsForever: true }),
+    read('lease show $LEASE', / left\nkey leased\n$/),
+    read('lease list', /^lease \d+ of 31536000 s/),
+    row('lease revoke $LEASE 999', /^1\n$/),
+    fails('lease show $LEASE', /has expired, was revoked/),
+    fails('lease keep-alive $LEASE', /has expired, was revoked/),
+    read('lock door --ttl 86400 -- printenv LOCK_NAME LOCK_TOKEN', /^door\n\d+\n$/),
+    fails('lock door --wait 5 -- sh -c "exit 7"', /^$/, 7),
+  ],
+  journal: [
+    row('put entries.json', /^stored 1 entry/),
+    read('log', new RegExp(`^1\t{"n":${bigNumber}}\n$`)),
+    row('log --follow', /^1\t.*\n$/, { runsForever: true }),
+  ],
+  jobs: [
+    row(`job add q ${bigNumber} --id a:1 --delay 600 --attempts 2`, /^a:1\n$/),
+    row(`job add q ${bigNumber} --id a:1 --json`, /"duplicate":true/),
+    fails('job add q 2 --id a:1', /has the ID of an existing job/),
+    fails('job add q 2 --at never', /runAt/),
+    read('job get a:1', new RegExp(`"payload":${bigNumber}`)),
+    fails('job get none', /none/),
+    read('job list --queue q --state scheduled', /^a:1\tq\tdefault\tscheduled\t0\/2\n$/),
+    row('job promote a:1', /^$/),
+    row('job cancel a:1 --json', /"action":"cancel"/),
+    fails('job promote a:1', /cancelled/),
+    row('job retry a:1', /^$/),
+    row('queue pause q', /"paused": true/),
+    read('queue list', /^q\t1 ready, paused\n$/),
+    row('queue resume q', /"paused": false/),
+    read('queue set q "{\\"concurrency\\":3}"', /"concurrency": 3/),
+    fails('queue set q "{\\"concurrency\\":0}"', /concurrency/),
+    row('worker --queue q --exec cat --name w', /^a:1 done$/m, { runsForever: true }),
+    row(`job add q ${bigNumber} --id a:1 --wait`, /"state":"done"/),
+    read(`schedule put s "{\\"cron\\":\\"0 8 1 1 *\\",\\"payload\\":${bigNumber}}"`, /^s\tnext /),
+    read('schedule list', /never yet\n$/),
+    row('schedule remove s', /^$/),
+    fails('schedule remove s', /there is no schedule "s"/),
+  ],
+  services: [
+    row('node list', /^n0\topen\t.*process/, { polls: true, alsoJson: true }),
+    read('deploy shop.yaml --plan', /^web\t- -> n0/),
+    row('deploy shop.yaml', /^web\t\S+\tn0/),
+    row('service list', /^shop\tweb\t(\S+)\tn0\thealthy/, { polls: true, saves: 'INSTANCE' }),
+    read('deploy shop.yaml', /nothing has changed/),
+    read('service show shop', /^shop, by .*\nweb\t/),
+    row('service logs shop', /^hello\n$/, { polls: true, alsoJson: true }),
+    row('service logs shop --follow', /^hello\n$/, { runsForever: true }),
+    fails('service logs none', /no logs found for deployment "none"/),
+    fails('service show none', /there is no deployment "none"/),
+    // With one server, an instance has nowhere to go.
+    fails('service move $INSTANCE', /cannot be moved/),
+    fails('service move none', /there is no such instance/),
+    row('node cordon n0', /^n0 is cordoned\n$/),
+    row('node drain n0', /^n0 is draining\n$/),
+    row('node uncordon n0', /^n0 is open\n$/),
+    fails('node cordon n9', /there is no such node/),
+    row('service scale shop web 0', /^web: 0\n$/),
+    fails('service scale shop none 1', /no such service/),
+    row('service restart shop web', /^restarting web\n$/),
+    row('service remove shop', /^removing shop\n$/),
+    fails('service remove shop', /there is no deployment "shop"/),
+  ],
+  access: [
+    row('role put app "keys:read:a b" queues:submit', /^role app: /),
+    row('role grant app services:read', /^updated role app\n$/),
+    row('role revoke app queues:submit', /^updated role app\n$/),
+    read('role list', /^app\tcustom\t"keys:read:a b" services:read$/m),
+    row('user add ada@example.org app', /^added user/),
+    fails('user add ada@example.org', /already/),
+    row('user grant ada@example.org reader', /^updated user/),
+    row('user revoke ada@example.org app', /^updated user/),
+    read('user list', /^ada@example.org\treader\t/m),
+    row('token create ada@example.org --ttl 1h --label laptop', /^grt_(\w{16})_/, { saves: 'ID' }),
+    row('token revoke $ID', /^revoked token/),
+    read('token list ada@example.org', /\trevoked .*\tlaptop\n$/),
+    row('token create ada@example.org --out token --json', /"file":"token"/),
+    row('whoami --token-file token', /^user\tada@example.org\n/, { alsoJson: true }),
+    fails('user list --token-file token', /cluster:admin/),
+    fails('token list nobody', /there is no user nobody/),
+    row('user remove ada@example.org', /^removed user/),
+    row('role remove app', /^removed role app\n$/),
+    read('audit', /ada@example.org/),
+  ],
+  cluster: [
+    row('status', /GREEN/),
+    row('doctor', /problems? found/),
+    fails('leader transfer n0', /n0 is already the leader/),
+    fails('leader transfer n9', /n9/),
+    read('member list', /^n0 {2}leader /),
+    fails('member add n1', /lists no server "n1"/),
+    row('member add n1 $ADDRESS --non-voter --no-wait', /^accepted/),
+    row('member promote n1 --no-wait', /^accepted/),
+    row('member demote n1 --no-wait', /^accepted/),
+    row('member replace n1 --no-wait', /^accepted/),
+    fails('member replace n0', /n0 is still running .*--force/),
+    fails('member replace n1 --with n0', /n0 is already a voting member .*member remove n1/),
+    row('member remove n1', /^done: n0; n0 is the leader$/m),
+    fails('member remove n9', /there is no n9, only n0/),
+  ],
+};
+
+/** The commands that need the servers' gRPC ports, and the reason that they give. */
+export const grpcRows: readonly Row[] = [
+  fails('backup new.backup', /no HTTP route/),
+  fails('restore --from-text logs.txt', /no HTTP route/),
+  fails('import etcd $ADDRESS', /no HTTP route/),
+  fails('security status', /no HTTP route/),
+  fails('member invite n5=$ADDRESS --config $CONFIG', /no HTTP route/),
+  fails('member uninvite n5', /no HTTP route/),
+  fails('deploy shop.yaml override.yaml', /further files, which no HTTP route accepts/),
+  fails('job get events', /the job "events" has no HTTP route/),
+];
+
+/** `bench` has always used only a gateway, and its output is a measurement. */
+export const benchRow: Row = row('bench --seconds 1 --warmup 0', /./);
+
+/** Returns the arguments of a row. `flags` go before `--`. */
+export function toArguments(
+  { line }: Row,
+  values: Readonly<Record<string, string>>,
+  flags: readonly string[],
+): string[] {
+  const args = tokenize(line).map(arg =>
+    arg.replace(/\$([A-Z]+)/, (_, name) => values[name] ?? ''),
+  );
+  return args.toSpliced(args.includes('--') ? args.indexOf('--') : args.length, 0, ...flags);
+}
+
+/** Writes the files that the rows name. */
+export function writeInputFiles(folder: string): void {
+  const command = [process.execPath, '-e', 'console.log("hello"); setTimeout(() => {}, 60000)'];
+  const web = { command, stop_grace_period: '200ms' };
+  for (const [name, content] of Object.entries({
+    'entries.json': `{"n":${bigNumber}}`,
+    'logs.txt': 'SET a b 1\n',
+    'shop.yaml': JSON.stringify({ name: 'shop', 'x-service-type': 'Process', services: { web } }),
+    'override.yaml': 'services: {web: {environment: {A: b}}}',
+  }))
+    writeFileSync(join(folder, name), content);
+}
