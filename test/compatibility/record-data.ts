@@ -2,12 +2,15 @@ import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts } from '../fixtures/free-ports.ts';
-import { TestCluster } from '../fixtures/test-cluster.ts';
+import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { writeAccess, writeExtensions, writeVolume } from './extension-scenario.ts';
 import { createPattern } from './patterns.ts';
 import type { ReleaseFiles } from './release-files.ts';
-import { type Exchange, listMetrics, probe, RecordingClient, writeRound } from './scenario.ts';
+import { type Exchange, listMetrics, RecordingClient, writeRound } from './scenario.ts';
 import {
+  createCluster,
   dataDirectory,
+  probeRelease,
   readDatabase,
   runCommand,
   type Source,
@@ -20,12 +23,12 @@ const settleMs = 3000;
 
 /** Writes a data directory and a backup, and records what this build returns after opening them. */
 export async function recordData(release: ReleaseFiles): Promise<void> {
-  await withCluster(cluster => writeData(cluster, release));
+  await withCluster(release, cluster => writeData(cluster, release));
   for (const source of sources) {
     // The second run is slower and has its clock set years ahead. Comparing the two runs reveals
     // which values depend on time.
-    const first = await withCluster(cluster => observe(cluster, release, source, false));
-    const second = await withCluster(cluster => observe(cluster, release, source, true));
+    const first = await withCluster(release, cluster => observe(cluster, release, source, false));
+    const second = await withCluster(release, cluster => observe(cluster, release, source, true));
     const patterns = first.exchanges.map((exchange, index) =>
       createPattern(exchange, second.exchanges[index], volatilePaths(exchange)),
     );
@@ -43,15 +46,19 @@ export async function recordData(release: ReleaseFiles): Promise<void> {
 function volatilePaths({ request, status }: Exchange): RegExp {
   if (request === 'GET /v1/cluster') return /^\.body/;
   if (status >= 400) return /\.(title|detail|hint|msg)$/;
+  if (request.startsWith('POST /v3/')) return /(raft_term|cluster_id|member_id|body\.TTL)$/;
   if (/^GET \/v1\/(entries|batches)/.test(request)) return /(applied|commit)_index$/;
   return /(body\.term|index|remaining_?ms|in_?ms|left_?ms)$/i;
 }
 
-async function withCluster<Result>(run: (cluster: TestCluster) => Promise<Result>) {
+async function withCluster<Result>(
+  release: ReleaseFiles,
+  run: (cluster: TestCluster) => Promise<Result>,
+) {
   const cleanups: (() => Promise<void>)[] = [];
   const owner = { teardown: (cleanup: () => Promise<void>) => cleanups.push(cleanup) };
   try {
-    return await run(await TestCluster.create(owner, { count: 1, hasDatabase: true }));
+    return await run(await createCluster(owner, release));
   } finally {
     for (const cleanup of cleanups) await cleanup();
   }
@@ -66,7 +73,7 @@ async function observe(
   const shiftClock = 'data:text/javascript,const { now } = Date; Date.now = () => now() + 3e11';
   await startFrom(cluster, release, source, isLate ? ['--import', shiftClock] : []);
   if (isLate) await sleep(4 * settleMs);
-  const exchanges = await probe(cluster);
+  const exchanges = await probeRelease(cluster, release);
   const metrics = await listMetrics(cluster);
   await sleep(settleMs);
   return { exchanges, metrics, database: await readDatabase(cluster) };
@@ -83,6 +90,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     allow: { images: ['web'] },
     labels: { disk: 'fast' },
   };
+  const tokens = { admin: cluster.security.adminToken };
   const runServer = async (settings: object, write: () => Promise<void>): Promise<void> => {
     writeFileSync(config, JSON.stringify({ ...base, ...settings }));
     cluster.startServer('n0');
@@ -95,8 +103,11 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
   };
   const writeAll = async (name: string, revision: number): Promise<void> => {
     await writeRound(http, name);
+    await writeExtensions(cluster, name);
+    Object.assign(tokens, await writeAccess(http, name));
     await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
     await writeTimedOperations(http, name);
+    await writeVolume(http, name);
     await writeServices(http, name);
   };
   writeFileSync(join(cluster.folder, 'client.json'), JSON.stringify({ ...base, workloads }));
@@ -117,8 +128,15 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
   // Run the server without an agent, so that the state of the services stops changing.
   await runServer({}, async () => {
     await sleep(5 * settleMs);
-    await runCommand(cluster, 'backup', release.path('cluster.backup'));
+    await runCommand(
+      cluster,
+      'backup',
+      release.path('cluster.backup'),
+      '--token-file',
+      cluster.security.tokenFile,
+    );
   });
+  release.writeJsonLines('tokens.jsonl', [tokens]);
   const directory = dataDirectory(cluster);
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
   const files = names.filter(name => statSync(join(directory, name)).isFile());

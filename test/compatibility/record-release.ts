@@ -4,7 +4,7 @@
  *
  *   node dist/test/compatibility/record-release.js
  *
- * Release 0.3.0 predates this folder; the compiled folder was copied into a build of 3bcb60c.
+ * To record an earlier commit, copy this folder and test/fixtures into a checkout of that commit.
  */
 import { mkdirSync } from 'node:fs';
 import { version } from '../../src/index.ts';

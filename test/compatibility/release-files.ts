@@ -19,6 +19,11 @@ export class ReleaseFiles {
     this.version = version;
   }
 
+  /** Whether the data includes `extension-scenario.ts`, and therefore comes from a secured cluster. */
+  get hasExtensions(): boolean {
+    return this.version !== '0.3.0';
+  }
+
   path(name: string): string {
     return join(releasesDirectory, this.version, name);
   }
@@ -38,6 +43,11 @@ export class ReleaseFiles {
   writeJsonLines(name: string, values: readonly unknown[]): void {
     const lines = values.map(value => JSON.stringify(value));
     this.writeLines(name, lines);
+  }
+
+  /** The access tokens of the recorded data, by label. They are valid nowhere else. */
+  readTokens(): Readonly<Record<string, string>> {
+    return JSON.parse(readFileSync(this.path('tokens.jsonl'), 'utf8'));
   }
 
   readTypes(): TypeGraph {

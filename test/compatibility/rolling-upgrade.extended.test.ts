@@ -11,10 +11,16 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
 import { runCli } from '../security/run-cli.ts';
+import { toExtensionFlags, writeExtensions } from './extension-scenario.ts';
 import { RecordingClient, writeRound } from './scenario.ts';
 
-const releasedLevel = 3;
+/** A release with extensions also runs a custom machine, the etcd API and a non-voter, n3. */
+const releases = [
+  { version: '0.3.0', level: 3, hasExtensions: false },
+  { version: '0.4.0', level: 8, hasExtensions: true },
+] as const;
 const backlogSize = 50;
+const readLedger = 'GET /v1/machines/ledger/queries/read';
 
 /** Increments a key and reads it back in a loop. The SDK hides leader changes: no call may fail. */
 function startCounter(
@@ -69,95 +75,129 @@ async function processJobs(t: ExecutionContext, cluster: TestCluster): Promise<v
   t.deepEqual(errors, []);
 }
 
-testUnless(missingRelease('0.3.0'))(
-  'a rolling upgrade from 0.3.0 under load stays available and loses no acknowledged write',
-  async t => {
-    const { main } = buildRelease('0.3.0');
-    const releasedSdk = await import(new URL('client.js', pathToFileURL(main)).href);
-    const limits = { snapshotIntervalBytes: 20_000 };
-    const cluster = await TestCluster.create(t, { timing: 'default', limits });
-    for (const id of cluster.ids) cluster.startServer(id, [], main);
-    cluster.startGateway(main);
+for (const release of releases) {
+  testUnless(missingRelease(release.version))(
+    `a rolling upgrade from ${release.version} under load stays available and loses no acknowledged write`,
+    t => upgradeFrom(t, release),
+  );
+}
+
+async function upgradeFrom(
+  t: ExecutionContext,
+  { version, level, hasExtensions }: (typeof releases)[number],
+): Promise<void> {
+  const { main } = buildRelease(version);
+  const releasedSdk = await import(new URL('client.js', pathToFileURL(main)).href);
+  const limits = { snapshotIntervalBytes: 20_000 };
+  const cluster = await TestCluster.create(t, {
+    timing: 'default',
+    limits,
+    ...(hasExtensions && { count: 4, nonVoters: 1 }),
+  });
+  for (const id of hasExtensions ? cluster.ids : []) {
+    const [etcdPort = 0] = await freePorts(1);
+    cluster.extraFlags.set(id, toExtensionFlags(etcdPort));
+  }
+  for (const id of cluster.ids) cluster.startServer(id, [], main);
+  cluster.startGateway(main);
+  await cluster.waitForHealth('GREEN');
+  const http = new RecordingClient(cluster);
+  const writeAll = async (round: string): Promise<void> => {
+    await writeRound(http, round);
+    if (hasExtensions) await writeExtensions(cluster, round);
+  };
+  if (hasExtensions) {
+    await until(
+      'the machine is active',
+      async () => (await http.attempt(readLedger)).status === 200,
+    );
+  }
+  await writeAll('before');
+  await processJobs(t, cluster);
+
+  const writers = new Writers(cluster, 2);
+  const counters = [
+    startCounter(t, cluster, releasedSdk, 'released-sdk'),
+    startCounter(t, cluster, currentSdk, 'current-sdk'),
+  ];
+  // Require every client to make progress after each upgrade step. Otherwise the next step could
+  // end an outage and hide it.
+  const expectProgress = async (state: string): Promise<void> => {
+    const counts = () => [writers.ackedCount, ...counters.map(({ count }) => count())];
+    const countsBefore = counts();
+    await until(`progress of all clients while ${state}`, () =>
+      counts().every((count, index) => count >= (countsBefore[index] ?? 0) + 5),
+    );
+  };
+  const stop = async (id: string): Promise<void> => {
+    cluster.signal(id, 'SIGTERM');
+    t.is(await cluster.waitForExit(id), 0, cluster.output(id));
+  };
+  const restart = async (id: string, program?: string): Promise<void> => {
+    await stop(id);
+    await expectProgress(`${id} is down`);
+    cluster.startServer(id, [], program);
     await cluster.waitForHealth('GREEN');
-    const http = new RecordingClient(cluster);
-    await writeRound(http, 'before');
-    await processJobs(t, cluster);
+    await expectProgress(`${id} is back`);
+  };
+  const lead = async (id: string, round: string): Promise<void> => {
+    await until(`${id} leads`, async () => {
+      await http.attempt('POST /v1/leader/transfer', { to: id });
+      return (await cluster.leader()) === id;
+    });
+    await expectProgress(`${id} leads`);
+    await writeAll(round);
+  };
+  const hasLevel = async (expected: number): Promise<boolean> =>
+    (await cluster.view()).members.every(member => member.command_level === expected);
 
-    const writers = new Writers(cluster, 2);
-    const counters = [
-      startCounter(t, cluster, releasedSdk, 'released-sdk'),
-      startCounter(t, cluster, currentSdk, 'current-sdk'),
-    ];
-    // Require every client to make progress after each upgrade step. Otherwise the next step could
-    // end an outage and hide it.
-    const expectProgress = async (state: string): Promise<void> => {
-      const counts = () => [writers.ackedCount, ...counters.map(({ count }) => count())];
-      const countsBefore = counts();
-      await until(`progress of all clients while ${state}`, () =>
-        counts().every((count, index) => count >= (countsBefore[index] ?? 0) + 5),
-      );
-    };
-    const stop = async (id: string): Promise<void> => {
-      cluster.signal(id, 'SIGTERM');
-      t.is(await cluster.waitForExit(id), 0, cluster.output(id));
-    };
-    const restart = async (id: string, program?: string): Promise<void> => {
-      await stop(id);
-      await expectProgress(`${id} is down`);
-      cluster.startServer(id, [], program);
-      await cluster.waitForHealth('GREEN');
-      await expectProgress(`${id} is back`);
-    };
-    const lead = async (id: string, round: string): Promise<void> => {
-      await until(`${id} leads`, async () => {
-        await http.attempt('POST /v1/leader/transfer', { to: id });
-        return (await cluster.leader()) === id;
-      });
-      await expectProgress(`${id} leads`);
-      await writeRound(http, round);
-    };
-    const hasLevel = async (level: number): Promise<boolean> =>
-      (await cluster.view()).members.every(member => member.command_level === level);
+  await restart('n0');
+  await lead('n0', 'new-leader');
+  if (!hasExtensions) await expectNoNonVoters(t, cluster, /upgrade n1, .*upgrade n2, /);
+  // Until the last server is upgraded, a downgrade must work: the release can still read the data
+  // that the new build wrote.
+  await restart('n0', main);
+  await restart('n0');
+  await restart('n1');
+  await lead('n2', 'old-leader');
+  if (hasExtensions) await restart('n3');
+  else await expectNoNonVoters(t, cluster, /upgrade n2/);
+  t.true(await hasLevel(level));
+  await restart('n2');
+  await until('the new feature level', () => hasLevel(supportedFeatureLevel));
+  await writeAll('old-gateway');
 
-    await restart('n0');
-    await lead('n0', 'new-leader');
-    await expectNoNonVoters(t, cluster, /upgrade n1, .*upgrade n2, /);
-    // Until the last server is upgraded, a downgrade must work: 0.3.0 can still read the data that
-    // the new build wrote.
-    await restart('n0', main);
-    await restart('n0');
-    await restart('n1');
-    await lead('n2', 'old-leader');
-    await expectNoNonVoters(t, cluster, /upgrade n2/);
-    t.true(await hasLevel(releasedLevel));
-    await restart('n2');
-    await until('the new feature level', () => hasLevel(supportedFeatureLevel));
-    await writeRound(http, 'old-gateway');
+  await writers.stop();
+  await stop('client');
+  cluster.startGateway();
+  await cluster.leader();
+  await writeAll('after');
+  for (const counter of counters) await counter.stop();
 
-    await writers.stop();
-    await stop('client');
-    cluster.startGateway();
-    await cluster.leader();
-    await writeRound(http, 'after');
-    for (const counter of counters) await counter.stop();
-
-    await writers.check(t);
-    const { commit_index: index } = await cluster.view();
-    const readAt = async (server: string) => {
-      const query = `consistency=local&server=${server}&minIndex=${index}&limit=1000`;
-      const { keys } = await http.send<{ keys: Record<string, unknown>[] }>(`GET /v1/kv?${query}`);
-      const { jobs } = await http.send<{ jobs: Record<string, unknown>[] }>(
-        `GET /v1/jobs?${query}`,
-      );
-      return {
-        keys: keys.map(({ key, value, version, lease }) => [key, value, version, lease]),
-        jobs: jobs.map(({ id, state, attempt }) => [id, state, attempt]),
-      };
+  await writers.check(t);
+  const { commit_index: index } = await cluster.view();
+  const readAt = async (server: string) => {
+    const query = `consistency=local&server=${server}&minIndex=${index}`;
+    const { keys } = await http.send<{ keys: Record<string, unknown>[] }>(
+      `GET /v1/kv?${query}&limit=1000`,
+    );
+    const { jobs } = await http.send<{ jobs: Record<string, unknown>[] }>(
+      `GET /v1/jobs?${query}&limit=1000`,
+    );
+    const ledger = hasExtensions
+      ? await http.send<{ result: { notes: string[] } }>(`${readLedger}?${query}`)
+      : undefined;
+    return {
+      ledger: ledger?.result,
+      keys: keys.map(({ key, value, version, lease }) => [key, value, version, lease]),
+      jobs: jobs.map(({ id, state, attempt }) => [id, state, attempt]),
     };
-    const [first, ...others] = await Promise.all(cluster.ids.map(readAt));
-    // Each of the five rounds leaves 6 keys and 11 jobs.
-    t.is(first?.keys.length, 5 * 6 + counters.length);
-    t.is(first?.jobs.length, 5 * 11 + 2 * backlogSize);
-    t.deepEqual(others, [first, first]);
-  },
-);
+  };
+  const [first, ...others] = await Promise.all(cluster.ids.map(readAt));
+  // Each of the five rounds leaves 6 keys and 11 jobs, and its extensions 2 more of each.
+  const extra = hasExtensions ? 2 : 0;
+  t.is(first?.ledger?.notes.length, hasExtensions ? 5 : undefined);
+  t.is(first?.keys.length, 5 * (6 + extra) + counters.length);
+  t.is(first?.jobs.length, 5 * (11 + extra) + 2 * backlogSize);
+  for (const other of others) t.deepEqual(other, first);
+}

@@ -1,14 +1,20 @@
 import test from 'ava';
-import { TestCluster } from '../fixtures/test-cluster.ts';
+import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { findMismatches } from './patterns.ts';
 import { listRecordedReleases, type ReleaseFiles } from './release-files.ts';
-import { type Exchange, listMetrics, probe } from './scenario.ts';
-import { readDatabase, type Source, startFrom } from './stored-data.ts';
+import { type Exchange, listMetrics } from './scenario.ts';
+import {
+  createCluster,
+  probeRelease,
+  readDatabase,
+  type Source,
+  startFrom,
+} from './stored-data.ts';
 
 async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
   await startFrom(cluster, release, source);
-  const actual = await probe(cluster);
+  const actual = await probeRelease(cluster, release);
   return release
     .readJsonLines<Exchange>(`${source}-responses.jsonl`)
     .flatMap((pattern, index) => findMismatches(pattern, actual[index], `${pattern.request} `));
@@ -16,7 +22,7 @@ async function compareResponses(cluster: TestCluster, release: ReleaseFiles, sou
 
 for (const release of listRecordedReleases()) {
   test(`a server started on data from release ${release.version} gives the same HTTP responses, metric names and SQLite rows as that release`, async t => {
-    const cluster = await TestCluster.create(t, { count: 1, hasDatabase: true });
+    const cluster = await createCluster(t, release);
     t.deepEqual(await compareResponses(cluster, release, 'data-directory'), []);
 
     const metrics = new Set(await listMetrics(cluster));
@@ -30,7 +36,7 @@ for (const release of listRecordedReleases()) {
   });
 
   test(`a cluster restored from a backup of release ${release.version} gives the same responses as that release`, async t => {
-    const cluster = await TestCluster.create(t, { count: 1 });
+    const cluster = await createCluster(t, release);
     t.deepEqual(await compareResponses(cluster, release, 'backup'), []);
   });
 }

@@ -1,8 +1,12 @@
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
+import type { TeardownScope } from '../fixtures/teardown-scope.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+import { probeExtensions, toExtensionFlags } from './extension-scenario.ts';
 import { programPath, type ReleaseFiles } from './release-files.ts';
+import { type Exchange, probe } from './scenario.ts';
 
 export const sources = ['data-directory', 'backup'] as const;
 export type Source = (typeof sources)[number];
@@ -14,6 +18,19 @@ export async function runCommand(cluster: TestCluster, ...words: string[]): Prom
   await promisify(execFile)(process.execPath, [programPath, ...words, '--config', config]);
 }
 
+/** Prepares a one-server cluster of the kind on which the release's data is recorded. */
+export async function createCluster(
+  scope: Pick<TeardownScope, 'teardown'>,
+  release: ReleaseFiles,
+): Promise<TestCluster> {
+  const cluster = await TestCluster.create(scope, { count: 1, hasDatabase: true });
+  if (!release.hasExtensions) return cluster;
+  await cluster.setSecurityMode('require');
+  const [etcdPort = 0] = await freePorts(1);
+  cluster.extraFlags.set('n0', toExtensionFlags(etcdPort));
+  return cluster;
+}
+
 /** Starts a one-server cluster and its gateway from the data that a release wrote. */
 export async function startFrom(
   cluster: TestCluster,
@@ -23,11 +40,22 @@ export async function startFrom(
 ): Promise<void> {
   if (source === 'backup') await runCommand(cluster, 'restore', release.path('cluster.backup'));
   else release.unpackDataDirectory(dataDirectory(cluster));
+  if (release.hasExtensions) cluster.security.adminToken = release.readTokens()['admin'] ?? '';
   cluster.startServer('n0', nodeFlags);
   cluster.startGateway();
   await cluster.leader().catch(cause => {
     throw new Error(`the server did not start:\n${cluster.output('n0')}`, { cause });
   });
+}
+
+/** Reads all of a release's data, and writes on top of it. */
+export async function probeRelease(
+  cluster: TestCluster,
+  release: ReleaseFiles,
+): Promise<Exchange[]> {
+  const exchanges = await probe(cluster);
+  if (!release.hasExtensions) return exchanges;
+  return [...exchanges, ...(await probeExtensions(cluster, release.readTokens()))];
 }
 
 /** Reads the columns of every table in `raft.db`, and its jobs and queues. */

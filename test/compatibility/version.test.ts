@@ -1,0 +1,21 @@
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import { version } from '../../src/common/platform/package.ts';
+import { listRecordedReleases } from './release-files.ts';
+
+const changelog = readFileSync('CHANGELOG.md', 'utf8');
+const recorded = listRecordedReleases().map(release => release.version);
+
+test('the version is a recorded release without unreleased changes, or the next one with "-dev"', t => {
+  const hasUnreleasedChanges = changelog.includes('\n## Unreleased\n');
+  t.is(recorded.includes(version), !hasUnreleasedChanges, 'see "Releasing" in CONTRIBUTING.md');
+  t.is(version.endsWith('-dev'), hasUnreleasedChanges);
+  t.false(recorded.some(release => version === `${release}-dev`));
+});
+
+test('the changelog has a section for each recorded release, and names the commit of past ones', t => {
+  for (const release of recorded) {
+    const start = release === version ? '' : '\nCommit `';
+    t.true(changelog.includes(`\n## ${release}\n${start}`), release);
+  }
+});
