@@ -1,5 +1,6 @@
 import { type Check, findChecks, listChecks } from './checker.ts';
 import { hasDedicatedCheckers, loadCheckers } from './checkers.ts';
+import { runCheck } from './run-check.ts';
 import type { CheckResult, Kill } from './run-mutants.ts';
 
 /*
@@ -32,7 +33,7 @@ async function findKill(): Promise<Kill | undefined> {
 
 async function runChecks(checks: readonly Check[]): Promise<Kill | undefined> {
   for (const { name, run } of checks) {
-    const message = await runCheck(run);
+    const message = await findFailure(run);
     if (message !== undefined) return { check: name, message };
   }
   return undefined;
@@ -54,23 +55,15 @@ async function simulate(): Promise<Kill | undefined> {
 
 async function checkSeed(seed: number): Promise<Kill | undefined> {
   const { findViolation } = await loadSimulator();
-  const message = await runCheck(() => findViolation(seed));
+  const message = await findFailure(() => findViolation(seed));
   return message === undefined ? undefined : { check: `simulator, seed ${seed}`, message, seed };
 }
 
-/**
- * Runs a check and returns its failure message. A SyntaxError, ReferenceError or TypeError suggests
- * an invalid mutant and does not count as a kill.
- */
-async function runCheck(check: Check['run']): Promise<string | undefined> {
-  try {
-    return await check();
-  } catch (error) {
-    const isCrash = [SyntaxError, ReferenceError, TypeError].some(kind => error instanceof kind);
-    if (!isCrash && error instanceof Error) return `${error.name}: ${error.message}`;
-    crash ??= String(error);
-    return undefined;
-  }
+/** Returns the message of a failure that counts as a kill. */
+async function findFailure(check: Check['run']): Promise<string | undefined> {
+  const outcome = await runCheck(check);
+  if (outcome.type === 'inconclusive') crash ??= outcome.message;
+  return outcome.type === 'failed' ? outcome.message : undefined;
 }
 
 const result: CheckResult = { kill: await findKill(), crash };

@@ -13,7 +13,7 @@ export type Kill = {
 /** The result of running the checks against one mutant. */
 export type CheckResult = {
   readonly kill: Kill | undefined;
-  /** The error, if the mutated build crashed in a way that does not count as a kill. */
+  /** The error, if the mutated build crashed or timed out, which does not count as a kill. */
   readonly crash: string | undefined;
 };
 
@@ -25,11 +25,10 @@ const messageMaxLength = 300;
 /** Describes which check killed a mutant, or why it survived. */
 export function formatVerdict({ kill, crash }: CheckResult): string {
   if (kill !== undefined) return `${kill.check}: ${kill.message.slice(0, messageMaxLength)}`;
-  return crash === undefined ? 'SURVIVED' : `SURVIVED (crashed without failing a check): ${crash}`;
+  return crash === undefined ? 'SURVIVED' : `SURVIVED (crashed or timed out): ${crash}`;
 }
 
 const concurrency = 2;
-const verifiedSeedCount = 2000;
 
 /** Tests each mutant in a separate process. */
 export function runMutants(
@@ -100,9 +99,6 @@ async function testMutant(
   return { kill: (await failsWithoutMutant(kill)) ? undefined : kill, crash };
 }
 
-/**
- * Returns whether the seed also fails without the mutant, which voids the kill. The first seeds are
- * not rerun, because `test/simulation/seeds.extended.test.ts` verifies that they pass.
- */
+/** Returns whether the seed also fails without the mutant, which voids the kill. */
 const failsWithoutMutant = async (kill: Kill | undefined): Promise<boolean> =>
-  (kill?.seed ?? 0) > verifiedSeedCount && (await runSeed(kill?.seed ?? 0)).type === 'failed';
+  kill?.seed !== undefined && (await runSeed(kill.seed)).type === 'failed';

@@ -14,11 +14,13 @@ import { agentCase, host } from './secured-agent.ts';
 
 const n1 = { kind: 'server', name: 'n1' } as const;
 
-function assertEnds(stream: Readable): Promise<void> {
+/** Counts the agent's access checks instead of time, so that a slow machine cannot fail it. */
+async function assertEnds(stream: Readable, cluster: { recheckCount: number }): Promise<void> {
   stream.resume();
-  return assert.doesNotReject(
-    until('the stream to end', () => stream.readableEnded || stream.destroyed, 4000),
-  );
+  const hasEnded = (): boolean => stream.readableEnded || stream.destroyed;
+  const countMax = cluster.recheckCount + 50;
+  await until('the access checks', () => hasEnded() || cluster.recheckCount >= countMax);
+  assert.ok(hasEnded(), 'the stream is open after 50 access checks');
 }
 
 async function assertEchoes(socket: Socket): Promise<void> {
@@ -51,7 +53,7 @@ export const agentAccessCases: readonly Case[] = [
       const caller = overTls(n1);
       const socket = await tunnel(caller);
       cluster.revokedSerials.push(caller.tls?.own?.serial ?? '');
-      await assertEnds(socket);
+      await assertEnds(socket, cluster);
       await assert.rejects(tunnel(caller));
     },
   ),
@@ -71,7 +73,7 @@ export const agentAccessCases: readonly Case[] = [
     const response = await follow(overTls(), token);
     assert.equal(response.statusCode, 200);
     cluster.tokens = [];
-    await assertEnds(response);
+    await assertEnds(response, cluster);
   }),
   agentCase('the shared token works until the mode becomes require', 'off', async agent => {
     const { follow, tunnel, overTls, setMode, token } = agent;
@@ -85,7 +87,7 @@ export const agentAccessCases: readonly Case[] = [
     const mutualTlsTunnel = await tunnel(overTls(n1));
     const shared = [plaintextTunnel, await tunnel(overTls()), ...responses];
     setMode('require');
-    await Promise.all(shared.map(assertEnds));
+    await Promise.all(shared.map(stream => assertEnds(stream, agent.cluster)));
     await assertEchoes(mutualTlsTunnel);
   }),
   agentCase('an agent follows changes of its certificate and CAs', 'require', async agent => {

@@ -65,7 +65,7 @@ async function startAgent(scope: TeardownScope, mode: SecurityMode, isUp: boolea
   const setup = await createCredentials(scope);
   setup.setMode(mode);
   const token = setup.files.adminToken;
-  const cluster = { isUp, tokens: [token], revokedSerials: [] as string[] };
+  const cluster = { isUp, tokens: [token], revokedSerials: [] as string[], recheckCount: 0 };
   const call = <Value>(value: Value): Promise<Value> =>
     cluster.isUp ? Promise.resolve(value) : Promise.reject(new ClusterError('noLeader', 'down'));
   const authorize = async (candidate: string): Promise<void> => {
@@ -84,7 +84,10 @@ async function startAgent(scope: TeardownScope, mode: SecurityMode, isUp: boolea
     security: {
       credentials: setup.credentials,
       authorizeLogs: authorize,
-      listRevokedSerials: () => call(cluster.revokedSerials),
+      listRevokedSerials: () => {
+        cluster.recheckCount += 1;
+        return call(cluster.revokedSerials);
+      },
       recheckMs: 10,
     },
   });
