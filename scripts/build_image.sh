@@ -1,7 +1,7 @@
 #!/bin/sh
 # Builds the container image "gossip-raft" from the current build: scripts/build_image.sh [BASE]
 # BASE is an image with Node.js and glibc, or "local" to make one from this machine's Node.js.
-# The default is node:20-slim, or "local" if that cannot be pulled.
+# The default is node:26-slim, or "local" if that cannot be pulled.
 #
 #   RAFT_ENGINE  docker or podman (default: the first that works)
 set -eu
@@ -15,7 +15,7 @@ umask 022
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-base=${1:-docker.io/library/node:20-slim}
+base=${1:-docker.io/library/node:26-slim}
 if [ $# = 0 ] && ! "$engine" image inspect "$base" > /dev/null 2>&1 &&
   ! timeout 120 "$engine" pull "$base"; then
   echo 'Cannot pull the base image: building one from the local Node.js installation.'
