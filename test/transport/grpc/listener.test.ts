@@ -162,7 +162,10 @@ test('no gRPC stream above the per-connection limit keeps waiting after others a
   );
   // On Node.js 26, node:http2 refuses a stream that arrives together with the reset that made room.
   const allowed = process.version.startsWith('v20.') ? [] : [status.RESOURCE_EXHAUSTED];
-  t.deepEqual(codes.filter(code => !allowed.includes(code)), []);
+  t.deepEqual(
+    codes.filter(code => !allowed.includes(code)),
+    [],
+  );
 });
 
 test('stopListening closes one port’s connections and refuses new ones, while the gRPC server’s other port keeps its streams', async t => {

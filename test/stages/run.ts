@@ -1,0 +1,91 @@
+/*
+ * Runs tests against the current build. `.ci/run` installs their prerequisites.
+ *
+ *   npm test                            the fast stage, which needs only Node.js
+ *   npm test -- FILE...                 the named test files
+ *   npm run test:extended               every other stage
+ *   npm run test:extended -- STAGE...   the named stages; `gate` is the gate's share of them
+ */
+import { spawnSync } from 'node:child_process';
+import { randomInt } from 'node:crypto';
+import { findStage, isExclusive, isInGate, listTestFiles, type Stage, stages } from './stages.ts';
+import { type Step, StepRunner } from './step-runner.ts';
+
+const ava = 'node_modules/.bin/ava';
+/** The simulator and the mutants need far less CPU time on the newest Node.js than on version 20. */
+const newestNode = process.env['NEWEST_NODE'] ?? process.execPath;
+const gateSeedCount = 200;
+const freshSeedCount = 200;
+
+const runner = new StepRunner('results/test-logs', text => process.stdout.write(text));
+const listFiles = (stage: Stage): string[] =>
+  listTestFiles().filter(file => findStage(file) === stage);
+
+const testFile = (file: string, node = process.execPath, ...flags: string[]): Step => ({
+  name: file,
+  command: [node, ava, ...flags, file],
+});
+
+const simulate = (from: number, count: number): Step => ({
+  name: `simulate --from ${from} --seeds ${count}`,
+  command: [newestNode, 'dist/main.js', 'simulate', '--from', `${from}`, '--seeds', `${count}`],
+});
+
+function runAva(args: readonly string[]): void {
+  const { status } = spawnSync(process.execPath, [ava, ...args], { stdio: 'inherit' });
+  if (status !== 0) process.exitCode = 1;
+}
+
+async function runClusterFiles(files: readonly string[]): Promise<void> {
+  await runner.run(files.filter(isExclusive).map(file => testFile(file)));
+  await runner.run(
+    files.filter(file => !isExclusive(file)).map(file => testFile(file)),
+    2,
+  );
+}
+
+const runMutants = (selection: 'all' | 'gate'): Promise<void> =>
+  runner.run(
+    listFiles('mutants').map(file => ({
+      ...testFile(file, newestNode),
+      env: { MUTANTS: selection },
+    })),
+  );
+
+async function runSimulation(): Promise<void> {
+  const steps = listFiles('simulation').map(file => testFile(file, newestNode, '--timeout', '2h'));
+  await runner.run(steps, 2);
+  await runner.run([simulate(randomInt(10 ** 7, 10 ** 9), freshSeedCount)]);
+}
+
+async function runGate(): Promise<void> {
+  await runner.run([simulate(1, gateSeedCount)]);
+  await runMutants('gate');
+  await runClusterFiles(listTestFiles().filter(isInGate));
+}
+
+const runs: Readonly<Record<Stage | 'gate', () => Promise<void> | void>> = {
+  fast: () => runAva(['--concurrency', '3', ...listFiles('fast')]),
+  mutants: () => runMutants('all'),
+  simulation: runSimulation,
+  cluster: () => runClusterFiles(listFiles('cluster')),
+  containers: () => runClusterFiles(listFiles('containers')),
+  package: () => runClusterFiles(listFiles('package')),
+  gate: runGate,
+};
+const isRunName = (word: string): word is keyof typeof runs => Object.hasOwn(runs, word);
+
+const args = process.argv.slice(2);
+const words = args.filter(arg => arg !== '--extended');
+const defaults = args.includes('--extended')
+  ? stages.filter(stage => stage !== 'fast')
+  : (['fast'] as const);
+if (words.every(isRunName)) {
+  for (const name of words.length > 0 ? words : defaults) await runs[name]();
+} else {
+  runAva(words);
+}
+for (const path of runner.failureLogs) {
+  process.stdout.write(`A step failed. Its output is in ${path}\n`);
+  process.exitCode = 1;
+}

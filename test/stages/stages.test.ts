@@ -1,0 +1,58 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import { parse } from 'yaml';
+import { mutants } from '../mutants/mutants.ts';
+import { selectForGate } from '../mutants/select-mutants.ts';
+import { findStage, hasPrefix, listedPrefixes, listTestFiles, stages } from './stages.ts';
+import { StepRunner } from './step-runner.ts';
+
+test('every listed path matches a test file, and every stage has one', t => {
+  const files = listTestFiles();
+  t.deepEqual(
+    listedPrefixes.filter(prefix => !files.some(file => hasPrefix(file, [prefix]))),
+    [],
+  );
+  t.deepEqual(new Set(files.map(findStage)), new Set(stages));
+});
+
+test('.ci/run and the nightly workflow run every stage', t => {
+  t.true(readFileSync('.ci/run', 'utf8').includes(`all_stages='${stages.join(' ')}'`));
+  const { jobs } = parse(readFileSync('.github/workflows/ci.yml', 'utf8'));
+  t.true(jobs.test.strategy.matrix.stage.includes(JSON.stringify(stages)));
+});
+
+test('StepRunner continues after a failure, and keeps only the log of the failed step', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const printed: string[] = [];
+  const runner = new StepRunner(folder, text => printed.push(text));
+  await runner.run([
+    { name: 'bad', command: ['sh', '-c', 'echo the cause >&2; exit 1'] },
+    { name: 'killed', command: ['sh', '-c', 'kill -9 $$'] },
+    { name: 'good', command: ['sh', '-c', 'echo 2 tests passed'] },
+  ]);
+  t.deepEqual(runner.failureLogs, [join(folder, 'bad.log'), join(folder, 'killed.log')]);
+  t.is(readdirSync(folder).length, 2);
+  t.is(readFileSync(join(folder, 'bad.log'), 'utf8'), 'the cause\n');
+  t.regex(printed.join(''), /^FAILED .* bad\nthe cause\n[\s\S]*^passed .* s {2}good \(2 tests/m);
+});
+
+test('the gate selects a tenth of the mutants, and ten commits can cover them all', t => {
+  const shares = Array.from({ length: 10 }, (_, digit) =>
+    selectForGate(mutants, { commit: `0000000${digit}`, files: [], mutantsDiff: '' }),
+  );
+  t.true(shares.every(({ length }) => Math.abs(length - mutants.length / 10) < 1));
+  t.is(new Set(shares.flat()).size, mutants.length);
+});
+
+test('the gate also selects the mutants of changed files, and changed mutants', t => {
+  const file = 'src/consensus/replication/commit.ts';
+  const edited = mutants[1] ?? t.fail('there are no mutants');
+  const change = { commit: '00000000', files: [file], mutantsDiff: `+  '${edited.name}',` };
+  const selected = selectForGate(mutants, change);
+  const ofFile = mutants.filter(({ edits }) => edits.some(edit => edit.file === file));
+  t.true(ofFile.length > 1);
+  t.true([edited, ...ofFile].every(mutant => selected.includes(mutant)));
+});
