@@ -182,7 +182,9 @@ export async function probe(cluster: TestCluster): Promise<Exchange[]> {
     await http.send('POST /v1/jobs/claim', { worker: 'next', queues: [name], max: 10 });
   }
   await writeRound(http, 'new');
-  await http.send('GET /v1/cluster');
+  const { clients } = await http.send<{ clients: { url: unknown }[] }>('GET /v1/cluster');
+  // The gateway and the server's etcd port connect in either order. Only the gateway has a URL.
+  clients.sort((a, b) => Number(a.url === null) - Number(b.url === null));
   return http.exchanges;
 }
 
