@@ -103,6 +103,8 @@ export async function runLocalCluster(options: DevOptions): Promise<void> {
   await leaderPromise;
   const tookMs = Date.now() - startedAt;
   const health = await waitForHealth(gateway, isCancelled);
+  // The banner names the leader, and another election may have begun meanwhile.
+  await waitForLeader(gateway, log, isCancelled);
   if (!isStopping) printWelcome(configuration, gateway, options, { tookMs, health });
 }
 
