@@ -150,17 +150,21 @@ function send({
     };
     const httpRequest = createHttpRequest(`${url}${path}`, { agent, method, headers }, response => {
       const isSuccess = (response.statusCode ?? 500) < 300;
+      // Any web server can respond with 200. A gateway's write also has this header.
+      const isForeign = isSuccess && method !== 'GET' && !('x-raft-index' in response.headers);
       let detail = '';
       if (isSuccess) response.resume();
       else
         response.once('data', chunk => {
-          detail = `: ${String(chunk).trim().slice(0, detailMaxLength)}`;
+          detail = `: ${String(chunk).trim().replace(/\s+/g, ' ').slice(0, detailMaxLength)}`;
         });
       response.once('error', ({ message }) =>
         reject(new StartupError(`the response from ${url} is incomplete (${message})`)),
       );
       response.once('end', () => {
-        if (isSuccess) resolve();
+        if (isForeign)
+          reject(new StartupError(`${url} is not a Gossip-Raft gateway; check the URL`));
+        else if (isSuccess) resolve();
         else reject(new StartupError(`${url} responded with HTTP ${response.statusCode}${detail}`));
       });
     });
