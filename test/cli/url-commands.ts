@@ -103,6 +103,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     row('deploy shop.yaml', /^web\t\S+\tn0/),
     row('service list', /^shop\tweb\t(\S+)\tn0\thealthy/, { polls: true, saves: 'INSTANCE' }),
     read('deploy shop.yaml', /nothing has changed/),
+    row('deploy shop.yaml override.yaml --plan', /^web\t/),
     read('service show shop', /^shop, by .*\nweb\t/),
     row('service logs shop', /^hello\n$/, { polls: true, alsoJson: true }),
     row('service logs shop --follow', /^hello\n$/, { runsForever: true }),
@@ -168,7 +169,7 @@ export const grpcRows: readonly Row[] = [
   fails('security status', /no HTTP route/),
   fails('member invite n5=$ADDRESS --config $CONFIG', /no HTTP route/),
   fails('member uninvite n5', /no HTTP route/),
-  fails('deploy shop.yaml override.yaml', /further files, which no HTTP route accepts/),
+  fails('deploy secret.yaml', /includes local files, .* no HTTP route accepts/),
   fails('job get events', /the job "events" has no HTTP route/),
 ];
 
@@ -195,7 +196,10 @@ export function writeInputFiles(folder: string): void {
     'entries.json': `{"n":${bigNumber}}`,
     'logs.txt': 'SET a b 1\n',
     'shop.yaml': JSON.stringify({ name: 'shop', 'x-service-type': 'Process', services: { web } }),
-    'override.yaml': 'services: {web: {environment: {A: b}}}',
+    'override.yaml': 'services: {web: {env_file: web.env, environment: {A: "$HOME $$5"}}}',
+    'web.env': 'B=1',
+    'secret.yaml':
+      'name: s\nservices: {web: {image: web, secrets: [key]}}\nsecrets: {key: {file: web.env}}',
   }))
     writeFileSync(join(folder, name), content);
 }

@@ -33,7 +33,7 @@ let byConfig: Target;
 let byUrl: Target;
 
 async function startTarget(usesUrl: boolean): Promise<Target> {
-  const workloads = { allow: { commands: [process.execPath] } };
+  const workloads = { allow: { commands: [process.execPath], images: ['web'] } };
   const options = { count: 1, timing: 'default', security: 'require', workloads } as const;
   const cluster = await TestCluster.start(scope, options);
   const { folder, url, security } = cluster;

@@ -1,5 +1,4 @@
 import {
-  type DeploymentRequest,
   type DesiredDeployment,
   toDeploymentRequest,
 } from '../../api/services/parse-deployment.ts';
@@ -12,7 +11,13 @@ import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { checkDeployment, countOf, formatDiagnostics } from './check-deployment.ts';
 import { createLocalWorkspace } from './local-workspace.ts';
-import type { Placement, Plan, ServiceBackend, Submitted } from './service-backend.ts';
+import type {
+  Placement,
+  Plan,
+  ProjectRequest,
+  ServiceBackend,
+  Submitted,
+} from './service-backend.ts';
 import { getUserName } from './user-name.ts';
 import { withServices } from './with-services.ts';
 
@@ -41,10 +46,11 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
     envFiles,
     projectFolder: options.projectDirectory,
   };
-  if (options.check === true) return checkDeployment({ from: project, name }, options);
+  const input = { from: project, name };
+  if (options.check === true) return checkDeployment(input, options);
   await withServices(options, async backend => {
     const rules = await backend.getRules();
-    const { deployment, failure, warnings } = inspectDeployment({ from: project, name }, rules);
+    const { deployment, failure, warnings } = inspectDeployment(input, rules);
     for (const line of formatDiagnostics('warning', warnings)) printNotice(line);
     if (failure !== undefined || deployment === undefined) {
       const errors = (failure?.errors ?? []).map(formatDiagnostic);
@@ -54,7 +60,7 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
     }
     const request = toDeploymentRequest(deployment, { by: getUserName() });
     const replacementWarnings = await warnOfReplacedProject(backend, request.desired);
-    const output = await submit(backend, request, options);
+    const output = await submit(backend, { ...request, input }, options);
     const clusterWarnings = [...replacementWarnings, ...output.warnings];
     for (const warning of clusterWarnings) printNotice(`warning: ${warning}`);
     const allWarnings = [...warnings.map(({ message }) => message), ...clusterWarnings];
@@ -64,7 +70,7 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
 
 async function submit(
   backend: ServiceBackend,
-  request: DeploymentRequest,
+  request: ProjectRequest,
   { plan }: DeployOptions,
 ): Promise<Output> {
   if (plan === true) {

@@ -1,14 +1,9 @@
-import { isDeepStrictEqual } from 'node:util';
 import { abortProblem } from '../../api/abort-problem.ts';
 import type { toNodeBody } from '../../api/services/deployment-body.ts';
-import { type DeploymentRequest, getDeploymentRules } from '../../api/services/parse-deployment.ts';
+import { getDeploymentRules } from '../../api/services/parse-deployment.ts';
 import { listSeedServers } from '../../client/create-client.ts';
-import { toBuffer } from '../../common/codec/byte-string.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import {
-  type DeploymentRules,
-  inspectDeployment,
-} from '../../orchestrator/compose/read-deployment.ts';
+import type { DeploymentRules } from '../../orchestrator/compose/read-deployment.ts';
 import type { LogRequest } from '../../orchestrator/proxy/log-client.ts';
 import type { GatewayRequest } from '../../sdk/session/gateway-pool.ts';
 import { fetchConfiguration } from '../support/discover-cluster.ts';
@@ -17,6 +12,7 @@ import { urlPath, withQuery } from '../support/url-path.ts';
 import { withServers } from '../support/with-client.ts';
 import { readGatewayLogs } from './gateway-logs.ts';
 import { GrpcServices } from './grpc-services.ts';
+import { toDocument } from './project-document.ts';
 import type {
   DeploymentDetails,
   ListedInstance,
@@ -25,13 +21,14 @@ import type {
   NodeState,
   Placement,
   Plan,
+  ProjectRequest,
   ServiceBackend,
   Submitted,
 } from './service-backend.ts';
 
 const nodeActions = { draining: 'drain', cordoned: 'cordon', open: 'uncordon' } as const;
 const localProjectReason =
-  'the project uses variables, profiles or further files, which no HTTP route accepts';
+  'the project includes local files, such as secrets, which no HTTP route accepts';
 
 /** Deployments and nodes, reached through the HTTP API wherever a route can do the same. */
 export class GatewayServices implements ServiceBackend {
@@ -51,7 +48,7 @@ export class GatewayServices implements ServiceBackend {
     return (await this.getDeployment(deployment))?.body.services.map(({ name }) => name) ?? [];
   }
 
-  async plan(request: DeploymentRequest): Promise<Submitted<Plan>> {
+  async plan(request: ProjectRequest): Promise<Submitted<Plan>> {
     const response = await this.#sendDocument<Plan>(request, { plan: true });
     if (response === undefined)
       return this.#overGrpc(localProjectReason, grpc => grpc.plan(request));
@@ -59,7 +56,7 @@ export class GatewayServices implements ServiceBackend {
     return { ...response, result: { changes, decisions, ends, whole } };
   }
 
-  async deploy(request: DeploymentRequest): Promise<Submitted<Placement>> {
+  async deploy(request: ProjectRequest): Promise<Submitted<Placement>> {
     const response = await this.#sendDocument<Placement>(request, { plan: false });
     if (response === undefined)
       return this.#overGrpc(localProjectReason, grpc => grpc.deploy(request));
@@ -67,36 +64,26 @@ export class GatewayServices implements ServiceBackend {
     return { ...response, result: { name, changed, instances } };
   }
 
-  /**
-   * Sends the project's first file. Sends nothing and returns undefined if the gateway, which has
-   * neither this machine's files nor its variables, would read another deployment from it.
-   */
+  /** Sends the project as one document. Returns undefined if it cannot be written as one. */
   async #sendDocument<Result>(
-    { desired: { name, source, units } }: DeploymentRequest,
+    request: ProjectRequest,
     { plan }: { readonly plan: boolean },
   ): Promise<Submitted<Result> | undefined> {
-    const document = toBuffer(source);
-    const noRules = { takenPorts: new Set<number>(), allow: undefined };
-    const report = inspectDeployment({ from: document, name }, noRules);
-    const body = document.toString();
-    const isSame =
-      report.failure === undefined &&
-      report.deployment?.name === name &&
-      isDeepStrictEqual(report.deployment.units, units) &&
-      document.equals(Buffer.from(body));
-    if (!isSame) return undefined;
+    const { name } = request.desired;
+    const document = toDocument(request);
+    if (document === undefined) return undefined;
     const result = await this.#gateway.write<Result & { readonly warnings?: readonly string[] }>(
       {
         method: 'POST',
         path: withQuery('/v1/deployments', { name, plan }),
-        body,
+        body: document.text,
         contentType: 'application/yaml',
         expects: plan ? 'whole' : 'changed',
       },
       plan ? { isRepeatable: true } : {},
     );
-    const fileWarnings = new Set(report.warnings.map(({ message }) => message));
-    return { result, warnings: (result.warnings ?? []).filter(text => !fileWarnings.has(text)) };
+    const warnings = (result.warnings ?? []).filter(text => !document.warnings.includes(text));
+    return { result, warnings };
   }
 
   async listInstances(): Promise<readonly ListedInstance[]> {

@@ -7,6 +7,7 @@ import type { DeploymentRequest } from '../../api/services/parse-deployment.ts';
 import type { PlacedService } from '../../api/services/placed-services.ts';
 import type { toVolumesBody } from '../../api/services/volume-body.ts';
 import type { toPlanBody } from '../../gateway/services/plan-deployment.ts';
+import type { ProjectInput } from '../../orchestrator/compose/project/read-project.ts';
 import type { DeploymentRules } from '../../orchestrator/compose/read-deployment.ts';
 import type { LogRequest } from '../../orchestrator/proxy/log-client.ts';
 import type { DeploymentBody } from '../../sdk/client/transport.ts';
@@ -39,6 +40,8 @@ export type Logs = {
   readonly isFound: boolean;
 };
 
+/** A deployment, and the project that it was read from. */
+export type ProjectRequest = DeploymentRequest & { readonly input: ProjectInput };
 export type Plan = ReturnType<typeof toPlanBody>;
 export type Placement = {
   readonly name: string;
@@ -53,8 +56,8 @@ export type ServiceBackend = {
   getRules(): Promise<DeploymentRules>;
   /** Returns the names of a deployment's services, or none if there is no such deployment. */
   listServiceNames(deployment: string): Promise<readonly string[]>;
-  plan(request: DeploymentRequest): Promise<Submitted<Plan>>;
-  deploy(request: DeploymentRequest): Promise<Submitted<Placement>>;
+  plan(request: ProjectRequest): Promise<Submitted<Plan>>;
+  deploy(request: ProjectRequest): Promise<Submitted<Placement>>;
   /** Returns the instances, ordered by ID. */
   listInstances(): Promise<readonly ListedInstance[]>;
   getDeployment(

@@ -33,6 +33,8 @@ export type Project = {
   readonly source: Uint8Array;
   /** The folder of the first file, or `--project-directory`. */
   readonly folder: string;
+  /** The merged files, with variables replaced. */
+  readonly tree: TreeNode;
   readonly document: ComposeDocument;
   readonly dialect: Dialect;
   readonly driver: (typeof drivers)[keyof typeof drivers];
@@ -77,7 +79,7 @@ export function readProject(input: ProjectInput, diagnostics: Diagnostics): Proj
   if (document.ServiceType !== undefined && document['x-service-type'] !== undefined)
     report.error(['ServiceType'], 'conflicts with "x-service-type"; remove one');
   const driver = drivers[document.ServiceType ?? document['x-service-type'] ?? 'Docker'];
-  return { ...context, name, source, folder, document, driver, inactiveServices, report };
+  return { ...context, name, source, folder, tree, document, driver, inactiveServices, report };
 }
 
 function parseFiles(files: readonly ComposeFile[]): { documents: TreeNode[]; dialect: Dialect } {

@@ -127,7 +127,10 @@ function readEnvFiles(
 }
 
 /** Combines `env_file` and `environment`. In `environment`, a name without a value unsets it. */
-function readEnvironment(project: Project, [name, service]: NamedService): Record<string, string> {
+export function readEnvironment(
+  project: Project,
+  [name, service]: NamedService,
+): Record<string, string> {
   const own = Object.entries(service.environment);
   const isSet = (entry: [string, string | null]): entry is [string, string] => entry[1] !== null;
   const path = ['services', name, 'env_file'];
@@ -135,7 +138,10 @@ function readEnvironment(project: Project, [name, service]: NamedService): Recor
   return Object.fromEntries([...new Map([...fromFiles, ...own])].filter(isSet));
 }
 
-function readLabels(project: Project, [name, service]: NamedService): Record<string, string> {
+export function readLabels(
+  project: Project,
+  [name, service]: NamedService,
+): Record<string, string> {
   const files = service.label_file.map(path => ({ path, required: true }));
   const fromFiles = readEnvFiles(project, ['services', name, 'label_file'], files);
   return { ...Object.fromEntries(fromFiles), ...service.labels };

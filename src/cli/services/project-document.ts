@@ -1,0 +1,29 @@
+import { isDeepStrictEqual } from 'node:util';
+import { toBuffer } from '../../common/codec/byte-string.ts';
+import { flattenProject } from '../../orchestrator/compose/flatten-project.ts';
+import { inspectDeployment } from '../../orchestrator/compose/read-deployment.ts';
+import type { ProjectRequest } from './service-backend.ts';
+
+/** A Compose file for `POST /v1/deployments`, and the warnings that the gateway will have about it. */
+type ProjectDocument = { readonly text: string; readonly warnings: readonly string[] };
+
+/**
+ * Returns a document from which a gateway, without this machine's files and variables, reads exactly
+ * the requested deployment. Returns undefined if neither the first file nor the flattened project is
+ * one.
+ */
+export function toDocument({ desired, input }: ProjectRequest): ProjectDocument | undefined {
+  const { name, source, units } = desired;
+  const accept = (text: string): ProjectDocument | undefined => {
+    const { deployment, failure, warnings } = inspectDeployment(
+      { from: Buffer.from(text), name },
+      { takenPorts: new Set(), allow: undefined },
+    );
+    const isSame =
+      failure === undefined &&
+      deployment?.name === name &&
+      isDeepStrictEqual(deployment.units, units);
+    return isSame ? { text, warnings: warnings.map(({ message }) => message) } : undefined;
+  };
+  return accept(toBuffer(source).toString()) ?? accept(flattenProject(input));
+}
