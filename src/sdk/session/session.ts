@@ -41,6 +41,8 @@ export type RequestOptions = WriteOptions &
 const queueShare = 0.9;
 /** How long `close` waits for the cluster to revoke leases. Otherwise they expire. */
 const cleanUpMaxMs = 2000;
+/** Leaves `close` the time to try another endpoint if the first is hung. */
+const cleanUpAttemptMs = 800;
 
 /** Runs the calls of one client on its transport, with deadlines, retries and cancellation. */
 export class Session<Transport extends Endpoints = Endpoints> {
@@ -107,7 +109,16 @@ export class Session<Transport extends Endpoints = Endpoints> {
         if (!hasPermit) throw this.#overloadedError(waitMs);
       }
       const onRetry = (error: ClusterError): void => this.#reportRetry(error, options);
-      const call = { ...options, ...request, signal, deadlineMs, latestDeadlineMs, onRetry };
+      const closing = this.closing.aborted && { firstAttemptMs: cleanUpAttemptMs };
+      const call = {
+        ...options,
+        ...closing,
+        ...request,
+        signal,
+        deadlineMs,
+        latestDeadlineMs,
+        onRetry,
+      };
       return await sendWithRetries(this.#transport, call);
     } finally {
       if (hasPermit) this.#permits.release();
