@@ -14,7 +14,7 @@ export type WatchMessage = {
   readonly through: number;
   readonly bytes: Buffer;
   /** The offset in `bytes` of the first event of each revision. */
-  readonly starts: readonly { readonly revision: number; readonly at: number }[];
+  readonly revisionOffsets: readonly { readonly revision: number; readonly byteOffset: number }[];
   /** True if the revision advanced without any matching change. */
   readonly isProgress: boolean;
 };
@@ -75,15 +75,21 @@ export function encodeChanges<Change>(
   if (changes.length === 0) {
     // A progress event lets a reconnecting client skip revisions that did not match its filter.
     const bytes = Buffer.from(formatProgress(through));
-    return { before, through, bytes, starts: [{ revision: through, at: 0 }], isProgress: true };
+    return {
+      before,
+      through,
+      bytes,
+      revisionOffsets: [{ revision: through, byteOffset: 0 }],
+      isProgress: true,
+    };
   }
   const eventBuffers: Buffer[] = [];
-  const revisionOffsets: { revision: number; at: number }[] = [];
+  const revisionOffsets: { revision: number; byteOffset: number }[] = [];
   let byteOffset = 0;
   let seenRevision = before;
   const events = changes.map(serialize);
   for (const [index, [event, body, revision]] of events.entries()) {
-    if (events[index - 1]?.[2] !== revision) revisionOffsets.push({ revision, at: byteOffset });
+    if (events[index - 1]?.[2] !== revision) revisionOffsets.push({ revision, byteOffset });
     // Only the last event of a revision carries that revision as its ID. A client that disconnects
     // partway through a revision therefore receives all of it again.
     if (events[index + 1]?.[2] !== revision) seenRevision = revision;
@@ -95,7 +101,7 @@ export function encodeChanges<Change>(
     before,
     through,
     bytes: Buffer.concat(eventBuffers),
-    starts: revisionOffsets,
+    revisionOffsets,
     isProgress: false,
   };
 }
@@ -106,12 +112,12 @@ export const formatProgress = (through: number): string =>
 
 /** Returns the encoded events after revision `seen`. */
 export function sliceEventsAfter(
-  { before, through, bytes, starts: revisionOffsets }: WatchMessage,
+  { before, through, bytes, revisionOffsets }: WatchMessage,
   seenRevision: number,
 ): Buffer {
   if (seenRevision <= before) return bytes;
   const firstUnseen = revisionOffsets.find(({ revision }) => revision > seenRevision);
   return firstUnseen === undefined || seenRevision >= through
     ? Buffer.alloc(0)
-    : bytes.subarray(firstUnseen.at);
+    : bytes.subarray(firstUnseen.byteOffset);
 }

@@ -58,8 +58,8 @@ export function createReplica(options: ReplicaOptions): Replica {
     vote: persistent.vote,
     ...restoreMembership(persistent, identity),
     log,
-    isRolledBack: persistent.remembered.isOutdated,
-    knownBoots: new Map(persistent.remembered.knownBoots.map(boot => [boot.id, boot])),
+    isRolledBack: persistent.metadata.isOutdated,
+    knownBoots: new Map(persistent.metadata.knownBoots.map(boot => [boot.id, boot])),
     leader: undefined,
     leadership: undefined,
     heartbeatDeadline: now,
@@ -90,7 +90,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     // Start at heartbeat round 0, so that any leader heartbeat after a restart counts as new.
     evidence: { seen: { term: persistent.term, round: 0 }, seenAt: now, suspectedAt: distantPast },
     leases: restoreLeases(persistent, timings, now),
-    freshness: { horizon: undefined, clockTrustedSince: distantPast },
+    freshness: { freshnessBound: undefined, clockTrustedSince: distantPast },
     pulling: initPullState(now),
     disk: { unpersisted: [], isStalled: false },
     recovery: restoreRecovery(persistent, log, now),
@@ -124,10 +124,10 @@ const initPullState = (now: MonotonicMs): PullState => ({
  * then rejoins with its existing vote and log.
  */
 function restoreMembership(
-  { config, remembered }: PersistentState,
+  { config, metadata }: PersistentState,
   identity: Identity,
 ): Pick<Replica, 'config' | 'role' | 'departure' | 'newcomer'> {
-  const wasRemoved = remembered.isDeparted && !isMember(config, identity);
+  const wasRemoved = metadata.isDeparted && !isMember(config, identity);
   const activeConfig = wasRemoved ? undefined : config;
   const removalConfig = wasRemoved ? config : undefined;
   return {
@@ -146,14 +146,14 @@ function restoreMembership(
 }
 
 /** Whether the log or the snapshot still covers the last saved commit position. */
-function isLogIntactAtBoot({ applied, remembered }: PersistentState, log: Log): boolean {
-  const { committed = noPosition } = remembered;
+function isLogIntactAtBoot({ applied, metadata }: PersistentState, log: Log): boolean {
+  const { committed = noPosition } = metadata;
   return committed.index <= Math.max(applied.index, log.base.index) || hasPosition(log, committed);
 }
 
 function restoreCommit(persistent: PersistentState, log: Log): Position {
-  const { applied, remembered } = persistent;
-  const { committed = noPosition } = remembered;
+  const { applied, metadata } = persistent;
+  const { committed = noPosition } = metadata;
   const isSavedCommitAhead =
     committed.index > Math.max(applied.index, log.base.index) &&
     hasPosition(log, committed) &&
@@ -162,7 +162,7 @@ function restoreCommit(persistent: PersistentState, log: Log): Position {
 }
 
 function restoreRecovery(persistent: PersistentState, log: Log, now: MonotonicMs): RecoveryState {
-  const { committed, removedFrom, isRecovering } = persistent.remembered;
+  const { committed, removedFrom, isRecovering } = persistent.metadata;
   return {
     isRecovering: isRecovering || !isLogIntactAtBoot(persistent, log),
     target: undefined,
@@ -178,13 +178,13 @@ function restoreRecovery(persistent: PersistentState, log: Log, now: MonotonicMs
  * before it restarted, so it must assume that the leader's lease has only just begun.
  */
 function restoreLeases(
-  { remembered, term }: PersistentState,
+  { metadata, term }: PersistentState,
   { leaseMs }: Timings,
   now: MonotonicMs,
 ): LeaseState {
   // Older releases did not store the lease duration. Assume the configured duration unless the term
   // is 0, in which case this server has never seen a leader.
-  const leaseOwedMs = remembered.leaseOwedMs ?? (term > 0 ? leaseMs : 0);
+  const leaseOwedMs = metadata.leaseOwedMs ?? (term > 0 ? leaseMs : 0);
   const mayHaveLease = leaseOwedMs > 0;
   return {
     seenAt: mayHaveLease ? now : distantPast,

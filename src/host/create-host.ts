@@ -145,7 +145,7 @@ const createInstaller = (
       applyLoop.replace(fetchedState);
       observer.skippedTo(fetchedState.appliedIndex as LogIndex, host.view().commit.term);
     },
-    failed: onFailure,
+    onFailure,
   });
 
 /** Creates the background tasks, and the query executor that reads from them. */

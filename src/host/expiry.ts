@@ -88,7 +88,7 @@ export class ExpiryTicker {
     if (idempotency.maxBytes !== this.#settings.idempotencyMaxBytes) return distantPastMs;
     if (this.#pendingLimitUpdates().length > 0) return distantPastMs;
     const dueAtMs = nextDueMs(this.#context.applyLoop.state);
-    const hasExpiringData = dueAtMs !== undefined || idempotency.uses.size > 0;
+    const hasExpiringData = dueAtMs !== undefined || idempotency.table.size > 0;
     // Log time does not advance until the first command of a term.
     const isClockPaused = clock.term !== this.#context.host.view().term;
     return isClockPaused && hasExpiringData ? distantPastMs : dueAtMs;

@@ -118,7 +118,7 @@ export function replica(
       term: (options.term ?? terms.at(-1) ?? 0) as Term,
       vote: options.vote === undefined ? undefined : nodeId(options.vote),
       config: options.config ?? threeServers,
-      remembered: {
+      metadata: {
         ...emptyMetadata,
         leaseOwedMs: undefined,
         knownBoots: ['n1', 'n2'].map(makeKnownBoot),
@@ -282,7 +282,7 @@ export const ofType = <T extends Effect['type']>(
 
 /** Returns the responses to requests among the effects. */
 export const getResponses = (effects: readonly Effect[]): RequestResult[] =>
-  ofType(effects, 'answered').map(({ answer }) => answer);
+  ofType(effects, 'answered').map(({ result }) => result);
 
 /** Returns the body and recipient of each message among the effects. */
 export const sentMessages = (effects: readonly Effect[]): (MessageBody & { to: string })[] =>

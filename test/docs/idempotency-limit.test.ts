@@ -18,7 +18,7 @@ test('the write rate in the tuning guide fills the idempotency table within the 
   for (let revision = 0; revision < 2 ** 14; revision += 1) log.do(putKey('other', ''));
   log.transact({ success: [putKey('0123456789', 'value')] }, idempotencyKey('request'));
   const { maxBytes, retentionMinMs } = stateLimits.idempotency;
-  const putsPerSecond = maxBytes / log.state.idempotency.uses.sizeBytes / (retentionMinMs / 1000);
+  const putsPerSecond = maxBytes / log.state.idempotency.table.sizeBytes / (retentionMinMs / 1000);
   const [stated = ''] = captureAll(tuning, /about ([\d,]+) such writes per second/g);
   const ratio = Number(stated.replace(',', '')) / putsPerSecond;
   t.true(

@@ -29,7 +29,7 @@ export function createDriver(
   t.teardown(() => rmSync(folder, { recursive: true }));
   const open = (): DockerDriver =>
     new DockerDriver({
-      home: { cluster: 'test', node: 'n0', folder },
+      owner: { cluster: 'test', node: 'n0', folder },
       allow: {
         images: ['localhost/busybox'],
         mounts: [join(folder, 'shared')],

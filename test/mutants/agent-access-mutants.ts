@@ -41,7 +41,7 @@ export const agentAccessMutants: readonly Mutant[] = [
   mutant('any server may answer for an agent', request, "'server', name }", "'server' }"),
   mutant('gatewayToken deploys under require', tokenLine, "mode !== 'require'", 'true'),
   mutant('a public deployment port needs no token', tokenLine, ' && isLoopback(host)', ''),
-  mutant('a remote deployment needs no TLS', tokenLine, 'return isPrivate', 'return true'),
+  mutant('a remote deployment needs no TLS', tokenLine, 'return isConfidential', 'return true'),
   mutant(
     'a deployment is parsed for any token',
     'gateway/services/tcp-listener.ts',

@@ -119,7 +119,7 @@ export const applyMutants: readonly Mutant[] = [
     inFile(
       runtime,
       'const result = idempotencyOutcome?.result ?? transactAndRecord(state, draft, item, access);',
-      "const before = session?.answers.get(item.sequence - 1)?.result;\n  const isLost = itemIndex > 0 && before?.type === 'aborted';\n  const result = idempotencyOutcome?.result ?? (isLost ? before : transactAndRecord(state, draft, item, access));",
+      "const before = session?.cachedResults.get(item.sequence - 1)?.result;\n  const isLost = itemIndex > 0 && before?.type === 'aborted';\n  const result = idempotencyOutcome?.result ?? (isLost ? before : transactAndRecord(state, draft, item, access));",
     ),
   ),
   mutant(

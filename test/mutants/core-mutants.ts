@@ -255,7 +255,7 @@ export const coreMutants: readonly Mutant[] = [
     'a retried command takes effect again',
     inFile(
       'machines/runtime/sessions.ts',
-      'return session.answers.get(sequence)?.result;',
+      'return session.cachedResults.get(sequence)?.result;',
       'return undefined;',
     ),
   ),

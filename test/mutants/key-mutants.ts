@@ -14,8 +14,8 @@ export const keyMutants: readonly Mutant[] = [
     'history compaction drops one change set too many',
     inFile(
       history,
-      'sets: changeSets.from(oldestRevision + 1)',
-      'sets: changeSets.from(oldestRevision + 2)',
+      'changeSets: changeSets.from(oldestRevision + 1)',
+      'changeSets: changeSets.from(oldestRevision + 2)',
     ),
   ),
   keyMutant(

@@ -25,8 +25,8 @@ export const leaseMutants: readonly Mutant[] = [
     'a restarted voter uses its configured lease duration instead of the persisted one',
     inFile(
       'consensus/create-replica.ts',
-      'remembered.leaseOwedMs ?? (term > 0 ? leaseMs : 0)',
-      'term > 0 || remembered.leaseOwedMs ? leaseMs : 0',
+      'metadata.leaseOwedMs ?? (term > 0 ? leaseMs : 0)',
+      'term > 0 || metadata.leaseOwedMs ? leaseMs : 0',
     ),
   ),
   leaseMutant(

@@ -91,7 +91,7 @@ export const recoveryMutants: readonly Mutant[] = [
     'the incarnations of peers are forgotten on restart',
     inFile(
       'consensus/create-replica.ts',
-      'persistent.remembered.knownBoots.map(boot => [boot.id, boot])',
+      'persistent.metadata.knownBoots.map(boot => [boot.id, boot])',
       '[]',
     ),
   ),

@@ -11,21 +11,25 @@ export const runtimeMutants: readonly Mutant[] = [
     'a session drops results before the client acknowledges them',
     inFile(
       sessions,
-      'Math.max(session.floor, ackedBelow);',
-      'Math.max(session.floor, ackedBelow + 1);',
+      'Math.max(session.sequenceFloor, ackedBelow);',
+      'Math.max(session.sequenceFloor, ackedBelow + 1);',
     ),
   ),
   machineMutant(
     'the acknowledged sequence number of a session can decrease',
     inFile(
       sessions,
-      'session.floor = Math.max(session.floor, ackedBelow);',
-      'session.floor = ackedBelow;',
+      'session.sequenceFloor = Math.max(session.sequenceFloor, ackedBelow);',
+      'session.sequenceFloor = ackedBelow;',
     ),
   ),
   machineMutant(
     'a request is applied again after its result was dropped',
-    inFile(sessions, 'session === undefined || sequence < session.floor', 'session === undefined'),
+    inFile(
+      sessions,
+      'session === undefined || sequence < session.sequenceFloor',
+      'session === undefined',
+    ),
   ),
   machineMutant(
     'a request without a session is applied',
@@ -36,8 +40,8 @@ export const runtimeMutants: readonly Mutant[] = [
     ),
     inFile(
       sessions,
-      'return session.answers.get(sequence)?.result;',
-      'return session?.answers.get(sequence)?.result;',
+      'return session.cachedResults.get(sequence)?.result;',
+      'return session?.cachedResults.get(sequence)?.result;',
     ),
   ),
   machineMutant(
@@ -91,19 +95,11 @@ export const runtimeMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'a snapshot omits the last eviction time of idempotency keys',
-    inFile(
-      records,
-      '...emptyState.idempotency, maxBytes, forgottenAtMs, uses: idempotencyTable }',
-      '...emptyState.idempotency, maxBytes, uses: idempotencyTable }',
-    ),
+    inFile(records, 'maxBytes,\n        lastEvictedAtMs,\n', 'maxBytes,\n'),
   ),
   mutant(
     'a snapshot omits the size limit of the idempotency table',
-    inFile(
-      records,
-      '...emptyState.idempotency, maxBytes, forgottenAtMs, uses: idempotencyTable }',
-      '...emptyState.idempotency, forgottenAtMs, uses: idempotencyTable }',
-    ),
+    inFile(records, 'maxBytes,\n        lastEvictedAtMs,\n', 'lastEvictedAtMs,\n'),
   ),
   mutant(
     'a snapshot omits the feature level',

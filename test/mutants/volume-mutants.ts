@@ -11,7 +11,7 @@ const dependencies = 'machines/services/dependencies.ts';
 export const volumeMutants: readonly Mutant[] = [
   serviceMutant(
     'volumes: an instance starts away from its data',
-    inFile(pinning, 'return { home: nodes[0] ?? groupVolume.node };', 'return {};'),
+    inFile(pinning, 'return { requiredNode: nodes[0] ?? groupVolume.node };', 'return {};'),
   ),
   serviceMutant(
     'volumes: units that share a volume are placed independently',

@@ -22,6 +22,6 @@ export function validateInput<Schema extends z.ZodType>(
   format: ValidationErrorFormat = bodyErrorFormat,
 ): z.output<Schema> {
   const validation = validateValue(schema, value, format);
-  if (validation.type === 'right') return validation.value;
+  if (validation.type === 'valid') return validation.value;
   throw new RequestProblem(format.code, validation.problem, format.hint);
 }

@@ -32,7 +32,7 @@ export type DeploymentRequest = Pick<ParsedDeployment, 'runsOnOldServers'> & {
   readonly warnings: readonly string[];
 };
 
-const codes = { unreadable: 'badJson', tooLarge: 'tooLarge', wrong: 'wrongShape' } as const;
+const codes = { unreadable: 'badJson', tooLarge: 'tooLarge', invalid: 'wrongShape' } as const;
 const fixHint = 'Fix the Compose file; docs/reference/compose.md lists every key.';
 
 export function getDeploymentRules({ client, workloads }: Cluster): DeploymentRules {

@@ -119,13 +119,16 @@ export class PersistentMap<Value extends object> {
   /** Like `withoutAll`, but also returns the removed entries. */
   extract(keys: readonly string[]): {
     readonly rest: PersistentMap<Value>;
-    readonly taken: readonly TreeEntry<Value>[];
+    readonly removedEntries: readonly TreeEntry<Value>[];
   } {
     const [first] = keys;
-    if (first === undefined) return { rest: this, taken: [] };
+    if (first === undefined) return { rest: this, removedEntries: [] };
     if (keys.length === 1) {
       const value = this.get(first);
-      return { rest: this.without(first), taken: value === undefined ? [] : [[first, value]] };
+      return {
+        rest: this.without(first),
+        removedEntries: value === undefined ? [] : [[first, value]],
+      };
     }
     const removedEntries: TreeEntry<Value>[] = [];
     const remainingBranches = removeAll(
@@ -135,7 +138,7 @@ export class PersistentMap<Value extends object> {
     );
     return {
       rest: removedEntries.length === 0 ? this : new PersistentMap(buildRoot(remainingBranches)),
-      taken: removedEntries,
+      removedEntries,
     };
   }
 

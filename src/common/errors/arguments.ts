@@ -18,7 +18,8 @@ export function assertArgument(
   if (schema.safeParse(value).success) return;
   const describePath = (path: string): string => (path === '' ? name : `${name}.${path}`);
   const result = validateValue(schema, value, { describePath, noun: 'option' });
-  if (result.type === 'wrong') throw new InvalidArgumentError(`${functionName}: ${result.problem}`);
+  if (result.type === 'invalid')
+    throw new InvalidArgumentError(`${functionName}: ${result.problem}`);
 }
 
 /**

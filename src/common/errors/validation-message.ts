@@ -16,8 +16,8 @@ export type MessageOptions = {
   readonly noun: string;
 };
 
-type ValidValue<Value> = { readonly type: 'right'; readonly value: Value };
-type Issue = { readonly type: 'wrong'; readonly path: FieldPath; readonly problem: string };
+type ValidValue<Value> = { readonly type: 'valid'; readonly value: Value };
+type Issue = { readonly type: 'invalid'; readonly path: FieldPath; readonly problem: string };
 export type ValidationResult<Value> = ValidValue<Value> | Issue;
 
 /** Validates `value`. Returns the parsed value, or the path and message of one issue. */
@@ -29,7 +29,7 @@ export function validateValue<Schema extends z.ZodType>(
   // Zod spreads these options and adds `async`, which is slow unless the field exists already.
   const options = { error: (issue: RawIssue) => describeExpected(issue, noun), async: false };
   const result = schema.safeParse(value, options);
-  if (result.success) return { type: 'right', value: result.data };
+  if (result.success) return { type: 'valid', value: result.data };
   const { issues } = result.error;
   // Report a misspelled field first, because it usually explains a missing one.
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0];
@@ -41,11 +41,11 @@ export function validateFully<Schema extends z.ZodType>(
   schema: Schema,
   value: unknown,
   { describePath, noun }: MessageOptions,
-): ValidValue<z.output<Schema>> | { readonly type: 'wrong'; readonly issues: readonly Issue[] } {
+): ValidValue<z.output<Schema>> | { readonly type: 'invalid'; readonly issues: readonly Issue[] } {
   const result = schema.safeParse(value, { error: issue => describeExpected(issue, noun) });
-  if (result.success) return { type: 'right', value: result.data };
+  if (result.success) return { type: 'valid', value: result.data };
   const issues = result.error.issues.map(issue => describeIssue(issue, value, describePath));
-  return { type: 'wrong', issues };
+  return { type: 'invalid', issues };
 }
 
 function describeIssue(
@@ -58,11 +58,15 @@ function describeIssue(
   const message = issue?.message ?? 'which is invalid';
   return issue?.code === 'unrecognized_keys'
     ? {
-        type: 'wrong',
+        type: 'invalid',
         path: [...path, ...issue.keys.slice(0, 1)],
         problem: `${location} has an ${message}`,
       }
-    : { type: 'wrong', path, problem: `${location} is ${describeValue(currentValue)}, ${message}` };
+    : {
+        type: 'invalid',
+        path,
+        problem: `${location} is ${describeValue(currentValue)}, ${message}`,
+      };
 }
 
 /**

@@ -19,14 +19,14 @@ export type MachineLoad = {
   readonly capacity: { readonly cpuMille: number; readonly memoryMib: number };
 };
 
-type CpuTimes = { readonly busy: number; readonly all: number };
+type CpuTimes = { readonly busy: number; readonly totalTicks: number };
 
 /** Parses /proc/stat into busy and total ticks since boot, summed over all CPUs. */
 export function parseCpuTimes(stat: string): CpuTimes {
   const [, ...ticks] = stat.split('\n')[0]?.split(/\s+/).map(Number) ?? [];
   const [, , , idle = 0, ioWait = 0] = ticks;
   const totalTicks = ticks.slice(0, 8).reduce((sum, count) => sum + count, 0);
-  return { busy: totalTicks - idle - ioWait, all: totalTicks };
+  return { busy: totalTicks - idle - ioWait, totalTicks };
 }
 
 /** Parses /proc/meminfo into the share of memory that is not available, in thousandths. */
@@ -45,7 +45,7 @@ export const toLoadLevel = (cpuMille: number, memoryMille: number): number =>
 export class LoadSampler {
   readonly #levelFile: string | undefined;
   readonly #timer: NodeJS.Timeout;
-  #cpuTimes: CpuTimes = readAndParse(parseCpuTimes, '/proc/stat') ?? { busy: 0, all: 0 };
+  #cpuTimes: CpuTimes = readAndParse(parseCpuTimes, '/proc/stat') ?? { busy: 0, totalTicks: 0 };
   #cpuMille = 0;
 
   /** A number in `levelFile` overrides the measured load level, for tests and demonstrations. */
@@ -77,8 +77,9 @@ export class LoadSampler {
 
   #sample(): void {
     const times = readAndParse(parseCpuTimes, '/proc/stat');
-    if (times === undefined || times.all <= this.#cpuTimes.all) return;
-    const busyFraction = (times.busy - this.#cpuTimes.busy) / (times.all - this.#cpuTimes.all);
+    if (times === undefined || times.totalTicks <= this.#cpuTimes.totalTicks) return;
+    const busyFraction =
+      (times.busy - this.#cpuTimes.busy) / (times.totalTicks - this.#cpuTimes.totalTicks);
     this.#cpuMille =
       smoothingFactor * this.#cpuMille + (1 - smoothingFactor) * perMille * busyFraction;
     this.#cpuTimes = times;

@@ -18,7 +18,7 @@ import { extendForDrift } from './leader-lease.ts';
 /** Returns the latest time for which this server knows the commit position, with that position. */
 export function getFreshnessBound(replica: Replica): FreshnessBound | undefined {
   const { leadership, commit, term } = replica;
-  const { horizon: freshnessBound } = replica.freshness;
+  const { freshnessBound } = replica.freshness;
   // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (leadership === undefined || leadership.confirmedRound === 0 || commit.term !== term) {
     return freshnessBound;
@@ -40,7 +40,7 @@ export const getStalenessMs = (
  * Discards the staleness bound after a suspend or clock jump, since the elapsed time is unknown.
  */
 export function invalidateFreshnessBound(replica: Replica, now: MonotonicMs): void {
-  replica.freshness.horizon = undefined;
+  replica.freshness.freshnessBound = undefined;
   replica.freshness.clockTrustedSince = now;
 }
 
@@ -55,6 +55,9 @@ export function updateFreshnessBound(
   // Ignore replies to heartbeats sent before a clock jump: they may be older than they appear.
   if (staleMs === undefined || probeMs < replica.freshness.clockTrustedSince) return;
   const asOf = addMs(probeMs as MonotonicMs, -extendForDrift(replica.timings, staleMs));
-  if (replica.freshness.horizon === undefined || asOf > replica.freshness.horizon.asOf)
-    replica.freshness.horizon = { asOf, upTo };
+  if (
+    replica.freshness.freshnessBound === undefined ||
+    asOf > replica.freshness.freshnessBound.asOf
+  )
+    replica.freshness.freshnessBound = { asOf, upTo };
 }

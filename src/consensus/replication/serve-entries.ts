@@ -46,7 +46,7 @@ export function onPullEntries(
   replica.earlyPullers.delete(from);
   if (isPullerAhead(replica, from, request.prev)) {
     const expiresAt = addMs(step.now, replica.timings.heartbeatIntervalMs);
-    replica.earlyPullers.set(from, { request, until: expiresAt });
+    replica.earlyPullers.set(from, { request, expiresAt });
   } else {
     openStream(replica, step, from, request);
   }
@@ -65,7 +65,7 @@ function isPullerAhead({ log, leader, pulling }: Replica, from: NodeId, prev: Po
 
 /** Serves pull requests that were waiting for our log to catch up, and refuses expired ones. */
 function serveDeferredPulls(replica: Replica, step: StepContext): void {
-  for (const [id, { request, until: expiresAt }] of replica.earlyPullers) {
+  for (const [id, { request, expiresAt }] of replica.earlyPullers) {
     if (request.prev.index > replica.log.lastIndex && step.now < expiresAt) continue;
     replica.earlyPullers.delete(id);
     openStream(replica, step, id, request);

@@ -56,7 +56,7 @@ export type Effect =
   | { readonly type: 'loadSnapshot'; readonly position: Position }
   /** Applies the entries up to `upTo`, which are committed and locally durable. */
   | { readonly type: 'apply'; readonly upTo: LogIndex }
-  | { readonly type: 'answered'; readonly id: number; readonly answer: RequestResult }
+  | { readonly type: 'answered'; readonly id: number; readonly result: RequestResult }
   /** This server was removed or replaced and is no longer needed. The host must stop it. */
   | { readonly type: 'removed' }
   /** This server has become the leader. */

@@ -39,7 +39,7 @@ export type PersistentState = {
   readonly term: Term;
   readonly vote: NodeId | undefined;
   readonly config: Config | undefined;
-  readonly remembered: ReplicaMetadata;
+  readonly metadata: ReplicaMetadata;
   /** The committed log position that the state machine has already applied. */
   readonly applied: Position;
   readonly log: {

@@ -241,7 +241,7 @@ export type LeaseState = {
 
 /** State for bounded-staleness reads (see bounded-staleness.ts). */
 export type FreshnessState = {
-  horizon: FreshnessBound | undefined;
+  freshnessBound: FreshnessBound | undefined;
   /** The time of the last clock jump. Durations that started earlier may be underestimated. */
   clockTrustedSince: MonotonicMs;
 };
@@ -263,7 +263,7 @@ export type PullState = {
 };
 
 /** A pull request from a follower that is slightly ahead of us. It waits for us to catch up. */
-export type DeferredPull = { readonly request: PullEntries; readonly until: MonotonicMs };
+export type DeferredPull = { readonly request: PullEntries; readonly expiresAt: MonotonicMs };
 
 /** Tracks pending log writes to detect a stalled disk. */
 export type DiskState = {

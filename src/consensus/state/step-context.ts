@@ -18,7 +18,7 @@ export const send = (step: StepContext, to: NodeId, body: MessageBody): void => 
 };
 
 export const respond = (step: StepContext, id: number, result: RequestResult): void => {
-  step.effects.push({ type: 'answered', id, answer: result });
+  step.effects.push({ type: 'answered', id, result });
 };
 
 export const emit = (step: StepContext, event: ClusterEvent): void => {

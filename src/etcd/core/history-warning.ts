@@ -21,9 +21,9 @@ export function warnAboutShortHistory(
     lastOldest = oldest;
     const { history, limits } = keys;
     const isNearLimit =
-      2 * history.bytes > limits.bytesMax || 2 * history.sets.length > limits.setsMax;
+      2 * history.bytes > limits.bytesMax || 2 * history.changeSets.length > limits.setsMax;
     const wasRequested = oldest < (getEtcdState(states).compacted ?? 0);
-    const ageMs = clock.nowMs - (history.sets.get(oldest + 1)?.nowMs ?? 0);
+    const ageMs = clock.nowMs - (history.changeSets.get(oldest + 1)?.nowMs ?? 0);
     if (!isNearLimit || wasRequested || ageMs > expectedHistoryMs) return;
     if (performance.now() < nextWarningAtMs) return;
     nextWarningAtMs = performance.now() + warningIntervalMs;

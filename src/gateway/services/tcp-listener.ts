@@ -133,7 +133,7 @@ export class DeploymentListener {
     const { host, token: sharedToken, credentials, authorize } = this.#options;
     const isConfidential = socket instanceof TLSSocket || isLocal(socket);
     const { mode } = credentials.current;
-    const submission = splitTokenLine(text, { mode, host, sharedToken, isPrivate: isConfidential });
+    const submission = splitTokenLine(text, { mode, host, sharedToken, isConfidential });
     if (typeof submission === 'string' || submission.userToken === undefined) return submission;
     try {
       await authorize(submission.userToken);

@@ -13,7 +13,7 @@ export type TokenPolicy = {
    */
   readonly sharedToken: string | undefined;
   /** Whether the connection uses TLS or stays on this machine. */
-  readonly isPrivate: boolean;
+  readonly isConfidential: boolean;
 };
 
 export type Submission = {
@@ -28,7 +28,7 @@ export const tlsRequiredReason =
 
 /** Splits the `token …` line off a document sent over TCP, or returns the reason to reject it. */
 export function splitTokenLine(text: Uint8Array, policy: TokenPolicy): Submission | string {
-  const { mode, host, sharedToken, isPrivate } = policy;
+  const { mode, host, sharedToken, isConfidential } = policy;
   const [line = ''] = Buffer.from(text.subarray(0, lineMaxBytes)).toString().split('\n');
   const document = text.subarray(Buffer.byteLength(line) + 1);
   // `\s` also matches the byte order mark and the carriage return that a saved token file may
@@ -46,5 +46,5 @@ export function splitTokenLine(text: Uint8Array, policy: TokenPolicy): Submissio
     return `the first line must be "token …" with a ${mode === 'require' ? "user's" : 'valid'} token`;
   }
   if (mode === 'off') return "security is off on this server, so it cannot check a user's token";
-  return isPrivate ? { document, userToken: presentedToken } : tlsRequiredReason;
+  return isConfidential ? { document, userToken: presentedToken } : tlsRequiredReason;
 }

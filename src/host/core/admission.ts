@@ -122,8 +122,8 @@ function checkIdempotencyCapacity(
 export function getIdempotencyMetrics(context: Context) {
   const { idempotency } = context.applyLoop.state;
   return {
-    idempotencyKeys: idempotency.uses.size,
-    idempotencyBytes: idempotency.uses.sizeBytes,
+    idempotencyKeys: idempotency.table.size,
+    idempotencyBytes: idempotency.table.sizeBytes,
     idempotencyWindowMs: dedupWindowMs(idempotency, logTimeNow(context)),
   };
 }

@@ -92,7 +92,7 @@ export class PendingRequests {
     this.#host.dispatch({ type: 'read', id: this.#register(callback) });
   }
 
-  answered({ id, answer: result }: EffectOf<'answered'>): void {
+  answered({ id, result }: EffectOf<'answered'>): void {
     this.#resolve(id, result);
   }
 

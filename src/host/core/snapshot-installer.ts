@@ -8,7 +8,7 @@ export type SnapshotInstallerOptions = {
   readonly fetched: (position: Position | undefined) => void;
   /** Replaces the local state with the state of the snapshot. */
   readonly install: (state: ReplicatedState) => void;
-  readonly failed: (error: Error) => void;
+  readonly onFailure: (error: Error) => void;
 };
 
 /** Fetches and installs a peer's snapshot when the entries this server needs were compacted. */
@@ -23,7 +23,7 @@ export class SnapshotInstaller {
   }
 
   fetch(source: NodeId): void {
-    this.#activeFetch = this.#fetch(source).catch(this.#options.failed);
+    this.#activeFetch = this.#fetch(source).catch(this.#options.onFailure);
   }
 
   /** Installs the fetched snapshot after the consensus core has accepted it. */

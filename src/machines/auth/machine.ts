@@ -49,7 +49,7 @@ export const auth = machine(authSlot, {
   },
   conditions: {},
   queries: authQueries,
-  due: invitationExpiry,
+  timerRule: invitationExpiry,
   leasesEnded: (draft, leases) => {
     const { leaseOwners } = draft.get(authSlot);
     if (leaseOwners.size === 0) return;

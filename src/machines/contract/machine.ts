@@ -151,7 +151,7 @@ export type MachineRules<State extends object> = {
   readonly operations: OperationRuleMap;
   readonly conditions: ConditionRuleMap;
   readonly queries: QueryRuleMap<State>;
-  readonly due: TimerRule<State>;
+  readonly timerRule: TimerRule<State>;
   /**
    * Deletes the data attached to leases that have expired or been revoked. `leases` is ascending,
    * and the result must be the same as that of one call per lease.

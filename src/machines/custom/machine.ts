@@ -170,7 +170,7 @@ export const custom = machine(customSlot, {
   operations: { call, activate, checkpoint, remove },
   conditions: {},
   queries: { read, status },
-  due: noTimers,
+  timerRule: noTimers,
   leasesEnded: noLeases,
   parts: {
     records: recordsSection,

@@ -73,7 +73,7 @@ export const etcd = machine(etcdSlot, {
   },
   conditions: {},
   queries: {},
-  due: noTimers,
+  timerRule: noTimers,
   leasesEnded: (draft, leases) => {
     for (const lease of leases) endAlias(draft, lease);
   },

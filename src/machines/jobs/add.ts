@@ -184,7 +184,7 @@ function createJob(
     priority: spec.priority ?? queueConfig?.settings.priority ?? defaultPriority,
     rules: mergeRules(queueConfig?.rules ?? defaultRetryRules, spec.rules),
     state: isBlocked ? 'blocked' : delayMs > 0 || startsInFuture ? 'scheduled' : 'ready',
-    place: jobNumber,
+    sortKey: jobNumber,
     addedAtMs: wallMs,
     changedAtMs: wallMs,
     dueAtMs: delayMs > 0 ? nowMs + delayMs : 0,

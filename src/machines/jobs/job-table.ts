@@ -126,7 +126,7 @@ export class JobTable {
   /** Updates a job and its indexes. Omit `before` to insert, or `after` to delete. */
   replace(before: JobRecord | undefined, after: JobRecord | undefined): void {
     const keepsPosition =
-      before?.state === after?.state && before?.place === after?.place && before !== undefined;
+      before?.state === after?.state && before?.sortKey === after?.sortKey && before !== undefined;
     if (before !== undefined) {
       this.#bytes -= estimateJobBytes(before);
       this.#memoryCounter.bytes -= jobMemoryBytes(before);

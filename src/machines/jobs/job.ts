@@ -177,7 +177,7 @@ export type JobRecord = {
   readonly rules: JobRules;
   readonly state: JobState;
   /** Unique sort key that orders the job among those in the same queue and state. */
-  readonly place: number;
+  readonly sortKey: number;
   /** Wall-clock time at which the job was added. */
   readonly addedAtMs: number;
   readonly changedAtMs: number;
@@ -217,7 +217,7 @@ export const updateJob = (
   priority: job.priority,
   rules: job.rules,
   state: updates.state ?? job.state,
-  place: updates.place ?? job.place,
+  sortKey: updates.sortKey ?? job.sortKey,
   addedAtMs: job.addedAtMs,
   changedAtMs: updates.changedAtMs ?? job.changedAtMs,
   dueAtMs: updates.dueAtMs ?? job.dueAtMs,

@@ -45,7 +45,7 @@ type Transition = Pick<JobRecord, 'state'> & Partial<JobRecord>;
 
 /** Moves the job to another state, at the back of that state's queue unless `place` is given. */
 function transition(draft: Draft, job: JobRecord, target: Transition): void {
-  const { place: sortKey = draft.nextToken() } = target;
+  const { sortKey = draft.nextToken() } = target;
   const {
     state,
     run,
@@ -60,7 +60,7 @@ function transition(draft: Draft, job: JobRecord, target: Transition): void {
   replaceJob(
     draft,
     job,
-    updateJob(job, { state, place: sortKey, run, flow, nextChildToNotify, ...times }),
+    updateJob(job, { state, sortKey, run, flow, nextChildToNotify, ...times }),
   );
   dropIdleGroup(draft, job);
 }
@@ -117,12 +117,12 @@ export function assignJob(
     leaseMs,
     leaseEndsAtMs: nowMs + leaseMs,
     timesOutAtMs,
-    place: job.place,
+    place: job.sortKey,
   };
   const { attempts, progress, result } = run;
   const claimedRun = { attempt: run.attempt + 1, token, claim, attempts, progress, result };
   const dueAtMs = claimDeadlineMs(claim);
-  transition(draft, job, { state: 'claimed', place: token, dueAtMs, run: claimedRun });
+  transition(draft, job, { state: 'claimed', sortKey: token, dueAtMs, run: claimedRun });
   const { queue, group } = job;
   const { table } = draft.get(jobsSlot);
   if (table.queue(queue)?.hasOtherGroupsThan(group))
@@ -174,7 +174,7 @@ export function releaseJob(draft: Draft, job: JobRecord): void {
     progress,
     result,
   };
-  transition(draft, job, { state: 'ready', place: sortKey, run: releasedRun });
+  transition(draft, job, { state: 'ready', sortKey, run: releasedRun });
 }
 
 /** Returns the job's execution state with the current attempt moved into the history. */
@@ -293,7 +293,7 @@ function evictJob(draft: Draft, job: JobRecord): void {
       draft,
       job,
       updateJob(job, {
-        place: draft.nextToken(),
+        sortKey: draft.nextToken(),
         dueAtMs: retentionEndMs(draft, job),
         expiresAtMs: retentionEndMs(draft, job),
       }),

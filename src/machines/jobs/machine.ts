@@ -72,7 +72,7 @@ export const jobs = machine(jobsSlot, {
     workerPage,
     activity,
   },
-  due: {
+  timerRule: {
     nextMs: ({ table, deduplication: keys }: JobsState, { nowMs, wallMs }) => {
       const { deadlines, dates, nextParentToNotify } = table;
       if (nextParentToNotify !== undefined) return nowMs;

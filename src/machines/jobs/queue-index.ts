@@ -101,7 +101,7 @@ export class QueueIndex {
   }
 
   add(job: JobRecord): void {
-    const { state, priority, place: sortKey, number, group } = job;
+    const { state, priority, sortKey, number, group } = job;
     this.#size += 1;
     if (state === 'claimed') this.#adjustCount(group, 'claimed', 1);
     if (state === 'ready') {
@@ -118,7 +118,7 @@ export class QueueIndex {
     jobs.set(sortKey, number);
   }
 
-  remove({ state, priority, place: sortKey, group }: JobRecord): void {
+  remove({ state, priority, sortKey, group }: JobRecord): void {
     this.#size -= 1;
     if (state !== 'ready') {
       this.#jobsByState.get(state)?.delete(sortKey);

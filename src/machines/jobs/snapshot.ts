@@ -61,7 +61,7 @@ const jobCodec: Codec<JobRecord> = {
     writer.count(job.priority);
     sharedRulesCodec.write(writer, job.rules);
     jobStateCodec.write(writer, job.state);
-    writer.count(job.place);
+    writer.count(job.sortKey);
     writer.count(job.addedAtMs);
     writer.count(job.changedAtMs);
     writer.count(job.dueAtMs);
@@ -81,7 +81,7 @@ const jobCodec: Codec<JobRecord> = {
     priority: reader.count(),
     rules: sharedRulesCodec.read(reader),
     state: jobStateCodec.read(reader),
-    place: reader.count(),
+    sortKey: reader.count(),
     addedAtMs: reader.count(),
     changedAtMs: reader.count(),
     dueAtMs: reader.count(),

@@ -151,7 +151,7 @@ export const journal = machine(journalSlot, {
   operations: { append: appendOperation },
   conditions: {},
   queries: { batch, entries: entriesQuery },
-  due: noTimers,
+  timerRule: noTimers,
   leasesEnded: noLeases,
   parts: {
     lastSeq: persistedValue(count(), 0),

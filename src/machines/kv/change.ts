@@ -179,7 +179,7 @@ export function deleteLeaseKeys(
   const { keys, attached: leaseIndex } = draft.get(keysSlot);
   // The keys of one lease are already sorted, and there can be very many of them.
   const isInKeyOrder = leases.length === 1;
-  const { rest, taken } = keys.extract(
+  const { rest, removedEntries: taken } = keys.extract(
     isInKeyOrder ? attachedKeys : attachedKeys.toSorted(compareKeys),
   );
   const removedEntries = isInKeyOrder ? taken : taken.toSorted(([, a], [, b]) => a.lease - b.lease);

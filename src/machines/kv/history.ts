@@ -23,7 +23,7 @@ export type ChangeSet = {
 /** The retained MVCC history, used for reads at old revisions and for watches. */
 export type History = {
   /** Change sets, indexed by revision. */
-  readonly sets: PersistentQueue<ChangeSet>;
+  readonly changeSets: PersistentQueue<ChangeSet>;
   /** The changes of all change sets, concatenated. */
   readonly changes: PersistentQueue<Change>;
   /** Estimated memory of the history. */
@@ -31,16 +31,16 @@ export type History = {
 };
 
 export const initialHistory: History = {
-  sets: PersistentQueue.emptyAt(1),
+  changeSets: PersistentQueue.emptyAt(1),
   changes: PersistentQueue.emptyAt(0),
   bytes: 0,
 };
 
 /** The newest revision; 0 before the first. */
-export const getLatestRevision = ({ sets: changeSets }: History): number => changeSets.end - 1;
+export const getLatestRevision = ({ changeSets }: History): number => changeSets.end - 1;
 
 /** Returns the oldest readable revision. All change sets after it are retained. */
-export const getOldestRevision = ({ sets: changeSets }: History): number => changeSets.first - 1;
+export const getOldestRevision = ({ changeSets }: History): number => changeSets.first - 1;
 
 /** Estimated memory per change and per change set, excluding keys and values. */
 const changeOverheadBytes = 200;
@@ -51,7 +51,7 @@ const estimateChangeBytes = ({ key, before }: Change): number =>
 
 /** Returns the history with a new revision appended. */
 export function appendRevision(
-  { sets: changeSets, changes, bytes }: History,
+  { changeSets, changes, bytes }: History,
   nowMs: number,
   newChanges: readonly Change[],
 ): History {
@@ -59,12 +59,16 @@ export function appendRevision(
   let changeSetBytes = changeSetOverheadBytes;
   for (const change of newChanges) changeSetBytes += estimateChangeBytes(change);
   const changeSet = { nowMs, end: allChanges.end, bytes: changeSetBytes };
-  return { sets: changeSets.with(changeSet), changes: allChanges, bytes: bytes + changeSetBytes };
+  return {
+    changeSets: changeSets.with(changeSet),
+    changes: allChanges,
+    bytes: bytes + changeSetBytes,
+  };
 }
 
 /** Returns the index range of a retained revision's changes. */
 export const getChangeRange = (
-  { sets: changeSets, changes }: History,
+  { changeSets, changes }: History,
   revision: number,
 ): { readonly from: number; readonly end: number } => ({
   from: changeSets.get(revision - 1)?.end ?? changes.first,
@@ -136,7 +140,7 @@ export function findCompactionRevision(
   history: History,
   { setsMax, bytesMax }: HistoryLimits,
 ): number | undefined {
-  const { sets: changeSets } = history;
+  const { changeSets } = history;
   if (changeSets.length <= setsMax && history.bytes <= bytesMax) return undefined;
   let { bytes } = history;
   let revision = changeSets.first;
@@ -151,17 +155,17 @@ export function findCompactionRevision(
   return revision - 1;
 }
 
-const getRevisionBytes = ({ sets: changeSets }: History, revision: number): number =>
+const getRevisionBytes = ({ changeSets }: History, revision: number): number =>
   changeSets.get(revision)?.bytes ?? 0;
 
 /** Drops the revisions up to and including `oldestRevision`. */
 export function compactHistory(history: History, oldestRevision: number): History {
-  const { sets: changeSets, changes } = history;
+  const { changeSets, changes } = history;
   const { end } = getChangeRange(history, oldestRevision);
   let { bytes } = history;
   for (let revision = changeSets.first; revision <= oldestRevision; revision += 1)
     bytes -= getRevisionBytes(history, revision);
-  return { sets: changeSets.from(oldestRevision + 1), changes: changes.from(end), bytes };
+  return { changeSets: changeSets.from(oldestRevision + 1), changes: changes.from(end), bytes };
 }
 
 /**
@@ -169,7 +173,7 @@ export function compactHistory(history: History, oldestRevision: number): Histor
  * only the oldest `revisionsMax` revisions.
  */
 export function findRevisionAtTime(
-  { sets: changeSets }: History,
+  { changeSets }: History,
   nowMs: number,
   revisionsMax: number,
 ): number | undefined {

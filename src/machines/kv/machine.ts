@@ -74,9 +74,9 @@ export const keys = machine(keysSlot, {
     token: lockTokenCondition,
   },
   queries: { range: readRange, lock, locks, attached },
-  due: {
+  timerRule: {
     nextMs: ({ history, limits }: KeysState) => {
-      const oldest = history.sets.get(history.sets.first);
+      const oldest = history.changeSets.get(history.changeSets.first);
       if (limits.ageMs === 0 || oldest === undefined) return undefined;
       // Let the history exceed its age limit by 25%, so that compaction runs in batches.
       return oldest.nowMs + 1.25 * limits.ageMs;
@@ -107,7 +107,7 @@ export const keys = machine(keysSlot, {
     revision: newestRevision(state),
     oldestRevision: oldestRevision(state),
     historyBytes: state.history.bytes,
-    changeSets: state.history.sets.length,
+    changeSets: state.history.changeSets.length,
     locks: state.keys.count(lockKeyRange.start, lockKeyRange.end),
     waiters: state.keys.count(waiterKeyRange.start, waiterKeyRange.end),
   }),

@@ -113,10 +113,10 @@ const historyRowCodec = oneOf<HistoryRow>('is', {
 });
 
 function* iterateHistoryRows(history: History): Generator<HistoryRow> {
-  const { sets, changes } = history;
+  const { changeSets, changes } = history;
   yield { is: 'start', oldest: getOldestRevision(history), place: changes.first };
-  let revision = sets.first;
-  for (const { nowMs } of sets.items()) {
+  let revision = changeSets.first;
+  for (const { nowMs } of changeSets.items()) {
     yield { is: 'set', nowMs };
     const { from, end } = getChangeRange(history, revision);
     for (let changeIndex = from; changeIndex < end; changeIndex += 1) {
@@ -163,7 +163,7 @@ export const emptyHistory = ({
   readonly oldest: number;
   readonly place: number;
 }): History => ({
-  sets: PersistentQueue.emptyAt<ChangeSet>(oldest + 1),
+  changeSets: PersistentQueue.emptyAt<ChangeSet>(oldest + 1),
   changes: PersistentQueue.emptyAt<Change>(changeIndex),
   bytes: 0,
 });

@@ -191,7 +191,7 @@ export const leases = machine(leasesSlot, {
     keepAlive: keepAliveQuery,
     byChosenId: chosenIdQuery,
   },
-  due: noTimers,
+  timerRule: noTimers,
   leasesEnded: noLeases,
   parts: {
     granted: persisted({

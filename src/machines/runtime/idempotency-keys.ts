@@ -30,19 +30,19 @@ export type IdempotencyKeys = {
   readonly limits: IdempotencyLimits;
   maxBytes: number;
   /** Log time of the newest record that was evicted for lack of space. */
-  forgottenAtMs: number | undefined;
-  readonly uses: IdempotencyTable;
+  lastEvictedAtMs: number | undefined;
+  readonly table: IdempotencyTable;
 };
 
 export const createIdempotencyKeys = (limits: IdempotencyLimits): IdempotencyKeys => ({
   limits,
   maxBytes: limits.maxBytes,
-  forgottenAtMs: undefined,
-  uses: new IdempotencyTable(),
+  lastEvictedAtMs: undefined,
+  table: new IdempotencyTable(),
 });
 
 export function findIdempotencyRecord(
-  { uses: table, limits }: IdempotencyKeys,
+  { table, limits }: IdempotencyKeys,
   key: string,
   fingerprint: string,
   nowMs: number,
@@ -53,7 +53,7 @@ export function findIdempotencyRecord(
 
 /** Whether a new record would displace one that is still within its minimum retention. */
 export function isIdempotencyTableFull(
-  { uses: table, limits, maxBytes }: IdempotencyKeys,
+  { table, limits, maxBytes }: IdempotencyKeys,
   nowMs: number,
 ): boolean {
   if (table.sizeBytes + bytesPerRecord <= maxBytes) return false;
@@ -62,29 +62,26 @@ export function isIdempotencyTableFull(
 
 /** Evicts expired records, and records past their minimum retention if space is needed. */
 export function evictIdempotencyRecords(keys: IdempotencyKeys, nowMs: number): void {
-  const { uses: table, limits } = keys;
+  const { table, limits } = keys;
   for (let atMs = table.oldestAtMs; atMs !== undefined; atMs = table.oldestAtMs) {
     const ageMs = nowMs - atMs;
     if (ageMs < limits.lifetimeMs) {
       const isOverLimit = table.sizeBytes + bytesPerRecord > keys.maxBytes;
       if (!isOverLimit || ageMs < limits.retentionMinMs) return;
-      keys.forgottenAtMs = atMs;
+      keys.lastEvictedAtMs = atMs;
     }
     table.dropOldest();
   }
 }
 
 export const addIdempotencyRecord = (
-  { uses: table }: IdempotencyKeys,
+  { table }: IdempotencyKeys,
   { key, fingerprint }: { readonly key: string; readonly fingerprint: string },
   record: IdempotencyRecord,
 ): void => table.add(key, fingerprint, record);
 
 /** Returns the deduplication window: every key used within this time is still recorded. */
-export function dedupWindowMs(
-  { limits, forgottenAtMs: lastEvictedAtMs }: IdempotencyKeys,
-  nowMs: number,
-): number {
+export function dedupWindowMs({ limits, lastEvictedAtMs }: IdempotencyKeys, nowMs: number): number {
   if (lastEvictedAtMs === undefined) return limits.lifetimeMs;
   return Math.floor(Math.min(limits.lifetimeMs, nowMs - lastEvictedAtMs));
 }
@@ -116,24 +113,19 @@ export const idempotencySection: SnapshotRule<IdempotencyTable> = persisted({
 
 type PageRow = Omit<IdempotencyPage, 'records' | 'answersBytes'> & { readonly records: Uint8Array };
 
-const toRow = ({
-  records,
-  answers: resultData,
-  answersBytes,
-  ...page
-}: IdempotencyPage): PageRow => ({
+const toRow = ({ records, answers, answersBytes, ...page }: IdempotencyPage): PageRow => ({
   ...page,
   records: new Uint8Array(records.buffer, 0, page.count * recordBytes),
-  answers: resultData.subarray(0, answersBytes),
+  answers: answers.subarray(0, answersBytes),
 });
 
 /**
  * Converts a snapshot record to a table page. It copies the bytes, because a view into the snapshot
  * file would keep the whole file in memory.
  */
-const toPage = ({ records, answers: resultData, ...page }: PageRow): IdempotencyPage => ({
+const toPage = ({ records, answers, ...page }: PageRow): IdempotencyPage => ({
   ...page,
   records: new Uint32Array(Uint8Array.from(records).buffer),
-  answers: Uint8Array.from(resultData),
-  answersBytes: resultData.length,
+  answers: Uint8Array.from(answers),
+  answersBytes: answers.length,
 });

@@ -56,7 +56,7 @@ export type IdempotencyRecord = {
   readonly term: number;
   readonly index: number;
   readonly atMs: number;
-  readonly answer: Uint8Array;
+  readonly encodedResult: Uint8Array;
 };
 export type IdempotencyMatch = IdempotencyRecord & {
   /** Whether the stored fingerprint matches that of the current request. */
@@ -127,11 +127,11 @@ export class IdempotencyTable {
     records[recordStart + recordLayout.use] = hash1;
     records[recordStart + recordLayout.use + 1] = hash2;
     records[recordStart + recordLayout.answer] = page.answersBytes;
-    records[recordStart + recordLayout.resultBytes] = record.answer.length;
+    records[recordStart + recordLayout.resultBytes] = record.encodedResult.length;
     records[recordStart + recordLayout.index] = record.index - page.index;
     records[recordStart + recordLayout.at] = record.atMs - page.atMs;
-    appendResult(page, record.answer);
-    this.#resultsBytes += record.answer.length;
+    appendResult(page, record.encodedResult);
+    this.#resultsBytes += record.encodedResult.length;
     this.#addSlot(this.#firstPageNumber + this.#pages.length - 1, offset);
   }
 
@@ -298,7 +298,7 @@ function readRecord(page: IdempotencyPage, offset: number, fingerprint: string):
     term: page.term,
     index: page.index + read(recordLayout.index),
     atMs: page.atMs + read(recordLayout.at),
-    answer: page.answers.subarray(start, start + read(recordLayout.resultBytes)),
+    encodedResult: page.answers.subarray(start, start + read(recordLayout.resultBytes)),
     isSame:
       isWildcard || (hash1 === read(recordLayout.use) && hash2 === read(recordLayout.use + 1)),
   };

@@ -47,7 +47,7 @@ export function totalMachineBytes(states: States): number {
 export const bookkeepingBytes = (state: MeteredState): number =>
   historyReserveBytes(state) +
   sessionsMemoryBytes(state.sessions) +
-  state.idempotency.uses.sizeBytes;
+  state.idempotency.table.sizeBytes;
 
 /** Returns the total estimated bytes that count against the memory quota. */
 export const usedBytes = (state: MeteredState): number =>
@@ -59,7 +59,7 @@ export const memoryMetrics = (state: MeteredState): Readonly<Record<string, numb
   usedBytes: usedBytes(state),
   historyBytes: historyReserveBytes(state),
   sessionsBytes: sessionsMemoryBytes(state.sessions),
-  idempotencyBytes: state.idempotency.uses.sizeBytes,
+  idempotencyBytes: state.idempotency.table.sizeBytes,
   ...Object.fromEntries(
     machines.map(({ name, memoryBytes }) => [
       `${name}Bytes`,

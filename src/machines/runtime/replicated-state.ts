@@ -276,7 +276,7 @@ function commitDraft(state: ReplicatedState, draft: Draft): void {
 function advanceTime(state: ReplicatedState, entry: AppliedEntry): void {
   state.clock = advanceClock(state.clock, entry);
   let timerBudget = state.limits.duePerEntryMax;
-  for (const { slot, due: timerRule } of machines) {
+  for (const { slot, timerRule } of machines) {
     const nextMs = timerRule.nextMs(state.states[slot.name] ?? {}, state.clock);
     if (nextMs === undefined || nextMs > state.clock.nowMs || timerBudget <= 0) continue;
     const draft = createDraft(state, toApplyPoint(state, entry, 0));
@@ -288,7 +288,7 @@ function advanceTime(state: ReplicatedState, entry: AppliedEntry): void {
 /** Returns the log time of the earliest timer in any machine. */
 export function nextDueMs({ states, clock }: ReplicatedState): number | undefined {
   let earliestMs: number | undefined;
-  for (const { slot, due: timerRule } of machines) {
+  for (const { slot, timerRule } of machines) {
     const dueAtMs = timerRule.nextMs(states[slot.name] ?? {}, clock);
     if (dueAtMs !== undefined && dueAtMs < (earliestMs ?? Infinity)) earliestMs = dueAtMs;
   }
@@ -380,7 +380,7 @@ function checkIdempotency(
       : undefined;
   }
   if (!record.isSame) return { result: { type: 'keyReused' }, resultBytes: 0 };
-  const { term, index, answer: encodedResult } = record;
+  const { term, index, encodedResult } = record;
   const replayFields = { term, index, isReplay: true, windowMs: dedupWindowMs(keys, nowMs) };
   const result = decodeOwnedResult(encodedResult, owner);
   if (result === undefined) return { result: { type: 'keyReused' }, resultBytes: 0 };
@@ -413,7 +413,7 @@ function transactAndRecord(
     term,
     index,
     atMs: nowMs,
-    answer: encodedResult,
+    encodedResult,
   });
   const retentionWindowMs = dedupWindowMs(state.idempotency, nowMs);
   return { type: 'remembered', result, term, index, isReplay: false, windowMs: retentionWindowMs };

@@ -21,9 +21,9 @@ export type Session = {
   /** The only sender that may use the session. Undefined if it was opened without credentials. */
   owner: string | undefined;
   /** Cached results by sequence number, in log order. */
-  answers: Map<number, CachedResult>;
+  cachedResults: Map<number, CachedResult>;
   /** Results for sequence numbers below this one have been dropped. */
-  floor: number;
+  sequenceFloor: number;
   /** Total size of the values in this session's cached results. */
   valueBytes: number;
 };
@@ -53,8 +53,8 @@ export const createSessions = (limits: SessionLimits): Sessions => ({
 export function openSession(sessions: Sessions, id: number, sequenceFloor = 0): Session {
   const session = {
     owner: undefined,
-    answers: new Map<number, CachedResult>(),
-    floor: sequenceFloor,
+    cachedResults: new Map<number, CachedResult>(),
+    sequenceFloor,
     valueBytes: 0,
   };
   sessions.byId.set(id, session);
@@ -64,7 +64,7 @@ export function openSession(sessions: Sessions, id: number, sequenceFloor = 0): 
   if (oldestEntry === undefined) return session;
   sessions.byId.delete(oldestEntry[0]);
   sessions.valueBytes -= oldestEntry[1].valueBytes;
-  for (const cachedResult of oldestEntry[1].answers.values())
+  for (const cachedResult of oldestEntry[1].cachedResults.values())
     sessions.resultsBytes -= cachedResultBytes(cachedResult);
   return session;
 }
@@ -100,8 +100,8 @@ export function findCachedResult(
   session: Session | undefined,
   sequence: number,
 ): Result | undefined {
-  if (session === undefined || sequence < session.floor) return { type: 'sessionExpired' };
-  return session.answers.get(sequence)?.result;
+  if (session === undefined || sequence < session.sequenceFloor) return { type: 'sessionExpired' };
+  return session.cachedResults.get(sequence)?.result;
 }
 
 /** Caches a result for retries. */
@@ -112,7 +112,7 @@ export function cacheResult(
   cachedResult: CachedResult,
 ): void {
   if (session === undefined) return;
-  session.answers.set(sequence, cachedResult);
+  session.cachedResults.set(sequence, cachedResult);
   session.valueBytes += cachedResult.valueBytes;
   sessions.valueBytes += cachedResult.valueBytes;
   sessions.resultsBytes += cachedResultBytes(cachedResult);
@@ -125,25 +125,26 @@ export function pruneResults(
   ackedBelow: number,
 ): void {
   if (session === undefined) return;
-  session.floor = Math.max(session.floor, ackedBelow);
-  const countBefore = session.answers.size;
-  for (const sequence of session.answers.keys()) {
-    const isOverLimit = session.answers.size > sessions.limits.answersMax;
-    if (sequence >= session.floor && !isOverLimit) break;
+  session.sequenceFloor = Math.max(session.sequenceFloor, ackedBelow);
+  const countBefore = session.cachedResults.size;
+  for (const sequence of session.cachedResults.keys()) {
+    const isOverLimit = session.cachedResults.size > sessions.limits.answersMax;
+    if (sequence >= session.sequenceFloor && !isOverLimit) break;
     dropResult(sessions, session, sequence);
   }
   // Rebuild the map only if at least half of it was dropped, which amortises the copy.
-  if (2 * session.answers.size <= countBefore) session.answers = copyMap(session.answers);
+  if (2 * session.cachedResults.size <= countBefore)
+    session.cachedResults = copyMap(session.cachedResults);
   enforceValueLimit(sessions);
 }
 
 function dropResult(sessions: Sessions, session: Session, sequence: number): void {
-  const { valueBytes = 0 } = session.answers.get(sequence) ?? {};
-  sessions.resultsBytes -= cachedResultBytes(session.answers.get(sequence));
-  session.answers.delete(sequence);
+  const { valueBytes = 0 } = session.cachedResults.get(sequence) ?? {};
+  sessions.resultsBytes -= cachedResultBytes(session.cachedResults.get(sequence));
+  session.cachedResults.delete(sequence);
   session.valueBytes -= valueBytes;
   sessions.valueBytes -= valueBytes;
-  session.floor = Math.max(session.floor, sequence + 1);
+  session.sequenceFloor = Math.max(session.sequenceFloor, sequence + 1);
 }
 
 /** Enforces the size limit on cached values, starting with the least recently used session. */
@@ -151,7 +152,7 @@ function enforceValueLimit(sessions: Sessions): void {
   for (const session of sessions.byId.values()) {
     if (sessions.valueBytes <= sessions.limits.valuesMaxBytes) return;
     if (session.valueBytes === 0) continue;
-    for (const sequence of session.answers.keys()) dropResult(sessions, session, sequence);
+    for (const sequence of session.cachedResults.keys()) dropResult(sessions, session, sequence);
   }
 }
 
@@ -163,7 +164,7 @@ function enforceValueLimit(sessions: Sessions): void {
 export function evictResults(sessions: Sessions, maxBytes: number): void {
   if (sessions.resultsBytes <= maxBytes) return;
   for (const session of sessions.byId.values()) {
-    for (const sequenceToEvict of session.answers.keys()) {
+    for (const sequenceToEvict of session.cachedResults.keys()) {
       if (sessions.resultsBytes <= maxBytes / 2) return;
       dropResult(sessions, session, sequenceToEvict);
     }
@@ -185,7 +186,7 @@ export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =
   persisted({
     row: fields({ id: count(), floor: count(), answers: list(resultRowCodec) }),
     capture: ({ byId }) =>
-      [...byId].map(([id, { floor: sequenceFloor, answers: cachedResults }]) => ({
+      [...byId].map(([id, { sequenceFloor, cachedResults }]) => ({
         id,
         floor: sequenceFloor,
         answers: [...cachedResults].map(([sequence, cachedResult]) => ({

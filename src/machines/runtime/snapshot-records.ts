@@ -91,8 +91,15 @@ const runtimeSections = ({ sessions }: StateLimits): Sections => [
 
 function runtimeValues(state: ReplicatedState): Readonly<Record<string, unknown>> {
   const { appliedIndex, level, clock, token, sessions, idempotency } = state;
-  const { maxBytes: idempotencyMaxBytes, forgottenAtMs, uses: idempotencyTable } = idempotency;
-  const header = { appliedIndex, level, ...clock, token, idempotencyMaxBytes, forgottenAtMs };
+  const { maxBytes: idempotencyMaxBytes, lastEvictedAtMs, table: idempotencyTable } = idempotency;
+  const header = {
+    appliedIndex,
+    level,
+    ...clock,
+    token,
+    idempotencyMaxBytes,
+    forgottenAtMs: lastEvictedAtMs,
+  };
   const sessionOwners = listSessionOwners(sessions);
   return { head: header, sessions, uses: idempotencyTable, quota: state.quotaBytes, sessionOwners };
 }
@@ -238,12 +245,12 @@ export class StateBuilder {
       readonly sessionOwners: SessionOwners;
       readonly quota: number | undefined;
       readonly sessions: ReplicatedState['sessions'];
-      readonly uses: ReplicatedState['idempotency']['uses'];
+      readonly uses: ReplicatedState['idempotency']['table'];
     };
     restoreSessionOwners(sessions, sessionOwners);
     const emptyState = createReplicatedState(this.#limits);
     const { appliedIndex, level, nowMs, term, wallMs, token } = header;
-    const { idempotencyMaxBytes: maxBytes, forgottenAtMs } = header;
+    const { idempotencyMaxBytes: maxBytes, forgottenAtMs: lastEvictedAtMs } = header;
     const clock: LogClock = { nowMs, term, wallMs };
     return {
       ...emptyState,
@@ -253,7 +260,12 @@ export class StateBuilder {
       token,
       sessions,
       quotaBytes: quota,
-      idempotency: { ...emptyState.idempotency, maxBytes, forgottenAtMs, uses: idempotencyTable },
+      idempotency: {
+        ...emptyState.idempotency,
+        maxBytes,
+        lastEvictedAtMs,
+        table: idempotencyTable,
+      },
       states: Object.fromEntries(
         machineSections.map(({ code, slot }) => [slot.name, this.#restoreMachine(code)]),
       ),

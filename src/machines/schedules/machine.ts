@@ -213,7 +213,7 @@ export const schedules = machine(schedulesSlot, {
   conditions: {},
   queries: { list: listSchedules, inQueue, get: getScheduleQuery },
   // Only the leader evaluates cron patterns, because time zone data may differ between servers.
-  due: noTimers,
+  timerRule: noTimers,
   leasesEnded: noLeases,
   parts: {
     schedules: persisted({

@@ -279,7 +279,7 @@ export class Fleet implements FleetView {
       const placement = score(
         node => (node === prefers || avoids !== undefined) && node !== avoids,
       );
-      if (placement.best !== undefined) return placement;
+      if (placement.bestNode !== undefined) return placement;
     }
     return score(() => true);
   }

@@ -50,7 +50,7 @@ export const services = machine(servicesSlot, {
   operations: { ...deploymentOperations, ...nodeOperations, ...volumeOperations },
   conditions: {},
   queries: serviceQueries,
-  due: {
+  timerRule: {
     nextMs: ({ nextDueMs }: ServicesState) => nextDueMs,
     fire: fireInstanceTimers,
   },

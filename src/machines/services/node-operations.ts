@@ -139,7 +139,7 @@ const renewNodeLeases = operation({
       const memberNames = new Set(nodes.map(({ name }) => name));
       for (const node of fleet.nodes())
         checkNodeLiveness(fleet, node, {
-          isFirst: restartsGracePeriod,
+          restartsGracePeriod,
           isMember: memberNames.has(node.name),
         });
       rebalance(fleet);
@@ -179,9 +179,9 @@ function checkNodeLiveness(
   fleet: Fleet,
   node: ServiceNode,
   {
-    isFirst: restartsGracePeriod,
+    restartsGracePeriod,
     isMember,
-  }: { readonly isFirst: boolean; readonly isMember: boolean },
+  }: { readonly restartsGracePeriod: boolean; readonly isMember: boolean },
 ): void {
   const { nowMs } = fleet.at;
   const silentMs = nowMs - node.renewedAtMs;

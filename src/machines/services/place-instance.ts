@@ -6,7 +6,7 @@ import { explainRejection, type PlacementResult } from './placement.ts';
 
 const conflictResult: PlacementResult = {
   scores: [],
-  best: undefined,
+  bestNode: undefined,
   waitReason: 'what ran its services before has to end first',
 };
 
@@ -23,7 +23,7 @@ export function placeInstance(
     conflictingInstance === undefined
       ? fleet.scoreNodes(desiredUnit, instance.replica, hints)
       : conflictResult;
-  const { scores, best: node } = placement;
+  const { scores, bestNode: node } = placement;
   const { id, message, comesFrom, starts } = instance;
   const sourceNode = instance.node ?? fleet.instance(instance.replaces ?? '')?.node ?? comesFrom;
   const { version, unit } = desiredUnit;

@@ -72,7 +72,7 @@ export const emptyUsage = (): NodeUsage => ({
 /** What a replica's volumes and dependencies demand of its placement. */
 export type PlacementRestriction = {
   /** The only node on which it may start, even if that node is cordoned or draining. */
-  readonly home?: string | undefined;
+  readonly requiredNode?: string | undefined;
   /** Why it may not start anywhere now. */
   readonly waitReason?: string | undefined;
 };
@@ -88,7 +88,7 @@ export type PlacementRequest = PlacementRestriction & {
 export type PlacementResult = {
   readonly scores: readonly NodeScore[];
   /** The chosen node, or undefined if none is eligible. */
-  readonly best: string | undefined;
+  readonly bestNode: string | undefined;
   /** Why no node was chosen, if the scores do not explain it. */
   readonly waitReason?: string;
 };
@@ -109,23 +109,23 @@ export function scoreNodes(
   request: PlacementRequest,
   weights: Weights,
 ): PlacementResult {
-  const { home, waitReason } = request;
-  if (waitReason !== undefined) return { scores: [], best: undefined, waitReason };
-  if (home === undefined) return pickNode(nodes, getUsage, request, weights);
-  const { scores: nodeScores, best } = pickNode(
+  const { requiredNode, waitReason } = request;
+  if (waitReason !== undefined) return { scores: [], bestNode: undefined, waitReason };
+  if (requiredNode === undefined) return pickNode(nodes, getUsage, request, weights);
+  const { scores: nodeScores, bestNode } = pickNode(
     nodes.map(node => ({ ...node, isCordoned: false, isDraining: false })),
     getUsage,
-    { ...request, isCandidate: node => node === home && request.isCandidate(node) },
+    { ...request, isCandidate: node => node === requiredNode && request.isCandidate(node) },
     weights,
   );
-  const homeScores = nodeScores.filter(({ node }) => node === home);
-  if (best !== undefined) return { scores: homeScores, best };
+  const homeScores = nodeScores.filter(({ node }) => node === requiredNode);
+  if (bestNode !== undefined) return { scores: homeScores, bestNode };
   const { why = silentReason } = homeScores[0] ?? {};
   const cause = why === silentReason ? 'the server is down or unreachable' : why;
   return {
     scores: homeScores,
-    best,
-    waitReason: `waiting for ${home}, which holds its data: ${cause}`,
+    bestNode,
+    waitReason: `waiting for ${requiredNode}, which holds its data: ${cause}`,
   };
 }
 
@@ -168,7 +168,7 @@ function pickNode(
       (score === bestCandidate.score && tieBreaker < bestCandidate.tieBreaker);
     if (isBetter) bestCandidate = { node: node.name, score, tieBreaker };
   }
-  return { scores: nodeScores, best: bestCandidate?.node };
+  return { scores: nodeScores, bestNode: bestCandidate?.node };
 }
 
 function scoreNode(

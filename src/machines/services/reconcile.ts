@@ -215,7 +215,7 @@ export function replaceInstance(
   hints: PlacementHints = localityHints(desiredUnit, instance),
 ): boolean {
   const placement = fleet.scoreNodes(desiredUnit, instance.replica, hints);
-  const { best: bestNode } = placement;
+  const { bestNode } = placement;
   if (bestNode === undefined) recordBlockedReason(fleet, instance, explainRejection(placement));
   if (bestNode === undefined || fleet.findConflictingInstance(desiredUnit) !== undefined)
     return false;

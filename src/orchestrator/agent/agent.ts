@@ -64,7 +64,7 @@ export type AgentStateStore = {
   /** The machine's current boot ID. */
   readonly boot: string;
   /** State saved by the previous agent, if there was one. */
-  readonly memory: AgentState | undefined;
+  readonly savedState: AgentState | undefined;
   /** Persists state for the next agent. */
   readonly keepMemory: (savedState: AgentState) => void;
 };
@@ -120,7 +120,7 @@ export class Agent {
 
   constructor(options: AgentOptions) {
     this.#options = options;
-    const { boot, memory: savedState, now } = options;
+    const { boot, savedState, now } = options;
     // Discard a lease saved before a reboot. The monotonic clock restarts at boot, so an expiry
     // saved at ten days of uptime would lie ten days in the future.
     const isSameBoot = savedState?.boot === boot;

@@ -17,7 +17,7 @@ const messageErrorsMax = 10;
 export class BadDeployment extends Error {
   override readonly name = 'BadDeployment';
   /** Whether the file cannot be parsed, exceeds a size limit, or fails validation. */
-  readonly kind: 'unreadable' | 'tooLarge' | 'wrong';
+  readonly kind: 'unreadable' | 'tooLarge' | 'invalid';
   readonly errors: readonly Diagnostic[];
 
   constructor(kind: BadDeployment['kind'], errors: readonly Diagnostic[]) {

@@ -39,7 +39,7 @@ export class Diagnostics {
   error(
     position: Position | undefined,
     message: string,
-    kind: BadDeployment['kind'] = 'wrong',
+    kind: BadDeployment['kind'] = 'invalid',
   ): void {
     this.#kind ??= kind;
     const key = `${toKey(position)}${message}`;
@@ -70,7 +70,7 @@ export class Diagnostics {
   /** Returns the exception that reports the errors so far, and `fatalError` if there was one. */
   toException(fatalError?: BadDeployment): BadDeployment {
     const errors = [...this.errors, ...(fatalError?.errors ?? [])];
-    return new BadDeployment(fatalError?.kind ?? this.#kind ?? 'wrong', errors);
+    return new BadDeployment(fatalError?.kind ?? this.#kind ?? 'invalid', errors);
   }
 }
 

@@ -30,15 +30,12 @@ export function createDrivers(
   const { commands } = allow;
   const drivers = new Map<DriverName, Driver>([
     ['process', new ProcessDriver({ folder, node, commands })],
-    [
-      'docker',
-      new DockerDriver({ home: owner, allow, hasDeployment: deploymentExists, discovery }),
-    ],
+    ['docker', new DockerDriver({ owner, allow, hasDeployment: deploymentExists, discovery })],
   ]);
   if (enabledDrivers?.includes('kubernetes') === true) {
     drivers.set(
       'kubernetes',
-      new KubernetesDriver({ home: owner, allow, hasDeployment: deploymentExists }),
+      new KubernetesDriver({ owner, allow, hasDeployment: deploymentExists }),
     );
   }
   if (enabledDrivers?.includes('mock') === true) drivers.set('mock', new MockDriver());

@@ -64,7 +64,7 @@ export function loadAgentState(folder: string): AgentStateStore {
   const path = join(folder, 'memory.json');
   return {
     boot: readBootId(),
-    memory: readJson(path) as AgentState | undefined,
+    savedState: readJson(path) as AgentState | undefined,
     keepMemory: memory => {
       try {
         overwriteInPlace(path, JSON.stringify(memory));

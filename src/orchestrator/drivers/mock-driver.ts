@@ -2,7 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { Driver, ExitResult, InstanceSpec, RunId, RunningInstance } from '../spec/driver.ts';
 import { unitSpecSchema } from '../spec/unit-spec.ts';
 
-const noFaults = { startMs: 0, endsAfterMs: 0, fails: '' };
+const noFaults = { startMs: 0, endsAfterMs: 0, failingPhase: '' };
 
 /**
  * Pretends to run services, for tests and demos. Faults are configured in the first service's
@@ -23,7 +23,7 @@ export class MockDriver implements Driver {
   }
 
   async start({ content }: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
-    const { startMs, endsAfterMs, fails: failingPhase } = parseFaults(content);
+    const { startMs, endsAfterMs, failingPhase } = parseFaults(content);
     await wait(startMs, undefined, { signal });
     if (failingPhase === 'start') throw new Error('simulated start failure');
     let resolveExit = (_: ExitResult): void => undefined;
@@ -53,6 +53,6 @@ function parseFaults(content: string): typeof noFaults {
   return {
     startMs: Number(startMs ?? noFaults.startMs),
     endsAfterMs: Number(endsAfterMs ?? noFaults.endsAfterMs),
-    fails: failingPhase ?? noFaults.fails,
+    failingPhase: failingPhase ?? noFaults.failingPhase,
   };
 }

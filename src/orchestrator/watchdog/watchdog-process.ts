@@ -39,8 +39,8 @@ const listers = [
 ];
 const watchdog = new Watchdog({
   readLease: () => {
-    const { boot, memory } = loadAgentState(folder);
-    return memory?.boot === boot ? memory : undefined;
+    const { boot, savedState } = loadAgentState(folder);
+    return savedState?.boot === boot ? savedState : undefined;
   },
   isAgentAlive: () => isAgentAlive(folder),
   sources: listers.map(list => async () => (await list(owner)).map(withNotice)),

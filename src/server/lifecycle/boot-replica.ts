@@ -45,7 +45,7 @@ export function bootReplica(
       term: metadata.term,
       vote: metadata.vote,
       config: withAddresses(metadata.config, listedServers),
-      remembered: metadata,
+      metadata,
       applied: loaded.position,
       log: recovered,
     },

@@ -30,7 +30,7 @@ import { WriteBatch } from './write-access.ts';
 
 type Call = ServerDuplexStream<PutRequest, PutEntriesReply>;
 type PutStream = {
-  readonly assembly: ChunkAssembler;
+  readonly assembler: ChunkAssembler;
   readonly sender: RpcCaller;
   readonly write: (reply: PutEntriesReply) => void;
 };
@@ -69,7 +69,7 @@ export function putEntries(
     return {
       handle: request => {
         clearTimeout(chunkTimer);
-        handlePutRequest(context, request, { assembly: assembler, sender, write });
+        handlePutRequest(context, request, { assembler, sender, write });
         if (!assembler.isWaiting) return;
         chunkTimer = setTimeout(() => {
           stop();
@@ -86,7 +86,7 @@ function handlePutRequest(context: ServerContext, request: PutRequest, stream: P
   const { requestId, refusalsOnly } = request;
   const { requestTimes } = context;
   const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
-  const { commands, decoded: decodedCommands, refusal } = readPutRequest(context, request, stream);
+  const { commands, decodedCommands, refusal } = readPutRequest(context, request, stream);
   if (refusal !== undefined) write({ requestId, refused: refusal });
   if (commands === undefined) return;
   mirrorRequests(context, decodedCommands ?? []);
@@ -108,10 +108,10 @@ function handlePutRequest(context: ServerContext, request: PutRequest, stream: P
 function readPutRequest(
   context: ServerContext,
   request: PutRequest,
-  { assembly: assembler, sender, write }: PutStream,
+  { assembler, sender, write }: PutStream,
 ): {
   readonly commands?: readonly Uint8Array[];
-  readonly decoded?: readonly TransactCommand[];
+  readonly decodedCommands?: readonly TransactCommand[];
   readonly refusal?: Refused;
 } {
   const { role, leader } = context.host.view();
@@ -122,7 +122,7 @@ function readPutRequest(
     const commands = readCommands(request, assembler);
     if (commands === undefined) return {};
     const decodedCommands = readTransactions(commands);
-    if (!context.access.isEnabled) return admitPut(context, { commands, decoded: decodedCommands });
+    if (!context.access.isEnabled) return admitPut(context, { commands, decodedCommands });
     if (role !== 'leader') return { refusal: notLeaderRefusal(leader) };
     const batch = new WriteBatch(context, sender, request, decodedCommands);
     if (batch.check(false) === undefined) return admitPut(context, batch.attribute(commands));
@@ -146,12 +146,12 @@ function admitPut(
   context: ServerContext,
   {
     commands,
-    decoded: decodedCommands,
-  }: { commands: readonly Uint8Array[]; decoded: readonly TransactCommand[] },
+    decodedCommands,
+  }: { commands: readonly Uint8Array[]; decodedCommands: readonly TransactCommand[] },
 ) {
   const refusal =
     refuseIfDiskFull(context) ?? admissionToRefusal(checkAdmission(context, decodedCommands));
-  return refusal === undefined ? { commands, decoded: decodedCommands } : { refusal };
+  return refusal === undefined ? { commands, decodedCommands } : { refusal };
 }
 
 function mirrorRequests(

@@ -111,6 +111,6 @@ export class WriteBatch {
         items.map(({ principal }) => principal),
       ),
     );
-    return { commands, decoded: attributedCommands };
+    return { commands, decodedCommands: attributedCommands };
   }
 }

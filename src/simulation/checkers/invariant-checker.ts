@@ -72,7 +72,7 @@ export class InvariantChecker {
   #lastCommitted: Position = noPosition;
   readonly #lastSampleByServer = new Map<
     NodeId,
-    { startCount: number; landmarks: ReplicaSample }
+    { startCount: number; replicaSample: ReplicaSample }
   >();
   readonly #checkedCommitByServer = new Map<NodeId, { startCount: number; index: number }>();
   /** The voters at the time each entry was committed, by log index. */
@@ -117,13 +117,13 @@ export class InvariantChecker {
     const replicaSample = sampleReplica(replica);
     const lastSample = this.#lastSampleByServer.get(id);
     if (lastSample?.startCount === startCount) {
-      const [regression] = findRegressions(lastSample.landmarks, replicaSample);
+      const [regression] = findRegressions(lastSample.replicaSample, replicaSample);
       assertInvariant(regression === undefined, `${id}: ${regression}`);
       const isNewLeader =
-        lastSample.landmarks.role !== 'leader' || lastSample.landmarks.term < replica.term;
+        lastSample.replicaSample.role !== 'leader' || lastSample.replicaSample.term < replica.term;
       if (replica.role === 'leader' && isNewLeader) this.#checkElection(replica);
     } else if (replica.role === 'leader') this.#checkElection(replica);
-    this.#lastSampleByServer.set(id, { startCount, landmarks: replicaSample });
+    this.#lastSampleByServer.set(id, { startCount, replicaSample });
     if (replica.config !== undefined) {
       this.#checkConfig(replica.config);
       this.#recordRejoin(server, replica.config);

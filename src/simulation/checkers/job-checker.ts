@@ -12,8 +12,8 @@ type JobChange = { readonly previous: JobRecord; readonly current: JobRecord | u
 const getJobs = (draft: ModelDraft): JobsData['jobs'] => draft.get<JobsData>('jobs').jobs;
 
 /** Returns whether the job has been ready since it was added and was never claimed. */
-const isNeverClaimed = ({ state, run, place, number }: JobRecord): boolean =>
-  state === 'ready' && run.token === 0 && place === number;
+const isNeverClaimed = ({ state, run, sortKey, number }: JobRecord): boolean =>
+  state === 'ready' && run.token === 0 && sortKey === number;
 
 const hasClaimPrecedence = (a: JobRecord, b: JobRecord): boolean =>
   a.priority > b.priority || (a.priority === b.priority && a.number < b.number);

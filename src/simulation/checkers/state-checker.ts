@@ -33,7 +33,7 @@ export type ObservedRead = {
   readonly index: number;
   readonly lastSeq: number;
   /** Identifies the server process that served the read. It changes when the server restarts. */
-  readonly by: string;
+  readonly processName: string;
 };
 
 /** The result of reading a key at an old revision, with the server's applied index at that time. */
@@ -41,7 +41,7 @@ export type HistoricalRead = {
   readonly key: ByteString;
   readonly revision: number;
   readonly index: number;
-  readonly refused: string | undefined;
+  readonly rejectionReason: string | undefined;
   readonly items: readonly object[];
 };
 
@@ -108,10 +108,10 @@ export class StateChecker {
   }
 
   #recordChanges({ before, after }: ModelStep): void {
-    for (const { objects } of getJournalData(after).appended) this.#journal.push(...objects);
+    for (const { objects } of getJournalData(after).appendedBatches) this.#journal.push(...objects);
     const { keys: keysBefore } = getKeysData(before);
-    const { keys: keysAfter, isTouched } = getKeysData(after);
-    if (!isTouched) return;
+    const { keys: keysAfter, hasChanges } = getKeysData(after);
+    if (!hasChanges) return;
     const revision = getRevision(after);
     this.#keysByRevision[revision] = keysAfter;
     const allKeys = [...new Set([...keysBefore.keys(), ...keysAfter.keys()])].sort((a, b) =>
@@ -159,7 +159,7 @@ export class StateChecker {
   }
 
   #checkReadIndex(
-    { index, by: processName }: Pick<ObservedRead, 'index' | 'by'>,
+    { index, processName }: Pick<ObservedRead, 'index' | 'processName'>,
     lastReadIndex: number,
   ): ModelDraft {
     assertInvariant(
@@ -176,7 +176,7 @@ export class StateChecker {
   checkQuery(
     name: string,
     query: object,
-    read: { readonly answer: unknown; readonly index: number; readonly by: string },
+    read: { readonly answer: unknown; readonly index: number; readonly processName: string },
     lastReadIndex: number,
   ): void {
     const state = this.#checkReadIndex(read, lastReadIndex);
@@ -203,16 +203,10 @@ export class StateChecker {
   /**
    * Checks a historical read, which must be rejected if the revision is compacted or in the future.
    */
-  checkHistoricalRead({
-    key,
-    revision,
-    index,
-    refused: rejectionReason,
-    items,
-  }: HistoricalRead): void {
+  checkHistoricalRead({ key, revision, index, rejectionReason, items }: HistoricalRead): void {
     const state = this.#modelLog.at(index);
     assertInvariant(state !== undefined, `a read was served at uncommitted index ${index}`);
-    const { oldest: oldestRevision, revision: newestRevision } = getKeysData(state);
+    const { oldestRevision, revision: newestRevision } = getKeysData(state);
     const expectedReason =
       revision < oldestRevision ? 'forgotten' : revision > newestRevision ? 'future' : undefined;
     const description = `reading ${key} at revision ${revision} (applied index ${index})`;

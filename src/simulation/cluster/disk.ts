@@ -42,7 +42,7 @@ export type DiskContent = {
 type DirectoryCopy = {
   readonly directoryId: DirectoryId;
   readonly incarnation: number;
-  readonly facts: HardState;
+  readonly metadata: HardState;
   readonly log: LogContent;
   readonly archive: SimulatedArchive;
   readonly snapshot: SimulatedSnapshot | undefined;
@@ -224,7 +224,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
         term,
         vote,
         config,
-        remembered: otherMetadata,
+        metadata: otherMetadata,
         applied: this.snapshotPosition,
         log: this.#recoverLog(),
       },
@@ -283,7 +283,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     const copy = {
       directoryId,
       incarnation,
-      facts: metadata,
+      metadata,
       log,
       archive,
       snapshot: this.#snapshot,
@@ -297,7 +297,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
    */
   hasCopy(restartsAgo: number): boolean {
     const copy = this.#rollbackCopies[restartsAgo - 1];
-    return copy?.directoryId === this.directoryId && copy.facts.config !== undefined;
+    return copy?.directoryId === this.directoryId && copy.metadata.config !== undefined;
   }
 
   /** Persists the next incarnation number. Must run before the server sends any message. */
@@ -308,7 +308,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   rollBack(restartsAgo: number): void {
     const copy = this.#rollbackCopies[restartsAgo - 1];
     if (copy === undefined) return;
-    const { facts: metadata, snapshot, archive, incarnation, log } = copy;
+    const { metadata, snapshot, archive, incarnation, log } = copy;
     Object.assign(this, { incarnation, log, archive: archive.copy() });
     this.#metadata = metadata;
     this.#snapshot = snapshot;

@@ -179,7 +179,7 @@ export class SimulatedProcess implements ProcessLifetime {
 
   /** Runs a client query and passes the reply to the callback, unless the process exits first. */
   query(
-    { name, query, demand: consistency }: QueryRequest,
+    { name, query, readOptions: consistency }: QueryRequest,
     onReply: (reply: QueryReply<QueryName>) => void,
   ): void {
     const { env, id } = this.#options;
@@ -298,7 +298,7 @@ export class SimulatedProcess implements ProcessLifetime {
     for (const [index, effect] of effects.entries()) {
       if (index === crashIndex) break;
       if (!untracedEffects.has(effect.type)) {
-        this.#recordEvent(effect.type === 'answered' ? effect.answer : effect);
+        this.#recordEvent(effect.type === 'answered' ? effect.result : effect);
       }
       runEffect(effect);
     }

@@ -27,7 +27,7 @@ export type KeyReadResult = ObservedRead & {
 export type QueryRequest = {
   readonly name: string;
   readonly query: object;
-  readonly demand: ReadOptions;
+  readonly readOptions: ReadOptions;
 };
 
 /** A query result that reflects the log up to `index`. */

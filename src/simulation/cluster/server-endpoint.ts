@@ -154,12 +154,12 @@ export class ServerEndpoint {
     const { states, appliedIndex: index } = applyLoop.state;
     const answer = executeQuery(states, 'jobs.claimed', { claim }, queries.view());
     const { stateChecker } = this.#env.checker;
-    const observation = { answer, index, by: this.#server.processName };
+    const observation = { answer, index, processName: this.#server.processName };
     stateChecker.checkQuery(
       'jobs.claimed',
       { claim },
       observation,
-      stateChecker.lastReadIndex(observation.by),
+      stateChecker.lastReadIndex(observation.processName),
     );
     return answer.jobs;
   }
@@ -169,7 +169,7 @@ export class ServerEndpoint {
     this.#runIfAlive(process => {
       const fromMs = this.#env.now();
       process.query(request, reply =>
-        onResult(reply.answer && { answer: reply.answer, index: reply.index, fromMs }),
+        onResult(reply.getResult && { answer: reply.getResult, index: reply.index, fromMs }),
       );
     });
   }
@@ -255,7 +255,7 @@ export class ServerEndpoint {
     const { items } = executeQuery(state.states, 'keys.range', query, host.queries.view());
     const { lastSeq } = getJournal(state);
     const index = state.appliedIndex;
-    return { key, value: items[0]?.value, index, lastSeq, by: this.#server.processName };
+    return { key, value: items[0]?.value, index, lastSeq, processName: this.#server.processName };
   }
 
   /** Reads a key at an earlier revision. Returns undefined if the server is down or paused. */
@@ -268,10 +268,10 @@ export class ServerEndpoint {
     try {
       const query = createKeyQuery(key, revision);
       const { items } = executeQuery(states, 'keys.range', query, queries.view());
-      return { ...request, refused: undefined, items };
+      return { ...request, rejectionReason: undefined, items };
     } catch (error) {
       if (!(error instanceof QueryRefused)) throw error;
-      return { ...request, refused: error.reason, items: [] };
+      return { ...request, rejectionReason: error.reason, items: [] };
     }
   }
 

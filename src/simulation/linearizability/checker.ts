@@ -73,7 +73,7 @@ type EventNode = {
   readonly at: number;
   readonly isCall: boolean;
   /** For a call event, the matching return event, if any. */
-  answer: EventNode | undefined;
+  returnEvent: EventNode | undefined;
   previous: EventNode | undefined;
   next: EventNode | undefined;
 };
@@ -113,7 +113,9 @@ class LinearizationSearch<State, Operation> {
   /** The earliest return time among the operations that are not yet linearized. */
   #earliestReturnMs = 0;
   /** The furthest point that the search reached, for the failure message. */
-  #furthestProgress: { missing: number; node: EventNode | undefined; state: State } | undefined;
+  #furthestProgress:
+    | { unlinearizedCount: number; node: EventNode | undefined; state: State }
+    | undefined;
 
   constructor(
     spec: Specification<State, Operation>,
@@ -157,11 +159,10 @@ class LinearizationSearch<State, Operation> {
 
   /** Describes the operation that blocks the longest partial linearization. */
   get failureDetail(): string {
-    const {
-      missing: unlinearizedCount,
-      node,
-      state,
-    } = this.#furthestProgress ?? { missing: this.#unlinearizedCount, state: this.#state };
+    const { unlinearizedCount, node, state } = this.#furthestProgress ?? {
+      unlinearizedCount: this.#unlinearizedCount,
+      state: this.#state,
+    };
     const completedCount = this.#operations.filter(
       ({ returnedAt }) => returnedAt !== undefined,
     ).length;
@@ -177,10 +178,14 @@ class LinearizationSearch<State, Operation> {
   #recordProgress(node: EventNode | undefined): void {
     if (
       this.#furthestProgress !== undefined &&
-      this.#furthestProgress.missing <= this.#unlinearizedCount
+      this.#furthestProgress.unlinearizedCount <= this.#unlinearizedCount
     )
       return;
-    this.#furthestProgress = { missing: this.#unlinearizedCount, node, state: this.#state };
+    this.#furthestProgress = {
+      unlinearizedCount: this.#unlinearizedCount,
+      node,
+      state: this.#state,
+    };
   }
 
   #restartScan(): EventNode | undefined {
@@ -249,7 +254,7 @@ class LinearizationSearch<State, Operation> {
   #undo(call: EventNode): void {
     this.#toggleLinearized(call.index);
     relinkOperation(call);
-    if (call.answer !== undefined) this.#unlinearizedCount += 1;
+    if (call.returnEvent !== undefined) this.#unlinearizedCount += 1;
   }
 
   #toggleLinearized(index: number): void {
@@ -279,14 +284,14 @@ class LinearizationSearch<State, Operation> {
 
 /** Builds the list of call and return events in time order. Calls go first on ties. */
 function buildEventList(operations: readonly Timed<unknown>[]): EventNode {
-  const emptyLinks = { answer: undefined, previous: undefined, next: undefined };
+  const emptyLinks = { returnEvent: undefined, previous: undefined, next: undefined };
   const nodes: EventNode[] = [];
   for (const [index, { calledAt, returnedAt }] of operations.entries()) {
     const returnEvent: EventNode | undefined =
       returnedAt === undefined
         ? undefined
         : { ...emptyLinks, index, at: returnedAt, isCall: false };
-    nodes.push({ ...emptyLinks, index, at: calledAt, isCall: true, answer: returnEvent });
+    nodes.push({ ...emptyLinks, index, at: calledAt, isCall: true, returnEvent });
     if (returnEvent !== undefined) nodes.push(returnEvent);
   }
   nodes.sort((a, b) => a.at - b.at || Number(b.isCall) - Number(a.isCall));
@@ -302,12 +307,12 @@ function buildEventList(operations: readonly Timed<unknown>[]): EventNode {
 
 function unlinkOperation(call: EventNode): void {
   unlink(call);
-  if (call.answer !== undefined) unlink(call.answer);
+  if (call.returnEvent !== undefined) unlink(call.returnEvent);
 }
 
 /** Undoes `unlinkOperation` in reverse order. Unlinked nodes still point to their neighbours. */
 function relinkOperation(call: EventNode): void {
-  if (call.answer !== undefined) link(call.answer);
+  if (call.returnEvent !== undefined) link(call.returnEvent);
   link(call);
 }
 

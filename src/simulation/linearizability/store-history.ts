@@ -67,19 +67,19 @@ export class StoreHistory {
    * Records the start of a transaction. Its outcome is unknown until `done` or `rejected` is
    * called.
    */
-  begin(request: Omit<StoreTransaction, 'told'>): {
+  begin(request: Omit<StoreTransaction, 'result'>): {
     readonly done: (result: ObservedResult) => void;
     readonly rejected: () => void;
   } {
     const pendingOperation: PendingOperation = {
       calledAt: this.#now(),
-      operation: { ...request, told: undefined },
+      operation: { ...request, result: undefined },
     };
     this.#pendingOperations.add(pendingOperation);
     return {
       done: result => {
         if (!this.#pendingOperations.delete(pendingOperation)) return;
-        this.record(pendingOperation.calledAt, { ...pendingOperation.operation, told: result });
+        this.record(pendingOperation.calledAt, { ...pendingOperation.operation, result });
       },
       rejected: () => void this.#pendingOperations.delete(pendingOperation),
     };
@@ -123,10 +123,10 @@ export class StoreHistory {
 
 /** Classifies an operation for the summary line. */
 function classify(operation: StoreOperation): string {
-  if (operation.type === 'range') return operation.isPast ? 'past' : 'range';
+  if (operation.type === 'range') return operation.isHistorical ? 'past' : 'range';
   if (operation.type !== 'transaction') return operation.type;
-  const { steps, when, told: result } = operation;
+  const { steps, conditions, result } = operation;
   if (result?.type === 'aborted') return 'aborted write';
-  if (when.length > 0) return 'compareAndSet';
+  if (conditions.length > 0) return 'compareAndSet';
   return steps.length > 1 ? 'multi-key write' : (steps[0]?.type ?? 'nothing');
 }

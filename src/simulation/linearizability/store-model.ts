@@ -71,10 +71,10 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
       }
       case 'keepAlive':
       case 'timeToLive': {
-        const { lease, aliveMs: remainingTtlMs } = operation;
+        const { lease, remainingTtlMs } = operation;
         if (remainingTtlMs === undefined)
           return state.leases.has(lease) ? undefined : markObserved(state);
-        return this.#extendLease(state, { lease, aliveMs: remainingTtlMs, calledAt });
+        return this.#extendLease(state, { lease, remainingTtlMs, calledAt });
       }
       default:
         return unreachable(operation);
@@ -90,11 +90,13 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
       draft.endLease(lease);
       const nextState = draft.commit();
       if (!this.#pruner.allowsExpiries(state, nextState)) continue;
-      if (state.ended !== undefined && lease > state.ended) {
-        states.push(createState({ ...nextState, revision: state.revision, ended: lease }));
+      if (state.justExpiredLease !== undefined && lease > state.justExpiredLease) {
+        states.push(
+          createState({ ...nextState, revision: state.revision, justExpiredLease: lease }),
+        );
       }
       if (this.#pruner.allowsTransition(state, nextState, false))
-        states.push(createState({ ...nextState, ended: lease }));
+        states.push(createState({ ...nextState, justExpiredLease: lease }));
     }
     return states;
   }
@@ -102,7 +104,7 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
   isReadOnly(operation: StoreOperation): boolean {
     switch (operation.type) {
       case 'transaction': {
-        const { told: result } = operation;
+        const { result } = operation;
         return result !== undefined && (result.type === 'aborted' || !result.succeeded);
       }
       case 'grant':
@@ -122,7 +124,7 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
 
   #transact(
     state: StoreState,
-    { when: conditions, steps, told: result }: StoreTransaction,
+    { conditions, steps, result }: StoreTransaction,
     calledAt: number,
   ): StoreState | undefined {
     const conditionsHold = conditions.every(condition => holds(state, condition));
@@ -135,8 +137,8 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
     if (
       result !== undefined &&
       !matchesOutcome(result, {
-        succeeds: conditionsHold,
-        found: results,
+        conditionsHold,
+        results,
         revision: nextState.revision,
       })
     ) {
@@ -203,9 +205,9 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
     state: StoreState,
     {
       lease,
-      aliveMs: remainingTtlMs,
+      remainingTtlMs,
       calledAt,
-    }: { lease: number; aliveMs: number; calledAt: number },
+    }: { lease: number; remainingTtlMs: number; calledAt: number },
   ): StoreState | undefined {
     const existingLease = state.leases.get(lease);
     if (existingLease === undefined || remainingTtlMs > existingLease.ttlMs) return undefined;
@@ -239,7 +241,7 @@ function applyRangeRead(
   state: StoreState,
   range: Extract<StoreOperation, { readonly type: 'range' }>,
 ): StoreState | undefined {
-  const { isPast: isHistorical, revision = state.revision } = range;
+  const { isHistorical, revision = state.revision } = range;
   // Reads of an earlier revision were already checked when the search moved past that revision.
   if (isHistorical && revision < state.revision) return state;
   if (revision !== state.revision || !matchesRange(state, range)) return undefined;
@@ -249,14 +251,14 @@ function applyRangeRead(
 }
 
 type Outcome = {
-  readonly succeeds: boolean;
-  readonly found: readonly (string | number | undefined)[];
+  readonly conditionsHold: boolean;
+  readonly results: readonly (string | number | undefined)[];
   readonly revision: number;
 };
 
 const matchesOutcome = (
   result: ObservedResult,
-  { succeeds: conditionsHold, found: results, revision }: Outcome,
+  { conditionsHold, results, revision }: Outcome,
 ): boolean =>
   result.type === 'done' &&
   result.succeeded === conditionsHold &&

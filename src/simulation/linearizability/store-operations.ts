@@ -55,11 +55,11 @@ export type ObservedResult =
 /** Runs all steps atomically if the keys in `when` have the given revisions (0 means absent). */
 export type StoreTransaction = {
   readonly type: 'transaction';
-  readonly when: readonly RevisionCondition[];
+  readonly conditions: readonly RevisionCondition[];
   /** The transaction's operations. Together they may refer to at most one lease. */
   readonly steps: readonly StoreStep[];
   /** The result that the client received. Undefined while there is no response. */
-  readonly told: ObservedResult | undefined;
+  readonly result: ObservedResult | undefined;
 };
 
 /** A key or lease request together with its response. */
@@ -68,7 +68,7 @@ export type StoreOperation =
   | ({
       readonly type: 'range';
       /** Whether the read requested a historical revision. */
-      readonly isPast: boolean;
+      readonly isHistorical: boolean;
       /** The revision that was read, or undefined if the response did not include it. */
       readonly revision: number | undefined;
       readonly count: number;
@@ -76,18 +76,26 @@ export type StoreOperation =
       readonly rows: readonly StoreRow[] | undefined;
     } & StoreRange)
   | { readonly type: 'grant'; readonly ttlMs: number; readonly lease: number }
-  /** `aliveMs` is the remaining TTL counted from the call, or undefined if the lease has ended. */
-  | { readonly type: 'keepAlive'; readonly lease: number; readonly aliveMs: number | undefined }
-  | { readonly type: 'timeToLive'; readonly lease: number; readonly aliveMs: number | undefined };
+  /** `remainingTtlMs` is the remaining TTL counted from the call, or undefined if the lease has ended. */
+  | {
+      readonly type: 'keepAlive';
+      readonly lease: number;
+      readonly remainingTtlMs: number | undefined;
+    }
+  | {
+      readonly type: 'timeToLive';
+      readonly lease: number;
+      readonly remainingTtlMs: number | undefined;
+    };
 
 /** Returns the leases that the operation's response reported as expired or revoked. */
 export function findEndedLeases(operation: StoreOperation): readonly number[] {
   switch (operation.type) {
     case 'keepAlive':
     case 'timeToLive':
-      return operation.aliveMs === undefined ? [operation.lease] : [];
+      return operation.remainingTtlMs === undefined ? [operation.lease] : [];
     case 'transaction': {
-      const { steps, told: observedResult } = operation;
+      const { steps, result: observedResult } = operation;
       return steps.flatMap((step, index) => {
         if (step.type === 'put' && observedResult?.type === 'aborted') return step.lease ?? [];
         const hadLeaseEnded = observedResult?.type === 'done' && observedResult.found[index] === 0;

@@ -29,7 +29,7 @@ export class SearchPruner {
     for (const { operation } of history) {
       if (operation.type === 'transaction') this.#indexTransaction(operation, putPairs);
       if (operation.type !== 'keepAlive' && operation.type !== 'timeToLive') continue;
-      const { lease, aliveMs: remainingTtlMs } = operation;
+      const { lease, remainingTtlMs } = operation;
       if (remainingTtlMs === undefined) continue;
       this.#aliveCounts.set(lease, (this.#aliveCounts.get(lease) ?? 0) + 1);
     }
@@ -75,7 +75,7 @@ export class SearchPruner {
   }
 
   #indexTransaction(
-    { steps, told: observedResult }: StoreTransaction,
+    { steps, result: observedResult }: StoreTransaction,
     putPairs: Set<string>,
   ): void {
     for (const step of steps) if (step.type === 'put') putPairs.add(`${step.key}=${step.value}`);
@@ -100,7 +100,7 @@ export class SearchPruner {
 
   #indexRange(range: RangeRead, putPairs: ReadonlySet<string>): void {
     if (range.revision !== undefined) {
-      const { revision, isPast: isHistorical } = range;
+      const { revision, isHistorical } = range;
       getOrCreateList(this.#rangeReadsByRevision, revision).push(range);
       if (!isHistorical) this.#countRead(revision);
     }

@@ -28,7 +28,7 @@ export type StoreState = {
   /**
    * The lease that just expired at the current revision. Others may expire in the same revision.
    */
-  readonly ended: number | undefined;
+  readonly justExpiredLease: number | undefined;
   /** The number of non-writing operations that reported this revision as current. */
   readonly looks: number;
   /**
@@ -48,7 +48,7 @@ export function createState(content: StoreContent): StoreState {
     .sort(compareByKey)
     .map(([key, { value, revision, lease }]) => `${key}=${value}@${revision}~${lease}`);
   const leases = [...content.leases.keys()].sort((a, b) => a - b);
-  const { revision, lastLease, ended: justExpiredLease = '' } = content;
+  const { revision, lastLease, justExpiredLease = '' } = content;
   const text = `revision ${revision} [${keys.join(' ')}] leases [${leases}] ${lastLease} ${justExpiredLease}`;
   return { ...content, text };
 }
@@ -58,7 +58,7 @@ export const emptyStore: StoreState = createState({
   keys: new Map(),
   leases: new Map(),
   lastLease: 0,
-  ended: undefined,
+  justExpiredLease: undefined,
   looks: 0,
 });
 
@@ -102,7 +102,9 @@ export const markRevisionRead = (state: StoreState): StoreState => ({
 
 /** Records that a client observed this revision, so later lease expiries must create a new one. */
 export const markObserved = (state: StoreState): StoreState =>
-  state.ended === undefined ? state : createState({ ...state, ended: undefined });
+  state.justExpiredLease === undefined
+    ? state
+    : createState({ ...state, justExpiredLease: undefined });
 
 /** A mutable copy of the store state, used to build one atomic change. */
 export class StoreDraft {
@@ -167,7 +169,7 @@ export class StoreDraft {
       keys,
       leases,
       ...revisionFields,
-      ended: undefined,
+      justExpiredLease: undefined,
     });
   }
 }

@@ -111,11 +111,14 @@ export function runModelSteps(draft: ModelDraft, steps: readonly Step[]) {
       ? { rows: runStep(draft, step), revision: getRevision(draft) }
       : undefined,
   );
-  const { revision: newest, oldest } = getKeysData(draft);
+  const { revision: newest, oldestRevision } = getKeysData(draft);
   for (const step of steps) {
     if (step.kind !== 'range' || step.revision === 0 || !branches.includes(step.branch)) continue;
     draft.require(step.revision <= newest, 'futureRevision');
-    draft.require(step.revision >= Math.max(oldest, getEtcdData(draft).compacted), 'compacted');
+    draft.require(
+      step.revision >= Math.max(oldestRevision, getEtcdData(draft).compacted),
+      'compacted',
+    );
   }
   return { branches, outcomes };
 }
@@ -129,11 +132,11 @@ export const etcdModel: MachineModel<'etcd'> = {
       return {};
     },
     'etcd.compact': (draft, { revision }) => {
-      const { revision: newest, oldest } = getKeysData(draft);
+      const { revision: newest, oldestRevision } = getKeysData(draft);
       draft.require(revision > getEtcdData(draft).compacted, 'compacted');
       draft.require(revision <= newest, 'futureRevision');
       draft.change<EtcdData>('etcd', { compacted: revision });
-      draft.change<KeysData>('keys', { oldest: Math.max(oldest, revision - 1) });
+      draft.change<KeysData>('keys', { oldestRevision: Math.max(oldestRevision, revision - 1) });
       return { revision: getRevision(draft) };
     },
     'etcd.txn': (draft, { steps }) => {

@@ -68,7 +68,7 @@ export function buildJob(
     priority: request.priority ?? priority,
     rules: resolveRules(draft, request),
     state: isBlocked ? 'blocked' : delayMs + startsLaterMs > 0 ? 'scheduled' : 'ready',
-    place: number,
+    sortKey: number,
     addedAtMs: wallMs,
     changedAtMs: wallMs,
     dueAtMs: delayMs > 0 ? nowMs + delayMs : 0,

@@ -69,7 +69,7 @@ export function readLog(draft: ModelDraft, number: number) {
 export const sortInQueueOrder = (jobs: readonly JobRecord[]): readonly JobRecord[] =>
   jobs.toSorted((a, b) => {
     const isReady = a.state === 'ready' && b.state === 'ready';
-    return (isReady ? b.priority - a.priority : 0) || a.place - b.place;
+    return (isReady ? b.priority - a.priority : 0) || a.sortKey - b.sortKey;
   });
 
 const dayMs = 86_400_000;
@@ -91,7 +91,7 @@ export function transitionJob(
   changes: Partial<JobRecord> & { readonly state: JobState },
 ): void {
   const { nowMs, wallMs } = draft.at;
-  const position = changes.place ?? draft.nextToken();
+  const position = changes.sortKey ?? draft.nextToken();
   const { keepMs = 7 * dayMs } = getQueueSettings(draft, job.queue);
   const isTerminal = isFinished(changes as JobRecord);
   const retainedUntilMs = isTerminal ? nowMs + keepMs : 0;
@@ -106,7 +106,7 @@ export function transitionJob(
   const expiresAtMs = isTerminal ? retainedUntilMs : job.expiresAtMs;
   const firstChildToNotify = isTerminal && listChildren(draft, job).length > 0 ? 1 : 0;
   const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextChildToNotify: firstChildToNotify };
-  putJob(draft, { ...job, ...defaults, ...changes, place: position, changedAtMs: wallMs });
+  putJob(draft, { ...job, ...defaults, ...changes, sortKey: position, changedAtMs: wallMs });
   forgetIdleGroup(draft, job);
 }
 
@@ -157,7 +157,7 @@ export function deleteIfUnreferenced(draft: ModelDraft, job: JobRecord): void {
     const retainedUntilMs = draft.at.nowMs + keepMs;
     putJob(draft, {
       ...job,
-      place: draft.nextToken(),
+      sortKey: draft.nextToken(),
       dueAtMs: retainedUntilMs,
       expiresAtMs: retainedUntilMs,
     });

@@ -50,7 +50,7 @@ function findNextJob(draft: ModelDraft, queue: string): JobRecord | undefined {
   );
   const getGroupOrder = (job: JobRecord): number =>
     getJobsData(draft).lastServed.get(groupKey(job)) ??
-    topPriorityJobs.find(({ group }) => group === job.group)?.place ??
+    topPriorityJobs.find(({ group }) => group === job.group)?.sortKey ??
     0;
   return topPriorityJobs.toSorted((a, b) => getGroupOrder(a) - getGroupOrder(b))[0];
 }
@@ -79,7 +79,7 @@ function claimJob(
 ): number {
   const { nowMs, wallMs: startedAtMs } = draft.at;
   const token = draft.nextToken();
-  const { rules, run, place, queue } = job;
+  const { rules, run, sortKey, queue } = job;
   const durationMs = leaseMs ?? rules.leaseMs;
   const leaseEndsAtMs = nowMs + durationMs;
   const timesOutAtMs = rules.timeoutMs && nowMs + rules.timeoutMs;
@@ -90,11 +90,11 @@ function claimJob(
     leaseMs: durationMs,
     leaseEndsAtMs,
     timesOutAtMs,
-    place,
+    place: sortKey,
   };
   const dueAtMs = Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
   const claimedRun = { ...run, attempt: run.attempt + 1, token, claim };
-  transitionJob(draft, job, { state: 'claimed', place: token, dueAtMs, run: claimedRun });
+  transitionJob(draft, job, { state: 'claimed', sortKey: token, dueAtMs, run: claimedRun });
   const { lastServed, queues } = getJobsData(draft);
   const otherJobs = listJobs(draft).filter(
     item => item.queue === queue && item.group !== job.group && isReadyOrClaimed(item),
@@ -125,7 +125,7 @@ function applySettle(draft: ModelDraft, job: JobRecord, request: SettleRequest):
     });
   } else if (request.type === 'release') {
     const run = { ...job.run, attempt: attempt - 1, claim: undefined };
-    transitionJob(draft, job, { state: 'ready', place: claim.place, run });
+    transitionJob(draft, job, { state: 'ready', sortKey: claim.place, run });
   } else {
     const leaseEndsAtMs = draft.at.nowMs + claim.leaseMs;
     const dueAtMs = Math.min(leaseEndsAtMs, claim.timesOutAtMs ?? leaseEndsAtMs);

@@ -5,7 +5,7 @@ import type { ModelDraft } from './model-draft.ts';
 
 function toJobDetails(draft: ModelDraft, job: JobRecord) {
   const {
-    place: _place,
+    sortKey: _place,
     dueAtMs,
     startsAtMs,
     expiresAtMs: _expiresAtMs,

@@ -17,7 +17,10 @@ type JournalData = {
    */
   readonly batches: Map<string, BatchData>;
   /** The batches appended by the current transaction. */
-  readonly appended: readonly { readonly batch: BatchData; readonly objects: readonly string[] }[];
+  readonly appendedBatches: readonly {
+    readonly batch: BatchData;
+    readonly objects: readonly string[];
+  }[];
 };
 
 export const getJournalData = (draft: ModelDraft): JournalData => draft.get('journal');
@@ -32,16 +35,16 @@ const emptyRange = { first: 0, last: 0, term: 0, index: 0 };
 /** The reference model of the journal. Batches are contiguous and follow log order. */
 export const journalModel: MachineModel<'journal'> = {
   name: 'journal',
-  create: (): JournalData => ({ lastSeq: 0, batches: new Map(), appended: [] }),
+  create: (): JournalData => ({ lastSeq: 0, batches: new Map(), appendedBatches: [] }),
   operations: {
     'journal.append': (draft, { batchId, data }) => {
-      const { lastSeq, appended: appendedBatches } = getJournalData(draft);
+      const { lastSeq, appendedBatches } = getJournalData(draft);
       const objects = splitJsonArray(data).map(object => Buffer.from(object).toString());
       const range = { batchId, first: lastSeq + 1, last: lastSeq + objects.length };
       const { term, index } = draft.at;
       draft.change<JournalData>('journal', {
         lastSeq: range.last,
-        appended: [...appendedBatches, { batch: { ...range, term, index }, objects }],
+        appendedBatches: [...appendedBatches, { batch: { ...range, term, index }, objects }],
       });
       return range;
     },
@@ -56,9 +59,9 @@ export const journalModel: MachineModel<'journal'> = {
   due: () => undefined,
   leaseEnded: () => undefined,
   passed: draft => {
-    const { batches, appended: appendedBatches } = getJournalData(draft);
+    const { batches, appendedBatches } = getJournalData(draft);
     for (const { batch } of appendedBatches) batches.set(batch.batchId, batch);
-    draft.change<JournalData>('journal', { appended: [] });
+    draft.change<JournalData>('journal', { appendedBatches: [] });
   },
   operation: (random, { value }) => {
     const batchId = `${value}.${random.below(1e6)}`;

@@ -25,11 +25,11 @@ export type KeysData = {
   readonly locks: ReadonlyMap<string, LockData>;
   readonly waitQueues: ReadonlyMap<string, readonly WaiterData[]>;
   readonly revision: number;
-  readonly oldest: number;
+  readonly oldestRevision: number;
   /** The maximum number of revisions to retain. */
-  readonly setsMax: number;
+  readonly revisionsMax: number;
   /** Whether the current transaction has changed anything. */
-  readonly isTouched: boolean;
+  readonly hasChanges: boolean;
   /** The keys changed by the current transaction, in order of first change. */
   readonly touched: readonly string[];
 };
@@ -39,9 +39,9 @@ export const emptyKeysData: KeysData = {
   locks: new Map(),
   waitQueues: new Map(),
   revision: 0,
-  oldest: 0,
-  setsMax: 100_000,
-  isTouched: false,
+  oldestRevision: 0,
+  revisionsMax: 100_000,
+  hasChanges: false,
   touched: [],
 };
 
@@ -49,12 +49,12 @@ export const getKeysData = (draft: ModelDraft): KeysData => draft.get('keys');
 
 /** Returns the current revision, including the changes of the transaction in progress. */
 export function getRevision(draft: ModelDraft): number {
-  const { revision, isTouched: hasChanges } = getKeysData(draft);
+  const { revision, hasChanges } = getKeysData(draft);
   return revision + (hasChanges ? 1 : 0);
 }
 
 export function markChanged(draft: ModelDraft, patch: Partial<KeysData>): void {
-  draft.change<KeysData>('keys', { ...patch, isTouched: true });
+  draft.change<KeysData>('keys', { ...patch, hasChanges: true });
 }
 
 export function writeKey(
@@ -107,8 +107,8 @@ export const toItem = ([key, record]: KeyRow, withValue: boolean, ttlMs?: number
 
 /** Compacts old key revisions when their number exceeds the limit, keeping 80% of the limit. */
 export function compactHistory(draft: ModelDraft): void {
-  const { revision, oldest: oldestRevision, setsMax: revisionsMax } = getKeysData(draft);
+  const { revision, oldestRevision, revisionsMax } = getKeysData(draft);
   if (revision - oldestRevision <= revisionsMax) return;
   const newOldestRevision = Math.min(revision - 1, revision - Math.floor(0.8 * revisionsMax));
-  draft.change<KeysData>('keys', { oldest: Math.max(oldestRevision, newOldestRevision) });
+  draft.change<KeysData>('keys', { oldestRevision: Math.max(oldestRevision, newOldestRevision) });
 }

@@ -79,7 +79,7 @@ const compareField =
 
 const getRevisionRange = (draft: ModelDraft) => ({
   revision: getRevision(draft),
-  oldest: getKeysData(draft).oldest,
+  oldest: getKeysData(draft).oldestRevision,
 });
 
 export const keysModel: MachineModel<'keys'> = {
@@ -127,13 +127,13 @@ export const keysModel: MachineModel<'keys'> = {
       return { revision: getRevision(draft), item: toItem([key, record], true) } as never;
     },
     'keys.compact': (draft, { revision }) => {
-      const { revision: newestRevision, oldest: oldestRevision } = getKeysData(draft);
+      const { revision: newestRevision, oldestRevision } = getKeysData(draft);
       draft.require(revision <= newestRevision, 'futureRevision');
-      draft.change<KeysData>('keys', { oldest: Math.max(oldestRevision, revision) });
+      draft.change<KeysData>('keys', { oldestRevision: Math.max(oldestRevision, revision) });
       return getRevisionRange(draft);
     },
     'keys.limit': (draft, { setsMax: revisionsMax }) => {
-      draft.change<KeysData>('keys', { setsMax: revisionsMax });
+      draft.change<KeysData>('keys', { revisionsMax });
       compactHistory(draft);
       return getRevisionRange(draft);
     },
@@ -165,9 +165,9 @@ export const keysModel: MachineModel<'keys'> = {
     releaseLeaseLocks(draft, lease);
   },
   passed: draft => {
-    const { isTouched, revision } = getKeysData(draft);
-    if (!isTouched) return;
-    draft.change<KeysData>('keys', { revision: revision + 1, isTouched: false, touched: [] });
+    const { hasChanges, revision } = getKeysData(draft);
+    if (!hasChanges) return;
+    draft.change<KeysData>('keys', { revision: revision + 1, hasChanges: false, touched: [] });
     compactHistory(draft);
   },
   operation: randomOperation,
@@ -177,7 +177,7 @@ export const keysModel: MachineModel<'keys'> = {
 
 /** Reads a range at the current revision. `StateChecker` handles historical reads. */
 function queryRange(draft: ModelDraft, { limit, withValues, countOnly, ...bounds }: RangeQuery) {
-  const { keys, revision, oldest: oldestRevision } = getKeysData(draft);
+  const { keys, revision, oldestRevision } = getKeysData(draft);
   const rows = listRows(keys, bounds);
   const page = countOnly ? [] : rows.slice(0, limit);
   const nextRow: KeyRow | undefined = countOnly ? undefined : rows[limit];

@@ -32,7 +32,11 @@ export type ServicesData = VolumeState & {
   readonly balance: Balance;
 };
 
-export type DesiredUnit = { readonly of: string; readonly unit: Unit; readonly version: number };
+export type DesiredUnit = {
+  readonly deploymentName: string;
+  readonly unit: Unit;
+  readonly version: number;
+};
 
 const leavingStates: readonly Instance['state'][] = ['draining', 'stopping'];
 const inactiveStates: readonly Instance['state'][] = ['pending', 'failed', 'stopped'];
@@ -74,7 +78,9 @@ export class ServicesDraft {
       instances: () => this.instances,
       set: instance => this.put(instance),
       scoreCandidates: ({ deployment, ...planned }, replica, isCandidate) =>
-        this.chooseNode({ of: deployment, ...planned }, replica, isCandidate, { restriction: {} }),
+        this.chooseNode({ deploymentName: deployment, ...planned }, replica, isCandidate, {
+          restriction: {},
+        }),
       recordDecision: () => undefined,
     };
     this.draft = draft;
@@ -133,10 +139,10 @@ export class ServicesDraft {
   findDesired({ deployment, unit: name }: Instance): DesiredUnit | undefined {
     const units = this.deployments.get(deployment)?.plan.units ?? [];
     const matchingUnit = units.find(({ unit }) => unit.name === name);
-    return matchingUnit && { of: deployment, ...matchingUnit };
+    return matchingUnit && { deploymentName: deployment, ...matchingUnit };
   }
 
-  createInstance({ of: deploymentName, unit, version }: DesiredUnit, replica: number): Instance {
+  createInstance({ deploymentName, unit, version }: DesiredUnit, replica: number): Instance {
     const id = generateInstanceName(this.draft.nextToken(), name => this.#instances.has(name));
     return {
       id,
@@ -163,7 +169,7 @@ export class ServicesDraft {
 
   /** Scores the candidate nodes for a group of services. Returns all scores and the best node. */
   chooseNode(
-    { of: deployment, unit, version }: DesiredUnit,
+    { deploymentName: deployment, unit, version }: DesiredUnit,
     replica: number,
     isCandidate: (node: string) => boolean,
     {
@@ -207,7 +213,7 @@ export class ServicesDraft {
    * Returns an instance that still runs one of these services as part of an earlier grouping. It
    * must stop before the new group may start.
    */
-  findBlocker({ of: deploymentName, unit }: DesiredUnit): Instance | undefined {
+  findBlocker({ deploymentName, unit }: DesiredUnit): Instance | undefined {
     return this.instances
       .filter(
         instance =>
@@ -226,22 +232,22 @@ export class ServicesDraft {
   ): Instance {
     let nodeChoice = this.chooseNode(desiredUnit, instance.replica, filters[0] ?? (() => true));
     for (const filter of filters.slice(1)) {
-      if (nodeChoice.best === undefined)
+      if (nodeChoice.bestNode === undefined)
         nodeChoice = this.chooseNode(desiredUnit, instance.replica, filter);
     }
     const blockingInstance = this.findBlocker(desiredUnit);
-    if (blockingInstance !== undefined) nodeChoice = { scores: [], best: undefined };
+    if (blockingInstance !== undefined) nodeChoice = { scores: [], bestNode: undefined };
     const { version, unit } = desiredUnit;
     const placedInstance = {
       ...instance,
       version,
       needs: unit.needs,
       addresses: [],
-      node: nodeChoice.best,
+      node: nodeChoice.bestNode,
       services: unit.services,
       comesFrom: undefined,
     };
-    if (nodeChoice.best === undefined) {
+    if (nodeChoice.bestNode === undefined) {
       const message =
         blockingInstance === undefined
           ? explainUnplaceable(nodeChoice)

@@ -26,9 +26,9 @@ export function startReplacement(
   isCandidate: (node: string) => boolean,
   reason: string,
 ): boolean {
-  const { best: bestNode } = services.chooseNode(desiredUnit, instance.replica, isCandidate);
+  const { bestNode } = services.chooseNode(desiredUnit, instance.replica, isCandidate);
   return createReplacement(services, desiredUnit, instance, {
-    best: bestNode,
+    bestNode,
     isCandidate,
     why: reason,
   });
@@ -48,11 +48,11 @@ function replaceOnBestNode(
     desiredUnit.unit.order === 'startFirst'
       ? services.chooseNode(desiredUnit, instance.replica, isAnyNode)
       : preferCurrentNode(services, desiredUnit, instance);
-  if (choice.best === undefined && instance.state === 'healthy') {
+  if (choice.bestNode === undefined && instance.state === 'healthy') {
     services.put({ ...instance, message: explainUnplaceable(choice) });
   }
   return createReplacement(services, desiredUnit, instance, {
-    best: choice.best,
+    bestNode: choice.bestNode,
     isCandidate: isAnyNode,
     why: reason,
   });
@@ -65,7 +65,7 @@ function preferCurrentNode(services: ServicesDraft, desiredUnit: DesiredUnit, in
     onlyNode(instance.node),
     { excludedInstance: instance },
   );
-  return currentNodeChoice.best === undefined
+  return currentNodeChoice.bestNode === undefined
     ? services.chooseNode(desiredUnit, instance.replica, isAnyNode, { excludedInstance: instance })
     : currentNodeChoice;
 }
@@ -75,10 +75,10 @@ function createReplacement(
   desiredUnit: DesiredUnit,
   instance: Instance,
   {
-    best: bestNode,
+    bestNode,
     isCandidate: matches,
     why: reason,
-  }: { best: string | undefined; isCandidate: (node: string) => boolean; why: string },
+  }: { bestNode: string | undefined; isCandidate: (node: string) => boolean; why: string },
   isForced = false,
 ): boolean {
   if (!isForced && (bestNode === undefined || services.findBlocker(desiredUnit) !== undefined))
@@ -100,13 +100,13 @@ function createReplacement(
 export function reconcile(services: ServicesDraft): void {
   const desiredUnits = [...services.deployments.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
-    .flatMap(({ name, plan }) => plan.units.map(unit => ({ of: name, ...unit })));
+    .flatMap(({ name, plan }) => plan.units.map(unit => ({ deploymentName: name, ...unit })));
   const instancesBefore = services.instances;
   for (const item of desiredUnits) {
     const instances = instancesBefore.filter(
-      ({ deployment, unit }) => deployment === item.of && unit === item.unit.name,
+      ({ deployment, unit }) => deployment === item.deploymentName && unit === item.unit.name,
     );
-    const { unit } = withSafeOrder(services.view, { ...item, deployment: item.of });
+    const { unit } = withSafeOrder(services.view, { ...item, deployment: item.deploymentName });
     reconcileUnit(services, { ...item, unit }, instances);
   }
   for (const item of instancesBefore)
@@ -222,7 +222,7 @@ function forceReplace(
       services,
       desiredUnit,
       instance,
-      { best: instance.node, isCandidate: isAnyNode, why: reason },
+      { bestNode: instance.node, isCandidate: isAnyNode, why: reason },
       true,
     );
 }

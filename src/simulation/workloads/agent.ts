@@ -132,7 +132,7 @@ export class SimulatedAgent {
         };
       },
       boot: `${this.#bootCount}`,
-      memory: this.#savedState,
+      savedState: this.#savedState,
       keepMemory: state => {
         this.#savedState = state;
       },
@@ -259,7 +259,7 @@ export class SimulatedAgent {
           this.#highestSeenIndex = Math.max(this.#highestSeenIndex, index);
           resolve(response);
         });
-      this.#server.endpoint.query({ name, query, demand: readOptions }, response =>
+      this.#server.endpoint.query({ name, query, readOptions }, response =>
         // Simulate the latency of the response.
         this.#schedule(5 * this.#random.next(), () =>
           resolveResponse(response?.answer as QueryResult<Name> | undefined, response?.index),

@@ -221,7 +221,7 @@ export class SimulatedClient {
       value,
       ttlMs,
       leases,
-      seen: newestReadRevision,
+      newestReadRevision,
     });
     const usesEtcd = getWorkloadLevel(options) >= etcdFeatureLevel && this.#storeRandom.chance(0.6);
     const {

@@ -32,7 +32,7 @@ export function toEtcdWrite(random: Random, write: StoreWrite, history: StoreHis
   }
   if (first?.type === 'add' || (first?.type === 'put' && first.ttlMs !== undefined)) return write;
   const storeSteps = varyPuts(random, request.steps, history.newestRevision);
-  const steps: Step[] = [toTxnStep(rootBranch, request.when)];
+  const steps: Step[] = [toTxnStep(rootBranch, request.conditions)];
   // For each step of the request, the branch that must run for it to take effect.
   const branches = storeSteps.map(step => {
     let branch = branchOf(0, true);

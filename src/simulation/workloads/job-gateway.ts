@@ -9,7 +9,7 @@ type PendingClaim = {
   readonly request: ClaimRequest;
   readonly onJobs: (jobs: ClaimedJobs) => void;
   /** The time at which the worker stopped waiting and requested the claim's final result. */
-  settlingAtMs: number | undefined;
+  stoppedWaitingAtMs: number | undefined;
 };
 type DispatcherStream = {
   readonly server: SimulatedServer;
@@ -59,13 +59,12 @@ export class SimulatedJobGateway {
   hasOverdueClaim(timeoutMs: number): boolean {
     const cutoffMs = this.#env.now() - timeoutMs;
     return [...this.#pendingClaims.values()].some(
-      ({ settlingAtMs: stoppedWaitingAtMs = Number.POSITIVE_INFINITY }) =>
-        stoppedWaitingAtMs < cutoffMs,
+      ({ stoppedWaitingAtMs = Number.POSITIVE_INFINITY }) => stoppedWaitingAtMs < cutoffMs,
     );
   }
 
   claim(request: ClaimRequest, hints: ClaimHints, onJobs: PendingClaim['onJobs']): void {
-    const pendingClaim: PendingClaim = { request, onJobs, settlingAtMs: undefined };
+    const pendingClaim: PendingClaim = { request, onJobs, stoppedWaitingAtMs: undefined };
     this.#pendingClaims.set(request.id, pendingClaim);
     if (this.#stream !== undefined) this.#sendClaim(this.#stream, pendingClaim, hints);
   }
@@ -74,13 +73,13 @@ export class SimulatedJobGateway {
   stopWaiting(id: string): void {
     const pendingClaim = this.#pendingClaims.get(id);
     if (pendingClaim === undefined) return;
-    pendingClaim.settlingAtMs = this.#env.now();
+    pendingClaim.stoppedWaitingAtMs = this.#env.now();
     this.#afterLatency(() => this.#stream?.dispatcher.stopWaiting(id));
   }
 
   #sendClaim(
     { dispatcher }: DispatcherStream,
-    { request, settlingAtMs: stoppedWaitingAtMs }: PendingClaim,
+    { request, stoppedWaitingAtMs }: PendingClaim,
     hints: ClaimHints = {},
   ): void {
     this.#afterLatency(() => {

@@ -52,7 +52,7 @@ export class SimulatedLeaseHolder {
     const calledAt = checker.store.now();
     const grantedLeases = new Set(checker.store.leases);
     this.#pickServer()?.endpoint.query(
-      { name: 'leases.keepAlive', query: { leases }, demand: readOptions },
+      { name: 'leases.keepAlive', query: { leases }, readOptions },
       response => {
         if (response === undefined) return;
         const { index, fromMs } = response;
@@ -64,7 +64,7 @@ export class SimulatedLeaseHolder {
           grantedLeases.has(entry.lease),
         )) {
           const remainingTtlMs = ttlMs > 0 ? ttlMs : undefined;
-          checker.store.record(calledAt, { type: 'keepAlive', lease, aliveMs: remainingTtlMs });
+          checker.store.record(calledAt, { type: 'keepAlive', lease, remainingTtlMs });
         }
         checker.stateChecker.checkKeepAlive(
           { leases: renewedLeases, index, fromMs, earliestExpiryMs },

@@ -43,9 +43,9 @@ export class SimulatedReader {
     const result = server.endpoint.readAtRevision(key, revision);
     if (result === undefined) return;
     coverage.increment(
-      result.refused === undefined
+      result.rejectionReason === undefined
         ? 'historical read'
-        : `historical read rejected: ${result.refused}`,
+        : `historical read rejected: ${result.rejectionReason}`,
     );
     checker.stateChecker.checkHistoricalRead(result);
   }
@@ -65,14 +65,14 @@ export class SimulatedReader {
     const processName = server.processName;
     const lastReadIndex = stateChecker.lastReadIndex(processName);
     server.endpoint.query(
-      { name, query, demand: { consistency, maxStalenessMs, minIndex } },
+      { name, query, readOptions: { consistency, maxStalenessMs, minIndex } },
       response => {
         if (response === undefined) return;
         coverage.increment(`query ${name}`);
         stateChecker.checkQuery(
           name,
           query,
-          { ...response, by: processName },
+          { ...response, processName },
           Math.max(minIndex, lastReadIndex),
         );
       },

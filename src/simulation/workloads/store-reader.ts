@@ -41,13 +41,13 @@ export class SimulatedStoreReader {
     const calledAt = checker.store.now();
     const query = { ...toRangeQuery(bounds), countOnly };
     this.#pickServer()?.endpoint.query(
-      { name: 'keys.range', query, demand: this.#pickConsistency() },
+      { name: 'keys.range', query, readOptions: this.#pickConsistency() },
       response => {
         if (response === undefined) return;
         this.#env.coverage.increment('store range read');
         const { count, items, revision } = response.answer as QueryResult<'keys.range'>;
         const rows = countOnly ? undefined : items.map(toStoreRow);
-        const observation = { revision, count, rows, isPast: false };
+        const observation = { revision, count, rows, isHistorical: false };
         checker.store.record(calledAt, { type: 'range', ...bounds, ...observation });
       },
     );
@@ -63,16 +63,13 @@ export class SimulatedStoreReader {
     const calledAt = checker.store.now();
     const query = { ...toRangeQuery(bounds), revision };
     const readOptions = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
-    this.#pickServer()?.endpoint.query(
-      { name: 'keys.range', query, demand: readOptions },
-      response => {
-        if (response === undefined) return;
-        this.#env.coverage.increment('store historical read');
-        const { count, items } = response.answer as QueryResult<'keys.range'>;
-        const observation = { revision, count, rows: items.map(toStoreRow), isPast: true };
-        checker.store.record(calledAt, { type: 'range', ...bounds, ...observation });
-      },
-    );
+    this.#pickServer()?.endpoint.query({ name: 'keys.range', query, readOptions }, response => {
+      if (response === undefined) return;
+      this.#env.coverage.increment('store historical read');
+      const { count, items } = response.answer as QueryResult<'keys.range'>;
+      const observation = { revision, count, rows: items.map(toStoreRow), isHistorical: true };
+      checker.store.record(calledAt, { type: 'range', ...bounds, ...observation });
+    });
   }
 
   #readTtl(): void {
@@ -81,13 +78,13 @@ export class SimulatedStoreReader {
     const lease = leases[leases.length - 1 - this.#random.below(6)];
     if (lease === undefined) return;
     const calledAt = checker.store.now();
-    const request = { name: 'leases.get', query: { lease }, demand: this.#pickConsistency() };
+    const request = { name: 'leases.get', query: { lease }, readOptions: this.#pickConsistency() };
     this.#pickServer()?.endpoint.query(request, response => {
       if (response === undefined) return;
       this.#env.coverage.increment('lease TTL read');
       const { found: leaseInfo } = response.answer as QueryResult<'leases.get'>;
       const remainingTtlMs = leaseInfo && (leaseInfo.remainingMs ?? 0);
-      checker.store.record(calledAt, { type: 'timeToLive', lease, aliveMs: remainingTtlMs });
+      checker.store.record(calledAt, { type: 'timeToLive', lease, remainingTtlMs });
     });
   }
 

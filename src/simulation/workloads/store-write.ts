@@ -19,7 +19,7 @@ import type {
 export type StoreWrite = {
   readonly transaction: Transaction;
   readonly request:
-    | Omit<StoreTransaction, 'told'>
+    | Omit<StoreTransaction, 'result'>
     | { readonly type: 'grant'; readonly ttlMs: number };
   /** Converts the result. Defaults to `toObservedResult`. */
   readonly observe?: (result: TransactionResult) => ObservedResult;
@@ -32,7 +32,7 @@ export type StoreWriteContext = {
   readonly ttlMs: number;
   readonly leases: readonly number[];
   /** The highest revision that a client has read, or 0 before the first read. */
-  readonly seen: number;
+  readonly newestReadRevision: number;
 };
 
 const stringKeys = ['s0', 's1', 's2', 's3', 's4'] as const;
@@ -63,7 +63,7 @@ export function randomStoreWrite(random: Random, context: StoreWriteContext): St
   if (random.chance(0.12)) return createWrite([], [{ type: 'delete', ...randomBounds(random) }]);
   if (random.chance(0.2)) {
     const key = random.pick(stringKeys);
-    const revision = random.chance(0.5) ? 0 : context.seen;
+    const revision = random.chance(0.5) ? 0 : context.newestReadRevision;
     return createWrite([{ key, revision }], [{ type: 'put', key, value: context.value }]);
   }
   const leaseOptions = lease !== undefined && random.chance(0.5) ? { lease } : {};
@@ -89,7 +89,7 @@ function createGrant(ttlMs: number): StoreWrite {
 }
 
 const createWrite = (
-  conditions: StoreTransaction['when'],
+  conditions: StoreTransaction['conditions'],
   steps: readonly StoreStep[],
 ): StoreWrite => ({
   transaction: {
@@ -97,10 +97,10 @@ const createWrite = (
     success: steps.map(toOperation),
     failure: [],
   },
-  request: { type: 'transaction', when: conditions, steps },
+  request: { type: 'transaction', conditions, steps },
 });
 
-const toCondition = ({ key, revision }: StoreTransaction['when'][number]): Condition => {
+const toCondition = ({ key, revision }: StoreTransaction['conditions'][number]): Condition => {
   const start = encodeUtf8(key);
   return { on: 'keys.modRevision', start, end: endOfKey(start), is: '=', number: revision };
 };

@@ -88,9 +88,9 @@ export const decodeDirectoryId = (header: Buffer): string =>
 export async function createSegment(
   fileSystem: FileSystem,
   directory: string,
-  options: { firstIndex: number; directoryId: string; fillBytes: number },
+  options: { firstIndex: number; directoryId: string; preallocateBytes: number },
 ): Promise<Segment> {
-  const { firstIndex, directoryId, fillBytes: preallocateBytes } = options;
+  const { firstIndex, directoryId, preallocateBytes } = options;
   const path = join(directory, segmentName(firstIndex));
   const file = await fileSystem.openLogFile(path);
   const initialContent = Buffer.alloc(segmentHeaderBytes + preallocateBytes);

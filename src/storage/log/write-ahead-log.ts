@@ -344,7 +344,7 @@ export class WriteAheadLog implements LogStore {
     const segment = await createSegment(fileSystem, directory, {
       firstIndex: index,
       directoryId,
-      fillBytes: Math.min(preallocateBytes, segmentMaxBytes),
+      preallocateBytes: Math.min(preallocateBytes, segmentMaxBytes),
     });
     try {
       this.#watermark.afterRollover([...this.#segments, segment]);

@@ -145,9 +145,12 @@ test('PersistentMap.withoutRange returns a map without the keys in the range and
     t.deepEqual([...rest.entries()], remaining);
     t.is(rest.size, remaining.length);
     t.deepEqual([...map.entries()], before);
-    const { taken } = map.extract(['', ...before.map(([key]) => key).filter(key => key >= start)]);
+    const { removedEntries } = map.extract([
+      '',
+      ...before.map(([key]) => key).filter(key => key >= start),
+    ]);
     t.deepEqual(
-      taken,
+      removedEntries,
       before.filter(([key]) => key === '' || key >= start),
     );
     t.is(rest.with(start, { number: -1 }).get(start)?.number, -1);

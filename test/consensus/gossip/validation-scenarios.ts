@@ -242,7 +242,7 @@ const bounds: readonly Scenario[] = [
       const server = replica({ term: 1 });
       const body = { type: 'heartbeatReply', probeMs: 101, staleMs: 0, upTo: at(0, 0) } as const;
       deliver(server, {}, fact('n1', { term: 1 }), body);
-      return server.freshness.horizon === undefined;
+      return server.freshness.freshnessBound === undefined;
     },
   },
 ];

@@ -37,7 +37,7 @@ function freshServer(id = 'n0'): Replica {
       term: 0 as never,
       vote: undefined,
       config: undefined,
-      remembered: emptyMetadata,
+      metadata: emptyMetadata,
       applied: noPosition,
       log: { base: noPosition, runs: [], lastIndex: 0 as never, tail: [] },
     },

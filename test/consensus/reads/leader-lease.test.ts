@@ -255,7 +255,7 @@ test('during a leadership transfer, the leader releases its lease and refuses wr
     fact('n1', { term: server.term + 1, sequence: 202, role: 'candidate', isTransferee: true }),
   );
   t.deepEqual(ofType(stepDownEffects, 'answered'), [
-    { type: 'answered', id: 7, answer: { type: 'transferred' } },
+    { type: 'answered', id: 7, result: { type: 'transferred' } },
   ]);
   t.is(server.role, 'follower');
 });

@@ -146,7 +146,7 @@ test('a linearizable read waits until a majority confirms a heartbeat round star
   stepAt(server, 1004, { type: 'tick' });
   const newRoundEffects = receiveFacts(server, 1005, seen(server.leadership?.round ?? 0, 202));
   t.deepEqual(ofType(newRoundEffects, 'answered'), [
-    { type: 'answered', id: 7, answer: { type: 'readable', index: 2 as never } },
+    { type: 'answered', id: 7, result: { type: 'readable', index: 2 as never } },
   ]);
 });
 
@@ -159,7 +159,7 @@ test('a deposed leader refuses its pending reads', t => {
     {
       type: 'answered',
       id: 7,
-      answer: { type: 'refused', reason: 'notLeader', leader: undefined },
+      result: { type: 'refused', reason: 'notLeader', leader: undefined },
     },
   ]);
 });

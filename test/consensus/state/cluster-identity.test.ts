@@ -82,7 +82,7 @@ test('every leader derives the same cluster ID when the configuration has no clu
       term: 0 as never,
       vote: undefined,
       config: legacyConfig,
-      remembered: emptyMetadata,
+      metadata: emptyMetadata,
       applied: server.commit,
       log: { base: server.commit, runs: [], lastIndex: 0 as never, tail: [] },
     },

@@ -20,17 +20,17 @@ const timeoutMs = 120_000;
 
 /** Creates a driver for one instance. Its deployment is named like it. */
 function createDriver({ kubectl, directory }: ControlPlane, instance: string) {
-  const home = { cluster: 'test', node: 'n0', folder: createDirectory() };
-  const options = { home, allow: permissiveAllowList, hasDeployment: async () => false };
+  const owner = { cluster: 'test', node: 'n0', folder: createDirectory() };
+  const options = { owner, allow: permissiveAllowList, hasDeployment: async () => false };
   const open = () => new KubernetesDriver({ ...options, hasDeployment: async () => true });
   const selector = `--selector=gossip-raft/deployment=${instance}`;
   const list = (kinds: string) => kubectl('get', kinds, selector, '--output=name');
   const findPod = () =>
     until('a pod', async () => (await list('pods')).replace('pod/', '') || false, timeoutMs);
   return {
-    ...{ home, open, list, findPod },
+    ...{ owner, open, list, findPod },
     removeUnused: () => new KubernetesDriver(options).removeUnused(),
-    readLog: () => readFileSync(join(home.folder, instance, 'output.log'), 'utf8'),
+    readLog: () => readFileSync(join(owner.folder, instance, 'output.log'), 'utf8'),
     start: (unit: object, signal: AbortSignal = new AbortController().signal) => {
       const run = { instance, epoch: 7, deployment: instance, unit: 'web', replica: 0 };
       const started = open().start({ ...run, content: JSON.stringify(unit) }, signal);
@@ -60,7 +60,7 @@ export const kubernetesDriverCases: readonly DriverCase[] = [
   {
     title: 'the manifests of a unit with awkward names and all settings pass a server-side dry run',
     run: async (t, { kubectl, directory }) => {
-      const home = { cluster: 'Ünï cluster', node: 'N_0', folder: '/data' };
+      const owner = { cluster: 'Ünï cluster', node: 'N_0', folder: '/data' };
       const name = `9_Shop.${'x'.repeat(90)}_`;
       for (const runsOnce of [false, true]) {
         const content = JSON.stringify({ ...elaborateUnit, runsOnce });
@@ -72,7 +72,7 @@ export const kubernetesDriverCases: readonly DriverCase[] = [
           replica: 1,
           content,
         };
-        const manifests = buildManifests(spec, { home, allow: permissiveAllowList });
+        const manifests = buildManifests(spec, { owner, allow: permissiveAllowList });
         const { workload, services, claims, secrets } = manifests;
         const items = [workload, ...services, ...claims, ...secrets];
         const file = join(directory, 'objects.json');
@@ -155,7 +155,7 @@ export const kubernetesDriverCases: readonly DriverCase[] = [
       const starting = driver.start(toUnit('worker'));
       await driver.report(toStatus('Running', 'worker', { running: {} }, true));
       const running = await starting;
-      const targets = await listPodTargets(driver.home);
+      const targets = await listPodTargets(driver.owner);
       t.like(targets, [{ instance: 'fenced', epoch: 7 }]);
       await targets[0]?.kill();
       t.like(await running.ended, { isSuccess: false });

@@ -15,7 +15,7 @@ function stuckFollower() {
     role: 'follower',
     timings: { clockDriftMax: 0.1 },
     freshness: {
-      horizon: { asOf: 0, upTo: { term: 1, index: 100 } },
+      freshnessBound: { asOf: 0, upTo: { term: 1, index: 100 } },
       clockTrustedSince: Number.NEGATIVE_INFINITY,
     },
     commit: { term: 1, index: 50 },
@@ -45,7 +45,7 @@ function stuckFollower() {
     nowMs += ms;
     for (const timer of [...timers]) if (timer.atMs <= nowMs) timer.run();
     // Heartbeats keep arriving although no entries are applied.
-    replica.freshness.horizon = { ...replica.freshness.horizon, asOf: nowMs };
+    replica.freshness.freshnessBound = { ...replica.freshness.freshnessBound, asOf: nowMs };
   };
   const read = (maxStalenessMs: number, callback: (result: string | ReadRejection) => void): void =>
     barrier.read(

@@ -121,8 +121,12 @@ export const upgradingCases: readonly Case[] = [
       assert.deepEqual(rejection?.indexes, [0]);
       assert.match(rejection?.detail ?? '', /n1, n2/);
       const query = keyRange({ limit: 1 });
-      const { answer } = await new QueryExecutor(context as never).run('keys.range', query, local);
-      assert.equal(answer, undefined);
+      const { getResult } = await new QueryExecutor(context as never).run(
+        'keys.range',
+        query,
+        local,
+      );
+      assert.equal(getResult, undefined);
       upgradeIfLegacy(state);
       assert.equal(checkAdmission(context, [command] as never), undefined);
       const resultAfterUpgrade = await new QueryExecutor(context as never).run(
@@ -130,7 +134,7 @@ export const upgradingCases: readonly Case[] = [
         query,
         local,
       );
-      assert.ok(resultAfterUpgrade.answer);
+      assert.ok(resultAfterUpgrade.getResult);
     },
   },
   {

@@ -104,10 +104,10 @@ function findHistoryMismatch({
   known: { draft },
   states,
 }: DifferentialLog): string | undefined {
-  const { sets, changes } = log.keys.history;
-  const { oldest, revision } = getKeysData(draft);
-  if (sets.first !== oldest + 1 || sets.end !== revision + 1) {
-    return `the history holds ${sets.first} to ${sets.end - 1}, expected ${oldest + 1} to ${revision}`;
+  const { changeSets, changes } = log.keys.history;
+  const { oldestRevision, revision } = getKeysData(draft);
+  if (changeSets.first !== oldestRevision + 1 || changeSets.end !== revision + 1) {
+    return `the history holds ${changeSets.first} to ${changeSets.end - 1}, expected ${oldestRevision + 1} to ${revision}`;
   }
   const { aliases } = states['leases'] as LeasesState;
   for (const { before } of changes.items()) {

@@ -119,7 +119,7 @@ export const extensionCases: readonly Case[] = [
       run({ op: 'jobs.finish', ...claim, result: undefined }, { op: 'jobs.delete', id: 'a' });
       run({ op: 'jobs.delete', id });
       assert.ok(jobs.memoryBytes(getJobs()) > 0, 'a throttle window outlives its job');
-      assert.notEqual(jobs.due.nextMs(getJobs(), { nowMs: 0, wallMs: 0 }), undefined);
+      assert.notEqual(jobs.timerRule.nextMs(getJobs(), { nowMs: 0, wallMs: 0 }), undefined);
       differential.log.wallMs += 1000;
       run();
       assert.equal(jobs.memoryBytes(getJobs()), 0);

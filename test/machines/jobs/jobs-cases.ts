@@ -45,7 +45,7 @@ export const jobsCases: readonly Case[] = [
       const counts = [3, 3, 3].map(limit => {
         let count = 0;
         harness.run(draft => {
-          count = jobs.due.fire(draft, limit);
+          count = jobs.timerRule.fire(draft, limit);
           return {};
         });
         return count;
@@ -75,7 +75,7 @@ export const jobsCases: readonly Case[] = [
       // Eviction waits for a grace period, so that clients can still read the results.
       assert.equal(table.size, 1002);
       harness.nowMs += 10_000;
-      run(draft => ({ ended: jobs.due.fire(draft, 1000) }));
+      run(draft => ({ ended: jobs.timerRule.fire(draft, 1000) }));
       assert.equal(table.size, 1000);
       assert.deepEqual([...table.entries(0)][0]?.[0], 3);
       assert.equal((harness.states['jobs'] as JobsState).table.deadlines.firstMs, 7 * 86_400_000);

@@ -227,14 +227,14 @@ test('key history older than the age limit is compacted', t => {
   harness.do(draft => put(draft, 'a', '1'));
   harness.nowMs = 50;
   harness.do(draft => put(draft, 'a', '2'));
-  t.is(keys.due.nextMs(harness.keys), 135);
+  t.is(keys.timerRule.nextMs(harness.keys), 135);
   harness.nowMs = 135;
   t.is(
-    harness.run(draft => keys.due.fire(draft, 1000)),
+    harness.run(draft => keys.timerRule.fire(draft, 1000)),
     1,
   );
   t.is(read(harness)?.oldest, 1);
-  t.is(keys.due.nextMs(harness.keys), 175);
+  t.is(keys.timerRule.nextMs(harness.keys), 175);
   t.is(text(harness, fullRange, { revision: 1 }), 'a=1');
 });
 
@@ -245,8 +245,8 @@ test('compaction of key history past the age limit is split into steps that each
   harness.nowMs = 125;
   harness.do(draft => put(draft, 'a', 'new'));
   const oldestRevisions: unknown[] = [];
-  while ((keys.due.nextMs(harness.keys) ?? Infinity) <= harness.nowMs) {
-    harness.run(draft => keys.due.fire(draft, 10));
+  while ((keys.timerRule.nextMs(harness.keys) ?? Infinity) <= harness.nowMs) {
+    harness.run(draft => keys.timerRule.fire(draft, 10));
     oldestRevisions.push(read(harness)?.oldest);
     t.true(oldestRevisions.length < 10);
   }

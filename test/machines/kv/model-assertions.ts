@@ -16,8 +16,8 @@ export const defaultQuery = keyRange({ limit: 1000 });
 
 /** Checks range reads at every retained revision against the model. */
 export function checkReads(harness: MachineHarness, model: ModelHarness, bounds: KeyBounds): void {
-  const { revision: newest, oldest } = model.keys;
-  for (let revision = Math.max(oldest, 1); revision <= newest; revision += 1) {
+  const { revision: newest, oldestRevision } = model.keys;
+  for (let revision = Math.max(oldestRevision, 1); revision <= newest; revision += 1) {
     const rows = listRows(model.keysByRevision.get(revision) ?? new Map(), bounds);
     const page = keys.queries.range.execute?.(
       harness.keys,
@@ -68,9 +68,9 @@ export function checkChanges(
   bounds: KeyBounds,
   options: { readonly puts: boolean; readonly deletes: boolean; readonly withPrevious: boolean },
 ): void {
-  const { oldest } = model.keys;
+  const { oldestRevision } = model.keys;
   const actual: object[] = [];
-  let cursor = oldest;
+  let cursor = oldestRevision;
   while (cursor < keys.changes.cursor(harness.keys)) {
     const from = { cursor, maxBytes: 3 };
     const { changes, through } = keys.changes.after(
@@ -88,7 +88,7 @@ export function checkChanges(
     (bounds.end === '' || key < bounds.end) &&
     (after === undefined ? options.deletes : options.puts);
   const expected = model.changes
-    .filter(change => change.revision > oldest && matchesFilter(change))
+    .filter(change => change.revision > oldestRevision && matchesFilter(change))
     .map(({ key, revision, before, after }) => ({
       key,
       revision,
@@ -163,5 +163,5 @@ export function compactModel(
 
 /** Checks that the machine and the model retain the same oldest revision. */
 export function checkOldest(harness: MachineHarness, model: ModelHarness): void {
-  assert.equal(harness.keys.history.sets.first - 1, model.keys.oldest);
+  assert.equal(harness.keys.history.changeSets.first - 1, model.keys.oldestRevision);
 }

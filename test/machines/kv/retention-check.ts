@@ -34,8 +34,8 @@ function checkLimit(limit: 'setsMax' | 'bytesMax', max: number): string | undefi
   let wasFull = false;
   for (let write = 1; write <= writes; write += 1) {
     harness.do(put('v'.repeat(write % 50)));
-    const { sets, bytes } = harness.keys.history;
-    const size = limit === 'setsMax' ? sets.length : bytes;
+    const { changeSets, bytes } = harness.keys.history;
+    const size = limit === 'setsMax' ? changeSets.length : bytes;
     wasFull ||= size > 0.9 * max;
     if (size > max) return `history size ${size} exceeds ${limit} of ${max}`;
     if (wasFull && size < 0.5 * max)
@@ -53,9 +53,9 @@ function checkAgeLimit(): string | undefined {
   const createdAtMs = [0];
   for (let write = 1; write <= writes; write += 1) {
     harness.nowMs += delaysMs[write % delaysMs.length] ?? 0;
-    const nextMs = keys.due.nextMs(harness.keys);
+    const nextMs = keys.timerRule.nextMs(harness.keys);
     if (nextMs !== undefined && nextMs <= harness.nowMs) {
-      harness.do(draft => ({ ended: keys.due.fire(draft, 1000) }));
+      harness.do(draft => ({ ended: keys.timerRule.fire(draft, 1000) }));
     }
     const oldest = oldestRevision(harness.keys);
     const requiredRevision = createdAtMs.findLastIndex(atMs => atMs <= harness.nowMs - ageMs);

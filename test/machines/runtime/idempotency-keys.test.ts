@@ -144,7 +144,7 @@ test('changing the capacity of the idempotency table evicts no key before its mi
   t.like(putWithKey('a', 1000), { isReplay: true });
   t.deepEqual(putWithKey('d', 1000), { type: 'idempotencyFull' });
   t.like(putWithKey('d', minute), { isReplay: false });
-  t.is(log.state.idempotency.uses.size, 1);
+  t.is(log.state.idempotency.table.size, 1);
 });
 
 test("results returned again for a repeated idempotency key count towards the byte limit of the client sessions' result cache", t => {
@@ -157,5 +157,5 @@ test("results returned again for a repeated idempotency key count towards the by
     log.entry([{ sequence, named: idempotencyKey('read'), transaction: read }]);
     t.true(log.state.sessions.valueBytes <= 5000);
   }
-  t.true((log.state.sessions.byId.get(1)?.answers.size ?? 0) <= 5);
+  t.true((log.state.sessions.byId.get(1)?.cachedResults.size ?? 0) <= 5);
 });

@@ -21,8 +21,8 @@ function differences(
   if (table.oldestAtMs !== oldest?.atMs)
     mismatches.push(`unexpected time of the oldest record: ${table.oldestAtMs}`);
   for (const [key, { fingerprint, ...record }] of expected) {
-    const { answer, ...found } = table.find(key, fingerprint) ?? {};
-    const text = JSON.stringify({ ...found, answer: Buffer.from(answer ?? []).toString() });
+    const { encodedResult, ...found } = table.find(key, fingerprint) ?? {};
+    const text = JSON.stringify({ ...found, answer: Buffer.from(encodedResult ?? []).toString() });
     const { answer: expectedResult, ...position } = record;
     const expectedText = JSON.stringify({ ...position, isSame: true, answer: expectedResult });
     if (text !== expectedText) mismatches.push(`${key}: got ${text}, expected ${expectedText}`);
@@ -67,7 +67,7 @@ class TableWithModel {
    */
   roundTripSnapshot(): void {
     const pages = this.#table.capture();
-    this.#table.add('later', 'use', { ...this.#at, answer: Buffer.from('later') });
+    this.#table.add('later', 'use', { ...this.#at, encodedResult: Buffer.from('later') });
     this.#table = new IdempotencyTable();
     for (const page of pages) this.#table.restore(structuredClone(page));
   }
@@ -81,9 +81,13 @@ class TableWithModel {
     const number = this.#added;
     this.#at = { ...this.#at, index: this.#at.index + 1 };
     const answer = String(number).padEnd(resultBytes, '.');
-    const record = { ...this.#at, answer: Buffer.from(answer) };
+    const record = { ...this.#at, encodedResult: Buffer.from(answer) };
     this.#table.add(`key ${number}`, `use ${number}`, record);
-    this.#expectedRecords.set(`key ${number}`, { fingerprint: `use ${number}`, ...record, answer });
+    this.#expectedRecords.set(`key ${number}`, {
+      fingerprint: `use ${number}`,
+      ...this.#at,
+      answer,
+    });
   }
 
   #drop(): void {

@@ -25,8 +25,8 @@ test('IdempotencyTable.sizeBytes drops by the size of each evicted record, and i
   const createFilledTable = (from: number): IdempotencyTable => {
     const table = new IdempotencyTable();
     for (let index = 1; index <= 100; index += 1) {
-      const answer = Buffer.alloc(index < 50 ? 2000 : 10);
-      table.add(`${index}`, 'use', { term: 1, index, atMs: index, answer });
+      const encodedResult = Buffer.alloc(index < 50 ? 2000 : 10);
+      table.add(`${index}`, 'use', { term: 1, index, atMs: index, encodedResult });
     }
     for (let count = 1; count < from; count += 1) table.dropOldest();
     return table;
@@ -40,9 +40,9 @@ test('IdempotencyTable.sizeBytes drops by the size of each evicted record, and i
 
 test('IdempotencyTable.capture splits large cached results into snapshot pages of at most 128 KiB of results each', t => {
   const table = new IdempotencyTable();
-  const answer = Buffer.alloc(60_000);
+  const encodedResult = Buffer.alloc(60_000);
   for (let index = 1; index <= 100; index += 1) {
-    table.add(`${index}`, 'use', { term: 1, index, atMs: index, answer });
+    table.add(`${index}`, 'use', { term: 1, index, atMs: index, encodedResult });
   }
   for (const { answersBytes } of table.capture()) t.true(answersBytes <= 2 * 65_536);
 });

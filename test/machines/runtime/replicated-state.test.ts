@@ -275,7 +275,7 @@ test('the number of cached session results and of idempotency keys stays at the 
     const transaction = { success: [append('b')] };
     log.entry([{ sequence, named: idempotencyKey(`k${sequence}`), transaction }]);
   }
-  t.is(log.state.idempotency.uses.size, 5);
-  t.is(log.state.sessions.byId.get(1)?.answers.size, 5);
+  t.is(log.state.idempotency.table.size, 5);
+  t.is(log.state.sessions.byId.get(1)?.cachedResults.size, 5);
   t.is(log.journal.lastSeq, 50);
 });

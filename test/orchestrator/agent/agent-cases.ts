@@ -79,7 +79,7 @@ class AgentHarness {
         };
       },
       boot: 'today',
-      memory: this.savedState,
+      savedState: this.savedState,
       keepMemory: () => undefined,
     });
   }

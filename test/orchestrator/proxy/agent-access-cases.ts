@@ -126,7 +126,12 @@ export const agentAccessCases: readonly Case[] = [
     run: () => {
       const line = `token ${createToken().token}\n`;
       const split = (input: string, policy: Partial<TokenPolicy>): string => {
-        const defaults = { mode: 'accept', host, sharedToken: undefined, isPrivate: true } as const;
+        const defaults = {
+          mode: 'accept',
+          host,
+          sharedToken: undefined,
+          isConfidential: true,
+        } as const;
         const result = splitTokenLine(Buffer.from(`${input}file`), { ...defaults, ...policy });
         return typeof result === 'string' ? result : String(result.document);
       };
@@ -136,7 +141,7 @@ export const agentAccessCases: readonly Case[] = [
       assert.match(split('', { sharedToken: 'shared' }), /first line/);
       assert.match(split('', { host: '0.0.0.0' }), /first line/);
       assert.match(split('token grt_cut\n', {}), /first line/);
-      assert.match(split(line, { isPrivate: false }), /requires TLS/);
+      assert.match(split(line, { isConfidential: false }), /requires TLS/);
       assert.match(split(line, { mode: 'off' }), /security is off/);
     },
   },

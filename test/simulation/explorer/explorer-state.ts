@@ -116,7 +116,7 @@ export function bootServer(
       ...disk.vote,
       config: disk.config,
       // With leases disabled, there is no additional metadata to restore.
-      remembered: emptyMetadata,
+      metadata: emptyMetadata,
       applied: noPosition,
       log: toRecoveredLog({ base: noPosition, entries: disk.durable }),
     },

@@ -102,7 +102,7 @@ export function generateStoreHistory(seed: number, length: number): Timed<StoreO
       history.push({ calledAt, returnedAt, operation });
       if (operation.type === 'grant') known.push(operation.lease);
     } else if (operation.type === 'transaction') {
-      history.push({ calledAt, returnedAt, operation: { ...operation, told: undefined } });
+      history.push({ calledAt, returnedAt, operation: { ...operation, result: undefined } });
     }
   }
   return history;
@@ -110,9 +110,9 @@ export function generateStoreHistory(seed: number, length: number): Timed<StoreO
 
 const lostWrite = (value: string): StoreOperation => ({
   type: 'transaction',
-  when: [],
+  conditions: [],
   steps: [{ type: 'put', key: 'a', value }],
-  told: undefined,
+  result: undefined,
 });
 
 type OperationContext = {
@@ -139,11 +139,11 @@ function runOperation(
   if (chance < 0.7 && store.revision > 0) {
     const revision = 1 + random.below(store.revision);
     const rows = store.rowsByRevision[revision] ?? [];
-    return { type: 'range', ...allKeys, isPast: true, revision, count: rows.length, rows };
+    return { type: 'range', ...allKeys, isHistorical: true, revision, count: rows.length, rows };
   }
   const rows = store.rows(bounds);
   const { revision } = store;
-  return { type: 'range', ...bounds, isPast: false, revision, count: rows.length, rows };
+  return { type: 'range', ...bounds, isHistorical: false, revision, count: rows.length, rows };
 }
 
 function runLeaseOperation(
@@ -153,13 +153,13 @@ function runLeaseOperation(
 ): StoreOperation {
   const existing = store.leases.get(lease);
   if (random.chance(0.25)) {
-    const aliveMs = existing && Math.max(0, existing.endsAtMs - happensAt);
-    return { type: 'timeToLive', lease, aliveMs };
+    const remainingTtlMs = existing && Math.max(0, existing.endsAtMs - happensAt);
+    return { type: 'timeToLive', lease, remainingTtlMs };
   }
   if (random.chance(0.1))
     return toCompleted([{ type: 'revoke', lease }], undefined, [store.revoke(lease)]);
   if (existing !== undefined) existing.endsAtMs = happensAt + ttlMs;
-  return { type: 'keepAlive', lease, aliveMs: existing && ttlMs };
+  return { type: 'keepAlive', lease, remainingTtlMs: existing && ttlMs };
 }
 
 function runWrite(
@@ -183,7 +183,7 @@ function runWrite(
   ]);
   const puts = keys.map(key => ({ type: 'put', key, value, ...leaseOptions }) as const);
   if (store.put(puts, happensAt)) return toCompleted(puts, store.revision, []);
-  return { type: 'transaction', when: [], steps: puts, told: { type: 'aborted' } };
+  return { type: 'transaction', conditions: [], steps: puts, result: { type: 'aborted' } };
 }
 
 const toCompleted = (
@@ -192,7 +192,7 @@ const toCompleted = (
   found: readonly (number | undefined)[],
 ): StoreOperation => ({
   type: 'transaction',
-  when: [],
+  conditions: [],
   steps,
-  told: { type: 'done', succeeded: true, revision, found },
+  result: { type: 'done', succeeded: true, revision, found },
 });

@@ -38,14 +38,14 @@ const put = (key: string, value: string, lease?: number): StoreStep => ({
 });
 const pendingTxn = (...steps: StoreStep[]): StoreTransaction => ({
   type: 'transaction',
-  when: [],
+  conditions: [],
   steps,
-  told: undefined,
+  result: undefined,
 });
 /** Builds a successful transaction that created `revision`. */
 const committedTxn = (revision: number | undefined, ...steps: StoreStep[]): StoreTransaction => ({
   ...pendingTxn(...steps),
-  told: { type: 'done', succeeded: true, revision, found: [] },
+  result: { type: 'done', succeeded: true, revision, found: [] },
 });
 const row = (key: string, value: string, revision: number, lease = 0): StoreRow => ({
   key,
@@ -54,22 +54,23 @@ const row = (key: string, value: string, revision: number, lease = 0): StoreRow 
   lease,
 });
 const rangeRead = (revision: number, rows: readonly StoreRow[], bounds: StoreRange = allKeys) =>
-  ({ type: 'range', ...bounds, isPast: false, revision, count: rows.length, rows }) as const;
+  ({ type: 'range', ...bounds, isHistorical: false, revision, count: rows.length, rows }) as const;
 const historicalRead = (revision: number, rows: readonly StoreRow[]) =>
-  ({ ...rangeRead(revision, rows), isPast: true }) as const;
+  ({ ...rangeRead(revision, rows), isHistorical: true }) as const;
 const grant = (lease: number, ttlMs = 100) => ({ type: 'grant', lease, ttlMs }) as const;
-const keptAlive = (lease: number, aliveMs = 100) =>
-  ({ type: 'keepAlive', lease, aliveMs }) as const;
-const expired = (lease: number) => ({ type: 'keepAlive', lease, aliveMs: undefined }) as const;
-const remainingTtl = (lease: number, aliveMs: number) =>
-  ({ type: 'timeToLive', lease, aliveMs }) as const;
+const keptAlive = (lease: number, remainingTtlMs = 100) =>
+  ({ type: 'keepAlive', lease, remainingTtlMs }) as const;
+const expired = (lease: number) =>
+  ({ type: 'keepAlive', lease, remainingTtlMs: undefined }) as const;
+const remainingTtl = (lease: number, remainingTtlMs: number) =>
+  ({ type: 'timeToLive', lease, remainingTtlMs }) as const;
 const abortedTxn = (...steps: StoreStep[]): StoreTransaction => ({
   ...pendingTxn(...steps),
-  told: { type: 'aborted' },
+  result: { type: 'aborted' },
 });
 const revokeTxn = (lease: number, ended = 1): StoreTransaction => ({
   ...pendingTxn({ type: 'revoke', lease }),
-  told: { type: 'done', succeeded: true, revision: undefined, found: [ended] },
+  result: { type: 'done', succeeded: true, revision: undefined, found: [ended] },
 });
 
 /** Builds a history of non-overlapping operations, 10 ms apart. */
@@ -274,7 +275,7 @@ const anomalies: Readonly<Record<string, (history: History) => History>> = {
     }),
   'a successful keep-alive of an expired lease': history => {
     const seen = history.find(
-      ({ operation }) => operation.type === 'keepAlive' && operation.aliveMs === undefined,
+      ({ operation }) => operation.type === 'keepAlive' && operation.remainingTtlMs === undefined,
     );
     const lease = seen?.operation.type === 'keepAlive' ? seen.operation.lease : 1;
     return [

@@ -17,7 +17,7 @@ async function createFixture(): Promise<{
   readonly segment: Segment;
 }> {
   const disk = new SimulatedDisk();
-  const options = { firstIndex: 1, directoryId: 'directory-1', fillBytes: 1000 };
+  const options = { firstIndex: 1, directoryId: 'directory-1', preallocateBytes: 1000 };
   return { disk, segment: await createSegment(disk, '/data', options) };
 }
 

@@ -190,7 +190,7 @@ function migrateIdempotency({ byHash }: LegacyIdempotencyTable): IdempotencyTabl
       term,
       index,
       atMs: Math.floor(atMs),
-      answer: encodedResult,
+      encodedResult,
     });
   }
   return idempotencyTable;

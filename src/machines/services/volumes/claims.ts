@@ -42,9 +42,9 @@ export function claimVolumes(fleet: FleetView, request: ClaimRequest): ClaimResu
   const placement = isCurrent ? getPlacement(fleet, instance) : undefined;
   if (placement === undefined) return refuse('the instance is no longer assigned to this server');
   const { desiredUnit, replica, node } = placement;
-  const { home = node, waitReason } = getVolumeRestriction(fleet, desiredUnit, replica);
+  const { requiredNode = node, waitReason } = getVolumeRestriction(fleet, desiredUnit, replica);
   if (waitReason !== undefined) return refuse(waitReason);
-  if (home !== node) return refuse(`its volumes are on ${home}`);
+  if (requiredNode !== node) return refuse(`its volumes are on ${requiredNode}`);
   const knownKeys = new Set(listOwnVolumes(fleet, desiredUnit, replica).map(getVolumeKey));
   if (knownKeys.size + request.imageVolumes.length > 10 * volumesPerUnitMax)
     return refuse('its images have declared too many volumes');

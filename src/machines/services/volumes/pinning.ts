@@ -15,7 +15,8 @@ export function getVolumeRestriction(
   if (!fleet.volumes.isEnabled) return {};
   const groupVolumes = listGroupVolumes(fleet, desiredUnit, replica);
   const [groupVolume] = groupVolumes;
-  if (groupVolume === undefined) return { home: findGroupNode(fleet, desiredUnit, replica) };
+  if (groupVolume === undefined)
+    return { requiredNode: findGroupNode(fleet, desiredUnit, replica) };
   const move = fleet.volumes.getMove(desiredUnit.deployment);
   if (move !== undefined && move.phase !== 'starting' && movesAny(move, groupVolumes))
     return { waitReason: describeWait(move) };
@@ -29,15 +30,15 @@ export function getVolumeRestriction(
   const formerUser = findFormerUser(fleet, desiredUnit, ownVolumes);
   if (formerUser !== undefined)
     return { waitReason: `waiting for ${formerUser.id}, which uses its volume, to stop` };
-  return { home: nodes[0] ?? groupVolume.node };
+  return { requiredNode: nodes[0] ?? groupVolume.node };
 }
 
 /** Whether volumes keep the instance on its node, so that only a move of the volumes relocates it. */
 export function isPinned(fleet: FleetView, instance: Instance): boolean {
   const desiredUnit = getDesiredUnit(fleet, instance);
   if (desiredUnit === undefined) return false;
-  const { home, waitReason } = getVolumeRestriction(fleet, desiredUnit, instance.replica);
-  return waitReason !== undefined || (home !== undefined && home === instance.node);
+  const { requiredNode, waitReason } = getVolumeRestriction(fleet, desiredUnit, instance.replica);
+  return waitReason !== undefined || (requiredNode !== undefined && requiredNode === instance.node);
 }
 
 /**

@@ -114,7 +114,7 @@ function startMove(
   { copiesData, isCandidate, reason }: MoveRequest,
 ): string | undefined {
   const placement = fleet.scoreCandidates(desiredUnit, replica, isCandidate);
-  const { best: to, scores } = placement;
+  const { bestNode: to, scores } = placement;
   if (to === undefined) return explainRejection(placement);
   const { deployment } = desiredUnit;
   const sources = volumes.filter(({ node }) => !copiesData || node !== to);

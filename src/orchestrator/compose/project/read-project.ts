@@ -159,7 +159,7 @@ function selectServices(
   }
   if (entries.size === 0 && inactiveServices.size > 0) {
     const message = 'no service is selected, because all have "profiles"; pass --profile';
-    throw createFatalError('wrong', services.position, message);
+    throw createFatalError('invalid', services.position, message);
   }
   const rootEntries = new Map(root.entries).set('services', { ...services, entries });
   return { tree: { ...root, entries: rootEntries }, inactiveServices };

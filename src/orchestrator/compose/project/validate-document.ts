@@ -46,7 +46,7 @@ export function validateDocument(
   let tree = root;
   for (let round = 0; round < roundsMax && removedPaths.length <= issuesMax; round += 1) {
     const result = validateFully(composeDocumentSchema, toPlainData(tree), messageOptions);
-    if (result.type === 'right') {
+    if (result.type === 'valid') {
       const report = createReporter(root, removedPaths, diagnostics);
       for (const { path, reason } of listIgnoredKeys(result.value))
         report.warn(path, `is ignored: ${reason}`);
@@ -69,7 +69,7 @@ export function validateDocument(
     }
   }
   // The errors are in `diagnostics`.
-  throw new BadDeployment('wrong', []);
+  throw new BadDeployment('invalid', []);
 }
 
 function removeKey(node: TreeNode, [key, ...rest]: KeyPath): TreeNode {

@@ -137,7 +137,7 @@ export class StorageTranslator {
     // Stop early, because every service in a chain of `volumes_from` repeats the list.
     if (inherited.length === 0 || mounts.length <= mountsPerUnitMax) return mounts;
     throw createFatalError(
-      'wrong',
+      'invalid',
       this.#project.report.locate(['services', name, 'volumes_from']),
       `"services.${name}" has ${mounts.length} mounts with "volumes_from": expected at most ${mountsPerUnitMax}`,
     );
@@ -282,7 +282,7 @@ export class StorageTranslator {
       report.error(
         path,
         `refers to ${source}, which ${content.problem}`,
-        content.isTooLarge ? 'tooLarge' : 'wrong',
+        content.isTooLarge ? 'tooLarge' : 'invalid',
       );
     return undefined;
   }

@@ -102,7 +102,7 @@ export class ComposeDriver implements Driver {
   }
 
   #writeComposeFile(spec: InstanceSpec): Project {
-    const { home: owner, allow } = this.#options;
+    const { owner, allow } = this.#options;
     const unit = unitSpecSchema.parse(JSON.parse(spec.content));
     assertAllowed({ driver: 'docker', spec: unit }, allow);
     if (unit.services.some(({ inlineFiles }) => inlineFiles?.some(isSeed))) {
@@ -112,10 +112,10 @@ export class ComposeDriver implements Driver {
     }
     const resources = new UnitResources(owner, spec, unit);
     const context = {
-      home: owner,
+      owner,
       allow,
-      work: spec,
-      room: resources,
+      spec,
+      resources,
       serviceCount: unit.services.length,
     };
     const services = sortByDependencies(unit.services).map(service => ({
@@ -146,7 +146,7 @@ export class ComposeDriver implements Driver {
   }
 
   #listProjects(): readonly Project[] {
-    const { folder } = this.#options.home;
+    const { folder } = this.#options.owner;
     return readdirSync(folder)
       .filter(name => composeFilePattern.test(name))
       .map(name => {
@@ -165,7 +165,7 @@ export class ComposeDriver implements Driver {
   }
 
   async #monitor(project: Project): Promise<CliInstance> {
-    const logFile = instanceLogPath(this.#options.home.folder, project.instance);
+    const logFile = instanceLogPath(this.#options.owner.folder, project.instance);
     const addresses = await resolveAddresses(project);
     return new CliInstance(project, addresses, {
       poll: () => pollProject(project, addresses, logFile),

@@ -21,28 +21,28 @@ export type ContainerAllowList = AllowList & Required<Pick<AllowList, 'images' |
 
 export type UnitStartContext = {
   /** The cluster, node and agent directory with which the containers are labelled. */
-  readonly home: ResourceOwner;
+  readonly owner: ResourceOwner;
   readonly allow: ContainerAllowList;
-  readonly work: InstanceSpec;
+  readonly spec: InstanceSpec;
   /** The instance's networks and volumes. */
-  readonly room: UnitResources;
+  readonly resources: UnitResources;
   /** Number of services in the instance. */
   readonly serviceCount: number;
 };
 type ContainerStartContext = UnitStartContext & {
   readonly engine: ContainerEngine;
   /** Aborted if the instance is stopped while it is starting. */
-  readonly isUnwanted: AbortSignal;
+  readonly signal: AbortSignal;
 };
 
 export async function startContainer(
   service: ServiceSpec,
   context: ContainerStartContext,
 ): Promise<Container> {
-  const { engine, room: resources, isUnwanted: signal } = context;
+  const { engine, resources, signal } = context;
   const networks = hasOwnNetwork(service) ? resources.getNetworks(service) : [];
   await assertExternalVolumesExist(service, engine);
-  writeInlineFiles(context.home.folder, context.work, service);
+  writeInlineFiles(context.owner.folder, context.spec, service);
   const container = await createContainer(buildCheckedRequest(service, context, engine), engine);
   await seedVolumes(container, service);
   for (const network of networks.slice(1)) {
@@ -57,7 +57,7 @@ export async function startContainer(
 /** Builds a container request. Throws if a host path is not allowed. */
 export function buildCheckedRequest(
   service: ServiceSpec,
-  { home: owner, allow, work: spec, room: resources, serviceCount }: UnitStartContext,
+  { owner, allow, spec, resources, serviceCount }: UnitStartContext,
   { socketPath, isPodman }: Pick<ContainerEngine, 'isPodman'> & { readonly socketPath?: string },
 ): ContainerCreateOptions {
   if (service.image === undefined) throw new Error('a container needs an image');

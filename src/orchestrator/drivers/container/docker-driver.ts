@@ -84,7 +84,7 @@ export class DockerDriver implements Driver {
    * backend that started them is considered.
    */
   async #searchBackend(): Promise<Backend | string> {
-    const recordedBackend = readRecordedBackend(this.#options.home.folder);
+    const recordedBackend = readRecordedBackend(this.#options.owner.folder);
     const sockets =
       recordedBackend === undefined ? listEngineSockets(process.env) : [recordedBackend];
     const engine = await findEngine(sockets);
@@ -111,6 +111,6 @@ export class DockerDriver implements Driver {
   }
 
   get #backendMarkerPath(): string {
-    return getBackendMarkerPath(this.#options.home.folder);
+    return getBackendMarkerPath(this.#options.owner.folder);
   }
 }

@@ -23,7 +23,7 @@ import { ServiceContainer } from './service-container.ts';
 import { UnitResources } from './unit-resources.ts';
 
 export type ContainerOptions = {
-  readonly home: ResourceOwner;
+  readonly owner: ResourceOwner;
   readonly allow: ContainerAllowList;
   /** Checks whether the deployment exists. Rejects if the cluster cannot be queried. */
   readonly hasDeployment: (name: string) => Promise<boolean>;
@@ -68,7 +68,7 @@ export class EngineDriver implements Driver {
   }
 
   async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
-    const labels = buildOwnerLabels(this.#options.home);
+    const labels = buildOwnerLabels(this.#options.owner);
     const { api } = this.#engine;
     const containersByRun = new Map<string, ContainerInfo[]>();
     for (const info of await api.listContainers({ all: true, ...toLabelFilter(labels) })) {
@@ -84,19 +84,19 @@ export class EngineDriver implements Driver {
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
-    const { home: owner, allow } = this.#options;
+    const { owner, allow } = this.#options;
     const engine = this.#engine;
     const unit = unitSpecSchema.parse(JSON.parse(spec.content));
     assertAllowed({ driver: 'docker', spec: unit }, allow);
     const resources = new UnitResources(owner, spec, unit, this.#options.discovery);
     const context = {
       engine,
-      home: owner,
+      owner,
       allow,
-      work: spec,
-      room: resources,
+      spec,
+      resources,
       serviceCount: unit.services.length,
-      isUnwanted: signal,
+      signal,
     };
     // Check every service against the allow list before creating anything.
     for (const service of unit.services) buildCheckedRequest(service, context, engine);
@@ -148,7 +148,7 @@ export class EngineDriver implements Driver {
     }
     const { instance, epoch } = firstContainer;
     const orderedServices = sortByDependencies(labelledContainers.map(({ service }) => service));
-    const copiedUntilMs = getLastWriteMs(instanceLogPath(this.#options.home.folder, instance));
+    const copiedUntilMs = getLastWriteMs(instanceLogPath(this.#options.owner.folder, instance));
     const containers = await Promise.all(
       labelledContainers.map(entry => this.#monitor(firstContainer, { ...entry, copiedUntilMs })),
     );
@@ -162,18 +162,18 @@ export class EngineDriver implements Driver {
     { instance }: RunId,
     { serviceCount, ...monitoredService }: MonitoredService,
   ): Promise<ServiceContainer> {
-    const logFile = instanceLogPath(this.#options.home.folder, instance);
+    const logFile = instanceLogPath(this.#options.owner.folder, instance);
     const isOnlyService = serviceCount === 1;
     return ServiceContainer.follow({
       ...monitoredService,
       engine: this.#engine,
-      output: logFile,
-      isAlone: isOnlyService,
+      logFile,
+      isOnlyService,
     });
   }
 
   #createUnit(run: RunId, containers: readonly ServiceContainer[]): ContainerUnit {
-    const { home: owner } = this.#options;
+    const { owner } = this.#options;
     const logFile = instanceLogPath(owner.folder, run.instance);
     return new ContainerUnit(run, containers, logFile, async () => {
       removeInlineFiles(owner.folder, run);
@@ -183,7 +183,7 @@ export class EngineDriver implements Driver {
   }
 
   #removeVolumes(): void {
-    const { home: owner, hasDeployment } = this.#options;
+    const { owner, hasDeployment } = this.#options;
     // If the engine or the cluster is unavailable, the next periodic cleanup tries again.
     removeVolumes(this.#engine, buildOwnerLabels(owner), hasDeployment).catch(() => undefined);
   }

@@ -20,8 +20,8 @@ export type MonitorOptions = {
   readonly service: ServiceSpec;
   readonly container: Container;
   /** Path of the log file, which all services of the instance share. */
-  readonly output: string;
-  readonly isAlone: boolean;
+  readonly logFile: string;
+  readonly isOnlyService: boolean;
   /** Output up to this Unix time is already in the log file. */
   readonly copiedUntilMs: number;
 };
@@ -139,8 +139,8 @@ export class ServiceContainer {
   }
 
   #writeLines(lines: readonly string[]): void {
-    const { output: logFile, isAlone, service } = this.#options;
-    appendLines(logFile, lines, isAlone ? undefined : service.name);
+    const { logFile, isOnlyService, service } = this.#options;
+    appendLines(logFile, lines, isOnlyService ? undefined : service.name);
   }
 
   #createHealth({ engine, service, container }: MonitorOptions): ServiceHealth {

@@ -42,7 +42,7 @@ export class KubernetesDriver implements Driver {
     if (this.#options.allow.images.length === 0)
       return 'no image is allowed: workloads.allow.images is empty';
     try {
-      await listWorkloads(this.#options.home);
+      await listWorkloads(this.#options.owner);
       return undefined;
     } catch (error) {
       return (error as Error).message;
@@ -55,7 +55,7 @@ export class KubernetesDriver implements Driver {
   }
 
   async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
-    const { home: owner } = this.#options;
+    const { owner } = this.#options;
     const monitors = await Promise.all(
       (await listWorkloads(owner)).map(async workload => {
         const logFile = instanceLogPath(owner.folder, getRunId(workload).instance);
@@ -68,7 +68,7 @@ export class KubernetesDriver implements Driver {
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
-    const { home: owner } = this.#options;
+    const { owner } = this.#options;
     const manifests = buildManifests(spec, this.#options);
     const logFile = instanceLogPath(owner.folder, spec.instance);
     // Delete this instance's earlier runs. If the server that created them has failed, nothing else
@@ -96,7 +96,7 @@ export class KubernetesDriver implements Driver {
 
   /** Creates the deployment's Services and volume claims. Returns warnings. */
   async #createShared(spec: InstanceSpec, { services, claims, isStandard }: Manifests) {
-    const ownLabels = Object.entries(buildDeploymentLabels(this.#options.home, spec.deployment));
+    const ownLabels = Object.entries(buildDeploymentLabels(this.#options.owner, spec.deployment));
     const existing = await findObjects([...services, ...claims]);
     const takenNames = existing
       .filter(({ metadata }) => ownLabels.some(([key, value]) => metadata.labels[key] !== value))
@@ -139,7 +139,7 @@ export class KubernetesDriver implements Driver {
 
   /** Removes the Services and volume claims of deleted deployments. */
   async removeUnused(): Promise<void> {
-    const { home: owner, hasDeployment } = this.#options;
+    const { owner, hasDeployment } = this.#options;
     // Only this server's objects are considered, because another cluster may have the same name.
     const objects = await listObjects(sharedKinds, buildHomeLabels(owner));
     for (const name of new Set(objects.map(object => getAnnotation(object, 'deployment')))) {

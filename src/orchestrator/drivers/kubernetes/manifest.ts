@@ -15,12 +15,12 @@ import { buildPodSpec, listPorts } from './pod-spec.ts';
 import { PodVolumes } from './pod-volumes.ts';
 import { checkSupport } from './unsupported.ts';
 
-export type ManifestOptions = Pick<ContainerOptions, 'home' | 'allow'>;
+export type ManifestOptions = Pick<ContainerOptions, 'owner' | 'allow'>;
 export type Manifests = ReturnType<typeof buildManifests>;
 
 /** Builds the Kubernetes objects of an instance. Throws if it is not allowed or not supported. */
 export function buildManifests(spec: InstanceSpec, options: ManifestOptions) {
-  const { home: owner, allow } = options;
+  const { owner, allow } = options;
   const unit = unitSpecSchema.parse(JSON.parse(spec.content));
   assertAllowed({ driver: 'kubernetes', spec: unit }, allow);
   const warnings = checkSupport(unit);

@@ -7,7 +7,7 @@ import { isInitService, sortByDependencies } from '../start-order.ts';
 import { toName } from './names.ts';
 import type { PodVolumes } from './pod-volumes.ts';
 
-type PodContext = Pick<ContainerOptions, 'home' | 'allow'> & { readonly volumes: PodVolumes };
+type PodContext = Pick<ContainerOptions, 'owner' | 'allow'> & { readonly volumes: PodVolumes };
 
 const millisecondsPerSecond = 1000;
 /** Kubernetes takes durations in whole seconds, with a minimum of 1. */
@@ -73,7 +73,7 @@ function toContainer(spec: InstanceSpec, service: ServiceSpec, context: PodConte
     service.entrypoint?.length === 0
       ? [service.command, []]
       : [service.entrypoint, service.command];
-  const environment = buildContainerEnvironment(spec, service, context.home.node);
+  const environment = buildContainerEnvironment(spec, service, context.owner.node);
   return {
     name: toName(service.name),
     image: service.image,

@@ -12,7 +12,7 @@ const claimSize = '10Gi';
 /** The pod's in-memory volume. Each tmpfs mount is a separate subdirectory of it. */
 const tmpfsVolume = { name: 'memory', emptyDir: { medium: 'Memory', sizeLimit: '64Mi' } };
 
-type PodVolumesOptions = Pick<ContainerOptions, 'home' | 'allow'> & {
+type PodVolumesOptions = Pick<ContainerOptions, 'owner' | 'allow'> & {
   readonly spec: InstanceSpec;
   readonly unit: UnitSpec;
   /** The name of the Secret that holds the files of this run. */
@@ -84,7 +84,7 @@ export class PodVolumes {
   #toSource({ kind, source }: ServiceSpec['mounts'][number]): object {
     if (kind === 'folder') return { hostPath: { path: source } };
     if (kind === 'external') return { persistentVolumeClaim: { claimName: source } };
-    const { home: owner, spec, unit } = this.#options;
+    const { owner, spec, unit } = this.#options;
     const replica = unit.sharedVolumes?.includes(source) === true ? 0 : spec.replica;
     // The name leaves out the server, so that an instance finds its data after a move.
     const claimName = toName([spec.deployment, source, replica, getClusterHash(owner)].join('/'));

@@ -38,7 +38,7 @@ function getMembers(group: number): readonly GroupMember[] {
 
 function scanGroups(): ReadonlyMap<number, readonly GroupMember[]> {
   const groups = new Map<number, GroupMember[]>();
-  for (const { pid, group, resident: residentPages } of listProcesses()) {
+  for (const { pid, group, residentPages } of listProcesses()) {
     const members = groups.get(group) ?? [];
     members.push({ pid, residentBytes: residentPages * pageBytes });
     groups.set(group, members);

@@ -91,9 +91,9 @@ export class ProcessDriver implements Driver {
     );
     const unitPromise = this.#startUnit(orderedServices, {
       spec,
-      home: homeDir,
+      homeDir,
       addresses,
-      lasting: mainServices,
+      mainServices,
     });
     const ended = unitPromise.then(processUnit => processUnit.ended);
     this.#ports.holdUntil([...addresses.values()].flat().map(getPort), ended);
@@ -124,13 +124,13 @@ export class ProcessDriver implements Driver {
   ): Promise<ProcessUnit> {
     if (firstService === undefined)
       throw new Error('the instance specification lists no services; expected at least one');
-    const { spec, addresses, lasting: mainServices } = unit;
+    const { spec, addresses, mainServices } = unit;
     const start = (service: ServiceSpec) => this.#startService(service, unit);
     const process = await start(firstService);
     const processUnit = new ProcessUnit(spec, {
       addresses: [...addresses.values()].flat(),
       mainServices,
-      output: instanceLogPath(this.#options.folder, spec.instance),
+      logFile: instanceLogPath(this.#options.folder, spec.instance),
     });
     processUnit.add(process);
     processUnit.startRest(otherServices, start);
@@ -170,7 +170,7 @@ export class ProcessDriver implements Driver {
     const { folder } = this.#options;
     const { instance } = unit.spec;
     const [program = '', ...args] = service.command;
-    const cwd = createWorkingDir(unit.home, service.workingFolder);
+    const cwd = createWorkingDir(unit.homeDir, service.workingFolder);
     const environment = this.#buildEnvironment(service, unit);
     const logFd = openSync(instanceLogPath(folder, instance), 'a', 0o600);
     let child: ChildProcess | undefined;
@@ -206,7 +206,7 @@ export class ProcessDriver implements Driver {
 
   #buildEnvironment(
     service: ServiceSpec,
-    { spec, home: homeDir, addresses }: PlannedUnit,
+    { spec, homeDir, addresses }: PlannedUnit,
   ): NodeJS.ProcessEnv {
     const ports = [...new Set(addresses.get(service.name)?.map(getPort))];
     const withAllPorts = { ...service, ports: listPortNumbers(service) };
@@ -223,10 +223,10 @@ export class ProcessDriver implements Driver {
 
 type PlannedUnit = {
   readonly spec: InstanceSpec;
-  readonly home: string;
+  readonly homeDir: string;
   /** Assigned addresses by service name. */
   readonly addresses: ReadonlyMap<string, RunningInstance['addresses']>;
-  readonly lasting: string[];
+  readonly mainServices: string[];
 };
 
 const getPort = ({ address }: RunningInstance['addresses'][number]): number =>
@@ -270,7 +270,7 @@ function adoptProcesses(records: readonly ProcessRecord[], folder: string): Proc
   const [{ instance = '', epoch = 0, lasting: mainServices = [] } = {}] = records;
   const addresses = records.flatMap(record => record.addresses);
   const logFile = instanceLogPath(folder, instance);
-  const unit = new ProcessUnit({ instance, epoch }, { addresses, mainServices, output: logFile });
+  const unit = new ProcessUnit({ instance, epoch }, { addresses, mainServices, logFile });
   for (const record of records) unit.add(new ServiceProcess(record, folder));
   // A partial start cannot be resumed, because the records describe only started services.
   if (!unit.isFullyStarted) unit.kill();
@@ -293,7 +293,7 @@ function findOnPath(name: string): string {
 
 const toRecord = (
   { name: service, stopGraceMs, stopSignal, memoryMib, health }: ServiceSpec,
-  { spec: { instance, epoch }, addresses, lasting: mainServices }: PlannedUnit,
+  { spec: { instance, epoch }, addresses, mainServices }: PlannedUnit,
   { pid, environment }: Pick<ProcessRecord, 'pid' | 'environment'>,
 ): ProcessRecord => ({
   instance,

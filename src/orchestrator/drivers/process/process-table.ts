@@ -45,7 +45,7 @@ export function listProcesses() {
     const stat = tryReadText(`/proc/${pid}/stat`);
     if (stat === undefined) return [];
     const fields = parseStatFields(stat);
-    return { pid, state: fields[0], group: Number(fields[2]), resident: Number(fields[21]) };
+    return { pid, state: fields[0], group: Number(fields[2]), residentPages: Number(fields[21]) };
   });
 }
 

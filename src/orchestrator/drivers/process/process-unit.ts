@@ -28,14 +28,14 @@ export class ProcessUnit implements RunId, RunningInstance {
       /** Names of the long-running services. The whole instance stops when any of them exits. */
       readonly mainServices: readonly string[];
       /** Path of the log file that all services share. */
-      readonly output: string;
+      readonly logFile: string;
     },
   ) {
     this.instance = instance;
     this.epoch = epoch;
     this.addresses = fields.addresses;
     this.#mainServices = fields.mainServices;
-    this.#logFile = fields.output;
+    this.#logFile = fields.logFile;
     const firstExit = new Promise<ExitResult>(resolve => {
       this.#resolveExit = resolve;
     });

@@ -254,12 +254,12 @@ export const legacyCases: readonly Case[] = [
       let total = 0;
       for (const log of loadOldLogs()) {
         const state = upgradeFrom(log, 0);
-        const { uses } = state.idempotency;
+        const { table } = state.idempotency;
         const legacyCount = restoreSnapshot(log, log.entries.length).legacy?.uses.byHash.size ?? 0;
-        assert.equal(uses.size, legacyCount);
+        assert.equal(table.size, legacyCount);
         total += legacyCount;
         for (const key of ['k0', 'k1', 'k2', 'k3', 'k4', 'k5']) {
-          const record = uses.find(key, 'whatever it is used for');
+          const record = table.find(key, 'whatever it is used for');
           if (record === undefined) continue;
           assert.ok(record.isSame);
           const payload = encodeCommand({ type: 'openSession', nonce: 'n' });

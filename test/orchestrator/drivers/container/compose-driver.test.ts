@@ -29,9 +29,9 @@ function fakeProgram(t: ExecutionContext, name: string, script: string) {
   writeFileSync(path, `#!/bin/sh\necho "$*" >> ${calls}\nstate=${folder}/state\n${script}\n`);
   chmodSync(path, 0o755);
   process.env['PATH'] = `${folder}${delimiter}${process.env['PATH']}`;
-  const home: ResourceOwner = { cluster: 'test', node: 'n0', folder: join(folder, 'home') };
-  mkdirSync(home.folder);
-  return { home, called: () => readFileSync(calls, 'utf8').trim().split('\n') };
+  const owner: ResourceOwner = { cluster: 'test', node: 'n0', folder: join(folder, 'home') };
+  mkdirSync(owner.folder);
+  return { owner, called: () => readFileSync(calls, 'utf8').trim().split('\n') };
 }
 
 const toSpec = (unit: object): InstanceSpec => ({
@@ -46,7 +46,7 @@ test.serial(
   'DockerDriver starts and stops a service instance with the docker compose CLI when there is no local engine socket',
   async t => {
     process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-    const { home, called } = fakeProgram(
+    const { owner, called } = fakeProgram(
       t,
       'docker',
       `case "$*" in
@@ -57,13 +57,13 @@ test.serial(
       *' logs '*) echo 'web  | why' ;;
     esac`,
     );
-    const driver = new DockerDriver({ home, allow, hasDeployment });
+    const driver = new DockerDriver({ owner, allow, hasDeployment });
     t.is(await driver.checkAvailability(), undefined);
     const service = { name: 'web', image: 'nginx:1.27', ports: [80], environment: { PRICE: '$5' } };
     const running = await driver.start(toSpec({ services: [service] }), signal);
     t.deepEqual(running.addresses, [{ service: 'web', port: 80, address: '127.0.0.1:1' }]);
-    const [name = ''] = readdirSync(home.folder).filter(entry => entry.endsWith('.compose.json'));
-    const file = JSON.parse(readFileSync(join(home.folder, name), 'utf8'));
+    const [name = ''] = readdirSync(owner.folder).filter(entry => entry.endsWith('.compose.json'));
+    const file = JSON.parse(readFileSync(join(owner.folder, name), 'utf8'));
     t.like(file.services.web, {
       image: 'nginx:1.27',
       cap_drop: ['ALL'],
@@ -74,7 +74,7 @@ test.serial(
     // The dollar sign must be escaped, or Compose would interpolate it.
     t.true(file.services.web.environment.includes('PRICE=$$5'));
 
-    const restartedDriver = new DockerDriver({ home, allow, hasDeployment });
+    const restartedDriver = new DockerDriver({ owner, allow, hasDeployment });
     const adopted = await restartedDriver.listRunning();
     t.like(adopted, [{ instance: 'calm-otter-3', epoch: 7 }]);
     running.stop();
@@ -90,7 +90,7 @@ test.serial(
     for (const command of ['up --detach', 'stop', 'down --timeout 0']) {
       t.true(subcommands.includes(command), subcommands.join('\n'));
     }
-    t.false(existsSync(join(home.folder, name)));
+    t.false(existsSync(join(owner.folder, name)));
   },
 );
 
@@ -98,7 +98,7 @@ test.serial(
   'DockerDriver rotates a service\'s log file when the output of "docker compose logs" exceeds the size limit',
   async t => {
     process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-    const { home } = fakeProgram(
+    const { owner } = fakeProgram(
       t,
       'docker',
       `case "$*" in
@@ -106,13 +106,13 @@ test.serial(
       *' logs '*) yes words | head -c 3000000 ;;
     esac`,
     );
-    const driver = new DockerDriver({ home, allow, hasDeployment });
+    const driver = new DockerDriver({ owner, allow, hasDeployment });
     const running = await driver.start(
       toSpec({ services: [{ name: 'web', image: 'nginx' }] }),
       signal,
     );
     t.regex((await running.ended).message, /^web: exit code 0\nwords\n/);
-    const output = instanceLogPath(home.folder, 'calm-otter-3');
+    const output = instanceLogPath(owner.folder, 'calm-otter-3');
     t.deepEqual(
       [output, `${output}.1`].map(path => statSync(path).size),
       [0, 3_000_000],
@@ -125,15 +125,15 @@ test.serial(
   async t => {
     process.env['DOCKER_HOST'] = 'ssh://elsewhere';
     const script = `case "$*" in *' up --detach') echo 'no such image' >&2; exit 17 ;; esac`;
-    const { home, called } = fakeProgram(t, 'docker', script);
-    const driver = new DockerDriver({ home, allow, hasDeployment });
+    const { owner, called } = fakeProgram(t, 'docker', script);
+    const driver = new DockerDriver({ owner, allow, hasDeployment });
     const startPromise = driver.start(
       toSpec({ services: [{ name: 'web', image: 'nginx' }] }),
       signal,
     );
     await t.throwsAsync(startPromise, { message: 'docker: no such image' });
     t.regex(called().at(-1) ?? '', / down --timeout 0$/);
-    t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).listRunning(), []);
+    t.deepEqual(await new DockerDriver({ owner, allow, hasDeployment }).listRunning(), []);
   },
 );
 
@@ -141,17 +141,17 @@ test.serial(
   "a directory containing the container engine's socket cannot be mounted into a container",
   async t => {
     process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-    const { home } = fakeProgram(t, 'docker', '');
+    const { owner } = fakeProgram(t, 'docker', '');
     const originalRuntimeDir = process.env['XDG_RUNTIME_DIR'];
     t.teardown(() => {
       if (originalRuntimeDir === undefined) delete process.env['XDG_RUNTIME_DIR'];
       else process.env['XDG_RUNTIME_DIR'] = originalRuntimeDir;
     });
-    process.env['XDG_RUNTIME_DIR'] = home.folder;
-    mkdirSync(join(home.folder, 'podman'));
-    writeFileSync(join(home.folder, 'podman/podman.sock'), '');
-    const mounts = [{ kind: 'folder', source: home.folder, target: '/host', isReadOnly: true }];
-    const options = { home, allow: { ...allow, mounts: [home.folder] }, hasDeployment };
+    process.env['XDG_RUNTIME_DIR'] = owner.folder;
+    mkdirSync(join(owner.folder, 'podman'));
+    writeFileSync(join(owner.folder, 'podman/podman.sock'), '');
+    const mounts = [{ kind: 'folder', source: owner.folder, target: '/host', isReadOnly: true }];
+    const options = { owner, allow: { ...allow, mounts: [owner.folder] }, hasDeployment };
     const startPromise = new DockerDriver(options).start(
       toSpec({ services: [{ name: 'web', image: 'nginx', mounts }] }),
       signal,
@@ -166,10 +166,10 @@ test.serial(
   'DockerDriver stays usable when the file that records its choice of engine socket or Compose CLI is empty',
   async t => {
     process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-    const { home } = fakeProgram(t, 'docker', '');
+    const { owner } = fakeProgram(t, 'docker', '');
     // A full disk leaves the marker file empty.
-    writeFileSync(join(home.folder, 'containers'), '');
-    const driver = new DockerDriver({ home, allow, hasDeployment });
+    writeFileSync(join(owner.folder, 'containers'), '');
+    const driver = new DockerDriver({ owner, allow, hasDeployment });
     t.is(await driver.checkAvailability(), undefined);
     t.deepEqual(await driver.listRunning(), []);
   },
@@ -178,8 +178,8 @@ test.serial(
 test.serial(
   'the Kubernetes driver is unavailable without kubectl or a reachable cluster',
   async t => {
-    const { home } = fakeProgram(t, 'kubectl', 'echo "connection refused" >&2; exit 1');
-    const driver = new KubernetesDriver({ home, allow, hasDeployment });
+    const { owner } = fakeProgram(t, 'kubectl', 'echo "connection refused" >&2; exit 1');
+    const driver = new KubernetesDriver({ owner, allow, hasDeployment });
     t.is(await driver.checkAvailability(), 'kubectl: connection refused');
     const path = process.env['PATH'];
     process.env['PATH'] = '/nowhere';

@@ -16,8 +16,8 @@ testUnless(missingProgram('docker-compose'))(
     const script = `#!/bin/sh\n[ "$6" = up ] || exit 0\ncp "$5" ${copy}\necho copied >&2\nexit 1\n`;
     writeFileSync(join(folder, 'docker'), script, { mode: 0o700 });
     process.env['PATH'] = `${folder}${delimiter}${process.env['PATH']}`;
-    const home = { cluster: 'test', node: 'n0', folder };
-    const driver = new ComposeDriver({ home, allow, hasDeployment: async () => true });
+    const owner = { cluster: 'test', node: 'n0', folder };
+    const driver = new ComposeDriver({ owner, allow, hasDeployment: async () => true });
     const run = { instance: 'one', epoch: 7, deployment: 'shop', unit: 'web', replica: 0 };
     const spec = { ...run, content: JSON.stringify(elaborateUnit) };
     await t.throwsAsync(driver.start(spec, new AbortController().signal), { message: /copied/ });

@@ -33,7 +33,7 @@ test('concurrent callers share one version request, and later requests name the 
   await once(engine, 'listening');
   process.env['DOCKER_HOST'] = `unix://${folder}/socket`;
   const driver = new DockerDriver({
-    home: { cluster: 'test', node: 'n0', folder },
+    owner: { cluster: 'test', node: 'n0', folder },
     ...{ allow: { images: ['app'], mounts: [] }, hasDeployment: async () => true },
   });
   await Promise.all([driver.checkAvailability(), driver.checkAvailability(), driver.version()]);

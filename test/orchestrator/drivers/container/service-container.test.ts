@@ -11,8 +11,8 @@ import { serviceSpecSchema } from '../../../../src/orchestrator/spec/unit-spec.t
 test('container output is dropped on a full disk without crashing the agent', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
-  const output = join(folder, 'output.log');
-  symlinkSync('/dev/full', output);
+  const logFile = join(folder, 'output.log');
+  symlinkSync('/dev/full', logFile);
   const logStream = new PassThrough();
   const State = { Status: 'exited', ExitCode: 3 };
   const container = {
@@ -20,7 +20,7 @@ test('container output is dropped on a full disk without crashing the agent', as
     logs: async () => logStream,
   } as unknown as Container;
   const { ended } = await ServiceContainer.follow({
-    ...{ container, output, engine: {} as ContainerEngine, isAlone: true, copiedUntilMs: 0 },
+    ...{ container, logFile, engine: {} as ContainerEngine, isOnlyService: true, copiedUntilMs: 0 },
     service: serviceSpecSchema.parse({ name: 'web', image: 'nginx', hasTty: true }),
   });
   logStream.end('words\n');

@@ -8,8 +8,8 @@ import { permissiveAllowList as allow, elaborateUnit } from '../elaborate-unit.t
 
 function build(unit: object, { node = 'n0', replica = 0 } = {}) {
   const spec = { instance: 'one', epoch: 7, deployment: 'shop', unit: 'web', replica };
-  const home = { cluster: 'test', node, folder: `/data/${node}` };
-  return buildManifests({ ...spec, content: JSON.stringify(unit) }, { home, allow });
+  const owner = { cluster: 'test', node, folder: `/data/${node}` };
+  return buildManifests({ ...spec, content: JSON.stringify(unit) }, { owner, allow });
 }
 const buildService = (fields: object) =>
   build({ services: [{ name: 'web', image: 'app', ...fields }] });
