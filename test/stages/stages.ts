@@ -54,6 +54,7 @@ const exclusive = [
   'e2e/volumes.',
   'e2e/watchers.',
   'sdk/client/failover.',
+  'sdk/endpoints/',
   'sdk/jobs/access.',
   'sdk/jobs/prefetch.',
   'sdk/jobs/worker-faults.',
