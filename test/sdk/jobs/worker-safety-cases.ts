@@ -82,9 +82,8 @@ export const workerSafetyCases: readonly Case[] = [
         async url => {
           const backend = new HttpBackend([url], { requestTimeoutMs: 1000 });
           const options = { waitMs: 0, signal: new AbortController().signal };
-          await assert.doesNotReject(
-            backend.claim({ worker: 'w', queues: ['q'], max: 1 }, options),
-          );
+          const claim = backend.claim({ worker: 'w', queues: ['q'], max: 1 }, options);
+          assert.deepEqual(await claim.catch(({ code }) => code), []);
         },
       ),
   },
