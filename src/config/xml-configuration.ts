@@ -10,6 +10,7 @@ import {
 import { didYouMean, nearestName } from '../common/errors/did-you-mean.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../common/server-name.ts';
+import { nanosecondsPerMs } from '../common/units.ts';
 import {
   type ClusterConfiguration,
   parseConfiguration,
@@ -42,7 +43,6 @@ const knownRootElements = [
   'CommitTimeout',
 ];
 
-const nanosecondsPerMs = 1_000_000;
 const heartbeatsPerElectionMin = 3;
 
 export const isXml = (text: string): boolean => text.trimStart().startsWith('<');

@@ -1,7 +1,7 @@
+import { dayMs } from '../common/units.ts';
 import type { CertificateInfo } from './certificates.ts';
 import type { CredentialStore } from './credential-store.ts';
 
-const dayMs = 86_400_000;
 export const expiryWarningDays = 90;
 
 type CertificateExpiry = Pick<CertificateInfo, 'subject' | 'expiresAtMs'>;

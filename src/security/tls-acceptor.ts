@@ -1,6 +1,7 @@
 import { constants, type X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
+import { handshakeRecordType } from '../common/network.ts';
 import {
   type CertificateInfo,
   describeCertificate,
@@ -52,8 +53,6 @@ type AdmittedConnection = {
 };
 type PendingHandshake = { readonly socket: Socket; readonly timer: NodeJS.Timeout };
 
-/** The first byte of a TLS connection (RFC 8446, 5.1). */
-const handshakeRecordType = 0x16;
 const defaultTimeoutMs = 10_000;
 const expiryCheckIntervalMs = 10_000;
 const plaintextRejectionReason = 'the client does not use TLS, which this listener requires';

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { msPerSecond } from '../../common/units.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { jsonSchemaKeywords } from './json-schema.ts';
 
@@ -6,7 +7,6 @@ import { jsonSchemaKeywords } from './json-schema.ts';
 
 const integerPattern = /^(?:0|-?[1-9]\d{0,15})$/;
 const secondsPattern = /^(?:0|[1-9]\d*)(?:\.\d+)?$/;
-const msPerSecond = 1000;
 
 /** Creates a string schema that fails with "expected …" when `parse` returns undefined. */
 const parsedStringSchema = <Value>(

@@ -1,11 +1,10 @@
 import { z } from 'zod';
+import { msPerSecond } from '../../common/units.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { lockNameMaxLength } from '../../machines/runtime/input-rules.ts';
 import { hasLoneSurrogate } from '../core/fields.ts';
 
 /* Schemas for lease and lock fields in request bodies. */
-
-export const msPerSecond = 1000;
 
 export const lease = z
   .number({ error: 'expected a lease ID' })

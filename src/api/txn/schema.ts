@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { msPerSecond } from '../../common/units.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { operationsMax } from '../../machines/runtime/transaction.ts';
@@ -8,15 +9,7 @@ import { anyJsonSchema, existingJobIdSchema, jobTokenSchema } from '../jobs/job-
 import { newJobsSchema } from '../jobs/new-jobs.ts';
 import { contentType } from '../kv/content-type.ts';
 import { lockName as lock } from '../kv/key-parameters.ts';
-import {
-  holder,
-  lease,
-  lockTtl,
-  msPerSecond,
-  token,
-  ttlMs,
-  validateTtlOrLease,
-} from '../kv/lease-fields.ts';
+import { holder, lease, lockTtl, token, ttlMs, validateTtlOrLease } from '../kv/lease-fields.ts';
 
 /* The request schema for `POST /v1/txn`. */
 

@@ -1,8 +1,8 @@
 import { InvalidArgumentError } from 'commander';
+import { dayMs } from '../../common/units.ts';
 import { authNameRuleText, type Grant, isAuthName, parseGrant } from '../../machines/auth/grant.ts';
 import { authLimits } from '../../machines/auth/state.ts';
 
-const dayMs = 86_400_000;
 const msByDurationUnit: Readonly<Record<string, number>> = {
   s: 1000,
   m: 60_000,

@@ -2,6 +2,7 @@ import { buffer } from 'node:stream/consumers';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
 import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { msPerSecond } from '../../common/units.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import { Queue } from '../../sdk/jobs/queue/queue.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -9,8 +10,6 @@ import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { formatRow, parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
 import { withJobs } from './with-jobs.ts';
-
-const msPerSecond = 1000;
 
 type AddJobOptions = ClientOptions & {
   readonly type?: string;

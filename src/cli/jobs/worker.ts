@@ -1,5 +1,6 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { msPerSecond } from '../../common/units.ts';
 import type { Client } from '../../sdk/client/client.ts';
 import { Worker } from '../../sdk/jobs/worker/worker.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -10,8 +11,6 @@ import { printJson, printNotice } from '../support/print.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { openClient } from '../support/with-client.ts';
 import { commandAbortGraceMs, execJob, killRunningCommands } from './exec-job.ts';
-
-const msPerSecond = 1000;
 
 /** `gossip-raft worker --queue NAME --exec COMMAND`: processes jobs until a signal stops it. */
 export async function runWorker(

@@ -1,6 +1,7 @@
 import type { KeySelector, TextKeys } from '../../client/kv/text-keys.ts';
 import { hasControlCharacters } from '../../common/events/control-characters.ts';
 import { quoteToken } from '../../common/tokenize.ts';
+import { msPerSecond } from '../../common/units.ts';
 import { type FlagKinds, type Flags, splitFlags, UsageError } from './kv-flags.ts';
 
 /** The methods of `TextKeys`, which `GatewayKeys` has too. */
@@ -14,8 +15,6 @@ type KvCommand = {
   readonly help: string;
   run(keys: Keys, args: readonly string[]): Promise<KvResult>;
 };
-
-const msPerSecond = 1000;
 
 /** Defines a command whose flags and argument count are validated before it runs. */
 function defineCommand<const Kinds extends FlagKinds>(fields: {

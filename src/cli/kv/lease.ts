@@ -1,5 +1,6 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { quoteToken } from '../../common/tokenize.ts';
+import { msPerSecond } from '../../common/units.ts';
 import { LeaseKeeper } from '../../sdk/client/lease-keeper.ts';
 import { sendOperation } from '../../sdk/client/transaction.ts';
 import type { ClientSession } from '../../sdk/client/transport.ts';
@@ -9,7 +10,6 @@ import { printResult } from '../support/print.ts';
 import { withBackend } from '../support/with-backend.ts';
 import { type Lease, leaseBackends, type Renewal } from './lease-backend.ts';
 
-const msPerSecond = 1000;
 /** A longer lease is renewed as if it had this TTL, because a timer cannot wait for a year. */
 const keptTtlMaxMs = 86_400_000;
 

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { constants, hostname } from 'node:os';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { msPerSecond } from '../../common/units.ts';
 import { acquireLock } from '../../sdk/client/acquire-lock.ts';
 import { LeaseLostError } from '../../sdk/client/errors.ts';
 import type { HeldLock } from '../../sdk/client/locks.ts';
@@ -20,7 +21,6 @@ type LockOptions = ClientOptions & {
   readonly wait: number;
 };
 
-const msPerSecond = 1000;
 const signalExitCodeBase = 128;
 /** Time between SIGTERM and SIGKILL after the lock is lost. */
 const killGraceMs = 5000;

@@ -1,5 +1,6 @@
 import pLimit from 'p-limit';
 import { Backoff } from '../../common/platform/backoff.ts';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { getJobId, isTerminal } from '../../machines/jobs/job.ts';
 import type { QueryResult, WatchChange } from '../../machines/runtime/registry.ts';
 import type { ClusterClient } from '../cluster-client.ts';
@@ -11,7 +12,6 @@ export type FoundJob = NonNullable<QueryResult<'jobs.get'>['found']>;
 /** `wake` makes the waiter read its job again. */
 type Waiter = { wake: () => void };
 
-const leaseReadOptions = { consistency: 'lease' } as const;
 const queryTimeoutMs = 5000;
 /** Limits concurrent reads, because thousands of awaited jobs can finish at the same time. */
 const concurrentReadsMax = 50;

@@ -1,5 +1,6 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { type EtcdLeaseId, fromEtcdLeaseId, toEtcdLeaseId } from '../../machines/leases/aliases.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
@@ -9,7 +10,6 @@ import { singleOperation } from '../../machines/runtime/transaction.ts';
 const ttlMinMs = 2000;
 const renewalIntervalMs = 250;
 const timeoutMs = 30_000;
-const byLeader = { consistency: 'lease' } as const;
 
 type ImportedLease = { readonly lease: number; readonly ttlMs: number; renewAtMs: number };
 
@@ -37,7 +37,12 @@ export class ImportedLeases {
   async add(etcdId: string, ttlSeconds: number): Promise<void> {
     const id = toEtcdLeaseId(BigInt(etcdId));
     const ttlMs = Math.min(Math.max(1000 * ttlSeconds, ttlMinMs), ttlMaxMs);
-    const { answer } = await this.#client.query('leases.byChosenId', { id }, byLeader, timeoutMs);
+    const { answer } = await this.#client.query(
+      'leases.byChosenId',
+      { id },
+      leaseReadOptions,
+      timeoutMs,
+    );
     const lease = answer.lease ?? (await this.#grant(id, ttlMs));
     this.#byEtcdId.set(etcdId, { lease, ttlMs, renewAtMs: 0 });
   }
@@ -73,7 +78,7 @@ export class ImportedLeases {
       const { answer } = await this.#client.query(
         'leases.keepAlive',
         { leases },
-        byLeader,
+        leaseReadOptions,
         timeoutMs,
       );
       endedCount += answer.leases.filter(({ ttlMs }) => ttlMs === 0).length;

@@ -26,7 +26,5 @@ export const listChangeSchema = <Item>(items: z.ZodType<Item[]>) =>
       error: 'expected at least one item in "add" or "remove"',
     });
 
-export const leaseReadOptions = { consistency: 'lease' } as const;
-
 export const formatTime = (wallMs: number | undefined): string | null =>
   wallMs === undefined ? null : new Date(wallMs).toISOString();

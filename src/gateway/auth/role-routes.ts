@@ -1,10 +1,11 @@
 import { z } from 'zod';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { formatGrant } from '../../machines/auth/grant.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { grantsSchema, leaseReadOptions, listChangeSchema, nameParamsSchema } from './fields.ts';
+import { grantsSchema, listChangeSchema, nameParamsSchema } from './fields.ts';
 
 const rolesPath = '/v1/auth/roles';
 const retryHint = 'Check GET /v1/auth/roles before retrying.';

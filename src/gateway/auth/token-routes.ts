@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { millisecondsSchema } from '../../api/jobs/job-fields.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { formatGrant } from '../../machines/auth/grant.ts';
 import { authLimits } from '../../machines/auth/state.ts';
 import { createToken, parseToken } from '../../security/token.ts';
@@ -9,7 +10,7 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { authNameSchema, formatTime, leaseReadOptions } from './fields.ts';
+import { authNameSchema, formatTime } from './fields.ts';
 
 const tokensPath = '/v1/auth/tokens';
 

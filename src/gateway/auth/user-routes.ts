@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
@@ -6,7 +7,6 @@ import { runOperation } from '../http/transact.ts';
 import {
   authNameSchema,
   formatTime,
-  leaseReadOptions,
   listChangeSchema,
   nameParamsSchema,
   roleNamesSchema,

@@ -5,6 +5,7 @@ import { toQueueBody } from '../../api/jobs/queue-settings.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions, ReadView } from '../../client/read/query.ts';
+import { secondsPerMinute } from '../../common/units.ts';
 import { overviewPageMax } from '../../machines/jobs/overview-queries.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { GatewayContext } from '../http/context.ts';
@@ -15,7 +16,6 @@ type Queue = QueryResult<'jobs.queues'>['queues'][number];
 type Rate = { readonly lastSecond: number; readonly lastMinute: number };
 
 const defaultLimit = 100;
-const secondsPerMinute = 60;
 const limitParam = integerParam({ min: 1, max: overviewPageMax }).optional();
 
 const listQueuesRoute = route({

@@ -22,6 +22,7 @@ import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { queuesPerClaimMax } from '../../machines/jobs/worker-operations.ts';
 import type { OperationResult } from '../../machines/runtime/registry.ts';
@@ -33,8 +34,6 @@ import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
 const waitMaxMs = 60_000;
-/** Read options that send a query to the leader, because a follower may have stale job claims. */
-const leaseReadOptions = { consistency: 'lease' } as const;
 
 const claimSchema = z.strictObject({
   worker: workerNameSchema,

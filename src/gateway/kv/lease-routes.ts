@@ -6,6 +6,7 @@ import { formatLeaseCursor, parseLeaseCursor } from '../../api/kv/key-cursor.ts'
 import { lease as leaseField, ttlMs } from '../../api/kv/lease-fields.ts';
 import type { ReadView } from '../../client/read/query.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
@@ -23,7 +24,6 @@ const limitParam = integerParam({ min: 1, max: limitMax }).default(defaultLimit)
  * Read options that send a query to the leader, because only the leader knows a lease's remaining
  * TTL.
  */
-const leaseReadOptions = { consistency: 'lease' } as const;
 
 const grantLeaseRoute = route({
   method: 'post',

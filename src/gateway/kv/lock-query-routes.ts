@@ -3,6 +3,7 @@ import { integerParam, pageLimitParam } from '../../api/core/fields.ts';
 import { lockName } from '../../api/kv/key-parameters.ts';
 import { formatEvent, serializeLockEvent } from '../../api/watch-events.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
@@ -11,7 +12,6 @@ import { streamEvents } from '../http/sse.ts';
 
 const limitParam = pageLimitParam();
 const lockParamsSchema = z.strictObject({ name: lockName });
-const leaseReadOptions = { consistency: 'lease' } as const;
 
 type HeldLock = NonNullable<QueryResult<'keys.lock'>['found']>;
 

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { integerBetween } from '../../api/jobs/job-fields.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { loadLevelMax } from '../../common/types.ts';
+import { dayMs } from '../../common/units.ts';
 import { noPolicyChange, type Policy } from '../../machines/services/state.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
@@ -9,7 +10,6 @@ import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
 const policyPath = '/v1/placement';
-const dayMs = 24 * 60 * 60 * 1000;
 const durationSchema = integerBetween(100, dayMs);
 const weightSchema = integerBetween(0, 1000);
 

@@ -1,5 +1,6 @@
 import { type DurationHistogram, HistogramRecorder } from '../../common/collections/histogram.ts';
 import { jobDurationBoundsMs } from '../../common/types.ts';
+import { secondsPerMinute } from '../../common/units.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { JobEvent } from '../../machines/jobs/events.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
@@ -25,7 +26,6 @@ export type QueueActivity = {
 
 const rateTransitions = ['added', 'claimed', 'done'] as const;
 type RateTransition = (typeof rateTransitions)[number];
-const secondsPerMinute = 60;
 /** Events older than this are assumed to come from log replay and are not counted. */
 const replayThresholdMs = 10_000;
 const trackedQueuesMax = 1000;

@@ -9,14 +9,13 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { dayMs } from '../../common/units.ts';
 import type { Draft, Slot, States } from '../contract/draft.ts';
 import { builtInRoles, type Grant, grantCodec } from './grant.ts';
 import { identityNameCodec, tokenIdCodec } from './principal.ts';
 
 /** The feature level that introduces users, roles and tokens. */
 export const authFeatureLevel = 5;
-
-const dayMs = 24 * 60 * 60 * 1000;
 
 /** Changing one of these limits requires a new feature level. */
 export const authLimits = {

@@ -8,6 +8,7 @@ import {
   optional,
 } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
+import { dayMs } from '../../common/units.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -33,8 +34,6 @@ import { policyChangeCodec, policyCodec, servicesSlot } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 import { changeFleet } from './update.ts';
 import { clearMoveFailures, moveWithVolumes } from './volumes/start-move.ts';
-
-const dayMs = 24 * 60 * 60 * 1000;
 
 /** Aborts if the instance cannot be moved now, or the target node is invalid. */
 function requireMovable(fleet: Fleet, instance: Instance, to: string | undefined): void {

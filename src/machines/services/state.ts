@@ -10,6 +10,7 @@ import {
 } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { loadLevelMax } from '../../common/types.ts';
+import { dayMs } from '../../common/units.ts';
 import type { Slot } from '../contract/draft.ts';
 import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
@@ -17,7 +18,6 @@ import { scores, weightCodec, weightsCodec } from './placement.ts';
 import { nodeNameCodec, serviceNameCodec, unitCodec, unitsPerDeploymentMax } from './unit.ts';
 import { createVolumeState, type VolumeState } from './volumes/volume-table.ts';
 
-const dayMs = 24 * 60 * 60 * 1000;
 export const sourceMaxBytes = 1024 * 1024;
 export const reasonMaxBytes = 500;
 

@@ -14,6 +14,8 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
+import { portMax } from '../../common/network.ts';
+import { dayMs } from '../../common/units.ts';
 
 export const nameMaxBytes = 100;
 export const serviceNameCodec = text({ min: 1, max: nameMaxBytes });
@@ -28,7 +30,6 @@ export const smallDriverConfigMaxBytes = 64 * 1024;
 /** Limit on the `content` of all units of a deployment, if any is above the small limit. */
 export const deploymentMaxBytes = 3 * 1024 * 1024;
 export const constraintsMax = 50;
-const dayMs = 24 * 60 * 60 * 1000;
 
 /** A label that a node must or must not have. `node.id` and `node.name` match the node's name. */
 export const constraintCodec = fields({
@@ -41,7 +42,6 @@ export type Constraint = ValueOf<typeof constraintCodec>;
 /** CPU (in thousandths of a core) and memory to reserve. 0 means no reservation. */
 export const resourcesCodec = fields({ cpuMille: count(), memoryMib: count() });
 
-const portMax = 65_535;
 const publishedPortFields = {
   /** The address that the servers bind to. */
   host: serviceNameCodec,

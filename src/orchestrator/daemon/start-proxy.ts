@@ -1,5 +1,6 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { canonicalHost, resolveLocalhost } from '../../common/addresses.ts';
+import { unprivilegedPortMin } from '../../common/network.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { NodeStatus } from '../../machines/services/node.ts';
@@ -26,7 +27,6 @@ type ProxyOptions = Pick<AgentServerOptions, 'logs' | 'isLocalInstance' | 'serve
 };
 
 const authCheckTimeoutMs = 5000;
-const unprivilegedPortMin = 1024;
 
 /** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
 export async function startProxy(

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { tryLock } from '../../common/platform/flock.ts';
+import { nanosecondsPerMs } from '../../common/units.ts';
 import type { AgentState, AgentStateStore } from '../agent/agent.ts';
 import { overwriteInPlace } from '../drivers/overwrite.ts';
 import { readStartTime } from '../drivers/process/process-record.ts';
@@ -12,8 +13,6 @@ import { readBootId } from '../drivers/process/process-table.ts';
 
 /** How long to wait for a killed agent's file lock, which is released shortly after it dies. */
 const lockTimeoutMs = 2000;
-
-const nanosecondsPerMs = 1e6;
 
 /** Machine-wide monotonic time in milliseconds, which is comparable between processes. */
 export const monotonicNowMs = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;

@@ -1,4 +1,5 @@
 import { canonicalHost } from '../../common/addresses.ts';
+import { unprivilegedPortMin } from '../../common/network.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import { isImageAllowed, isPathListed, matchesCommand } from './allow-list.ts';
 import { exposesEngineSocket } from './field-rules.ts';
@@ -31,7 +32,6 @@ export type UnitToRun = {
 
 /** The process limit of a standard service. A higher `pids_limit` needs an opt-in. */
 export const standardPidsMax = 4096;
-const unprivilegedPortMin = 1024;
 
 /** The capabilities that Docker grants by default. Podman grants a subset. */
 const defaultCapabilities: readonly string[] = [

@@ -1,3 +1,4 @@
+import { dayMs } from '../../common/units.ts';
 import { backdateMs } from '../certificates.ts';
 import 'reflect-metadata';
 import {
@@ -45,7 +46,6 @@ export type IssueOptions = {
   readonly days?: number | undefined;
 };
 
-const dayMs = 86_400_000;
 const caValidityDays = 7300;
 const defaultValidityDays = 3650;
 

@@ -1,7 +1,6 @@
+import { hourMs } from '../../common/units.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { Retention } from '../../storage/archive/journal-archive.ts';
-
-const hourMs = 60 * 60 * 1000;
 
 /** Converts the configured limits and retention to options of `createHost`. */
 export const toHostLimits = (configuration: LoadedConfiguration) => {

@@ -1,7 +1,7 @@
+import { dayMs } from '../../common/units.ts';
 import type { MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Random } from './random.ts';
 
-const dayMs = 24 * 60 * 60 * 1000;
 /**
  * The shortest simulated system suspend. A server could not tell a shorter one from the normal
  * delay between reading its two clocks.

@@ -1,5 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
+import { handshakeRecordType } from '../../common/network.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { type Connection, TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { type ListenRetryOptions, listenWithRetry } from './listen-retry.ts';
@@ -19,8 +20,6 @@ export type ListenerOptions = ListenRetryOptions & {
 
 /** The HTTP/2 client connection preface (RFC 9113, 3.4). */
 const http2Preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
-/** The first byte of a TLS connection (RFC 8446, 5.1). */
-const handshakeRecordType = 0x16;
 
 /**
  * A TCP listener in front of the gRPC server. On its own, grpc-js keeps any number of silent or TLS

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
+import { leaseReadOptions } from '../../../common/read-options.ts';
 import type { Instance } from '../../../machines/services/instance.ts';
 import { isGroupAlive, readRecords } from '../../../orchestrator/drivers/process/process-record.ts';
 import { print } from '../../support/print.ts';
@@ -21,7 +22,6 @@ const pollIntervalMs = 200;
  * Time to wait for the servers to flush their measurements to disk, which they do twice a second.
  */
 const flushWaitMs = 1500;
-const leaseReadOptions = { consistency: 'lease' } as const;
 
 export type OrchestrationOptions = {
   /** Rates to test, in requests per second. */

@@ -1,3 +1,4 @@
+import { dayMs } from '../../../common/units.ts';
 import { expiryWarningDays } from '../../../security/expiry.ts';
 import type { MemberView } from '../member-view.ts';
 import {
@@ -10,8 +11,6 @@ import {
   noDataResult,
   warning,
 } from './finding.ts';
-
-const dayMs = 86_400_000;
 
 type Certificate = {
   readonly name: string;

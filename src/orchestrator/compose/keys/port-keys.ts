@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { parseHost } from '../../../common/addresses.ts';
+import { portMax } from '../../../common/network.ts';
 import { shortOrLongList } from './collections.ts';
 import { oneOf, optionalTextSchema } from './scalars.ts';
 import { composeObject, ignoredKey, supportedKey } from './support.ts';
 
-const portMax = 65_535;
 const portsPerRangeMax = 1000;
 const portRangeError = 'expected a port from 1 to 65535, or a range such as "8000-8010"';
 

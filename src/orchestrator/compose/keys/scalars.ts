@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { boundedInteger } from '../../../common/errors/validation-message.ts';
 import { mebibyte } from '../../../common/types.ts';
+import { hourMs } from '../../../common/units.ts';
 
 /* Schemas for single values. Each also accepts text, because that is what a variable yields. */
 
@@ -61,7 +62,6 @@ const quantitySchema = (parse: (text: string) => number, error: string) =>
   );
 
 const decimalPattern = String.raw`(\d{1,18}(?:\.\d{0,18})?|\.\d{1,18})`;
-const hourMs = 3_600_000;
 const msPerUnit: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,

@@ -1,4 +1,5 @@
 import { canonicalHost, parseHost, resolveLocalhost } from '../../../common/addresses.ts';
+import { loopbackHost } from '../../../common/network.ts';
 import { addressesMax } from '../../../machines/services/instance.ts';
 import type { PublishedPort } from '../../../machines/services/unit.ts';
 import { type AllowList, isAllowed } from '../../spec/requirements.ts';
@@ -12,7 +13,6 @@ export type ServicePorts = {
   readonly publishes: readonly PublishedPort[];
 };
 
-const loopbackHost = '127.0.0.1';
 const anyHost = '0.0.0.0';
 
 const listPorts = ({ first, count }: PortRange): number[] =>

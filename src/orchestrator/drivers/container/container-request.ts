@@ -1,14 +1,14 @@
 import type { ContainerCreateOptions, MountSettings } from 'dockerode';
+import { loopbackHost } from '../../../common/network.ts';
+import { nanosecondsPerMs } from '../../../common/units.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { hasOwnNetwork, toLimits, toNamespaces, toPrivileges } from './container-isolation.ts';
 
 /* Builds the Docker API request for a container. */
 
-const nanosecondsPerMs = 1e6;
 const defaultTmpfsOptions = 'rw,nosuid,nodev,size=64m';
 /** The agent copies the container's logs, so the engine's own copy is kept small. */
 const logConfig = { Type: 'json-file', Config: { 'max-size': '2m', 'max-file': '2' } };
-const loopbackHost = '127.0.0.1';
 
 export type ContainerContext = {
   readonly name: string;

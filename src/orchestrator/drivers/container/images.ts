@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { HealthConfig, ImageInspectInfo } from 'dockerode';
+import { nanosecondsPerMs } from '../../../common/units.ts';
 import type { AllowList } from '../../spec/requirements.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { type ContainerEngine, getEngineMessage, isNotFoundError } from './container-engine.ts';
@@ -20,7 +21,6 @@ type ImageContext = {
   readonly signal: AbortSignal;
 };
 
-const nanosecondsPerMs = 1e6;
 /** The engines' defaults for a `HEALTHCHECK` without options. */
 const defaultHealth = { intervalMs: 30_000, timeoutMs: 30_000, retries: 3, startMs: 0 };
 const pullsInFlight = new Map<string, Promise<void>>();

@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Container, ContainerInspectInfo } from 'dockerode';
+import { msPerSecond } from '../../../common/units.ts';
 import { formatUdpAddress } from '../../../machines/services/instance.ts';
 import { appendLines } from '../../logs/line-writer.ts';
 import type { RunningInstance } from '../../spec/driver.ts';
@@ -11,7 +12,6 @@ import { createCommandProbe } from './container-health.ts';
 import { listDirectAddresses } from './container-isolation.ts';
 import { LogFrameDecoder } from './log-frames.ts';
 
-const millisecondsPerSecond = 1000;
 const retryDelayMs = 250;
 const exitedStates: readonly string[] = ['stopped', 'exited', 'dead', 'removing'];
 
@@ -128,7 +128,7 @@ export class ServiceContainer {
   }
 
   async #copyOutput(): Promise<void> {
-    const sinceSeconds = this.#logsCopiedUntilMs / millisecondsPerSecond;
+    const sinceSeconds = this.#logsCopiedUntilMs / msPerSecond;
     const options = { follow: true, stdout: true, stderr: true, since: sinceSeconds } as const;
     this.#logDecoder.restart();
     for await (const chunk of await this.#container.logs(options)) {

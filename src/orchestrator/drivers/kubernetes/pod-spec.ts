@@ -1,3 +1,4 @@
+import { msPerSecond } from '../../../common/units.ts';
 import type { InstanceSpec } from '../../spec/driver.ts';
 import type { ServiceSpec, UnitSpec } from '../../spec/unit-spec.ts';
 import { mayGainPrivileges, resolveCapabilities } from '../container/container-isolation.ts';
@@ -9,9 +10,8 @@ import type { PodVolumes } from './pod-volumes.ts';
 
 type PodContext = Pick<ContainerOptions, 'owner' | 'allow'> & { readonly volumes: PodVolumes };
 
-const millisecondsPerSecond = 1000;
 /** Kubernetes takes durations in whole seconds, with a minimum of 1. */
-const toSeconds = (ms: number): number => Math.max(1, Math.ceil(ms / millisecondsPerSecond));
+const toSeconds = (ms: number): number => Math.max(1, Math.ceil(ms / msPerSecond));
 /** Kubernetes expands `$(NAME)` and turns `$$` into `$` in commands, probes and variables. */
 const escapeVariables = (text: string): string => text.replaceAll('$', '$$$$');
 const pullPolicies = { always: 'Always', missing: 'IfNotPresent', never: 'Never' } as const;

@@ -4,6 +4,7 @@ import { accessSync, closeSync, constants, existsSync, mkdirSync, openSync } fro
 import { release, type } from 'node:os';
 import { delimiter, join, relative } from 'node:path';
 import { parseAddress } from '../../../common/addresses.ts';
+import { loopbackHost } from '../../../common/network.ts';
 import { formatUdpAddress, parseUdpAddress } from '../../../machines/services/instance.ts';
 import { discardPath } from '../../logs/discard.ts';
 import { instanceLogPath } from '../../logs/log-files.ts';
@@ -25,7 +26,7 @@ import {
 } from './process-record.ts';
 import { readBootId, sendSignal } from './process-table.ts';
 import { ProcessUnit } from './process-unit.ts';
-import { loopbackHost, ServicePorts } from './service-ports.ts';
+import { ServicePorts } from './service-ports.ts';
 import { type ExitStatus, ServiceProcess } from './service-process.ts';
 
 export type ProcessDriverOptions = {

@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-
-export const loopbackHost = '127.0.0.1';
+import { loopbackHost } from '../../../common/network.ts';
 
 /**
  * Reserves ports for this agent's services. The OS may hand out a port again until something

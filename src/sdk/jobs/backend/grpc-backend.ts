@@ -26,6 +26,7 @@ import { CompletionWaiters, type FoundJob } from '../../../client/jobs/completio
 import { readStoredJson } from '../../../common/codec/stored-json.ts';
 import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
 import { Backoff } from '../../../common/platform/backoff.ts';
+import { leaseReadOptions } from '../../../common/read-options.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import type { Operation } from '../../../machines/runtime/registry.ts';
@@ -49,7 +50,6 @@ import {
 } from './backend.ts';
 import { createGrpcAdmin } from './grpc-admin.ts';
 
-const leaseReadOptions = { consistency: 'lease' } as const;
 const concurrentReadsMax = 50;
 /**
  * Added to the backend's time limit, so that the cluster client's more specific timeout error
