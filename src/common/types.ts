@@ -1,6 +1,16 @@
 declare const brand: unique symbol;
 type Brand<Base, Name extends string> = Base & { readonly [brand]: Name };
 
+/** The type of a value after a round trip through JSON: read-only, and without brands. */
+export type Parsed<Value> =
+  Value extends Brand<string, string>
+    ? string
+    : Value extends Brand<number, string>
+      ? number
+      : {
+          readonly [Key in keyof Value]: unknown extends Value[Key] ? unknown : Parsed<Value[Key]>;
+        };
+
 /** The name of a server, as written in the configuration (`n0`). */
 export type NodeId = Brand<string, 'NodeId'>;
 /** Random ID generated at bootstrap. Unlike the cluster name, it is unique. */

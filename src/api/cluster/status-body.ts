@@ -37,6 +37,8 @@ export const toDetailedStatusBody = (view: ClusterView, context: ClusterSettings
   })),
 });
 
+export type DetailedStatusBody = ReturnType<typeof toDetailedStatusBody>;
+
 /** Describes a connected caller. Gateways have the role `broker`, and SDK clients `client`. */
 const toCallerBody = ({ address, door: gateway }: ClusterView['callers'][number]) => ({
   role: gateway ? 'broker' : 'client',

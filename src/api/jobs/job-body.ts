@@ -35,6 +35,9 @@ export const toJobSummary = (job: ListedJob) => ({
   payload_bytes: job.payloadBytes,
 });
 
+/** A job in the response of `GET /v1/jobs`. */
+export type JobSummaryBody = ReturnType<typeof toJobSummary>;
+
 const toJobDetails = ({ rules, run, after, ...job }: JobDetails) => ({
   ...toJobSummary(job),
   ...toRetryPolicyBody(rules),

@@ -3,6 +3,7 @@ import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import type { ServiceNode } from '../../machines/services/node.ts';
 import type { Policy } from '../../machines/services/state.ts';
+import type { toVolumesBody } from './volume-body.ts';
 
 type Deployment = NonNullable<QueryResult<'services.get'>['found']>;
 type Decision = QueryResult<'services.decisions'>['decisions'][number];
@@ -110,3 +111,19 @@ export const toDecisionBody = ({ number, atMs, term, ...decision }: Decision) =>
   why: decision.why,
   scores: decision.scores.map(({ node, score = null, why }) => ({ node, score, why })),
 });
+
+export type InstanceBody = ReturnType<typeof toInstanceBody>;
+export type NodeBody = ReturnType<typeof toNodeBody>;
+export type DecisionBody = ReturnType<typeof toDecisionBody>;
+
+/** An item of `GET /v1/deployments`. */
+export type DeploymentSummaryBody = Omit<ReturnType<typeof toDeploymentBody>, 'services'> & {
+  readonly services: readonly string[];
+};
+
+/** The response of `GET /v1/deployments/{name}`. */
+export type DeploymentDetailsBody = ReturnType<typeof toDeploymentBody> &
+  ReturnType<typeof toVolumesBody> & {
+    readonly published: ReturnType<typeof toPublishedPorts>;
+    readonly decisions: readonly DecisionBody[];
+  };

@@ -38,8 +38,8 @@ export function useResource<Data>(
     const finish = (result: Resource<Data>): void => {
       if (isCancelled) return;
       setState(last => ({ path, data: last.path === path ? last.data : undefined, ...result }));
-      if (isPolled) timer = setTimeout(poll, intervalMs);
-      else if (result.error !== undefined) timer = setTimeout(poll, defaultIntervalMs);
+      if (isPolled) timer = window.setTimeout(poll, intervalMs);
+      else if (result.error !== undefined) timer = window.setTimeout(poll, defaultIntervalMs);
     };
     const poll = (): void => {
       loadRef.current(path).then(

@@ -91,7 +91,7 @@ export function explainSource(member: Member, { leader }: Cluster): string {
       return `Pulls from ${source}: its link to the leader is down`;
     case 'noLeader':
       return `Pulls from ${source} until there is a leader`;
-    case null:
+    default:
       return `Pulls from ${source}`;
   }
 }

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import type { FaultsBody } from '../../api/cluster/faults-body.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { type Route, route } from '../http/route.ts';
 import { type FaultInjector, type Link, processActions } from './fault-injector.ts';
@@ -7,7 +8,10 @@ const faultsPath = '/v1/dev/faults';
 
 /** Creates the routes that inject faults. Each responds with the resulting state. */
 export function createFaultRoutes(injector: FaultInjector): Route[] {
-  const describe = () => ({ servers: injector.listProcesses(), cuts: injector.listCuts() });
+  const describe = (): FaultsBody => ({
+    servers: injector.listProcesses(),
+    cuts: injector.listCuts(),
+  });
   const stateRoute = route({
     method: 'get',
     path: faultsPath,

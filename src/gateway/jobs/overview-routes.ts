@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { booleanParam, integerParam } from '../../api/core/fields.ts';
 import { queueBoundSchema, queueNameSchema, workerNameSchema } from '../../api/jobs/job-fields.ts';
+import type { QueueActivityBody, RateBody, WorkerBody } from '../../api/jobs/overview-body.ts';
 import { toQueueBody } from '../../api/jobs/queue-settings.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
@@ -91,16 +92,22 @@ function toQueueWithActivity(
   queue: Queue,
   getRate: (event: 'added' | 'claimed' | 'done') => Rate | undefined,
   waitingWorkers: number,
-): object {
-  const [added, claimed, done] = [getRate('added'), getRate('claimed'), getRate('done')].map(
-    rate => ({ last_second: rate?.lastSecond ?? 0, last_minute: rate?.lastMinute ?? 0 }),
-  );
+): QueueActivityBody {
   return {
     ...toQueueBody(queue),
-    per_second: { added, claimed, done },
+    per_second: {
+      added: toRateBody(getRate('added')),
+      claimed: toRateBody(getRate('claimed')),
+      done: toRateBody(getRate('done')),
+    },
     waiting_workers: waitingWorkers,
   };
 }
+
+const toRateBody = (rate: Rate | undefined): RateBody => ({
+  last_second: rate?.lastSecond ?? 0,
+  last_minute: rate?.lastMinute ?? 0,
+});
 
 /** Queues exist implicitly, so an unused name returns an empty queue. */
 const getQueueRoute = route({
@@ -152,11 +159,13 @@ const listWorkersRoute = route({
     const page = { start, limit };
     const { answer, view } = await client.query('jobs.workerPage', page, options, deadlineMs);
     setReadHeaders(ctx, view);
-    const workers = answer.workers.map(worker => ({
-      ...worker,
-      role: 'worker',
-      state: worker.jobs > 0 ? 'busy' : 'idle',
-    }));
+    const workers = answer.workers.map(
+      (worker): WorkerBody => ({
+        ...worker,
+        role: 'worker',
+        state: worker.jobs > 0 ? 'busy' : 'idle',
+      }),
+    );
     const { count, next = null } = answer;
     ctx.body = { workers, waiting_here: claims.waitingCount, count, next };
   },

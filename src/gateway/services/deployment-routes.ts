@@ -3,6 +3,8 @@ import { booleanParam, pageLimitParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import {
+  type DeploymentDetailsBody,
+  type DeploymentSummaryBody,
   toDecisionBody,
   toDeploymentBody,
   toPublishedPorts,
@@ -77,10 +79,12 @@ const listDeploymentsRoute = route({
     const { answer, view } = await client.query('services.list', args, readOptions, deadlineMs);
     setReadHeaders(ctx, view);
     const deployments = answer.deployments.map(deployment => toDeploymentBody(deployment, []));
-    const deploymentSummaries = deployments.map(({ services, ...deployment }) => ({
-      ...deployment,
-      services: services.map(({ name }) => name),
-    }));
+    const deploymentSummaries = deployments.map(
+      ({ services, ...deployment }): DeploymentSummaryBody => ({
+        ...deployment,
+        services: services.map(({ name }) => name),
+      }),
+    );
     ctx.body = { deployments: deploymentSummaries, next: answer.next ?? null };
   },
 });
@@ -109,7 +113,7 @@ const getDeploymentRoute = route({
       published: publishedPorts,
       ...toVolumesBody(volumes),
       decisions,
-    };
+    } satisfies DeploymentDetailsBody;
   },
 });
 

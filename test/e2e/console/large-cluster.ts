@@ -7,7 +7,7 @@ import type { Cluster, Member } from '../../../src/console/model/cluster-types.t
 export function expandCluster(cluster: Cluster): Cluster {
   const ids = Array.from({ length: 50 }, (_, index) => `n${index}`);
   const template = cluster.members.find(({ id }) => id === cluster.leader) as Member;
-  const members = ids.map((id, index): Member => {
+  const members = ids.map((id, index) => {
     const source = index === 0 ? null : `n${Math.floor((index - 1) / 4)}`;
     const reachable = id !== 'n49';
     const gossip = ids
@@ -23,7 +23,7 @@ export function expandCluster(cluster: Cluster): Cluster {
       ...{ ...template, id, reachable, gossip: reachable ? gossip : null },
       ...{ role: index === 0 ? 'leader' : 'follower', standing: index < 5 ? 'voter' : 'nonVoter' },
       ...{ sync_source: source, sync_reason: index < 5 ? 'leader' : 'fanOut' },
-    };
+    } as Member;
   });
   return { ...cluster, leader: 'n0', members, gossip_timeout_ms: 11_000 };
 }
