@@ -72,7 +72,12 @@ function applyAction(draft: Draft, action: AdminAction, id: string): ValueOf<typ
   return { type: 'done', state: table.get(job.number)?.state };
 }
 
-export const jobCursorCodec = fields({ line: count(), place: count() });
+export const jobCursorCodec = fields({
+  /** The priority rank for ready jobs, and otherwise 0. */
+  line: count(),
+  /** The sort key or job number at which the page starts. */
+  place: count(),
+});
 
 /** Selects the jobs of a queue that have been in a state for at least `olderThanMs`. */
 export const selector = {

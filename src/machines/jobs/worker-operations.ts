@@ -66,7 +66,10 @@ export type ClaimRequest = ValueOf<typeof claimRequestCodec>;
 /** Assigns ready jobs to claim requests (`takers`), in request order. */
 export const claimOperation = operation({
   code: 2,
-  input: { takers: list(claimRequestCodec, { max: jobsPerClaimMax }) },
+  input: {
+    /** The claim requests. */
+    takers: list(claimRequestCodec, { max: jobsPerClaimMax }),
+  },
   output: { tokens: list(count(), { max: jobsPerClaimMax }) },
   permission: ({ takers: claimRequests }, states) => needsClaims(claimRequests, states),
   apply: (draft, { takers: requests }) => {
@@ -154,7 +157,10 @@ type Outcome = ValueOf<typeof outcomeCodec>;
  */
 export const settleOperation = operation({
   code: 3,
-  input: { words: list(settleRequestCodec, { max: jobsPerClaimMax }) },
+  input: {
+    /** The settle requests: completions, failures, releases and renewals. */
+    words: list(settleRequestCodec, { max: jobsPerClaimMax }),
+  },
   output: { outcomes: list(outcomeCodec, { max: jobsPerClaimMax }) },
   permission: ({ words: settleRequests }, states) =>
     needsJobs(

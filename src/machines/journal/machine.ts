@@ -33,6 +33,7 @@ import { PositionTable } from './position-table.ts';
  */
 export type JournalState = {
   readonly lastSeq: number;
+  /** The log position of each retained batch. */
   readonly places: PositionTable;
   readonly byBatchId: BatchTable;
 };

@@ -63,7 +63,12 @@ export const leaseCondition = numericCondition('lease', 4);
 /** Compares values. For an absent key, only `!=` holds. */
 export const value = condition({
   code: 5,
-  input: { ...boundsFields, is, value: byteString() },
+  input: {
+    ...boundsFields,
+    /** The comparison operator. */
+    is,
+    value: byteString(),
+  },
   permission: needsRangeRead,
   holds: (draft, { is, value, ...range }) =>
     holdsInRange(draft, range, record =>

@@ -230,7 +230,12 @@ const getHistoryBounds = (
 /** Sets the history retention limits. */
 export const limit = operation({
   code: 6,
-  input: { setsMax: count({ min: 1 }), bytesMax: count({ min: 1 }), ageMs: count() },
+  input: {
+    /** The maximum number of revisions to retain. */
+    setsMax: count({ min: 1 }),
+    bytesMax: count({ min: 1 }),
+    ageMs: count(),
+  },
   output: historyBoundsFields,
   permission: needs.server,
   apply: (draft, limits) => {

@@ -63,6 +63,7 @@ const recordCodec: Codec<KeyRecord> = {
 
 const versionLinkCodec = fields({
   modRevision: count(),
+  /** The index in `History.changes` of the change that created this version. */
   place: count(),
   jump: count(),
   depth: count(),
@@ -83,7 +84,11 @@ const keys = persisted({
 });
 
 const deleted = persisted({
-  row: fields({ key: keyCodec, stone: tombstoneCodec }),
+  row: fields({
+    key: keyCodec,
+    /** The deleted key's tombstone. */
+    stone: tombstoneCodec,
+  }),
   *capture(deleted: PersistentMap<Tombstone>) {
     for (const [key, stone] of deleted.entries()) yield { key: key as ByteString, stone };
   },
@@ -102,12 +107,20 @@ type HistoryRow =
 const changeCodec = fields({
   key: keyCodec,
   record: optional(recordCodec),
+  /** The tombstone, if the key was deleted at that version. */
   stone: optional(tombstoneCodec),
   isDelete: flag,
 });
 
 const historyRowCodec = oneOf<HistoryRow>('is', {
-  start: { code: 1, shape: fields({ oldest: count(), place: count() }) },
+  start: {
+    code: 1,
+    shape: fields({
+      oldest: count(),
+      /** The index of the oldest retained change. */
+      place: count(),
+    }),
+  },
   set: { code: 2, shape: fields({ nowMs: float }) },
   change: { code: 3, shape: changeCodec },
 });

@@ -21,6 +21,7 @@ export type KeysState = {
   readonly deleted: PersistentMap<Tombstone>;
   readonly history: History;
   readonly limits: HistoryLimits;
+  /** The keys that are attached to each lease. */
   readonly attached: LeaseIndex;
   /** Estimated memory of `keys` and `attached`. */
   readonly liveBytes: number;

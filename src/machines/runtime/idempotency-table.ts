@@ -47,6 +47,7 @@ export type IdempotencyPage = {
   from: number;
   count: number;
   records: Uint32Array;
+  /** The encoded results of the records. */
   answers: Uint8Array;
   answersBytes: number;
 };

@@ -184,7 +184,13 @@ const resultRowCodec = fields({ sequence: count(), valueBytes: count(), result: 
 /** Stores the client sessions in snapshots, one record per session, least recently used first. */
 export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =>
   persisted({
-    row: fields({ id: count(), floor: count(), answers: list(resultRowCodec) }),
+    row: fields({
+      id: count(),
+      /** Results for sequence numbers below this one have been dropped. */
+      floor: count(),
+      /** The cached results. */
+      answers: list(resultRowCodec),
+    }),
     capture: ({ byId }) =>
       [...byId].map(([id, { sequenceFloor, cachedResults }]) => ({
         id,

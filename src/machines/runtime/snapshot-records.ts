@@ -52,6 +52,7 @@ const head = fields({
   wallMs: count(),
   token: count(),
   idempotencyMaxBytes: count(),
+  /** Log time of the newest idempotency record that was evicted for lack of space. */
   forgottenAtMs: optional(count()),
 });
 type StateHeader = ReturnType<typeof head.read>;
@@ -241,10 +242,12 @@ export class StateBuilder {
       quota,
       sessionOwners,
     } = this.#restoreMachine(runtimeMachineCode) as {
+      /** The state header. */
       readonly head: StateHeader;
       readonly sessionOwners: SessionOwners;
       readonly quota: number | undefined;
       readonly sessions: ReplicatedState['sessions'];
+      /** The idempotency table. */
       readonly uses: ReplicatedState['idempotency']['table'];
     };
     restoreSessionOwners(sessions, sessionOwners);

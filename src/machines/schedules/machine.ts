@@ -107,7 +107,9 @@ const fire = operation({
   code: 3,
   input: {
     id: scheduleIdCodec,
+    /** The times of the occurrences to run. */
     slotsMs: list(count(), { max: occurrencesPerFireMax }),
+    /** Occurrences up to this time count as processed. */
     throughMs: count(),
   },
   output: { jobs: count() },
@@ -217,7 +219,10 @@ export const schedules = machine(schedulesSlot, {
   leasesEnded: noLeases,
   parts: {
     schedules: persisted({
-      row: fields({ scheduled: scheduleRecordCodec }),
+      row: fields({
+        /** One schedule. */
+        scheduled: scheduleRecordCodec,
+      }),
       capture: (schedules: PersistentMap<ScheduleRecord>) => toRows(schedules),
       restore: rows =>
         PersistentMap.fromSorted(

@@ -83,7 +83,12 @@ const moveInstance = operation({
 /** Cordons, drains or reopens a node. */
 const markNode = operation({
   code: 7,
-  input: { node: nodeNameCodec, as: enumeration('open', 'cordoned', 'draining'), by: requester },
+  input: {
+    node: nodeNameCodec,
+    /** The node's new scheduling state. */
+    as: enumeration('open', 'cordoned', 'draining'),
+    by: requester,
+  },
   output: {},
   permission: needs.adminOrServer,
   isAudited: true,
@@ -110,6 +115,7 @@ const nodeHeartbeatCodec = fields({
   name: nodeNameCodec,
   incarnation: count(),
   sequence: count(),
+  /** The node's reported status. */
   standing: optional(nodeStatusCodec),
 });
 

@@ -30,6 +30,7 @@ export const scoreCodec = fields({
   node: nodeNameCodec,
   /** Undefined if the node is not eligible. */
   score: optional(count()),
+  /** The reason for the score. */
   why: text({ max: reasonMaxBytes }),
 });
 export type NodeScore = ValueOf<typeof scoreCodec>;

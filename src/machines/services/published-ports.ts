@@ -59,7 +59,13 @@ export const getPortsLevel = (units: readonly Unit[]): number =>
     : 0;
 
 /** The agent endpoints through which instances on other nodes are reached. */
-export const agentsCodec = list(fields({ node: nodeNameCodec, door: agentEndpointCodec }));
+export const agentsCodec = list(
+  fields({
+    node: nodeNameCodec,
+    /** The endpoint of the node's agent. */
+    door: agentEndpointCodec,
+  }),
+);
 
 export const listAgents = ({ nodes }: ServicesState): ValueOf<typeof agentsCodec> =>
   Array.from(nodes.entries()).flatMap(([node, { standing: status }]) =>
@@ -80,6 +86,7 @@ export const routesQuery = query({
   input: {},
   output: {
     routes: list(routeCodec),
+    /** The endpoint of each agent. */
     doors: agentsCodec,
     changes: count(),
   },

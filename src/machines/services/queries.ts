@@ -116,7 +116,11 @@ export function listAssignments(
  * this server produced its gossip updates, which is not replicated.
  */
 const assignmentsQuery = query({
-  input: { node: nodeNameCodec, standing: nodeStatusCodec },
+  input: {
+    node: nodeNameCodec,
+    /** The status that the node's agent reports. */
+    standing: nodeStatusCodec,
+  },
   output: {
     duties: list(assignmentCodec),
     /** Lease duration. The agent must measure it from when it sent the request. */

@@ -77,7 +77,9 @@ const balancingCodec = fields({
 
 /** When the current load imbalance began and the last rebalancing move, on the replicated clock. */
 export const balanceCodec = fields({
+  /** When the current load imbalance began. */
   unevenSinceMs: optional(count()),
+  /** The most recent rebalancing move. */
   last: optional(fields({ from: nodeNameCodec, to: nodeNameCodec, atMs: count() })),
 });
 export type Balance = ValueOf<typeof balanceCodec>;

@@ -9,6 +9,7 @@ export type Fault = {
   readonly server: number;
   readonly other: number;
   readonly durationMs: number;
+  /** A random fraction from 0 to 1, from which the fault derives its details. */
   readonly chance: number;
 };
 

@@ -182,6 +182,7 @@ function decodeKind(frameTag: string): BackupItem['type'] {
 
 function verifyTrailer(frame: Buffer, reader: FrameReader, actualTotals: BackupTotals): void {
   const { frames: frameCount, totals = actualTotals } = JSON.parse(frame.toString()) as {
+    /** The number of frames. The name is a key of the stored trailer. */
     readonly frames: number;
     readonly totals?: BackupTotals;
   };

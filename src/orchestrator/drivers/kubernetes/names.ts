@@ -38,6 +38,7 @@ export const buildClusterLabels = (owner: ResourceOwner): Labels => ({
 });
 
 export const buildHomeLabels = (owner: ResourceOwner): Labels => ({
+  /** Identifies the owner: the cluster, node and agent directory. */
   [`${labelPrefix}home`]: buildResourceName(owner),
 });
 
