@@ -1,4 +1,5 @@
 import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { constants, hostname } from 'node:os';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -64,6 +65,8 @@ async function waitForLock(session: ClientSession, name: string, { ttl, wait }: 
     return await acquireLock(session, {
       name,
       holder: `${hostname()}:${process.pid}`,
+      // Scripts read HOST:PID:UUID from the lock routes.
+      makeUnique: holder => `${holder}:${randomUUID()}`,
       ttlMs: msPerSecond * ttl,
       waitMs: msPerSecond * wait,
       signal: interruption.signal,

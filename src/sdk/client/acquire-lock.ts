@@ -32,7 +32,12 @@ const waitMs: Check = (value, path) => {
 export const acquireFields: FieldChecks = { ttlMs: checkTtl, waitMs, ...callFields };
 
 type AcquiredLock = { readonly token: number; readonly keeper: LeaseKeeper };
-type LockRequest = AcquireOptions & { readonly name: string; readonly holder: string };
+type LockRequest = AcquireOptions & {
+  readonly name: string;
+  readonly holder: string;
+  /** Replaces the default way to make `holder` unique. Each call must return a new ID. */
+  readonly makeUnique?: (holder: string) => string;
+};
 type AcquireBody = { readonly lease: number; readonly token?: number };
 
 /**
@@ -69,7 +74,7 @@ async function joinQueue(
   waiting: AbortSignal,
 ): Promise<AcquiredLock | undefined> {
   const { name, signal, timeoutMs, ttlMs = defaultTtlMs } = request;
-  const holder = createHolderId(request.holder);
+  const holder = request.makeUnique?.(request.holder) ?? createHolderId(request.holder);
   const wait = request.waitMs !== 0;
   const { body, keeper } = await requestLease<AcquireBody>(
     session,
