@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import {
@@ -89,14 +90,13 @@ async function checkRow(t: ExecutionContext, target: Target, row: Row): Promise<
   return result;
 }
 
-/** Hides what differs between any two clusters, and the differences that the manual lists. */
+/** Hides what differs between any two clusters. */
 const normalize = ({ code, stdout, stderr }: CliResult): string =>
   `${code}\n${stdout}\nstderr: ${stderr}`
     .replace(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME')
     .replace(/grt_[\w-]+|\b[0-9a-f]{16}\b/g, 'TOKEN')
     .replace(/(localhost|127\.0\.0\.1):\d+/g, 'ADDRESS')
     .replace(/\b[a-z]+-[a-z]+-\d+\b/g, 'INSTANCE')
-    .replace(/(, by |"by":"| BY )[^\s"]+/g, '$1AUTHOR')
     .replace(/\S+ lists no server/, 'SOURCE lists no server')
     .replace(/[\d.]+ s left|load \d+|\(n0 \d+\)/g, 'MEASURED')
     .replace(/"(remaining_ms|due_in_ms|level|score|cpu|memory|token|epoch)":[\d.]+/g, '"$1":0');
@@ -142,11 +142,13 @@ test.serial('lock waits through the gateway, and ends its command if the lock is
       'echo runs; exec cat',
     ]);
   const getLock = async () =>
-    (await cluster.get<{ lease: number; waiting: number }>('/v1/locks/gate')).body;
+    (await cluster.get<{ holder: string; lease: number; waiting: number }>('/v1/locks/gate')).body;
   const waitForQueue = (length: number) =>
     until(`${length} waiters`, async () => (await getLock()).waiting === length);
   const holder = lock('--ttl', '5');
   await holder.waitFor(/runs/);
+  const holderPattern = `^${hostname()}:${holder.child.pid}:[0-9a-f-]{36}$`;
+  t.regex((await getLock()).holder, new RegExp(holderPattern));
   t.regex((await lock().ended).stderr, /held by another client/);
   const quitter = lock('--wait', '60', '--ttl', '600');
   await waitForQueue(1);

@@ -30,6 +30,8 @@ const validatedString =
       })
       .register(jsonSchemaKeywords, { minLength: 1, maxLength: maxBytes });
 export const boundedNameSchema = validatedString(findNameProblem);
+/** A name that is never part of a URL path. */
+export const boundedLabelSchema = validatedString(findStringProblem);
 
 export const queueNameSchema = boundedNameSchema(nameMaxBytes);
 /** A prefix or page start. Lenient, because it need not be a valid queue name. */

@@ -22,6 +22,13 @@ export const toInstanceBody = (instance: Instance) => ({
   changed_at: formatDate(instance.changedAtMs),
 });
 
+/** `service` is the first service of the instance's unit, which is also the unit's name. */
+export const toListedInstance = (instance: Instance) => ({
+  deployment: instance.deployment,
+  service: instance.unit,
+  ...toInstanceBody(instance),
+});
+
 export const toDeploymentBody = (
   { name, plan, before, by, changedAtMs }: Deployment,
   instances: readonly Instance[],
@@ -93,8 +100,12 @@ export const toNodeBody = (
 });
 
 function getNodeState(node: Omit<ServiceNode, 'name'>): string {
+  return !node.isLost && node.standing === undefined ? 'without services' : getAvailability(node);
+}
+
+/** Like a node's `state`, but also shows the cordon or drain of a server without services. */
+export function getAvailability(node: Omit<ServiceNode, 'name'>): string {
   if (node.isLost) return 'lost';
-  if (node.standing === undefined) return 'without services';
   if (node.isDraining) return 'draining';
   return node.isCordoned ? 'cordoned' : 'open';
 }

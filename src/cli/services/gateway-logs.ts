@@ -1,3 +1,4 @@
+import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { LogRequest } from '../../orchestrator/proxy/log-client.ts';
 import { type Gateway, unlessRejected } from '../support/gateway.ts';
@@ -9,19 +10,16 @@ export async function readGatewayLogs(gateway: Gateway, request: LogRequest): Pr
   const { deployment, service, instance, follows: follow } = request;
   const path = urlPath`/v1/deployments/${deployment}/logs`;
   const open = (tail: number) =>
-    unlessRejected(
-      'deploymentNotFound',
-      gateway.openText(withQuery(path, { service, instance, tail, follow })),
-    );
-  // Logs are plain text, which any other program could send too.
-  await gateway.read('/v1/deployments?limit=1', 'deployments');
-  let response = await open(request.tail);
-  const unreachable = String(response?.headers['x-raft-missing'] ?? '')
-    .split(', ')
-    .filter(Boolean);
+    gateway.openText(withQuery(path, { service, instance, tail, follow }));
+  let unreachable = '';
+  let response = await open(request.tail).catch((error: unknown): undefined => {
+    if (!(error instanceof RequestProblem && error.code === 'deploymentNotFound')) throw error;
+    unreachable = error.reason ?? '';
+  });
+  unreachable ||= decodeURIComponent(String(response?.headers['x-raft-missing-reason'] ?? ''));
   const isFound = response !== undefined;
   async function* readConnection(): AsyncGenerator<string | Uint8Array> {
-    const { body } = response ?? (await open(0)) ?? {};
+    const { body } = response ?? (await unlessRejected('deploymentNotFound', open(0))) ?? {};
     response = undefined;
     // After a restart, the gateway may reach the agents only later.
     if (body === undefined) throw new ClusterError('serverUnreachable', 'no agent has the logs');

@@ -25,6 +25,7 @@ import type {
   ServiceBackend,
   Submitted,
 } from './service-backend.ts';
+import { getUserName } from './user-name.ts';
 
 const nodeActions = { draining: 'drain', cordoned: 'cordon', open: 'uncordon' } as const;
 const localProjectReason =
@@ -45,7 +46,7 @@ export class GatewayServices implements ServiceBackend {
   }
 
   async listServiceNames(deployment: string): Promise<readonly string[]> {
-    return (await this.getDeployment(deployment))?.body.services.map(({ name }) => name) ?? [];
+    return (await this.#readDeployment(deployment))?.services.map(({ name }) => name) ?? [];
   }
 
   async plan(request: ProjectRequest): Promise<Submitted<Plan>> {
@@ -69,13 +70,13 @@ export class GatewayServices implements ServiceBackend {
     request: ProjectRequest,
     { plan }: { readonly plan: boolean },
   ): Promise<Submitted<Result> | undefined> {
-    const { name } = request.desired;
+    const { name, by } = request.desired;
     const document = toDocument(request);
     if (document === undefined) return undefined;
     const result = await this.#gateway.write<Result & { readonly warnings?: readonly string[] }>(
       {
         method: 'POST',
-        path: withQuery('/v1/deployments', { name, plan }),
+        path: withQuery('/v1/deployments', { name, plan, by }),
         body: document.text,
         contentType: 'application/yaml',
         expects: plan ? 'whole' : 'changed',
@@ -86,30 +87,21 @@ export class GatewayServices implements ServiceBackend {
     return { result, warnings };
   }
 
-  async listInstances(): Promise<readonly ListedInstance[]> {
-    const instances: ListedInstance[] = [];
-    const deployments = this.#gateway.readPages<{ readonly name: string }>(
-      '/v1/deployments',
-      'deployments',
-    );
-    for await (const { name } of deployments)
-      instances.push(...((await this.getDeployment(name))?.instances ?? []));
-    return instances.sort(byId);
+  async listInstances(deployment?: string): Promise<readonly ListedInstance[]> {
+    type Body = { readonly instances: readonly ListedInstance[] };
+    const path = withQuery('/v1/instances', { deployment });
+    return (await this.#gateway.read<Body>(path, 'instances')).instances;
   }
 
   async getDeployment(name: string): ReturnType<ServiceBackend['getDeployment']> {
+    const body = await this.#readDeployment(name);
+    // The body omits the stopping instances of a removed service.
+    return body && { body, instances: await this.listInstances(name) };
+  }
+
+  #readDeployment(name: string): Promise<DeploymentDetails | undefined> {
     const request = this.#gateway.read<DeploymentDetails>(deploymentPath(name), 'services');
-    const body = await unlessRejected('deploymentNotFound', request);
-    if (body === undefined) return undefined;
-    // The services of a unit list the same instances.
-    const instances = new Map<string, ListedInstance>();
-    for (const service of body.services) {
-      for (const instance of service.instances.filter(({ id }) => !instances.has(id)))
-        instances.set(instance.id, { deployment: name, service: service.name, ...instance });
-    }
-    // A gateway of release 0.3.0 reports no volumes.
-    const { volumes = [], move = null } = body;
-    return { body: { ...body, volumes, move }, instances: [...instances.values()].sort(byId) };
+    return unlessRejected('deploymentNotFound', request);
   }
 
   readLogs(request: LogRequest): Promise<Logs> {
@@ -140,7 +132,7 @@ export class GatewayServices implements ServiceBackend {
   remove(name: string): Promise<boolean> {
     // The response to the removal does not say whether the deployment existed.
     return this.#readFirst(
-      this.getDeployment(name),
+      this.#readDeployment(name),
       grpc => grpc.remove(name),
       async deployment => {
         await this.#change('DELETE', deploymentPath(name));
@@ -150,14 +142,15 @@ export class GatewayServices implements ServiceBackend {
   }
 
   listNodes(options: { readonly json?: boolean }): Promise<readonly ListedNode[]> {
-    type Body = { readonly nodes: readonly ReturnType<typeof toNodeBody>[] };
+    type Node = ReturnType<typeof toNodeBody> & Pick<ListedNode, 'availability'>;
+    type Body = { readonly nodes: readonly Node[] };
     return this.#readFirst(
       this.#gateway.read<Body>('/v1/nodes', 'nodes'),
       grpc => grpc.listNodes(options),
       async ({ nodes }) =>
-        nodes.map(body => ({
+        nodes.map(({ availability, ...body }) => ({
           body,
-          availability: body.state === 'without services' ? 'open' : body.state,
+          availability,
           drivers: Object.keys(body.drivers).filter(driver => body.drivers[driver]?.usable),
         })),
     );
@@ -169,7 +162,8 @@ export class GatewayServices implements ServiceBackend {
 
   async #change(method: GatewayRequest['method'], path: string, body?: object): Promise<void> {
     const bodyField = body && { body: JSON.stringify(body) };
-    await this.#gateway.write({ method, path, ...bodyField, expects: 'leader' });
+    const authoredPath = withQuery(path, { by: getUserName() });
+    await this.#gateway.write({ method, path: authoredPath, ...bodyField, expects: 'leader' });
   }
 
   /** Continues with the result of a read, or over gRPC, where the command needs no such read. */
@@ -195,6 +189,3 @@ export class GatewayServices implements ServiceBackend {
 }
 
 const deploymentPath = (name: string): string => urlPath`/v1/deployments/${name}`;
-
-const byId = (first: ListedInstance, second: ListedInstance): number =>
-  first.id < second.id ? -1 : 1;

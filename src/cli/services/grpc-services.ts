@@ -1,7 +1,8 @@
 import {
+  getAvailability,
   toDecisionBody,
   toDeploymentBody,
-  toInstanceBody,
+  toListedInstance,
   toNodeBody,
   toPublishedPorts,
 } from '../../api/services/deployment-body.ts';
@@ -18,7 +19,6 @@ import { isAccessError } from '../../common/errors/cluster-error.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { planDeployment, toPlanBody } from '../../gateway/services/plan-deployment.ts';
 import type { Instance } from '../../machines/services/instance.ts';
-import type { ServiceNode } from '../../machines/services/node.ts';
 import type { DeploymentRules } from '../../orchestrator/compose/read-deployment.ts';
 import { type LogRequest, readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
@@ -107,7 +107,7 @@ export class GrpcServices implements ServiceBackend {
 
   async readLogs(request: LogRequest): Promise<Logs> {
     const { text, count, failures } = await readLogs(this.#client, request);
-    return { text, unreachable: failures, isFound: count > 0 };
+    return { text, unreachable: failures.join(', '), isFound: count > 0 };
   }
 
   async scale(name: string, service: string, replicas: number): Promise<void> {
@@ -148,18 +148,6 @@ export class GrpcServices implements ServiceBackend {
   async setNodeState(node: string, as: NodeState): Promise<void> {
     await runOperation(this.#client, { op: 'services.mark', node, as, by: getUserName() });
   }
-}
-
-const toListedInstance = (instance: Instance): ListedInstance => ({
-  deployment: instance.deployment,
-  service: instance.unit,
-  ...toInstanceBody(instance),
-});
-
-function getAvailability({ isLost, isDraining, isCordoned }: ServiceNode): string {
-  if (isLost) return 'lost';
-  if (isDraining) return 'draining';
-  return isCordoned ? 'cordoned' : 'open';
 }
 
 /** Returns the instances for `node list --json`. Undefined without that option or the permission. */

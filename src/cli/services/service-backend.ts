@@ -1,6 +1,6 @@
 import type {
   toDecisionBody,
-  toInstanceBody,
+  toListedInstance,
   toNodeBody,
 } from '../../api/services/deployment-body.ts';
 import type { DeploymentRequest } from '../../api/services/parse-deployment.ts';
@@ -12,12 +12,7 @@ import type { DeploymentRules } from '../../orchestrator/compose/read-deployment
 import type { LogRequest } from '../../orchestrator/proxy/log-client.ts';
 import type { DeploymentBody } from '../../sdk/client/transport.ts';
 
-/** `service` is the first service of the instance's unit, which is also the unit's name. */
-export type ListedInstance = {
-  readonly deployment: string;
-  readonly service: string;
-} & ReturnType<typeof toInstanceBody>;
-
+export type ListedInstance = ReturnType<typeof toListedInstance>;
 export type DecisionBody = ReturnType<typeof toDecisionBody>;
 /** The body of `GET /v1/deployments/{name}`. */
 export type DeploymentDetails = DeploymentBody &
@@ -35,8 +30,8 @@ export type NodeState = 'open' | 'cordoned' | 'draining';
 
 export type Logs = {
   readonly text: AsyncIterable<string | Uint8Array>;
-  /** The nodes whose logs are missing. */
-  readonly unreachable: readonly string[];
+  /** Names the nodes whose logs are missing, each with the reason. Empty if there are none. */
+  readonly unreachable: string;
   readonly isFound: boolean;
 };
 

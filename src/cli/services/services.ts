@@ -47,8 +47,8 @@ export const showLogs = (
   withServices(options, async backend => {
     const logSelector = { deployment, service, instance, tail, follows };
     const { text, isFound, unreachable } = await backend.readLogs(logSelector);
-    if (unreachable.length > 0) {
-      process.stderr.write(`logs may be incomplete: no response from ${unreachable.join(', ')}\n`);
+    if (unreachable !== '') {
+      process.stderr.write(`logs may be incomplete: no response from ${unreachable}\n`);
     }
     if (!isFound) throw new StartupError(`no logs found for deployment "${deployment}"`);
     if (options.json === true || process.stdout.isTTY) {

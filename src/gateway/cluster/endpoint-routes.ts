@@ -1,4 +1,4 @@
-import type { EndpointsBody } from '../../api/cluster/endpoints-body.ts';
+import { apiLevel, type EndpointsBody } from '../../api/cluster/endpoints-body.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { confirmAccess } from '../http/access.ts';
 import type { GatewayContext } from '../http/context.ts';
@@ -22,6 +22,7 @@ export const endpointRoutes: readonly Route[] = [
           ...(server.isNonVoter === true && { voter: false }),
         })),
         election_timeout_ms: electionTimeoutMs,
+        api_level: apiLevel,
         ca: gatewayClient.credentials?.current.tls?.ca ?? null,
         workloads: await readWorkloads(context, deadlineMs),
       } satisfies EndpointsBody;

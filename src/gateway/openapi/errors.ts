@@ -22,7 +22,11 @@ export const problemSchema = named(
       batch: text.optional().describe('The ID for `GET /v1/batches/{uuid}`.'),
       state: text.optional().describe('Sent with `batchNotFound`.'),
       oldest_revision: integer.optional().describe('Sent with `forgotten`.'),
-      reason: text.optional().describe("Sent with `machineFailed`: the thrown error's `code`."),
+      reason: text
+        .optional()
+        .describe(
+          "Sent with `machineFailed`: the thrown error's `code`. Sent with `deploymentNotFound` for logs: why servers could not be reached.",
+        ),
       leader: text.optional().describe('Sent with `notLeader`.'),
       leader_address: text.optional().describe('Sent with `notLeader`.'),
     })

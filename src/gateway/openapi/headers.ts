@@ -14,6 +14,7 @@ export const responseHeaders = {
   'X-Raft-Stale-Ms': header('integer', 'An upper bound on the staleness of the data.'),
   'X-Raft-Revision': header('integer', 'The revision at which the keys were read.'),
   'X-Raft-Missing': header('string', 'The servers that could not be reached.'),
+  'X-Raft-Missing-Reason': header('string', 'Why each could not be reached. Percent-encoded.'),
   'Idempotent-Replayed': header('string', '`true` if this is the result of an earlier request.'),
   'Idempotency-Window-Seconds': header('integer', 'How long idempotency keys are retained.'),
   'X-Version': header('integer', 'The number of writes since the key was created.'),

@@ -7,6 +7,7 @@ import {
   type DeploymentSummaryBody,
   toDecisionBody,
   toDeploymentBody,
+  toListedInstance,
   toPublishedPorts,
 } from '../../api/services/deployment-body.ts';
 import {
@@ -23,6 +24,7 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation, transact } from '../http/transact.ts';
+import { authorQuery } from './author-query.ts';
 import { composeBody } from './compose-body.ts';
 import { planDeployment, toPlanBody } from './plan-deployment.ts';
 
@@ -38,13 +40,13 @@ const deployRoute = route({
   method: 'post',
   path: deploymentsPath,
   permission: 'services:deploy',
-  query: z.strictObject({ plan: booleanParam().default(false), name: z.string().optional() }),
+  query: authorQuery.extend({ plan: booleanParam().default(false), name: z.string().optional() }),
   body: composeBody,
   isWrite: true,
   retryHint,
-  async handle(ctx, context, { query: { plan, name }, body, ...options }) {
+  async handle(ctx, context, { query: { plan, name, by = ctx.ip }, body, ...options }) {
     const { client, workloads } = context;
-    const request = parseDeploymentRequest(body, { client, workloads, name, by: ctx.ip });
+    const request = parseDeploymentRequest(body, { client, workloads, name, by });
     await collectLoadReports(client, workloads, options.deadlineMs);
     const target = { client, timeoutMs: options.deadlineMs };
     if (plan) {
@@ -117,24 +119,45 @@ const getDeploymentRoute = route({
   },
 });
 
+const listInstancesRoute = route({
+  method: 'get',
+  path: '/v1/instances',
+  permission: 'services:read',
+  query: z
+    .strictObject({ deployment: deploymentName.optional(), ...readOptionFields })
+    .superRefine(checkReadOptions),
+  async handle(ctx, { client }, { query: { deployment: name, ...readOptions }, deadlineMs }) {
+    const { answer, view } = await (name === undefined
+      ? client.query('services.instances', { node: undefined }, readOptions, deadlineMs)
+      : client.query('services.get', { name }, readOptions, deadlineMs));
+    setReadHeaders(ctx, view);
+    ctx.body = { instances: answer.instances.map(toListedInstance) };
+  },
+});
+
 const scaleRoute = route({
   method: 'patch',
   path: deploymentPath,
   permission: 'services:deploy',
   params: deploymentParamsSchema,
+  query: authorQuery,
   body: jsonBody(
     z.strictObject({ services: z.record(serviceName, z.strictObject({ replicas })) }),
     '{"services":{"web":{"replicas":3}}}',
   ),
   isWrite: true,
   retryHint,
-  async handle(ctx, context, { params: { name }, body: { services }, ...options }) {
+  async handle(
+    ctx,
+    context,
+    { params: { name }, query: { by = ctx.ip }, body: { services }, ...options },
+  ) {
     const scaleOperations = Object.entries(services).map(([service, settings]) => ({
       op: 'services.scale' as const,
       name,
       service,
       replicas: settings.replicas,
-      by: ctx.ip,
+      by,
     }));
     const { leader } = await transact(
       ctx,
@@ -151,10 +174,11 @@ const removeDeploymentRoute = route({
   path: deploymentPath,
   permission: 'services:deploy',
   params: deploymentParamsSchema,
+  query: authorQuery,
   isWrite: true,
   retryHint,
-  async handle(ctx, context, { params: { name }, ...options }) {
-    const operation = { op: 'services.remove', name, by: ctx.ip } as const;
+  async handle(ctx, context, { params: { name }, query: { by = ctx.ip }, ...options }) {
+    const operation = { op: 'services.remove', name, by } as const;
     const { leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { name, leader };
   },
@@ -165,11 +189,16 @@ const restartRoute = route({
   path: `${deploymentPath}/restart`,
   permission: 'services:deploy',
   params: deploymentParamsSchema,
+  query: authorQuery,
   body: optionalJsonBody(z.strictObject({ service: serviceName.optional() }), '{"service":"web"}'),
   isWrite: true,
   retryHint: checkFirstHint,
-  async handle(ctx, context, { params: { name }, body: { service }, ...options }) {
-    const operation = { op: 'services.restart', name, service, by: ctx.ip } as const;
+  async handle(
+    ctx,
+    context,
+    { params: { name }, query: { by = ctx.ip }, body: { service }, ...options },
+  ) {
+    const operation = { op: 'services.restart', name, service, by } as const;
     const { leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { name, leader };
   },
@@ -180,10 +209,11 @@ const rollbackRoute = route({
   path: `${deploymentPath}/rollback`,
   permission: 'services:deploy',
   params: deploymentParamsSchema,
+  query: authorQuery,
   isWrite: true,
   retryHint: checkFirstHint,
-  async handle(ctx, context, { params: { name }, ...options }) {
-    const operation = { op: 'services.rollBack', name, by: ctx.ip } as const;
+  async handle(ctx, context, { params: { name }, query: { by = ctx.ip }, ...options }) {
+    const operation = { op: 'services.rollBack', name, by } as const;
     const { leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { name, leader };
   },
@@ -194,6 +224,7 @@ const migrateRoute = route({
   path: `${deploymentPath}/migrate`,
   permission: 'services:deploy',
   params: deploymentParamsSchema,
+  query: authorQuery,
   body: jsonBody(
     z.strictObject({
       instance: instanceName,
@@ -207,10 +238,10 @@ const migrateRoute = route({
   async handle(
     ctx,
     context,
-    { params: { name }, body: { instance, to, emptyVolumes }, ...options },
+    { params: { name }, query: { by = ctx.ip }, body: { instance, to, emptyVolumes }, ...options },
   ) {
     const op = emptyVolumes ? 'services.moveEmpty' : 'services.move';
-    const operation = { op, deployment: name, instance, to, by: ctx.ip } as const;
+    const operation = { op, deployment: name, instance, to, by } as const;
     const { leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { name, instance, leader };
   },
@@ -226,5 +257,5 @@ const deploymentNotFound = (name: string): RequestProblem =>
 /** Routes to create, inspect, change and remove deployments. */
 export const deploymentRoutes: readonly Route[] = [
   ...[deployRoute, listDeploymentsRoute, getDeploymentRoute, scaleRoute, removeDeploymentRoute],
-  ...[restartRoute, rollbackRoute, migrateRoute],
+  ...[restartRoute, rollbackRoute, migrateRoute, listInstancesRoute],
 ];

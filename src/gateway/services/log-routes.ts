@@ -28,8 +28,9 @@ export const serviceLogRoutes: readonly Route[] = [
         ctx.req.socket.setTimeout(0).setKeepAlive(true, pingIntervalMs);
       }
       const request = { deployment: name, ...filter, follows: follow };
-      const { text, count, silent } = await readLogs(client, request);
+      const { text, count, silent, failures } = await readLogs(client, request);
       const unreachableNames = silent.join(', ');
+      const reason = failures.join(', ');
       if (count === 0) {
         text.destroy();
         const suffix = unreachableNames === '' ? '' : ` (could not reach ${unreachableNames})`;
@@ -37,9 +38,13 @@ export const serviceLogRoutes: readonly Route[] = [
           'deploymentNotFound',
           `no logs found for deployment ${JSON.stringify(name)}${suffix}`,
           'GET /v1/deployments/{name} shows its services and instances.',
+          reason === '' ? {} : { reason },
         );
       }
-      if (unreachableNames !== '') ctx.set('X-Raft-Missing', unreachableNames);
+      if (unreachableNames !== '') {
+        ctx.set('X-Raft-Missing', unreachableNames);
+        ctx.set('X-Raft-Missing-Reason', encodeURIComponent(reason));
+      }
       const wantsEvents = ctx.get('Accept').includes('text/event-stream');
       ctx.type = wantsEvents ? 'text/event-stream' : 'text/plain; charset=utf-8';
       ctx.set(streamHeaders);

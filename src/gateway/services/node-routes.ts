@@ -1,13 +1,14 @@
 import { z } from 'zod';
 import { pageLimitParam } from '../../api/core/fields.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
-import { toDecisionBody, toNodeBody } from '../../api/services/deployment-body.ts';
+import { getAvailability, toDecisionBody, toNodeBody } from '../../api/services/deployment-body.ts';
 import { deploymentName, instanceName, serviceName } from '../../api/services/deployment-fields.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
+import { authorQuery } from './author-query.ts';
 
 const listNodesRoute = route({
   method: 'get',
@@ -21,7 +22,11 @@ const listNodesRoute = route({
     ]);
     setReadHeaders(ctx, view);
     const { instances } = instancesRead.answer;
-    ctx.body = { nodes: answer.nodes.map(node => toNodeBody(node, instances, answer.policy)) };
+    const nodes = answer.nodes.map(node => ({
+      ...toNodeBody(node, instances, answer.policy),
+      availability: getAvailability(node),
+    }));
+    ctx.body = { nodes };
   },
 });
 
@@ -33,15 +38,11 @@ const nodeActionRoutes = (Object.keys(stateByAction) as (keyof typeof stateByAct
       path: `/v1/nodes/:node/${action}`,
       permission: 'cluster:admin',
       params: z.strictObject({ node: serviceName }),
+      query: authorQuery,
       isWrite: true,
       retryHint: 'Check GET /v1/nodes. The request is safe to retry.',
-      async handle(ctx, context, { params: { node }, ...options }) {
-        const operation = {
-          op: 'services.mark',
-          node,
-          as: stateByAction[action],
-          by: ctx.ip,
-        } as const;
+      async handle(ctx, context, { params: { node }, query: { by = ctx.ip }, ...options }) {
+        const operation = { op: 'services.mark', node, as: stateByAction[action], by } as const;
         const { leader } = await runOperation(ctx, context, operation, options);
         ctx.body = { node, state: stateByAction[action], leader };
       },

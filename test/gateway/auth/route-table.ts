@@ -54,6 +54,7 @@ export const routeTable: readonly Row[] = [
   [readers, 'GET /v1/deployments'],
   [readers, 'GET /v1/deployments/:name'],
   [readers, 'GET /v1/deployments/:name/logs'],
+  [readers, 'GET /v1/instances'],
   [readers, 'GET /v1/nodes'],
   [readers, 'GET /v1/placement'],
   [readers, 'GET /v1/placements'],

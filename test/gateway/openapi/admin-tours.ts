@@ -44,6 +44,7 @@ export async function tourServices(api: CheckedGateway): Promise<void> {
     },
     60_000,
   );
+  await api.call('GET /v1/instances', { query: 'deployment=shop' });
   const logs = 'GET /v1/deployments/{name}/logs';
   await until('a log line', async () => (await api.send(logs, { path })).text.includes('started'));
   await api.watch(logs, { path, headers: { accept: 'text/event-stream' } }, 'log');

@@ -234,3 +234,16 @@ test('POST /v1/deployments takes the deployment name from the Compose file, and 
   const namedByFile = await app.post('/v1/deployments?name=mine', `name: own\n${text}`, yaml);
   t.like(namedByFile.body, { name: 'own' });
 });
+
+test('a change records the author in "by", and rejects an invalid one', async t => {
+  const app = appWithNodes();
+  const getAuthor = async () => (await app.get('/v1/deployments/shop')).body['by'];
+  await app.post(`/v1/deployments?by=${encodeURIComponent('uid/é 1')}`, shopFile());
+  t.is(await getAuthor(), 'uid/é 1');
+  await patch(app, '/v1/deployments/shop?by=ada', { services: { web: { replicas: 2 } } });
+  t.is(await getAuthor(), 'ada');
+  for (const by of ['', 'x'.repeat(101)]) {
+    const response = await app.post(`/v1/nodes/n1/cordon?by=${by}`);
+    t.like(response, { status: 400, body: { code: 'badParameter' } });
+  }
+});

@@ -2,19 +2,21 @@ import { z } from 'zod';
 import { instanceStates } from '../../../machines/services/instance.ts';
 import { flag, integer, named, text, texts, time } from './fields.ts';
 
-const instance = named(
-  'Instance',
-  z.object({
-    id: text,
-    node: text.nullable(),
-    state: z.enum(instanceStates),
-    epoch: integer,
-    replaces: text.nullable(),
-    restarts: integer,
-    addresses: z.array(z.object({ service: text, port: integer, address: text })),
-    message: text.describe('Why the instance is pending, has exited or was not replaced.'),
-    changed_at: time,
-  }),
+const instanceFields = {
+  id: text,
+  node: text.nullable(),
+  state: z.enum(instanceStates),
+  epoch: integer,
+  replaces: text.nullable(),
+  restarts: integer,
+  addresses: z.array(z.object({ service: text, port: integer, address: text })),
+  message: text.describe('Why the instance is pending, has exited or was not replaced.'),
+  changed_at: time,
+};
+const instance = named('Instance', z.object(instanceFields));
+export const listedInstance = named(
+  'ListedInstance',
+  z.object({ deployment: text, service: text, ...instanceFields }),
 );
 
 export const decision = named(
@@ -84,6 +86,9 @@ export const node = named(
   z.object({
     name: text,
     state: z.enum(['open', 'cordoned', 'draining', 'lost', 'without services']),
+    availability: z
+      .enum(['open', 'cordoned', 'draining', 'lost'])
+      .describe('Like `state`, but also for a server without services.'),
     level: integer.nullable().describe('The load level.'),
     cpu: z.number(),
     memory: z.number(),

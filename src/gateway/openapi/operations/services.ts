@@ -1,7 +1,14 @@
 import { z } from 'zod';
 import type { OperationDescription, OperationGroup } from '../operation.ts';
 import { endEvent, flag, integer, json, leader, named, nextName, text, texts } from './fields.ts';
-import { decision, deployment, deploymentSummary, node, policy } from './service-fields.ts';
+import {
+  decision,
+  deployment,
+  deploymentSummary,
+  listedInstance,
+  node,
+  policy,
+} from './service-fields.ts';
 
 const placement = { service: text, instance: text, node: text.nullable() };
 const deployResult = named(
@@ -45,6 +52,7 @@ export const services: OperationGroup = {
     service: 'Select one service.',
     instance: 'The ID of an instance.',
     node: 'The name of the server.',
+    by: "The author to record, as an unverified label. Defaults to the caller's IP address.",
   },
   operations: {
     'POST /v1/deployments': {
@@ -114,8 +122,14 @@ export const services: OperationGroup = {
           events: { log: z.object({ line: text }), end: endEvent },
         },
       },
-      headers: ['X-Raft-Missing'],
+      headers: ['X-Raft-Missing', 'X-Raft-Missing-Reason'],
       errors: ['deploymentNotFound'],
+    },
+    'GET /v1/instances': {
+      id: 'listInstances',
+      summary: 'List instances, including those of removed services that are still stopping',
+      inputs: { deployment: 'Select one deployment.' },
+      responses: { 200: z.object({ instances: z.array(listedInstance) }) },
     },
     'GET /v1/nodes': {
       id: 'listNodes',
