@@ -95,7 +95,7 @@ function toProxyRoutes(
 ): Route<ProxyTarget>[] {
   const agentsByNode = new Map(agents.map(({ node, door: agent }) => [node, agent]));
   return routes.map(({ published: { host, port, protocol }, targets }) => ({
-    endpoint: { host, port },
+    place: { host, port },
     protocol,
     targets: targets.flatMap(({ node, address }): ProxyTarget | ProxyTarget[] => {
       if (node === localNode) return { address, agent: undefined };

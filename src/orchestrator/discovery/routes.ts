@@ -56,7 +56,7 @@ export function buildRoutes(
     const key = `${port}/${protocol}`;
     const route = routes.get(key);
     if (route === undefined || rank < route.rank)
-      routes.set(key, { endpoint: { host: '0.0.0.0', port }, protocol, targets: [target], rank });
+      routes.set(key, { place: { host: '0.0.0.0', port }, protocol, targets: [target], rank });
     else if (rank === route.rank) route.targets.push(target);
   }
   return Array.from(routes.values(), ({ rank: _, ...route }) => route);

@@ -8,7 +8,8 @@ export type Protocol = 'tcp' | 'udp';
 
 /** A listen address and the instances that serve it. */
 export type Route<Target> = {
-  readonly endpoint: Endpoint;
+  /** The listen address. The name is frozen: relays receive it, and keep running through upgrades. */
+  readonly place: Endpoint;
   /** Defaults to TCP. */
   readonly protocol?: Protocol | undefined;
   readonly targets: readonly Target[];
@@ -49,7 +50,7 @@ export class PortForwarders<Target extends { readonly address: string }> {
       forwarder.close();
       this.#entries.delete(key);
     }
-    for (const [key, { endpoint, protocol, targets }] of desiredRoutes) {
+    for (const [key, { place: endpoint, protocol, targets }] of desiredRoutes) {
       const forwarder =
         this.#entries.get(key)?.forwarder ??
         (protocol === 'udp'
@@ -71,5 +72,5 @@ export class PortForwarders<Target extends { readonly address: string }> {
   }
 }
 
-const getRouteKey = ({ endpoint: { host, port }, protocol = 'tcp' }: Route<unknown>): string =>
+const getRouteKey = ({ place: { host, port }, protocol = 'tcp' }: Route<unknown>): string =>
   `${host}:${port}/${protocol}`;

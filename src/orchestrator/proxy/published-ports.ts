@@ -28,6 +28,6 @@ export class PublishedPorts extends PortForwarders<ProxyTarget> {
   }
 
   override setRoutes(routes: readonly Route<ProxyTarget>[]): void {
-    super.setRoutes(routes.filter(({ endpoint }) => this.#mayListen(endpoint)));
+    super.setRoutes(routes.filter(({ place: endpoint }) => this.#mayListen(endpoint)));
   }
 }

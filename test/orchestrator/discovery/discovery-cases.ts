@@ -52,7 +52,7 @@ export const discoveryCases: readonly Case[] = [
           : [createBackend('new', [80, 81]), createBackend('remote', [80])],
       );
       assert.deepEqual(
-        routes.map(({ endpoint, targets }) => [endpoint.port, targets]),
+        routes.map(({ place, targets }) => [place.port, targets]),
         [
           [80, [{ address: '10.0.0.2:80' }, { address: 'remote:80', node: 'n1' }]],
           [81, [{ address: 'new:81', node: 'n1' }]],
@@ -136,7 +136,7 @@ export const discoveryCases: readonly Case[] = [
         throw new Error('unreachable');
       });
       const targets = [{ address: 'own:80', node: 'n1' }];
-      link.setRoutes([{ endpoint: { host: '0.0.0.0', port: 80 }, protocol: 'tcp', targets }]);
+      link.setRoutes([{ place: { host: '0.0.0.0', port: 80 }, protocol: 'tcp', targets }]);
       for (const [address, protocol] of [
         ['other:80', 'tcp'],
         ['own:80', 'udp'],

@@ -46,7 +46,7 @@ test('a relay forwards locally and through its agent, keeps local routes without
   const startAgent = async (targets: readonly { address: string; node?: string }[]) => {
     const link = await RelayLink.listen(folder, () => openSocket({ host, port: remotePort }));
     link.setRoutes(
-      targets.length === 0 ? [] : [{ endpoint: { host, port }, protocol: 'tcp', targets }],
+      targets.length === 0 ? [] : [{ place: { host, port }, protocol: 'tcp', targets }],
     );
     await until('the relay to apply its routes', () => link.isCurrent);
     return link;

@@ -58,9 +58,9 @@ test('the service proxy spreads connections across instances, skips an unreachab
   const [port = 0, deadPort = 0] = await freePorts(2);
   const [first, second] = [await startService(t, 'one'), await startService(t, 'two')];
   const ports = publish(t);
-  const endpoint = { host, port };
+  const place = { host, port };
   const targets = [first, `${host}:${deadPort}`, second].map(target);
-  ports.setRoutes([{ endpoint, targets }]);
+  ports.setRoutes([{ place, targets }]);
   await until('the port is open', () => ports.listensOn.includes(port));
   const responses = [await exchange(port, ''), await exchange(port, ''), await exchange(port, '')];
   t.deepEqual(new Set(responses), new Set(['one', 'two']));
@@ -70,15 +70,15 @@ test('the service proxy spreads connections across instances, skips an unreachab
 test('the proxy holds a connection until an instance is available, and does not bind disallowed addresses', async t => {
   const [port = 0] = await freePorts(1);
   const ports = publish(t);
-  const endpoint = { host, port };
+  const place = { host, port };
   ports.setRoutes([
-    { endpoint, targets: [] },
-    { endpoint: { host: '0.0.0.0', port }, targets: [] },
+    { place, targets: [] },
+    { place: { host: '0.0.0.0', port }, targets: [] },
   ]);
   await until('the port is open', () => ports.listensOn.includes(port));
   t.deepEqual(ports.listensOn, [port]);
   const response = exchange(port, 'hello ');
-  ports.setRoutes([{ endpoint, targets: [target(await startService(t, 'one '))] }]);
+  ports.setRoutes([{ place, targets: [target(await startService(t, 'one '))] }]);
   t.is(await response, 'one hello ');
 });
 
@@ -86,7 +86,7 @@ test('the proxy binds a busy port once it becomes free, and releases it when the
   const otherServer = createServer();
   const { port } = { port: Number((await listen(t, otherServer)).split(':')[1]) };
   const ports = publish(t);
-  ports.setRoutes([{ endpoint: { host, port }, targets: [] }]);
+  ports.setRoutes([{ place: { host, port }, targets: [] }]);
   await new Promise(resolve => setTimeout(resolve, 50));
   t.deepEqual(ports.listensOn, []);
   otherServer.close();

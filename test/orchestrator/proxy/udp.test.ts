@@ -54,11 +54,11 @@ async function publish(t: ExecutionContext, targets: readonly ProxyTarget[]) {
   const [port = 0] = await freePorts(1);
   const ports = new PublishedPorts(() => true);
   t.teardown(() => ports.close());
-  const endpoint = { host, port };
+  const place = { host, port };
   const setTargets = (udpTargets: readonly ProxyTarget[]): void =>
     ports.setRoutes([
-      { endpoint, targets: [] },
-      { endpoint, protocol: 'udp', targets: udpTargets },
+      { place, targets: [] },
+      { place, protocol: 'udp', targets: udpTargets },
     ]);
   setTargets(targets);
   await until('the port is open for TCP and UDP', () => ports.listensOn.length === 2);
