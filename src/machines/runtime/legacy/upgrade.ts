@@ -27,8 +27,8 @@ export type UpgradedState = {
   readonly states: States;
   readonly idempotency: {
     readonly maxBytes: number;
-    readonly forgottenAtMs: number | undefined;
-    readonly uses: IdempotencyTable;
+    readonly lastEvictedAtMs: number | undefined;
+    readonly table: IdempotencyTable;
   };
 };
 
@@ -70,8 +70,8 @@ export function upgradeLegacyState(legacyState: LegacyState, index: number): Upg
     },
     idempotency: {
       maxBytes,
-      forgottenAtMs: forgottenAtMs === undefined ? undefined : Math.floor(forgottenAtMs),
-      uses: migrateIdempotency(legacyState.uses),
+      lastEvictedAtMs: forgottenAtMs === undefined ? undefined : Math.floor(forgottenAtMs),
+      table: migrateIdempotency(legacyState.uses),
     },
   };
 }
