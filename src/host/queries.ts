@@ -32,12 +32,12 @@ export type ReadOptions = ConsistencyOptions & {
 
 export type QueryReply<Name extends QueryName> =
   | {
-      readonly getResult: QueryResult<Name>;
+      readonly answer: QueryResult<Name>;
       readonly guarantee: ReadGuarantee;
       /** The applied index at which the result was read. */
       readonly index: number;
     }
-  | { readonly getResult: undefined; readonly refused: ReadRejection };
+  | { readonly answer: undefined; readonly refused: ReadRejection };
 
 /**
  * Thrown when a lease keep-alive cannot be answered, because the log entry that extends or expires
@@ -80,29 +80,29 @@ export class QueryExecutor {
     const mustWait = options.minIndex > this.#context.applyLoop.state.appliedIndex;
     if (mustWait && !(await this.#hasApplied(options.minIndex, options.waitMaxMs))) {
       const { appliedIndex } = this.#context.applyLoop.state;
-      return { getResult: undefined, refused: minIndexRejection(options.minIndex, appliedIndex) };
+      return { answer: undefined, refused: minIndexRejection(options.minIndex, appliedIndex) };
     }
     const readResult = await this.#read(effectiveConsistency(name, options), () => ({
       index: this.#context.applyLoop.state.appliedIndex,
       answer:
         options.isAllowed?.() === false ? undefined : this.#execute(name, query, receivedAtMs),
     }));
-    if ('refused' in readResult) return { getResult: undefined, refused: readResult.refused };
+    if ('refused' in readResult) return { answer: undefined, refused: readResult.refused };
     const readAtMs = this.#context.host.now();
     const { guarantee } = readResult;
-    const { index, answer: getResult } = readResult.value;
-    if (getResult === undefined)
-      return { getResult, refused: { reason: 'denied', detail: 'access denied' } };
+    const { index, answer } = readResult.value;
+    if (answer === undefined)
+      return { answer, refused: { reason: 'denied', detail: 'access denied' } };
     try {
-      const result = (await getResult()) as QueryResult<Name>;
-      if (guarantee.staleMs === undefined) return { getResult: result, guarantee, index };
+      const result = (await answer()) as QueryResult<Name>;
+      if (guarantee.staleMs === undefined) return { answer: result, guarantee, index };
       // Disk reads happen after the read barrier has checked staleness, so check it again.
       const staleMs = guarantee.staleMs + this.#context.host.now() - readAtMs;
       if (staleMs > options.maxStalenessMs)
-        return { getResult: undefined, refused: staleDiskReadRejection };
-      return { getResult: result, guarantee: { ...guarantee, staleMs }, index };
+        return { answer: undefined, refused: staleDiskReadRejection };
+      return { answer: result, guarantee: { ...guarantee, staleMs }, index };
     } catch (error) {
-      return { getResult: undefined, refused: toRejection(error) };
+      return { answer: undefined, refused: toRejection(error) };
     }
   }
 

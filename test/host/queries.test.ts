@@ -53,7 +53,7 @@ async function keepAlive({
   };
   const queries = new QueryExecutor({ ...context, leases: manager } as never);
   const reply = await queries.run('leases.keepAlive', { leases: [1] }, byQuorum);
-  return 'refused' in reply ? reply.refused.reason : reply.getResult;
+  return 'refused' in reply ? reply.refused.reason : reply.answer;
 }
 
 test('leases.keepAlive reports a lease as expired only after the log entry that ends the lease is applied, and returns notLeader before', async t => {

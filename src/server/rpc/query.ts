@@ -76,16 +76,16 @@ async function runQuery(
     mirrorRequest(context, name, fields),
   );
   if ('denial' in result) return () => ({ refused: result.denial });
-  const { getResult } = result;
-  if (getResult === undefined) return () => ({ refused: hostRejectionToRefusal(result.refused) });
+  const { answer } = result;
+  if (answer === undefined) return () => ({ refused: hostRejectionToRefusal(result.refused) });
   if (name === 'services.duties') {
-    requestTimes?.onAgentPolled(getResult as QueryResult<'services.duties'>, receivedAtMs);
+    requestTimes?.onAgentPolled(answer as QueryResult<'services.duties'>, receivedAtMs);
   }
   const { leaseRemainingMs, staleMs } = result.guarantee;
   const consistency = writeConsistency(result.guarantee.consistency);
   const view = describeServerView(context, result.index);
   return () => {
-    const bytes = encodeQueryResult(name, getResult);
+    const bytes = encodeQueryResult(name, answer);
     if (bytes.length > responseMaxBytes) {
       const detail = `the response has ${bytes.length} bytes, the limit is ${responseMaxBytes}`;
       return { refused: createRefusal('REFUSAL_TOO_LARGE', `${detail}; request a smaller page`) };

@@ -103,8 +103,8 @@ async function executeGet(
     options,
   });
   if ('denial' in result) throw toAccessError(result.denial);
-  if (result.getResult === undefined) return { data: result.refused.detail, isDone: false };
-  const value = result.getResult.items[0]?.value;
+  if (result.answer === undefined) return { data: result.refused.detail, isDone: false };
+  const value = result.answer.items[0]?.value;
   return { data: value === undefined ? '' : toBuffer(value).toString(), isDone: true };
 }
 

@@ -169,7 +169,7 @@ export class ServerEndpoint {
     this.#runIfAlive(process => {
       const fromMs = this.#env.now();
       process.query(request, reply =>
-        onResult(reply.getResult && { answer: reply.getResult, index: reply.index, fromMs }),
+        onResult(reply.answer && { answer: reply.answer, index: reply.index, fromMs }),
       );
     });
   }

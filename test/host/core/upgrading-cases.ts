@@ -121,12 +121,8 @@ export const upgradingCases: readonly Case[] = [
       assert.deepEqual(rejection?.indexes, [0]);
       assert.match(rejection?.detail ?? '', /n1, n2/);
       const query = keyRange({ limit: 1 });
-      const { getResult } = await new QueryExecutor(context as never).run(
-        'keys.range',
-        query,
-        local,
-      );
-      assert.equal(getResult, undefined);
+      const { answer } = await new QueryExecutor(context as never).run('keys.range', query, local);
+      assert.equal(answer, undefined);
       upgradeIfLegacy(state);
       assert.equal(checkAdmission(context, [command] as never), undefined);
       const resultAfterUpgrade = await new QueryExecutor(context as never).run(
@@ -134,7 +130,7 @@ export const upgradingCases: readonly Case[] = [
         query,
         local,
       );
-      assert.ok(resultAfterUpgrade.getResult);
+      assert.ok(resultAfterUpgrade.answer);
     },
   },
   {

@@ -127,7 +127,7 @@ export class FakeLeader {
     const options = { consistency: 'quorum', maxStalenessMs: 0, minIndex: 0 } as const;
     const outcome = this.#queries
       .run('leases.keepAlive', { leases }, options)
-      .then(({ getResult }) => (getResult?.leases[0]?.ttlMs ? 'confirmed' : 'failed'));
+      .then(({ answer }) => (answer?.leases[0]?.ttlMs ? 'confirmed' : 'failed'));
     await flushPromises();
     return () => Promise.race([outcome, flushPromises('waiting')]);
   }
