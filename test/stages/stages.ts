@@ -29,6 +29,7 @@ const packaging = ['e2e/git-install.', 'e2e/package.'];
 /** Tests that race a timeout, run many servers, share Podman's state or flood the disk with writes. */
 const exclusive = [
   ...packaging,
+  'compatibility/programs/release-0.4.0.',
   'compatibility/rolling-upgrade.',
   'e2e/benchmark.',
   'e2e/clocks.',
