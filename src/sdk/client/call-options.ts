@@ -1,5 +1,5 @@
-import type { CallOptions } from '../session/call-options.ts';
 import { selectOptions } from '../listener-arguments.ts';
+import type { CallOptions } from '../session/call-options.ts';
 import { expect, type FieldChecks, milliseconds, object, optional } from './checks.ts';
 
 export type { CallOptions, WriteOptions } from '../session/call-options.ts';
