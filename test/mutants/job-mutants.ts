@@ -341,6 +341,10 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   sdkMutant(
+    'jobs SDK: a claim is abandoned at its timeout',
+    inFile('sdk/http/http-exchange.ts', 'if (slowResponse === undefined)', 'if (true)'),
+  ),
+  sdkMutant(
     'jobs SDK: leases are not renewed without the thread',
     inFile(
       'sdk/jobs/renewal/lease-renewer-handle.ts',

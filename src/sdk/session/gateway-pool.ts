@@ -5,7 +5,7 @@ import type { AccessOptions } from '../http/access-options.ts';
 import { type EventStreamOptions, readEventStream } from '../http/event-stream.ts';
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
 import { toError } from '../http/http-error.ts';
-import { exchange } from '../http/http-exchange.ts';
+import { exchange, type HttpResponse, type SlowResponse } from '../http/http-exchange.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
 import { AbortScope } from './signals.ts';
@@ -21,8 +21,8 @@ export type GatewayRequest = {
   readonly headers?: Readonly<Record<string, string>>;
   /** Limits how long the gateway waits for the cluster, in milliseconds. Defaults to 60,000. */
   readonly deadlineMaxMs?: number;
-  /** While the response keeps arriving, the attempt may outlast its timeout, up to this duration. */
-  readonly slowResponseMaxMs?: number;
+  /** Its callback receives the JSON body of a successful response. */
+  readonly slowResponse?: SlowResponse<object>;
 };
 
 type GatewayStreamOptions = Pick<
@@ -74,7 +74,7 @@ export class GatewayPool implements Endpoints {
     attempt: Attempt,
   ): Promise<{ readonly body: object; readonly text: string }> {
     const { method, path, body = null, contentType = 'application/json', expects } = request;
-    const { deadlineMaxMs = gatewayDeadlineMaxMs, slowResponseMaxMs } = request;
+    const { deadlineMaxMs = gatewayDeadlineMaxMs } = request;
     const { timeoutMs, waitMs = 0, signal, idempotencyKey } = attempt;
     const deadlineMs = Math.min(deadlineMaxMs, Math.ceil(gatewayDeadlineShare * timeoutMs));
     const headers = {
@@ -87,11 +87,16 @@ export class GatewayPool implements Endpoints {
     const [url, current] = [this.#url, this.#current];
     const timer = this.#failOverLater(attempt.failOverAfterMs);
     try {
-      const limits = { timeoutMs: waitMs + timeoutMs, slowResponseMaxMs, signal };
+      const slow = request.slowResponse;
+      const onLate = (late: HttpResponse) => slow?.onLate(parseResponse(url, late, expects));
+      const limits = {
+        timeoutMs: waitMs + timeoutMs,
+        slowResponse: slow && { ...slow, onLate },
+        signal,
+      };
       const httpAttempt = { method, path, headers, body, ...limits, send: this.#send };
-      const { status, text } = await exchange(url, httpAttempt);
-      if (status >= 300) throw toError(status, text);
-      return { body: parseResponse(url, text, expects), text };
+      const response = await exchange(url, httpAttempt);
+      return { body: parseResponse(url, response, expects), text: response.text };
     } catch (error) {
       if (!signal.aborted) this.#onFailure(current, error);
       throw error;
@@ -167,7 +172,8 @@ function limitStream(options: GatewayStreamOptions): GatewayStreamOptions {
   return { lastEventId, idleTimeoutMs, connectTimeoutMs };
 }
 
-function parseResponse(url: string, text: string, expectedField: string): object {
+function parseResponse(url: string, { status, text }: HttpResponse, expectedField: string): object {
+  if (status >= 300) throw toError(status, text);
   try {
     const body: object = JSON.parse(text);
     if (expectedField in body) return body;

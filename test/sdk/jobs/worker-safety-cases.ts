@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import type { RequestListener } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
@@ -86,6 +86,51 @@ export const workerSafetyCases: readonly Case[] = [
           assert.deepEqual(await claim.catch(({ code }) => code), []);
         },
       ),
+  },
+  {
+    title: 'the jobs of a claim that is answered after its timeout are released',
+    run: async () => {
+      const events = new EventEmitter();
+      const gateway: RequestListener = async (request, response) => {
+        const body = await json(request);
+        if (request.url === '/v1/jobs/claim') events.emit('claim', response);
+        else events.emit('settle', body, response.end('{"jobs":[{"accepted":true}]}'));
+      };
+      await withMockGateway(gateway, async url => {
+        const backend = new HttpBackend([url], { requestTimeoutMs: 500 });
+        const options = { waitMs: 0, signal: new AbortController().signal };
+        const [[response]] = await Promise.all([
+          once(events, 'claim'),
+          assert.rejects(backend.claim({ worker: 'w', queues: ['q'], max: 1 }, options)),
+        ]);
+        // This round trip follows anything that the client did to the claim's connection.
+        await backend.settle([]);
+        assert.equal(response.destroyed, false, 'the client gave up the claim');
+        response.end('{"jobs":[{"id":"a","token":7}]}');
+        const [body] = await once(events, 'settle', { signal: AbortSignal.timeout(10_000) });
+        assert.deepEqual(body, { jobs: [{ id: 'a', token: 7, action: 'release' }] });
+      });
+    },
+  },
+  {
+    title: 'closing a worker ends its wait for the late response to a claim',
+    run: async () => {
+      const events = new EventEmitter();
+      await withMockGateway(
+        (request, response) => events.emit('claim', response, request.resume()),
+        async url => {
+          const closing = new AbortController();
+          const backend = new HttpBackend([url], { requestTimeoutMs: 500, signal: closing.signal });
+          const options = { waitMs: 0, signal: new AbortController().signal };
+          const [[response]] = await Promise.all([
+            once(events, 'claim'),
+            assert.rejects(backend.claim({ worker: 'w', queues: ['q'], max: 1 }, options)),
+          ]);
+          closing.abort();
+          await until('the connection to close', () => response.destroyed, 10_000);
+        },
+      );
+    },
   },
   {
     title: 'retryAll is not sent again after an unknown outcome',

@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import type { ClaimedBody, JobBody } from '../../../api/jobs/job-body.ts';
@@ -31,8 +32,8 @@ import { HttpEvents } from './http-events.ts';
  * job that was just claimed until its lease expires.
  */
 const claimWaitMaxMs = 2000;
-/** Abandoning a large claim on a slow link could cost each of its jobs an attempt. */
-const claimDownloadMaxMs = 30_000;
+/** Abandoning a claim on a slow link or gateway could cost each of its jobs an attempt. */
+const slowClaimMaxMs = 30_000;
 /** Maximum duration of a long poll for a job. A dead connection is noticed only after it. */
 const longPollMaxMs = 10_000;
 /**
@@ -48,11 +49,15 @@ export class HttpBackend implements JobBackend {
   readonly admin: AdminBackend;
   readonly #address: BackendAddress;
   readonly #calls: HttpCalls;
+  readonly #closed: AbortSignal | undefined;
 
   constructor(endpoints: readonly string[], options: BackendOptions = {}) {
     const urls = endpoints.map(url => parseGatewayUrl(url) ?? url);
     this.#address = { type: 'http', urls, access: { token: options.token, ca: options.ca } };
     this.#calls = new HttpCalls(urls, options);
+    this.#closed = options.signal;
+    // Each claim that awaits a late response listens to it.
+    if (this.#closed !== undefined) setMaxListeners(0, this.#closed);
     this.admin = createHttpAdmin(this.#calls);
   }
 
@@ -120,7 +125,11 @@ export class HttpBackend implements JobBackend {
       headers: settleFollows ? { 'x-settle-follows': 'true' } : {},
       body: { ...request, waitMs },
       expects: 'jobs',
-      slowResponseMaxMs: claimDownloadMaxMs,
+      slowResponse: {
+        maxMs: slowClaimMaxMs,
+        signal: this.#closed,
+        onLate: body => this.#release(body as Jobs<ClaimedBody>),
+      },
     });
     const response = await this.#calls.poll<Jobs<ClaimedBody>>(
       // The signal prevents a further attempt, and lets the current one deliver its jobs.
@@ -134,6 +143,15 @@ export class HttpBackend implements JobBackend {
       },
     );
     return response?.jobs ?? [];
+  }
+
+  /** Returns the jobs of a claim that was already sent again, so that they keep their attempts. */
+  #release({ jobs }: Jobs<ClaimedBody>): void {
+    if (jobs.length === 0) return;
+    // After a failure, the jobs wait for their leases to expire.
+    this.settle(jobs.map(({ id, token }) => ({ id, token, action: 'release' }))).catch(
+      () => undefined,
+    );
   }
 
   async settle(
