@@ -169,7 +169,10 @@ function listEnvironmentVariables(): string[] {
       .filter(name => name.endsWith(extension))
       .map(name => join(directory, name));
   const scripts = [...find('.', '.sh'), ...find('scripts', '.sh')];
-  const files = [...scripts, ...find(join(programPath, '..'), '.js')];
+  const files = [
+    ...scripts,
+    ...['.js', '.cjs'].flatMap(extension => find(join(programPath, '..'), extension)),
+  ];
   const code = files.map(path => readFileSync(path, 'utf8')).join('\n');
   const names = variablePatterns.flatMap(pattern => code.match(pattern) ?? []);
   return [

@@ -54,7 +54,9 @@ test('every repository path mentioned in the documentation exists', t => {
 });
 
 test('every documentation file mentioned in the source or tests exists', t => {
-  const missing = sourcesAndTests.flatMap(({ path, text }) =>
+  // These tests name the pages of earlier releases, and fail themselves if one is missing.
+  const current = sourcesAndTests.filter(({ path }) => !path.includes('/programs/release-'));
+  const missing = current.flatMap(({ path, text }) =>
     captureAll(text, /\b(docs\/[\w/-]+\.md)/g)
       .filter(page => !existsSync(page))
       .map(page => `${path}: ${page}`),
