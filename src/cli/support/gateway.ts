@@ -7,7 +7,7 @@ import { createClient } from '../../sdk/client/create-client.ts';
 import { createHttpTransport } from '../../sdk/client/http-transport.ts';
 import type { ClientSession, QueryParameters } from '../../sdk/client/transport.ts';
 import { createGatewayFetch, type GatewayFetch } from '../../sdk/http/gateway-fetch.ts';
-import { toError } from '../../sdk/http/http-error.ts';
+import { explainWrongPath, toError } from '../../sdk/http/http-error.ts';
 import { exchange } from '../../sdk/http/http-exchange.ts';
 import { GatewayPool, type GatewayRequest } from '../../sdk/session/gateway-pool.ts';
 import { type RequestOptions, Session } from '../../sdk/session/session.ts';
@@ -165,7 +165,7 @@ export class Gateway {
         signal: undefined,
         send: (url, options) => this.#fetch(url, { ...options, isSameOriginOnly }),
       });
-      if (status >= 300) throw toError(status, text);
+      if (status >= 300) throw explainWrongPath(this.url, toError(status, text));
       return text;
     } catch (error) {
       throw this.addAdvice(error);

@@ -47,7 +47,7 @@ export function createHttpTransport(pool: GatewayPool): Transport {
       return pool.request({ method: 'POST', path, body, contentType, expects: 'changed' }, attempt);
     },
     changeDeployment: (name, change, attempt) =>
-      pool.request({ ...encodeChange(name, change), expects: 'name' }, attempt).then(() => {}),
+      pool.request({ ...encodeChange(name, change), expects: 'leader' }, attempt).then(() => {}),
     getDeployment: (name, attempt) =>
       unless('deploymentNotFound', get(deploymentPath(name), 'services', attempt)),
     listDeployments: (start, attempt) =>

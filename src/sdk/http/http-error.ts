@@ -12,7 +12,7 @@ import {
 } from '../../common/errors/cluster-error.ts';
 
 /** Converts a gateway's error response to the error that the gRPC backend would throw. */
-export function toError(status: number, text: string): Error {
+export function toError(status: number, text: string, url?: string): Error {
   if (text === httpsRequiredMessage) return new ClusterError('refused', text.trim());
   const {
     code = '',
@@ -35,7 +35,18 @@ export function toError(status: number, text: string): Error {
   // Other programs have a `code` in their errors too. That of a newer gateway comes with a hint.
   const isProblem = Object.hasOwn(requestProblems, code) || (code !== '' && hint !== '');
   if (isProblem) return new RequestProblem(code as RequestProblemCode, detail, hint, more);
-  const message = `the response does not come from a gateway: HTTP ${status} ${text.slice(0, 200)}`;
+  const response = url === undefined ? 'the response' : `the response from ${url}`;
+  const message = `${response} does not come from a gateway: HTTP ${status} ${text.slice(0, 200)}`;
+  return new ClusterError('notUnderstood', message);
+}
+
+/** Explains a `notFound` that the path in the gateway's URL caused. Returns other errors unchanged. */
+export function explainWrongPath<Failure>(url: string, error: Failure): Failure | ClusterError {
+  if (!(error instanceof RequestProblem) || error.code !== 'notFound') return error;
+  const { origin, pathname } = new URL(url);
+  // A proxy that serves the gateway below this path would have removed it.
+  if (pathname === '/' || !error.message.includes(` matches ${pathname}/v1/`)) return error;
+  const message = `the gateway has no API below ${url}; remove the path and use ${origin}`;
   return new ClusterError('notUnderstood', message);
 }
 

@@ -4,7 +4,7 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { AccessOptions } from '../http/access-options.ts';
 import { type EventStreamOptions, readEventStream } from '../http/event-stream.ts';
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
-import { toError } from '../http/http-error.ts';
+import { explainWrongPath, toError } from '../http/http-error.ts';
 import { exchange, type HttpResponse, type SlowResponse } from '../http/http-exchange.ts';
 import type { Attempt, Endpoints } from './attempt.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
@@ -16,7 +16,10 @@ export type GatewayRequest = {
   readonly body?: string;
   /** Defaults to JSON. */
   readonly contentType?: string;
-  /** A field of the response, which tells it from that of another program on the same port. */
+  /**
+   * A field of the response, which tells it from that of another program on the same port. Avoid names
+   * that many APIs use, such as `id` or `state`.
+   */
   readonly expects: string;
   readonly headers?: Readonly<Record<string, string>>;
   /** Limits how long the gateway waits for the cluster, in milliseconds. Defaults to 60,000. */
@@ -142,9 +145,14 @@ export class GatewayPool implements Endpoints {
         else if (JSON.parse(event.data).code === 'lagging') return;
         else throw toError(200, event.data);
       }
-      throw new Error('the gateway closed the connection');
+      const isGateway = expects === undefined;
+      throw new Error(
+        isGateway
+          ? 'the gateway closed the connection'
+          : 'it ended before its first event; check that the URL leads to a gateway',
+      );
     } catch (cause) {
-      const error = toStreamError(url, cause);
+      const error = toStreamError(url, explainWrongPath(url, cause));
       if (!signal.aborted) this.#onFailure(current, error);
       throw error;
     } finally {
@@ -173,7 +181,7 @@ function limitStream(options: GatewayStreamOptions): GatewayStreamOptions {
 }
 
 function parseResponse(url: string, { status, text }: HttpResponse, expectedField: string): object {
-  if (status >= 300) throw toError(status, text);
+  if (status >= 300) throw explainWrongPath(url, toError(status, text, url));
   try {
     const body: object = JSON.parse(text);
     if (expectedField in body) return body;

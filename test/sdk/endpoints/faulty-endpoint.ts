@@ -7,6 +7,11 @@ const wrongResponses = {
   '404 HTML': { status: 404, type: 'text/html', body: html },
   '200 HTML': { status: 200, type: 'text/html', body: html },
   '200 {"ok":true}': { status: 200, type: 'application/json', body: '{"ok":true}' },
+  '200 typical JSON': {
+    status: 200,
+    type: 'application/json',
+    body: '{"id":"1","name":"a","state":"ok","status":"ok","count":1,"total":1,"result":1,"data":[]}',
+  },
 } as const;
 
 /**

@@ -66,7 +66,7 @@ export const workerSafetyCases: readonly Case[] = [
       withMockGateways(
         [
           (_, response) => respond(response, { ok: true }),
-          (_, response) => respond(response, { id: 'j-1', state: 'ready' }),
+          (_, response) => respond(response, { id: 'j-1', state: 'ready', leader: 'n0' }),
         ],
         async ({ client }) => assert.equal((await new Queue(client, 'q').add('a', 1)).id, 'j-1'),
       ),
@@ -139,7 +139,7 @@ export const workerSafetyCases: readonly Case[] = [
       const gateway: RequestListener = (_, response) => {
         requestCount += 1;
         if (requestCount === 1) response.destroy();
-        else response.end('{"count":1}');
+        else response.end('{"count":1,"dry_run":false}');
       };
       await withMockGateway(gateway, url =>
         assert.rejects(new Queue(url, 'q').retryAll({ state: 'dead' }), { outcome: 'unknown' }),

@@ -17,11 +17,11 @@ export function createHttpAdmin(calls: HttpCalls): AdminBackend {
   return {
     list: request => get(`/v1/jobs?${toQuery(request)}`, 'jobs'),
     dependencies: (id, from) => get(`${jobPath(id)}/after?from=${from}`, 'jobs'),
-    remove: id => calls.write({ method: 'POST', path: `${jobPath(id)}/remove`, expects: 'id' }),
+    remove: id => calls.write({ method: 'POST', path: `${jobPath(id)}/remove`, expects: 'leader' }),
     clean: (queue, body) =>
       calls.write({ method: 'POST', path: `${queuePath(queue)}/clean`, body, expects: 'ids' }),
     async applyToAll(body) {
-      const route = { method: 'POST', path: '/v1/jobs/bulk', body, expects: 'count' } as const;
+      const route = { method: 'POST', path: '/v1/jobs/bulk', body, expects: 'dry_run' } as const;
       // The route takes no idempotency key. Repeating it could requeue a job that has run again.
       return (await calls.write<{ readonly count: number }>(route, { isRepeatable: false })).count;
     },
@@ -32,14 +32,15 @@ export function createHttpAdmin(calls: HttpCalls): AdminBackend {
     },
     async appendLog(id, token, lines) {
       const path = `${jobPath(id)}/logs`;
-      const route = { method: 'POST', path, body: { token, lines }, expects: 'total' } as const;
+      const route = { method: 'POST', path, body: { token, lines }, expects: 'leader' } as const;
       return (await calls.write<{ readonly total: number }>(route)).total;
     },
     readLog: id => get(`${jobPath(id)}/logs`, 'lines'),
     putSchedule: (id, body) =>
-      calls.write({ method: 'PUT', path: schedulePath(id), body, expects: 'id' }),
+      calls.write({ method: 'PUT', path: schedulePath(id), body, expects: 'leader' }),
     getSchedule: id => get(schedulePath(id), 'queue'),
     listSchedules: (queue, start) => get(`/v1/schedules?${toQuery({ queue, start })}`, 'schedules'),
-    removeSchedule: id => calls.write({ method: 'DELETE', path: schedulePath(id), expects: 'id' }),
+    removeSchedule: id =>
+      calls.write({ method: 'DELETE', path: schedulePath(id), expects: 'leader' }),
   };
 }

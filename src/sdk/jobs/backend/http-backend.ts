@@ -69,13 +69,13 @@ export class HttpBackend implements JobBackend {
   async add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]> {
     const route = { method: 'POST', path: '/v1/jobs' } as const;
     if (jobs.length !== 1) {
-      return (await this.#calls.write<Jobs<AddedJob>>({ ...route, body: jobs, expects: 'jobs' }))
+      return (await this.#calls.write<Jobs<AddedJob>>({ ...route, body: jobs, expects: 'leader' }))
         .jobs;
     }
     const { id, state, duplicate } = await this.#calls.write<AddedJob>({
       ...route,
       body: jobs[0],
-      expects: 'state',
+      expects: 'leader',
     });
     return [{ id, state, ...(duplicate ? { duplicate } : {}) }];
   }
@@ -87,7 +87,7 @@ export class HttpBackend implements JobBackend {
     const getRoute = (attemptWaitMs: number): Route => ({
       method: 'GET',
       path: `${jobPath(id)}?wait=${attemptWaitMs / 1000}`,
-      expects: 'state',
+      expects: 'max_attempts',
     });
     // Waits for jobs must not use up the permits of the requests that would finish those jobs.
     const isUrgent = waitMs > 0 || Number.isFinite(limitMs);
@@ -103,8 +103,8 @@ export class HttpBackend implements JobBackend {
     const path = jobPath(id);
     await this.#calls.write(
       action === 'cancel'
-        ? { method: 'DELETE', path, expects: 'state' }
-        : { method: 'POST', path: `${path}/${action}`, expects: 'state' },
+        ? { method: 'DELETE', path, expects: 'leader' }
+        : { method: 'POST', path: `${path}/${action}`, expects: 'leader' },
     );
   }
 
@@ -113,7 +113,7 @@ export class HttpBackend implements JobBackend {
   }
 
   async configure(queue: string, body: QueueSettingsInput): Promise<void> {
-    await this.#calls.write({ method: 'PATCH', path: queuePath(queue), body, expects: 'queue' });
+    await this.#calls.write({ method: 'PATCH', path: queuePath(queue), body, expects: 'leader' });
   }
 
   async claim(request: ClaimOptions, options: ClaimWaitOptions): Promise<readonly ClaimedBody[]> {
