@@ -19,7 +19,7 @@ export const openDialog = new Store<DialogRequest | undefined>(undefined);
 
 export function DialogHost() {
   const request = useStore(openDialog);
-  return request === undefined ? null : <Dialog request={request} />;
+  return request === undefined ? null : <Dialog key={request} request={request} />;
 }
 
 function Dialog({ request }: { readonly request: DialogRequest }) {
@@ -29,6 +29,10 @@ function Dialog({ request }: { readonly request: DialogRequest }) {
   const [isBusy, setBusy] = useState(false);
   useLayoutEffect(() => dialog.current?.showModal(), []);
   const close = (): void => dialog.current?.close();
+  // The browser reports the closing in a later task, when the next dialog may already be open.
+  const forget = (): void => {
+    if (openDialog.value === request) openDialog.set(undefined);
+  };
   const submit = (event: SubmitEvent): void => {
     event.preventDefault();
     if (isBusy) return;
@@ -42,7 +46,7 @@ function Dialog({ request }: { readonly request: DialogRequest }) {
       });
   };
   return (
-    <dialog ref={dialog} aria-labelledby={titleId} onClose={() => openDialog.set(undefined)}>
+    <dialog ref={dialog} aria-labelledby={titleId} onClose={forget}>
       <form onSubmit={submit}>
         <h2 id={titleId}>{request.title}</h2>
         <div class="dialog-body">{request.body}</div>

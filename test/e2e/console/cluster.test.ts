@@ -146,6 +146,22 @@ consoleTest('leadership can be transferred with the keyboard alone', async (tab,
 });
 
 consoleTest(
+  'a dialog that opens before the last one has reported its closing stays open',
+  async (tab, t) => {
+    const { first } = await getRoles(tab);
+    await tab.button(`Make leader ${first}`).click();
+    await tab.dialog.waitFor();
+    await tab.page.evaluate(`new Promise(resolve => {
+    const dialog = document.querySelector('dialog');
+    dialog.addEventListener('close', () => setTimeout(resolve));
+    dialog.close();
+    document.querySelector('[aria-label="Make leader ${first}"]').click();
+  })`);
+    t.true(await tab.dialog.isVisible());
+  },
+);
+
+consoleTest(
   'the chosen theme survives a reload, and an unknown page links back',
   async (tab, t) => {
     const getBackground = () =>
