@@ -62,9 +62,28 @@ const exclusive = [
   'sdk/jobs/workers.',
 ];
 
-/** The slow tests that the gate runs: at least one for each feature. */
+/**
+ * The cluster tests that the gate runs: at least one for each feature. Together they should take about
+ * five minutes, and need only the packages that `.ci/run` installs for the gate.
+ */
 const gate: Readonly<Record<string, readonly string[]>> = {
   failover: ['e2e/failover.'],
+  upgrade: ['compatibility/rolling-upgrade.'],
+  security: ['e2e/security-rollout.', 'server/access/enforcement.'],
+  startScripts: ['e2e/scripts.', 'e2e/start.'],
+  membership: ['e2e/configuration-reload.', 'e2e/non-voters.'],
+  storage: ['e2e/corrupt-files.'],
+  backup: ['e2e/backup.'],
+  monitoring: ['e2e/health.', 'e2e/observability.'],
+  httpApi: ['e2e/curl-examples.'],
+  keysAndJournal: ['sdk/client/conformance.', 'gateway/kv/watch-routes.'],
+  locks: ['cli/lock-command.'],
+  jobs: ['e2e/jobs.', 'sdk/jobs/conformance.'],
+  endpointFailover: ['sdk/endpoints/'],
+  customMachines: ['sdk/client/machine.'],
+  etcdApi: ['e2e/etcd/etcdctl.'],
+  services: ['e2e/services.'],
+  console: ['e2e/console/security.'],
 };
 
 /** Every prefix above, so that a test can find those that match no file. */
