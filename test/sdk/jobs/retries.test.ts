@@ -11,7 +11,8 @@ import { failWith, type MockGateway, respond, withMockGateways } from '../client
 import { range } from '../client/streams.ts';
 
 const added = { id: 'j-1', state: 'ready' };
-const adding: MockGateway = (_, response) => respond(response, added);
+const addResponse = { ...added, leader: 'n0' };
+const adding: MockGateway = (_, response) => respond(response, addResponse);
 const claim = { worker: 'w', queues: ['q'], max: 1 };
 const { signal } = new AbortController();
 
@@ -45,7 +46,9 @@ test('renewals, claims and long polls do not wait behind 128 requests of a backe
   const held: ServerResponse[] = [];
   let isOpen = false;
   const gateway: MockGateway = ({ url }, response) =>
-    url === '/v1/jobs' && !isOpen ? held.push(response) : respond(response, { ...added, jobs: [] });
+    url === '/v1/jobs' && !isOpen
+      ? held.push(response)
+      : respond(response, { ...addResponse, max_attempts: 1, jobs: [] });
   await withMockGateways([gateway], async ({ endpoints }) => {
     const backend = new HttpBackend(endpoints);
     const adds = range(130).map(() => backend.add([{ payload: 1 }]));
@@ -56,7 +59,7 @@ test('renewals, claims and long polls do not wait behind 128 requests of a backe
     await backend.get('a', { waitMs: 1000, limitMs: 30_000 });
     t.is(held.length, 128);
     isOpen = true;
-    for (const response of held) respond(response, added);
+    for (const response of held) respond(response, addResponse);
     await Promise.all(adds);
   });
 });
