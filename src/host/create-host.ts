@@ -28,6 +28,7 @@ import { SnapshotInstaller } from './core/snapshot-installer.ts';
 import { Snapshotter } from './core/snapshotter.ts';
 import { CustomMachineManager } from './custom/custom-machines.ts';
 import { ExpiryTicker, type LeaderSettings } from './expiry.ts';
+import { StateVerifier } from './integrity/state-verifier.ts';
 import { JobDispatcher } from './jobs/dispatcher.ts';
 import { JobMeter } from './jobs/metrics.ts';
 import { Scheduler } from './jobs/scheduler.ts';
@@ -65,6 +66,7 @@ export type CreatedHost = HostContext & {
   readonly dispatcher: JobDispatcher;
   readonly meter: JobMeter;
   readonly customMachines: CustomMachineManager;
+  readonly verifier: StateVerifier;
   /** Starts the host. Pass `runStep` to intercept effects, for example to crash between two. */
   start(runStep?: (effects: readonly Effect[], runEffect: (effect: Effect) => void) => void): void;
   /** Persists the commit position. Call it before a graceful shutdown. */
@@ -172,7 +174,8 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
   const queries = new QueryExecutor({ ...context, ...sources, dispatcher, meter });
-  return { tasks: backgroundTasks, queries, dispatcher, nodeLease, customMachines };
+  const verifier = new StateVerifier();
+  return { tasks: backgroundTasks, queries, dispatcher, nodeLease, customMachines, verifier };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */
@@ -219,16 +222,13 @@ export function createHost(options: HostOptions): CreatedHost {
   const runEffect = createEffectRunner({ context, metadata, outbox, observer, listener });
   const {
     tasks: backgroundTasks,
-    queries,
-    dispatcher,
     nodeLease,
-    customMachines,
+    ...services
   } = createTasks(context, options, jobMeter);
+  const { customMachines } = services;
   return {
     ...context,
-    queries,
-    customMachines,
-    dispatcher,
+    ...services,
     meter: jobMeter,
     dropLogBefore: index => compactor.dropBefore(index),
     start(runStep = runAllEffects) {
