@@ -73,6 +73,8 @@ export const counterMax = 2 ** 52;
 export const initialFeatureLevel = 1;
 /** The feature level that introduced non-voting members. */
 export const nonVoterLevel = 8;
+/** The feature level that introduced state hashes, journal trimming and per-call retry records. */
+export const operationsLevel = 9;
 
 export const mebibyte = 1024 * 1024;
 

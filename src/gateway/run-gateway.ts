@@ -8,6 +8,8 @@ import { JobClaims } from '../client/jobs/claims.ts';
 import { CompletionWaiters } from '../client/jobs/completion-waiters.ts';
 import { LockWaiters } from '../client/kv/lock-waiters.ts';
 import { formatAddress, formatUrl, isWildcard, parseHost } from '../common/addresses.ts';
+import { logConditions } from '../common/conditions/condition-log.ts';
+import { ConditionMonitor } from '../common/conditions/monitor.ts';
 import {
   assertArgument,
   functionSchema,
@@ -160,12 +162,7 @@ export async function runInternalGateway(
   credentials.onChange((current, previous) => {
     if (current.mode !== previous.mode) advertiseGateway();
   });
-  const stopWatchingConfig = watchConfiguration(configuration.path, {
-    changed: newConfiguration =>
-      client.setSeedServers(listSeedServers({ ...configuration, nodes: newConfiguration.nodes })),
-    // The servers report an invalid configuration. The gateway keeps the last valid server list.
-    invalid: () => undefined,
-  });
+  const stopBackgroundTasks = startBackgroundTasks(options, context);
   return {
     port: address.port,
     get scheme() {
@@ -173,7 +170,7 @@ export async function runInternalGateway(
     },
     client: publicClient,
     stop: async () => {
-      stopWatchingConfig();
+      stopBackgroundTasks();
       acceptor.close();
       closeCredentials();
       // End pending claims so that workers can switch to another gateway immediately.
@@ -182,6 +179,27 @@ export async function runInternalGateway(
       await claims.drain(drainTimeoutMs);
       client.close();
     },
+  };
+}
+
+/** Follows the configuration file and logs conditions, until the returned function is called. */
+function startBackgroundTasks(
+  { configuration, onWarning }: GatewayOptions,
+  { gatewayClient, conditions }: GatewayContext,
+): () => void {
+  const stopWatchingConfig = watchConfiguration(configuration.path, {
+    changed: ({ nodes }) =>
+      gatewayClient.setSeedServers(listSeedServers({ ...configuration, nodes })),
+    // The servers report an invalid configuration. The gateway keeps the last valid server list.
+    invalid: () => undefined,
+  });
+  const stopLogging = logConditions(
+    () => conditions.list(),
+    (_, text) => onWarning?.(text),
+  );
+  return () => {
+    stopWatchingConfig();
+    stopLogging();
   };
 }
 
@@ -238,6 +256,7 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
     client: client.withToken(undefined),
     gatewayClient: client,
     securityMode: 'require',
+    conditions: new ConditionMonitor(options.ownServer),
     metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, limiter, slowRequests }),
     slowRequests,
     watches,

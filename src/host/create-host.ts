@@ -1,3 +1,4 @@
+import { ConditionMonitor } from '../common/conditions/monitor.ts';
 import type { Calendar } from '../common/platform/calendar.ts';
 import type { Replica } from '../consensus/state/replica.ts';
 import type { Effect, LogIndex, Position } from '../consensus/state/types.ts';
@@ -175,7 +176,7 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
   const queries = new QueryExecutor({ ...context, ...sources, dispatcher, meter });
   const verifier = new StateVerifier();
-  return { tasks: backgroundTasks, queries, dispatcher, nodeLease, customMachines, verifier };
+  return { backgroundTasks, queries, dispatcher, nodeLease, customMachines, verifier };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */
@@ -215,16 +216,13 @@ export function createHost(options: HostOptions): CreatedHost {
     applyLoop,
     requests,
     counters: createCounters(),
+    conditions: new ConditionMonitor(host.view().identity.id),
     snapshotter,
     snapshots: snapshotInstaller,
   };
   const { metadata, outbox } = options;
   const runEffect = createEffectRunner({ context, metadata, outbox, observer, listener });
-  const {
-    tasks: backgroundTasks,
-    nodeLease,
-    ...services
-  } = createTasks(context, options, jobMeter);
+  const { backgroundTasks, nodeLease, ...services } = createTasks(context, options, jobMeter);
   const { customMachines } = services;
   return {
     ...context,

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { formatAddress, type PeerAddress } from '../common/addresses.ts';
+import { logConditions } from '../common/conditions/condition-log.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import type { EventLevel } from '../common/events/messages.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
@@ -150,7 +151,9 @@ async function start(
   logWhenUpgraded(context);
   context.start();
   scrubber.start();
-  const stopAll = (): Promise<void> => stop(components, grpc, storage, eventLog);
+  const stopAll = startConditionLog(context, eventLog, () =>
+    stop(components, grpc, storage, eventLog),
+  );
   const sqliteMirror = await closeOnFailure(
     () => openSqlite(options, components, eventLog),
     stopAll,
@@ -163,6 +166,22 @@ async function start(
       await stopAll();
     }),
   });
+}
+
+/** Starts logging the server's conditions. Returns a function that ends that and calls `stop`. */
+function startConditionLog(
+  { conditions }: ServerContext,
+  eventLog: EventLog,
+  stop: () => Promise<void>,
+): () => Promise<void> {
+  const stopLogging = logConditions(
+    () => conditions.list(),
+    (level, text) => eventLog.log(level, text),
+  );
+  return () => {
+    stopLogging();
+    return stop();
+  };
 }
 
 /** Runs a startup step and cleans up if it fails, so that an embedding program can retry. */

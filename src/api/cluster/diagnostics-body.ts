@@ -2,7 +2,7 @@ import { z } from 'zod';
 import type { ClusterView } from '../../client/cluster/cluster-view.ts';
 import type { Evidence } from '../../client/cluster/diagnosis/collect-evidence.ts';
 import { diagnose } from '../../client/cluster/diagnosis/diagnose.ts';
-import { checkNames } from '../../client/cluster/diagnosis/finding.ts';
+import { checkNames } from '../../common/conditions/definition.ts';
 
 const check = z.enum(checkNames);
 const measurement = z.number().nullable();

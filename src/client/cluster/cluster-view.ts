@@ -1,3 +1,4 @@
+import { type ActiveCondition, mergeConditions } from '../../common/conditions/condition.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import { getGossipTimeoutMs } from '../../consensus/state/topology.ts';
@@ -5,7 +6,7 @@ import type { Config } from '../../consensus/state/types.ts';
 import type { ClusterClient, ServerDescription } from '../cluster-client.ts';
 import { unreachableError } from '../connection/server-calls.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
-import { assessHealth, type HealthReport } from './health.ts';
+import { assessHealth, degradeHealth, type HealthReport } from './health.ts';
 import { buildMemberView, type MemberView } from './member-view.ts';
 
 export type ForeignPeerView = ServerDescription['foreigners'][number] & { readonly metBy: string };
@@ -34,6 +35,8 @@ export type ClusterView = HealthReport & {
   readonly changes: readonly string[];
   /** Older gossip means that its server is probably down. Undefined if no server responded. */
   readonly gossipTimeoutMs?: number | undefined;
+  /** The problems that the servers, and the gateway if there is one, report about themselves. */
+  readonly conditions?: readonly ActiveCondition[];
 };
 
 const describeTimeoutMs = 1000;
@@ -103,7 +106,7 @@ export function mergeViews(
     leader ?? descriptions.toSorted((a, b) => getAppliedIndex(b) - getAppliedIndex(a))[0];
   const upgradeOutage = freshestServer?.upgradeOutage;
   const timing = freshestServer?.facts[0]?.fact.timing;
-  return {
+  const view: ClusterView = {
     ...assessHealth(members, leader?.server),
     ...(upgradeOutage === undefined ? {} : { health: 'RED', reason: upgradeOutage, survives: 0 }),
     hasUpgradeOutage: upgradeOutage !== undefined,
@@ -122,6 +125,19 @@ export function mergeViews(
       foreigners.map(peer => ({ ...peer, metBy: server })),
     ),
   };
+  // Of several reports of one problem, the most up-to-date server's is kept.
+  const reporters = freshestServer === undefined ? [] : [freshestServer, ...descriptions];
+  return addConditions(
+    view,
+    reporters.flatMap(({ conditions = [] }) => conditions),
+  );
+}
+
+/** Adds conditions to a view, and lowers its health accordingly. */
+export function addConditions(view: ClusterView, added: readonly ActiveCondition[]): ClusterView {
+  const known = view.conditions ?? [];
+  const conditions = mergeConditions([...known, ...added]);
+  return { ...view, ...degradeHealth(view, conditions.slice(known.length)), conditions };
 }
 
 const getAppliedIndex = ({ facts }: ServerDescription): number => facts[0]?.fact.applied ?? 0;

@@ -1,3 +1,4 @@
+import type { ActiveCondition } from '../../common/conditions/condition.ts';
 import { quorumSize } from '../../consensus/state/quorum.ts';
 import { isEstablished, type MemberView } from './member-view.ts';
 import { listQuotaWarnings } from './memory-status.ts';
@@ -42,6 +43,31 @@ export function assessHealth(
   if (problems.length > 0) return { health: 'YELLOW', reason, survives: tolerableFailures };
   const subject = describeServers(voters.length, members.length - voters.length);
   return { health: 'GREEN', reason: `${subject} healthy`, survives: tolerableFailures };
+}
+
+/** Maximum number of conditions whose cause the reason states. */
+const listedConditionsMax = 8;
+
+/**
+ * Lowers GREEN to YELLOW if there are conditions, and adds their causes. No condition makes health
+ * RED: load balancers would then withhold the requests that remedy it.
+ */
+export function degradeHealth(
+  { health, reason, survives }: HealthReport,
+  conditions: readonly ActiveCondition[],
+): HealthReport {
+  const causes = conditions
+    .filter(({ isAdvisory }) => !isAdvisory)
+    .sort((a, b) => Number(b.severity === 'error') - Number(a.severity === 'error'))
+    .map(({ cause }) => cause);
+  if (causes.length === 0) return { health, reason, survives };
+  const omitted = causes.splice(listedConditionsMax);
+  const text = [...causes, ...(omitted.length > 0 ? [`and ${omitted.length} more`] : [])].join(
+    '; ',
+  );
+  return health === 'GREEN'
+    ? { health: 'YELLOW', reason: text, survives }
+    : { health, reason: joinReasons(reason, text), survives };
 }
 
 function describeServers(voterCount: number, nonVoterCount: number): string {

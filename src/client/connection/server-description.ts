@@ -1,3 +1,4 @@
+import type { ActiveCondition } from '../../common/conditions/condition.ts';
 import type { Config, GossipEntry } from '../../consensus/state/types.ts';
 import type { Caller__Output as Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { Counters__Output as Counters } from '../../transport/generated/gossipraft/Counters.ts';
@@ -8,6 +9,7 @@ import type { Foreigner__Output as Foreigner } from '../../transport/generated/g
 import type { QueueActivity__Output as QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
 import type { SecurityStatus__Output as SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
 import type { Telemetry__Output as Telemetry } from '../../transport/generated/gossipraft/Telemetry.ts';
+import { readCondition } from '../../transport/wire/conditions.ts';
 import { readConfig, readGossipEntry } from '../../transport/wire/gossip.ts';
 
 /** One server's own view of the cluster. */
@@ -49,6 +51,8 @@ export type ServerDescription = {
   readonly omittedQueues?: number;
   /** Divergence and failed migrations of the server's custom state machines. */
   readonly machineProblems?: readonly string[];
+  /** The problems that the server sees; empty before version 0.5. */
+  readonly conditions?: readonly ActiveCondition[];
   /** Latencies, links and recent leaders; undefined if the server does not measure them. */
   readonly telemetry?: Telemetry | undefined;
   /** Why the server rejects reads and writes until an upgrade completes. */
@@ -79,6 +83,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   queues: description.queues,
   omittedQueues: description.omittedQueues,
   machineProblems: description.machineProblems,
+  conditions: description.conditions.map(readCondition),
   telemetry: description.telemetry ?? undefined,
   upgradeOutage: description.upgradeOutage,
   diagnostics: description.diagnostics ?? undefined,

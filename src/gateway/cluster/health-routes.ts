@@ -1,4 +1,4 @@
-import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
+import { addConditions, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { type Route, route } from '../http/route.ts';
@@ -19,8 +19,9 @@ export const healthRoutes: readonly Route[] = [
     method: 'get',
     path: '/metrics',
     permission: 'cluster:monitor',
-    async handle(ctx, { client, metrics }) {
-      metrics.observeCluster(await fetchClusterView(client, { wantsQueues: true }));
+    async handle(ctx, { client, metrics, conditions }) {
+      const view = await fetchClusterView(client, { wantsQueues: true });
+      metrics.observeCluster(addConditions(view, conditions.list()));
       ctx.type = metrics.contentType;
       ctx.body = await metrics.text();
     },
@@ -33,7 +34,7 @@ export const healthRoutes: readonly Route[] = [
  */
 async function showReadiness(
   ctx: Exchange,
-  { gatewayClient, ownServer }: GatewayContext,
+  { gatewayClient, ownServer, conditions }: GatewayContext,
 ): Promise<void> {
   const view = await fetchClusterView(
     gatewayClient,
@@ -41,6 +42,6 @@ async function showReadiness(
     ({ id, isNonVoter }) => isNonVoter !== true || id === ownServer,
   );
   assertReady(view, ownServer);
-  const { health, reason, survives, leader } = view;
+  const { health, reason, survives, leader } = addConditions(view, conditions.list());
   ctx.body = { status: 'ready', health, reason, survives, leader };
 }

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { toDetailedStatusBody, toStatusBody } from '../../api/cluster/status-body.ts';
 import { booleanParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
+import { addConditions, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { GossipEntry } from '../../consensus/state/types.ts';
 import { optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
@@ -53,7 +53,7 @@ const statusRoute = route({
   permission: 'cluster:monitor',
   query: z.strictObject({ details: booleanParam().default(false) }),
   async handle(ctx, context, { query }) {
-    const view = await fetchClusterView(context.client);
+    const view = addConditions(await fetchClusterView(context.client), context.conditions.list());
     ctx.body = query.details ? toDetailedStatusBody(view, context) : toStatusBody(view, context);
   },
 });

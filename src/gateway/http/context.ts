@@ -2,6 +2,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { JobClaims } from '../../client/jobs/claims.ts';
 import type { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
 import type { LockWaiters } from '../../client/kv/lock-waiters.ts';
+import type { ConditionMonitor } from '../../common/conditions/monitor.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
@@ -27,6 +28,8 @@ export type GatewayContext = {
    * security is off.
    */
   securityMode: Exclude<SecurityMode, 'off'> | undefined;
+  /** The gateway's own problems, which it adds to those of the servers. */
+  readonly conditions: ConditionMonitor;
   readonly metrics: GatewayMetrics;
   readonly slowRequests: SlowRequestLog;
   readonly watches: WatchHub;

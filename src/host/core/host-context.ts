@@ -1,3 +1,4 @@
+import type { ConditionMonitor } from '../../common/conditions/monitor.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 import type { ApplyLoop } from './apply-loop.ts';
 import type { Counters } from './counters.ts';
@@ -16,6 +17,7 @@ export type HostContext = {
   readonly applyLoop: ApplyLoop;
   readonly requests: PendingRequests;
   readonly counters: Counters;
+  readonly conditions: ConditionMonitor;
   readonly snapshotter: Snapshotter;
   readonly snapshots: SnapshotInstaller;
 };

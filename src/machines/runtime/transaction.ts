@@ -10,7 +10,7 @@ import {
   text,
   type Variant,
 } from '../../common/codec/codecs.ts';
-import { nonVoterLevel } from '../../common/types.ts';
+import { nonVoterLevel, operationsLevel } from '../../common/types.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { quotaLevel } from '../contract/memory-estimate.ts';
@@ -146,6 +146,7 @@ export function requiredFeatureLevel({ compare, success, failure }: Transaction)
 export const supportedFeatureLevel = Math.max(
   quotaLevel,
   nonVoterLevel,
+  operationsLevel,
   ...machines.map(({ since }) => since),
   ...[...operationRules.values(), ...conditionRules.values()].map(({ since }) => since),
 );

@@ -8,6 +8,7 @@ import type { DescribeServerRequest__Output as DescribeServerRequest } from '../
 import type { Description } from '../../transport/generated/gossipraft/Description.ts';
 import type { Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
 import type { Telemetry } from '../../transport/generated/gossipraft/Telemetry.ts';
+import { writeCondition } from '../../transport/wire/conditions.ts';
 import { writeConfig, writeGossipEntry } from '../../transport/wire/gossip.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { UnaryHandler } from './handlers.ts';
@@ -108,6 +109,7 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
       ...collectMemoryMetrics(context.applyLoop.state),
     ],
     machineProblems: context.customMachines.listProblems(),
+    conditions: context.conditions.list().map(writeCondition),
     callers: [...context.callers].slice(0, reportedCallersMax),
     staleJobTokens: context.meter.staleTokens,
   };

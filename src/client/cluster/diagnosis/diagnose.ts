@@ -1,3 +1,4 @@
+import { type CheckName, checkNames } from '../../../common/conditions/definition.ts';
 import type { ClusterView } from '../cluster-view.ts';
 import { checkCertificates } from './check-certificates.ts';
 import { checkClocks } from './check-clocks.ts';
@@ -7,22 +8,22 @@ import { checkReachability } from './check-reachability.ts';
 import { checkDisk, checkQuota } from './check-storage.ts';
 import { checkVersions } from './check-versions.ts';
 import type { Evidence } from './collect-evidence.ts';
-import {
-  type Check,
-  type CheckName,
-  type CheckResult,
-  checkNames,
-  type Finding,
-} from './finding.ts';
+import type { Check, CheckResult, Finding } from './finding.ts';
+
+/** A check that measures nothing itself: its findings are the conditions that servers report. */
+const reportedOnly: Check = () => ({ findings: [], summary: 'no server reports a problem' });
 
 const checks: Readonly<Record<CheckName, Check>> = {
   quorum: checkQuorum,
   reachability: checkReachability,
   versions: checkVersions,
+  state: reportedOnly,
   clocks: checkClocks,
   disk: checkDisk,
   quota: checkQuota,
+  limits: reportedOnly,
   certificates: checkCertificates,
+  backups: reportedOnly,
   configuration: checkConfiguration,
 };
 
@@ -38,7 +39,7 @@ export type Diagnosis = {
 
 /** Runs all checks. */
 export function diagnose(view: ClusterView, evidence: Evidence): Diagnosis {
-  const results = checkNames.map(check => ({ check, ...checks[check](view, evidence) }));
+  const results = checkNames.map(check => ({ check, ...runCheck(check, view, evidence) }));
   const findings = results.flatMap(({ check, findings }) =>
     findings.map(finding => ({ check, ...finding })),
   );
@@ -50,6 +51,26 @@ export function diagnose(view: ClusterView, evidence: Evidence): Diagnosis {
     })),
     findings: findings.sort((a, b) => Number(isError(b)) - Number(isError(a))),
   };
+}
+
+/** Runs a check and adds the reported conditions, which replace its findings about the same. */
+function runCheck(check: CheckName, view: ClusterView, evidence: Evidence): CheckResult {
+  const result = checks[check](view, evidence);
+  const reported = (view.conditions ?? [])
+    .filter(condition => condition.check === check)
+    .map(({ code, severity, servers, cause, remedy }) => ({
+      code,
+      severity,
+      servers,
+      cause,
+      remedy,
+    }));
+  if (reported.length === 0) return result;
+  const isReported = ({ code, servers }: Finding): boolean =>
+    reported.some(other => other.code === code && other.servers.join() === servers.join());
+  const findings = [...result.findings.filter(finding => !isReported(finding)), ...reported];
+  const summary = checks[check] === reportedOnly ? 'see the problems below' : result.summary;
+  return { findings, summary };
 }
 
 const isError = ({ severity }: Finding): boolean => severity === 'error';

@@ -1,18 +1,6 @@
 import type { ClusterView } from '../cluster-view.ts';
 import type { Evidence } from './collect-evidence.ts';
 
-export const checkNames = [
-  'quorum',
-  'reachability',
-  'versions',
-  'clocks',
-  'disk',
-  'quota',
-  'certificates',
-  'configuration',
-] as const;
-export type CheckName = (typeof checkNames)[number];
-
 /** A problem and its remedy. */
 export type Finding = {
   /** Stable identifier of the kind of problem, such as `clockSkew`. */

@@ -1,0 +1,33 @@
+/** The checks of `doctor`, in the order in which it prints them. */
+export const checkNames = [
+  'quorum',
+  'reachability',
+  'versions',
+  'state',
+  'clocks',
+  'disk',
+  'quota',
+  'limits',
+  'certificates',
+  'backups',
+  'configuration',
+] as const;
+export type CheckName = (typeof checkNames)[number];
+
+/** A kind of problem that makes requests fail, or soon will. */
+export type ConditionDefinition = {
+  /** The check of `doctor` that lists it. */
+  readonly check: CheckName;
+  /** An error has cost availability or fault tolerance. A warning has not yet. */
+  readonly severity: 'error' | 'warning';
+  /** The problem in general terms, without a full stop, for the alert and the manual. */
+  readonly summary: string;
+  /** What to do, in full sentences. */
+  readonly remedy: string;
+  /** Set if no request is at risk, so that health stays GREEN and no alert fires. */
+  readonly isAdvisory?: boolean;
+  /** The resource limits whose exhaustion it reports, such as `limits.httpStreamsMax`. */
+  readonly limits?: readonly string[];
+};
+
+export type ConditionDefinitions = Readonly<Record<string, ConditionDefinition>>;

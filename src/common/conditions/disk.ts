@@ -1,0 +1,4 @@
+import type { ConditionDefinitions } from './definition.ts';
+
+/** Disk space, speed and integrity. */
+export const diskConditions = {} as const satisfies ConditionDefinitions;

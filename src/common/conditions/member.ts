@@ -1,0 +1,4 @@
+import type { ConditionDefinitions } from './definition.ts';
+
+/** Membership, memory budgets and the feature level. */
+export const memberConditions = {} as const satisfies ConditionDefinitions;
