@@ -28,6 +28,7 @@ import type { LocalServer } from '../transport/local/local-server.ts';
 import { createApp } from './app.ts';
 import type { FaultInjector } from './console/fault-injector.ts';
 import type { GatewayContext } from './http/context.ts';
+import { FailureTracker } from './http/failure-tracker.ts';
 import { ConcurrencyLimiter } from './http/guards/concurrency-limiter.ts';
 import {
   extractHostNames,
@@ -185,8 +186,9 @@ export async function runInternalGateway(
 /** Follows the configuration file and logs conditions, until the returned function is called. */
 function startBackgroundTasks(
   { configuration, onWarning }: GatewayOptions,
-  { gatewayClient, conditions }: GatewayContext,
+  { gatewayClient, conditions, failures }: GatewayContext,
 ): () => void {
+  conditions.addSource(() => failures.listConditions());
   const stopWatchingConfig = watchConfiguration(configuration.path, {
     changed: ({ nodes }) =>
       gatewayClient.setSeedServers(listSeedServers({ ...configuration, nodes })),
@@ -258,6 +260,7 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
     securityMode: 'require',
     conditions: new ConditionMonitor(options.ownServer),
     metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, limiter, slowRequests }),
+    failures: new FailureTracker(),
     slowRequests,
     watches,
     streams,

@@ -1,6 +1,5 @@
 import { join } from 'node:path';
 import { formatAddress, type PeerAddress } from '../common/addresses.ts';
-import { logConditions } from '../common/conditions/condition-log.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import type { EventLevel } from '../common/events/messages.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
@@ -22,6 +21,7 @@ import { ForeignPeerTracker } from './core/foreign-peers.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import { type ServerContext, withServerContext } from './core/server-context.ts';
 import { assertServerOptions, type ServerOptions, throwUncaught } from './core/server-options.ts';
+import { startConditionLog } from './diagnostics/server-condition-log.ts';
 import { createServerProbe } from './diagnostics/server-probe.ts';
 import { bootReplica } from './lifecycle/boot-replica.ts';
 import { createTextMirror } from './lifecycle/create-text-mirror.ts';
@@ -166,22 +166,6 @@ async function start(
       await stopAll();
     }),
   });
-}
-
-/** Starts logging the server's conditions. Returns a function that ends that and calls `stop`. */
-function startConditionLog(
-  { conditions }: ServerContext,
-  eventLog: EventLog,
-  stop: () => Promise<void>,
-): () => Promise<void> {
-  const stopLogging = logConditions(
-    () => conditions.list(),
-    (level, text) => eventLog.log(level, text),
-  );
-  return () => {
-    stopLogging();
-    return stop();
-  };
 }
 
 /** Runs a startup step and cleans up if it fails, so that an embedding program can retry. */

@@ -5,6 +5,7 @@ import { collectMachineMetrics, collectMemoryMetrics } from '../../src/machines/
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import { serviceKeysTable, topKeysTable } from '../orchestrator/compose/key-table.ts';
 import { renderCli } from './cli-reference.ts';
+import { renderConditions } from './condition-reference.ts';
 import { renderConfiguration } from './configuration-reference.ts';
 import { code, codeList, renderTable } from './markdown.ts';
 import { readPage } from './pages.ts';
@@ -19,6 +20,7 @@ export const references: Readonly<Record<string, () => string[]>> = {
     '## Service keys',
     serviceKeysTable,
   ],
+  'docs/reference/conditions.md': renderConditions,
   'docs/reference/configuration.md': renderConfiguration,
   'docs/reference/errors.md': renderErrors,
   'docs/reference/metrics.md': renderMetrics,

@@ -3,6 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { stringify } from 'yaml';
+import { generatedAlerts } from '../docs/condition-reference.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { alertRules, alertsFile } from './monitoring-files.ts';
@@ -127,6 +128,15 @@ const scenarios: Readonly<
     { 'queue_oldest_ready_seconds{queue="mail"}': growing(60) },
     { QueueBacklog: [{ queue: 'mail' }] },
   ],
+  ...Object.fromEntries(
+    generatedAlerts.map(({ code, name }) => [
+      `the condition ${code}`,
+      [
+        { [`condition{code="${code}",server="n0",severity="error"}`]: constant(1) },
+        { [name.replace('GossipRaft', '')]: [{ server: 'n0' }] },
+      ],
+    ]),
+  ),
 };
 
 /** Gives each series to the gateways `a` and `b`, unless it names one. Later series win. */

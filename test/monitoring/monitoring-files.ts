@@ -14,8 +14,9 @@ type Dashboard = {
 };
 
 export const alertsFile = resolve('scripts/monitoring/alerts.yaml');
-export const alertRules: readonly AlertRule[] = parse(readFileSync(alertsFile, 'utf8')).groups[0]
-  .rules;
+export const alertRules: readonly AlertRule[] = parse(
+  readFileSync(alertsFile, 'utf8'),
+).groups.flatMap((group: { rules: readonly AlertRule[] }) => group.rules);
 export const dashboard: Dashboard = JSON.parse(
   readFileSync('scripts/monitoring/dashboard.json', 'utf8'),
 );

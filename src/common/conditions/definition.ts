@@ -26,6 +26,8 @@ export type ConditionDefinition = {
   readonly remedy: string;
   /** Set if no request is at risk, so that health stays GREEN and no alert fires. */
   readonly isAdvisory?: boolean;
+  /** The hand-written alert rule that covers it. Without one, a rule is generated. */
+  readonly alert?: string;
   /** The resource limits whose exhaustion it reports, such as `limits.httpStreamsMax`. */
   readonly limits?: readonly string[];
 };

@@ -2,6 +2,7 @@ import { clusterConditions } from './cluster.ts';
 import { credentialConditions } from './credential.ts';
 import type { ConditionDefinition } from './definition.ts';
 import { diskConditions } from './disk.ts';
+import { integrityConditions } from './integrity.ts';
 import { limitConditions } from './limit.ts';
 import { memberConditions } from './member.ts';
 import { repairConditions } from './repair.ts';
@@ -16,6 +17,7 @@ const definitions = {
   ...repairConditions,
   ...timeConditions,
   ...diskConditions,
+  ...integrityConditions,
   ...retentionConditions,
   ...memberConditions,
   ...retryConditions,

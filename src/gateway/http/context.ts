@@ -7,6 +7,7 @@ import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
+import type { FailureTracker } from './failure-tracker.ts';
 import type { ConcurrencyLimiter } from './guards/concurrency-limiter.ts';
 import type { GatewayMetrics } from './metrics/metrics.ts';
 import type { SlowRequestLog } from './slow-requests.ts';
@@ -31,6 +32,7 @@ export type GatewayContext = {
   /** The gateway's own problems, which it adds to those of the servers. */
   readonly conditions: ConditionMonitor;
   readonly metrics: GatewayMetrics;
+  readonly failures: FailureTracker;
   readonly slowRequests: SlowRequestLog;
   readonly watches: WatchHub;
   readonly streams: StreamLimiter;

@@ -1,3 +1,4 @@
+import type { Problem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 
 /** A write's slot in the concurrency limiter. */
@@ -21,6 +22,8 @@ export type GatewayState = {
   logIndex?: number | undefined;
   /** The client asked the gateway to wait, so the request's duration is not latency. */
   isLongPoll?: boolean;
+  /** The error that was sent as the response. */
+  problem?: Problem;
   /** Set once the concurrency limiter admits a write. */
   permit?: WritePermit;
 };

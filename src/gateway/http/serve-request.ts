@@ -51,6 +51,7 @@ export async function serveRequest(
     ctx.status,
     performance.now() - arrivedAtMs,
   );
+  context.failures.observe(ctx.method, routeName, ctx.state.problem);
   context.slowRequests.observe(ctx, routeName, arrivedAtMs, startedAtMs);
 }
 
@@ -84,6 +85,7 @@ function toProblem(error: unknown, { requestId: request, retryHint }: GatewaySta
 }
 
 function sendProblem(ctx: Exchange, problem: Problem): void {
+  ctx.state.problem = problem;
   ctx.status = problem.status;
   ctx.type = 'application/problem+json';
   ctx.body = JSON.stringify(problem);

@@ -68,6 +68,7 @@ export function buildView(overrides: Readonly<Record<string, ServerOverrides>>):
         openChanges: overrides[id]?.openChanges ?? [],
         isRecovering: overrides[id]?.isRecovering ?? false,
         damagedFiles: overrides[id]?.damagedFiles ?? [],
+        conditions: overrides[id]?.conditions ?? [],
         isDiskFull: overrides[id]?.isDiskFull ?? false,
         version: '0.2.0',
         commandLevel: overrides[id]?.commandLevel ?? 1,

@@ -9,6 +9,7 @@ import type { WatchHub } from '../../watch/watch-hub.ts';
 import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
 import type { SlowRequestLog } from '../slow-requests.ts';
 import { CertificateMetrics } from './certificate-metrics.ts';
+import { ConditionMetrics } from './condition-metrics.ts';
 import { JobMetrics } from './job-metrics.ts';
 import { LatencyMetrics } from './latency-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
@@ -47,6 +48,7 @@ export class GatewayMetrics {
   readonly #perServerMetrics: (Gauge | Counter)[] = [];
   readonly #jobMetrics: JobMetrics;
   readonly #certificateMetrics = new CertificateMetrics(this.#registry);
+  readonly #conditionMetrics = new ConditionMetrics(this.#registry);
   readonly #memoryMetrics = new MemoryMetrics(this.#registry);
   readonly #latencyMetrics = new LatencyMetrics(this.#registry);
   readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
@@ -177,6 +179,7 @@ export class GatewayMetrics {
     const { health, survives, term, leader, members } = view;
     this.#jobMetrics.observe(view);
     this.#certificateMetrics.observe(members);
+    this.#conditionMetrics.observe(view);
     this.#memoryMetrics.observe(members);
     this.#latencyMetrics.observe(members);
     this.#faultTolerance.set(survives);

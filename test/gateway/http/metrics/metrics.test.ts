@@ -1,13 +1,13 @@
 import test from 'ava';
 import type { ClusterView } from '../../../../src/client/cluster/cluster-view.ts';
 import { GatewayMetrics } from '../../../../src/gateway/http/metrics/metrics.ts';
+import { buildView } from '../../../client/cluster/health-cases.ts';
 import { permissiveLimiter } from '../../in-memory-gateway.ts';
 
 const members = (...ids: readonly string[]): ClusterView =>
-  ({
-    ...{ health: 'GREEN', survives: 1, term: 1, leader: ids[0], queues: [], staleJobTokens: 0 },
-    members: ids.map(id => ({ id, reachable: true, leaseRemainingMs: 0, figures: [] })),
-  }) as unknown as ClusterView;
+  buildView(
+    Object.fromEntries(ids.map(id => [id, id === ids[0] ? { own: { role: 'leader' } } : {}])),
+  );
 
 test('the gateway stops exporting Prometheus metrics for a server that has left the cluster', async t => {
   const metrics = new GatewayMetrics({
