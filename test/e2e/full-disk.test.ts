@@ -1,32 +1,14 @@
-import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync, statfsSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdirSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
 import { missingNamespaces, testUnless } from '../fixtures/prerequisites.ts';
+import { fillDisk, mountSmallDisk } from '../fixtures/small-disk.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 const test = testUnless(missingNamespaces());
 const ids = ['n0', 'n1', 'n2'];
-
-/** Mounts a 64 MiB file system and returns its path. */
-function mountSmallDisk(t: ExecutionContext): string {
-  const path = mkdtempSync(join(tmpdir(), 'gossip-raft-disk-'));
-  t.teardown(() => rmSync(path, { recursive: true }));
-  execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', path], { stdio: 'pipe' });
-  t.teardown(() => execFileSync('umount', ['-l', path]));
-  return path;
-}
-
-/** Creates a file that uses all free space on the disk, and returns its path. */
-function fillDisk(disk: string, name: string): string {
-  const { bavail, bsize } = statfsSync(disk);
-  const path = join(disk, name);
-  writeFileSync(path, Buffer.alloc(bavail * bsize));
-  return path;
-}
 
 type Fixture = {
   readonly cluster: TestCluster;
