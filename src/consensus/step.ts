@@ -84,6 +84,9 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
     case 'note':
       replica.ownFact.note = event.note;
       break;
+    case 'hashNote':
+      replica.ownFact.hashNote = event.note;
+      break;
     case 'machines':
       replica.ownFact.machines = event;
       break;

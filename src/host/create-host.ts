@@ -14,6 +14,7 @@ import type {
   Archive,
   Clock,
   CompactableLog,
+  Hashing,
   HostListener,
   Observer,
   Outbox,
@@ -47,6 +48,7 @@ export type HostOptions = {
   readonly clock: Clock;
   readonly timers: Timers;
   readonly calendar: Calendar;
+  readonly hashing: Hashing;
   readonly log: CompactableLog;
   readonly metadata: MetadataStore;
   readonly archive: Archive;
@@ -164,6 +166,7 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
     emit: event => observer.onEvent(event),
     halt: reason => listener.onHalt(reason),
   });
+  const verifier = new StateVerifier(context, options.hashing);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
   const backgroundTasks = [
     leaseManager,
@@ -172,10 +175,10 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
     scheduler,
     nodeMonitor,
     customMachines,
+    verifier,
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
   const queries = new QueryExecutor({ ...context, ...sources, dispatcher, meter });
-  const verifier = new StateVerifier();
   return { backgroundTasks, queries, dispatcher, nodeLease, customMachines, verifier };
 }
 
@@ -195,10 +198,12 @@ export function createHost(options: HostOptions): CreatedHost {
       // After a snapshot, a restart no longer needs the code of a replaced or removed version.
       if (customMachines.onStateChanged()) snapshotter.requestSnapshot();
       snapshotter.onApplied(state, entry);
+      services.verifier.onApplied(entry);
       observer.applied(entry, items);
       requests.applied(entry, items);
       jobMeter.applied(entry, items);
     },
+    replaced: () => services.verifier.onStateReplaced(),
     advanced: index => {
       host.dispatch({ type: 'applied', index, commandLevel: state.level });
       customMachines.onStateChanged();

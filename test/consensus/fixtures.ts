@@ -193,6 +193,7 @@ export function fact(
     note: undefined,
     machines: undefined,
     machineNote: undefined,
+    hashNote: undefined,
     membersHash: undefined,
     ...fields,
     term,

@@ -48,6 +48,7 @@ const isSameMembership = (a: Fact, b: Fact): boolean =>
   a.note === b.note &&
   a.machines === b.machines &&
   a.machineNote === b.machineNote &&
+  a.hashNote === b.hashNote &&
   a.membersHash === b.membersHash &&
   a.timing.heartbeatIntervalMs === b.timing.heartbeatIntervalMs &&
   a.timing.electionTimeoutMs === b.timing.electionTimeoutMs &&

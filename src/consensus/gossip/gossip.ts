@@ -152,6 +152,7 @@ export function buildOwnFact(
     note: replica.ownFact.note,
     machines: replica.ownFact.machines?.loaded,
     machineNote: replica.ownFact.machines?.note,
+    hashNote: replica.ownFact.hashNote,
     sponsor: isWaitingToJoin ? replica.newcomer.sponsor : undefined,
     membersHash: isWaitingToJoin ? identity.membersHash : undefined,
   };

@@ -48,6 +48,8 @@ export type Event =
   | { readonly type: 'snapshotFetched'; readonly position: Position | undefined }
   /** Sets opaque application data to include in this server's gossip. */
   | { readonly type: 'note'; readonly note: string | undefined }
+  /** Like `note`, for the hashes of this server's replicated state. */
+  | { readonly type: 'hashNote'; readonly note: string }
   /**
    * Sets the gossip about this server's custom state machines. A server can join only if it has
    * loaded all `required` labels.

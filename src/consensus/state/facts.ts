@@ -150,6 +150,8 @@ export type Fact = {
   readonly machines?: string | undefined;
   /** Like `note`, for the status of the owner's custom state machines. */
   readonly machineNote?: string | undefined;
+  /** Like `note`, for the hashes of the owner's replicated state. */
+  readonly hashNote?: string | undefined;
 
   /**
    * Set only before the server joins a cluster: the data directory ID of the peer that it has

@@ -300,6 +300,8 @@ export type OwnGossipState = {
   mustRepublish: boolean;
   /** Opaque application data to include in this server's gossip. */
   note: string | undefined;
+  /** Like `note`, for the hashes of this server's replicated state. */
+  hashNote?: string;
   /** The host's latest report about its custom state machines, if it has any. */
   machines?: {
     readonly loaded: string;

@@ -19,6 +19,8 @@ export type ApplyListener = {
   applying?(): void;
   /** Called after an entry is applied, with the result of each request batched in it. */
   applied(entry: Entry, items: readonly AppliedItem[]): void;
+  /** Called after a snapshot has replaced the state. */
+  replaced?(): void;
   /** Called after each time slice. All entries up to `index` are applied. */
   advanced(index: LogIndex): void;
   /** Called when a committed entry cannot be applied. The server must halt. */
@@ -59,6 +61,7 @@ export class ApplyLoop {
   /** Replaces the current state with the state of an installed snapshot. */
   replace(state: ReplicatedState): void {
     replaceState(this.state, state);
+    this.#listener.replaced?.();
     this.#listener.advanced(state.appliedIndex as LogIndex);
   }
 

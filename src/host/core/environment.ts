@@ -35,6 +35,13 @@ export type Timers = {
   slice(maxMs: number): () => boolean;
 };
 
+export type Hashing = {
+  /** Starts a hash of at least 8 bytes. All servers must use the same function. */
+  readonly createHash: () => { update(bytes: Uint8Array): unknown; digest(): Uint8Array };
+  /** The shortest time between two comparisons of the replicas' states. */
+  readonly periodMinMs: number;
+};
+
 export type Outbox = {
   /** Sends a message to a peer, best effort. Never throws or blocks. */
   send(message: Message): void;

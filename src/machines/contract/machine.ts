@@ -109,6 +109,13 @@ export type SnapshotRule<Value> = {
    */
   capture(value: Value): Iterable<unknown>;
   restore(rows: readonly unknown[]): Value;
+  /**
+   * Set if correct replicas can hold different rows. The state hash covers every other section, so
+   * its rows must depend only on the log, and not on whether the state was loaded from a snapshot.
+   */
+  readonly isLocal?: boolean;
+  /** Returns a row without the details in which correct replicas can differ, for the state hash. */
+  toCompared?(row: unknown): unknown;
 };
 
 /** Defines a state property that is recomputed on restore instead of being stored in snapshots. */
@@ -230,6 +237,8 @@ export const persisted = <Value, Row>(rule: {
   readonly row: Codec<Row>;
   readonly capture: (value: Value) => Iterable<Row>;
   readonly restore: (rows: readonly Row[]) => Value;
+  readonly isLocal?: boolean;
+  readonly toCompared?: (row: Row) => Row;
 }): SnapshotRule<Value> => rule as SnapshotRule<Value>;
 
 /** Declares a state property that is stored in snapshots as a single record. */

@@ -30,10 +30,13 @@ const optionalFlowCodec = optional(dependenciesCodec);
 
 const optionalRulesCodec = optional(retryRulesCodec);
 let lastDecodedRules = defaultRetryRules;
-/** Consecutive jobs with equal rules share one object after decoding, to save memory. */
+/**
+ * Consecutive jobs with equal rules share one object after decoding, to save memory. The encoding
+ * must not depend on that sharing, or replicas with equal jobs would have different state hashes.
+ */
 const sharedRulesCodec: Codec<JobRules> = {
   write: (writer, value) =>
-    optionalRulesCodec.write(writer, value === defaultRetryRules ? undefined : value),
+    optionalRulesCodec.write(writer, areRulesEqual(value, defaultRetryRules) ? undefined : value),
   read: reader => {
     const decodedRules = optionalRulesCodec.read(reader) ?? defaultRetryRules;
     if (!areRulesEqual(decodedRules, lastDecodedRules)) lastDecodedRules = decodedRules;

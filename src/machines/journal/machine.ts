@@ -158,6 +158,8 @@ export const journal = machine(journalSlot, {
     lastSeq: persistedValue(count(), 0),
     places: persisted({
       row: positionCodec,
+      // Each server drops the positions of the entries that it has archived.
+      isLocal: true,
       capture: (positions: PositionTable) => positions.capture(),
       restore: rows => {
         const positions = new PositionTable();

@@ -181,6 +181,10 @@ const cachedResultBytes = (cachedResult: CachedResult | undefined): number =>
 
 const resultRowCodec = fields({ sequence: count(), valueBytes: count(), result: resultCodec });
 
+/** An abort reason can quote an error of a custom machine, whose text varies with Node.js. */
+const withoutReason = (result: Result): Result =>
+  result.type === 'aborted' ? { ...result, reason: '' } : result;
+
 /** Stores the client sessions in snapshots, one record per session, least recently used first. */
 export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =>
   persisted({
@@ -200,6 +204,10 @@ export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =
           ...cachedResult,
         })),
       })),
+    toCompared: row => ({
+      ...row,
+      answers: row.answers.map(answer => ({ ...answer, result: withoutReason(answer.result) })),
+    }),
     restore: rows => {
       const sessions = createSessions(limits);
       for (const { id, floor: sequenceFloor, answers: cachedResults } of rows) {

@@ -114,37 +114,49 @@ const machineSections = machines.map(({ code, slot, since, parts: sections }) =>
 
 const isPersisted = (rule: SectionRule): rule is SnapshotRule<unknown> => 'row' in rule;
 
+/** The rows of one persisted section at one instant. */
+export type CapturedSection = {
+  readonly code: number;
+  /** The name of the machine with that code, or `runtime`. */
+  readonly machine: string;
+  readonly name: string;
+  readonly rule: SnapshotRule<unknown>;
+  readonly rows: Iterable<unknown>;
+};
+
 /**
  * Returns the current state as snapshot records. They are encoded lazily, but later changes to the
  * state do not affect them.
  */
 export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
+  const capturedSections = captureSections(state);
+  return (function* records(): Generator<Uint8Array> {
+    for (const section of capturedSections) yield* encodeSection(section);
+  })();
+}
+
+/** Captures every persisted section. Snapshots and state hashes are both made of these. */
+export function captureSections(state: ReplicatedState): readonly CapturedSection[] {
   assert(state.legacy === undefined, 'a legacy state cannot be captured in a snapshot');
-  const capturedSections: {
-    code: number;
-    name: string;
-    rule: SnapshotRule<unknown>;
-    rows: Iterable<unknown>;
-  }[] = [];
-  const captureSections = (
+  const capturedSections: CapturedSection[] = [];
+  const captureMachine = (
     code: number,
+    machine: string,
     sections: Sections,
     values: Readonly<Record<string, unknown>>,
   ): void => {
     for (const [name, rule] of sections) {
       if (isPersisted(rule))
-        capturedSections.push({ code, name, rule, rows: rule.capture(values[name]) });
+        capturedSections.push({ code, machine, name, rule, rows: rule.capture(values[name]) });
     }
   };
-  captureSections(runtimeMachineCode, runtimeSections(state.limits), runtimeValues(state));
+  captureMachine(runtimeMachineCode, 'runtime', runtimeSections(state.limits), runtimeValues(state));
   for (const { code, slot, since, parts: sections } of machineSections) {
     // Omit machines above the cluster's feature level, so that older members can read the snapshot.
     if (since > state.level) continue;
-    captureSections(code, sections, state.states[slot.name] as Readonly<Record<string, unknown>>);
+    captureMachine(code, slot.name, sections, state.states[slot.name] as Readonly<Record<string, unknown>>);
   }
-  return (function* records(): Generator<Uint8Array> {
-    for (const section of capturedSections) yield* encodeSection(section);
-  })();
+  return capturedSections;
 }
 
 /**
@@ -161,12 +173,7 @@ function* encodeSection({
   name,
   rule,
   rows,
-}: {
-  readonly code: number;
-  readonly name: string;
-  readonly rule: SnapshotRule<unknown>;
-  readonly rows: Iterable<unknown>;
-}): Generator<Uint8Array> {
+}: CapturedSection): Generator<Uint8Array> {
   const writer = new ByteWriter();
   let rowCount = 0;
   const finishRecord = (): Uint8Array => {

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { performance } from 'node:perf_hooks';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { cronCalendar } from '../../common/platform/calendar.ts';
@@ -23,9 +24,10 @@ export const systemTimers: Timers = {
   },
 };
 
-/** The production clock, timers and calendar for `createHost`. */
+/** The production clock, timers, calendar and hash for `createHost`. */
 export const systemEnvironment = {
   clock: systemClock,
   timers: systemTimers,
   calendar: cronCalendar,
+  hashing: { createHash: () => createHash('sha256'), periodMinMs: 1000 },
 } as const;

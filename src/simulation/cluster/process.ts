@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import type { NodeId } from '../../common/types.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type { Effect, Entry, Message } from '../../consensus/state/types.ts';
@@ -238,6 +239,10 @@ export class SimulatedProcess implements ProcessLifetime {
       // In the simulation, every cron pattern fires every 100 ms, so that short runs test
       // schedules.
       calendar: { next: (_pattern, _timezone, afterMs) => 100 * Math.floor(afterMs / 100 + 1) },
+      hashing: {
+        createHash: () => createHash('sha256'),
+        periodMinMs: env.options.timings.electionTimeoutMs,
+      },
       log: new SimulatedLog(this.store, {
         lifetime: this,
         disk,

@@ -41,6 +41,7 @@ export function writeFact(fact: Fact): Buffer {
   writer.latin1(34, fact.machines);
   writer.latin1(35, fact.machineNote);
   writer.text(36, fact.cutoffPuller);
+  writer.latin1(50, fact.hashNote);
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -144,6 +145,7 @@ const createBlankFact = (): PartialFact => ({
   note: undefined,
   machines: undefined,
   machineNote: undefined,
+  hashNote: undefined,
   sponsor: undefined,
   membersHash: undefined,
 });
@@ -320,5 +322,8 @@ const factReaders: FieldReaders<PartialFact> = {
   },
   [makeTag(36, 'bytes')]: (reader, fact) => {
     fact.cutoffPuller = readName(reader, 'fact.cutoffPuller');
+  },
+  [makeTag(50, 'bytes')]: (reader, fact) => {
+    fact.hashNote = readOpaque(reader, 'fact.hashNote', noteMaxBytes);
   },
 };

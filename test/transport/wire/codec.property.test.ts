@@ -60,12 +60,13 @@ const roleNames = {
   candidate: 'ROLE_CANDIDATE',
   leader: 'ROLE_LEADER',
 };
-const toLibraryFact = ({ role, note, machines, machineNote, ...fields }: Fact): object => ({
+const toLibraryFact = ({ role, note, machines, machineNote, hashNote, ...fields }: Fact): object => ({
   ...Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)),
   role: roleNames[role],
   ...(note === undefined ? {} : { note: Buffer.from(note, 'latin1') }),
   ...(machines === undefined ? {} : { machines: Buffer.from(machines, 'latin1') }),
   ...(machineNote === undefined ? {} : { machineNote: Buffer.from(machineNote, 'latin1') }),
+  ...(hashNote === undefined ? {} : { hashNote: Buffer.from(hashNote, 'latin1') }),
 });
 
 const anyCount = fc.integer({ min: 0, max: counterMax });
@@ -112,6 +113,7 @@ const anyFact = fc.record({
   note: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
   machines: fc.option(fc.constant('bank@1 bank@2'), { nil: undefined }),
   machineNote: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
+  hashNote: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
   cutoffPuller: fc.option(name, { nil: undefined }),
   membersHash: fc.option(name, { nil: undefined }),
 }) as unknown as fc.Arbitrary<Fact>;
