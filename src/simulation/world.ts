@@ -2,6 +2,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { ByteString } from '../common/codec/byte-string.ts';
 import { isMember, isMembershipStable } from '../consensus/state/quorum.ts';
 import type { Message, NodeId } from '../consensus/state/types.ts';
+import { hasVerified } from './checkers/hash-checker.ts';
 import { InvariantChecker } from './checkers/invariant-checker.ts';
 import { describeServer } from './cluster/describe-server.ts';
 import type { Environment } from './cluster/environment.ts';
@@ -340,6 +341,21 @@ export class World {
     }
     await this.#assertWatchersCatchUp();
     await this.#assertForeignClusterHealthy();
+    await this.#assertHashesAgree();
+  }
+
+  /** Checks that every member finds its final state equal to the majority's. */
+  async #assertHashesAgree(): Promise<void> {
+    const { config } = findLatestLeader(this.#servers) ?? {};
+    const members = this.#servers.filter(server => isMember(config, server));
+    if (members.length < 2) return;
+    const index = this.#checker.committedCount;
+    const areVerified = (): boolean =>
+      members.every(({ process }) => hasVerified(process?.host.verifier, index));
+    const timeoutMs = 20 * this.#options.timings.electionTimeoutMs;
+    const isDone = await this.#runUntil(this.#nowMs + timeoutMs, areVerified);
+    assertInvariant(isDone, 'liveness: a member did not compare its final state hash');
+    this.#coverage.increment('final state hashes agreed');
   }
 
   async #assertReadable(): Promise<void> {

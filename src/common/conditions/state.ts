@@ -1,4 +1,19 @@
 import type { ConditionDefinitions } from './definition.ts';
 
 /** Differences between the replicated states of servers. */
-export const stateConditions = {} as const satisfies ConditionDefinitions;
+export const stateConditions = {
+  stateDiverged: {
+    check: 'state',
+    severity: 'error',
+    summary: "A server's replicated state differs from that of a majority of the voters",
+    remedy:
+      'The server repairs itself from the majority. Find the cause: check its memory and disk, and that custom state machines are deterministic.',
+  },
+  stateDisputed: {
+    check: 'state',
+    severity: 'error',
+    summary: "The voters' replicated states differ, and no majority agrees on one",
+    remedy:
+      'Nothing is repaired automatically. Start any stopped voter. If all voters run, copy their data directories, find the correct one with local reads, and replace the other servers.',
+  },
+} as const satisfies ConditionDefinitions;

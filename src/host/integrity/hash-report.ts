@@ -31,7 +31,9 @@ const reportCodec = fields({
 });
 
 export const encodeHashReport = (report: HashReport): string =>
-  encode(reportCodec, { scheme: hashScheme, ...report } as ReturnType<typeof reportCodec.read>).toString('latin1');
+  encode(reportCodec, { scheme: hashScheme, ...report } as ReturnType<
+    typeof reportCodec.read
+  >).toString('latin1');
 
 /** Returns undefined if the server sent no report, or one of another hash scheme. */
 export function decodeHashReport(note: string | undefined): HashReport | undefined {

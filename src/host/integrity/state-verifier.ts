@@ -12,6 +12,7 @@ import {
   reportedCheckpointsMax,
 } from './hash-report.ts';
 import type { OwnCheckpoint } from './hash-state.ts';
+import { listStateConditions } from './state-conditions.ts';
 
 /** How this server's state compared with the voters' at the checkpoint at log index `index`. */
 export type Verdict =
@@ -58,6 +59,8 @@ export class StateVerifier {
     this.#hasher = new BackgroundHasher({ clock, timers, createHash, onHashed });
     this.#scheduler = new CheckpointScheduler(context, this.#hasher);
     this.#periodMs = 2 ** this.#chooseOwnExponent(false);
+    const { id } = context.host.view().identity;
+    context.conditions.addSource(() => listStateConditions(id, this.#comparison));
   }
 
   /** The result of the latest conclusive comparison. */
@@ -74,14 +77,14 @@ export class StateVerifier {
     return this.#checkpoints.at(-1);
   }
 
-  /** Figures for monitoring. `verifiedIndex` is 0 unless the verdict is `agrees`. */
-  get metrics(): Readonly<Record<string, number>> {
-    return {
-      verifiedIndex: this.#verdict.type === 'agrees' ? this.#verdict.index : 0,
-      periodMs: this.#periodMs,
-      hashingMs: Math.round(this.#hasher.totalMs),
-      longestSliceMs: Math.ceil(this.#hasher.longestSliceMs),
-    };
+  /** Figures for monitoring. `verified_index` is 0 unless the verdict is `agrees`. */
+  get figures(): { machine: string; name: string; value: number }[] {
+    return Object.entries({
+      verified_index: this.#verdict.type === 'agrees' ? this.#verdict.index : 0,
+      period_ms: this.#periodMs,
+      busy_ms: Math.round(this.#hasher.totalMs),
+      longest_slice_ms: Math.ceil(this.#hasher.longestSliceMs),
+    }).map(([name, value]) => ({ machine: 'hash', name, value }));
   }
 
   /**
@@ -201,7 +204,10 @@ export class StateVerifier {
     if (newest?.type !== 'disputed') return;
     this.#disputedSinceMs ??= nowMs;
     // The missing voters are probably down. Report the difference without them.
-    if (nowMs - this.#disputedSinceMs >= Math.max(disputePeriods * this.#periodMinMs, this.#periodMs))
+    if (
+      nowMs - this.#disputedSinceMs >=
+      Math.max(disputePeriods * this.#periodMinMs, this.#periodMs)
+    )
       this.#accept({ ...newest, type: 'noMajority' });
   }
 

@@ -150,11 +150,21 @@ export function captureSections(state: ReplicatedState): readonly CapturedSectio
         capturedSections.push({ code, machine, name, rule, rows: rule.capture(values[name]) });
     }
   };
-  captureMachine(runtimeMachineCode, 'runtime', runtimeSections(state.limits), runtimeValues(state));
+  captureMachine(
+    runtimeMachineCode,
+    'runtime',
+    runtimeSections(state.limits),
+    runtimeValues(state),
+  );
   for (const { code, slot, since, parts: sections } of machineSections) {
     // Omit machines above the cluster's feature level, so that older members can read the snapshot.
     if (since > state.level) continue;
-    captureMachine(code, slot.name, sections, state.states[slot.name] as Readonly<Record<string, unknown>>);
+    captureMachine(
+      code,
+      slot.name,
+      sections,
+      state.states[slot.name] as Readonly<Record<string, unknown>>,
+    );
   }
   return capturedSections;
 }
@@ -168,12 +178,7 @@ export function captureBackup(state: ReplicatedState): Iterable<Uint8Array> {
   return captureState({ ...state, states: { ...state.states, auth } });
 }
 
-function* encodeSection({
-  code,
-  name,
-  rule,
-  rows,
-}: CapturedSection): Generator<Uint8Array> {
+function* encodeSection({ code, name, rule, rows }: CapturedSection): Generator<Uint8Array> {
   const writer = new ByteWriter();
   let rowCount = 0;
   const finishRecord = (): Uint8Array => {

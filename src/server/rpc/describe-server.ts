@@ -106,6 +106,7 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
     figures: [
       ...collectMachineMetrics(context.applyLoop.state),
       { machine: 'custom', name: 'diverged', value: context.customMachines.divergedCount },
+      ...context.verifier.figures,
       ...collectMemoryMetrics(context.applyLoop.state),
     ],
     machineProblems: context.customMachines.listProblems(),

@@ -28,6 +28,7 @@ import { KeyHistory } from '../linearizability/key-history.ts';
 import { StoreHistory } from '../linearizability/store-history.ts';
 import { serializeResults } from '../models/model-log.ts';
 import { assertDurable, type DurableState } from './durability-checker.ts';
+import { HashChecker } from './hash-checker.ts';
 import { StateChecker } from './state-checker.ts';
 
 /** A server's internal state, exposed to the invariant checker. */
@@ -85,6 +86,7 @@ export class InvariantChecker {
   #servers: readonly ObservedServer[] = [];
   readonly acked = new Map<string, AckedBatch>();
   readonly keys = new KeyHistory();
+  readonly hashes = new HashChecker();
   readonly store: StoreHistory;
   readonly stateChecker: StateChecker;
   readonly #now: () => number;

@@ -299,6 +299,7 @@ export class SimulatedProcess implements ProcessLifetime {
 
   #runEffects(effects: readonly Effect[], runEffect: (effect: Effect) => void): void {
     this.#options.owner.beforeEffects();
+    this.#options.env.checker.hashes.check(this.#options.id, this.host.verifier);
     const crashIndex = this.#pickCrashPoint(effects);
     for (const [index, effect] of effects.entries()) {
       if (index === crashIndex) break;

@@ -60,7 +60,14 @@ const roleNames = {
   candidate: 'ROLE_CANDIDATE',
   leader: 'ROLE_LEADER',
 };
-const toLibraryFact = ({ role, note, machines, machineNote, hashNote, ...fields }: Fact): object => ({
+const toLibraryFact = ({
+  role,
+  note,
+  machines,
+  machineNote,
+  hashNote,
+  ...fields
+}: Fact): object => ({
   ...Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)),
   role: roleNames[role],
   ...(note === undefined ? {} : { note: Buffer.from(note, 'latin1') }),
