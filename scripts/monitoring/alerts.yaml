@@ -215,6 +215,22 @@ groups:
         annotations:
           summary: A custom state machine cannot start, cannot migrate or has diverged{{ with $labels.server }} ({{ . }}){{ end }}
           description: Read the server's log, correct the state machine and restart the server with it.
+      - alert: GossipRaftRepairRunning
+        expr: max by (job, server) (gossip_raft_condition{code="repairRunning"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A server is replacing its diverged state with the majority's and serves no reads{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Wait for the repair to finish. Then check the memory and disk of the server, and keep the directory diverged-INDEX in its data directory for a bug report.
+      - alert: GossipRaftRepairStuck
+        expr: max by (job, server) (gossip_raft_condition{code="repairStuck"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A server cannot repair its diverged state and serves no reads{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Start all voters and check their disk space and logs. If the state keeps diverging, check that custom state machines are deterministic and equal on all servers, or replace the server's hardware.
       - alert: GossipRaftDiskStalled
         expr: max by (job, server) (gossip_raft_condition{code="diskStalled"}) == 1
         for: 2m

@@ -92,7 +92,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     leases: restoreLeases(persistent, timings, now),
     freshness: { freshnessBound: undefined, clockTrustedSince: distantPast },
     pulling: initPullState(now),
-    disk: { unpersisted: [], isStalled: false },
+    disk: { unpersisted: [], isStalled: false, persistedGeneration: 0 },
     recovery: restoreRecovery(persistent, log, now),
   };
   syncPeers(replica);
@@ -162,7 +162,7 @@ function restoreCommit(persistent: PersistentState, log: Log): Position {
 }
 
 function restoreRecovery(persistent: PersistentState, log: Log, now: MonotonicMs): RecoveryState {
-  const { committed, removedFrom, isRecovering } = persistent.metadata;
+  const { committed, removedFrom, isRecovering, divergence } = persistent.metadata;
   return {
     isRecovering: isRecovering || !isLogIntactAtBoot(persistent, log),
     target: undefined,
@@ -170,6 +170,7 @@ function restoreRecovery(persistent: PersistentState, log: Log, now: MonotonicMs
     savedCommit: committed ?? noPosition,
     commitSavedAt: now,
     isMajorityLossReported: false,
+    divergence,
   };
 }
 

@@ -46,6 +46,10 @@ export function findViolations(replica: Replica): string[] {
     role === 'follower' || role === 'fresh' || isVoter(replica),
     'I14: only a voter campaigns or leads',
   );
+  expect(
+    role === 'follower' || role === 'fresh' || replica.recovery.divergence === undefined,
+    'rule 12: a diverged server neither campaigns nor leads',
+  );
   const termRuns = log.runs;
   expect(
     termRuns.every(

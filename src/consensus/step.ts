@@ -9,6 +9,7 @@ import { advanceMembership, onChangeMembers } from './membership/reconfigure.ts'
 import { invalidateFreshnessBound, updateFreshnessBound } from './reads/bounded-staleness.ts';
 import { endCommitDeferral, invalidateLease } from './reads/leader-lease.ts';
 import { onRead, releaseReads, startReadRound } from './reads/read-index.ts';
+import { onDiverged, onRepaired, startRepair } from './recovery/divergence.ts';
 import { advanceRecovery, learnRecoveryTarget } from './recovery/log-loss.ts';
 import { haltAfterRollback } from './recovery/rollback-detection.ts';
 import { onPersisted } from './replication/append.ts';
@@ -74,9 +75,6 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
       invalidateLease(replica);
       invalidateFreshnessBound(replica, context.now);
       break;
-    case 'persisted':
-      onPersisted(replica, event);
-      break;
     case 'applied':
       replica.appliedIndex = event.index;
       replica.commandLevel = event.commandLevel;
@@ -90,6 +88,40 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
     case 'machines':
       replica.ownFact.machines = event;
       break;
+    case 'probe':
+      if (replica.peers.has(event.peer)) sendHeartbeat(context, event.peer);
+      break;
+    case 'connected':
+      onConnected(replica, context, event.peer);
+      break;
+    case 'connectionRefused':
+      onConnectionRefused(replica, context, event.peer);
+      break;
+    default:
+      handleStorageEvent(replica, context, event);
+  }
+}
+
+type StorageEvent = Extract<
+  Event,
+  {
+    type:
+      | 'persisted'
+      | 'entriesRead'
+      | 'compacted'
+      | 'snapshotFetched'
+      | 'diverged'
+      | 'repair'
+      | 'repaired';
+  }
+>;
+
+function handleStorageEvent(replica: Replica, context: StepContext, event: StorageEvent): void {
+  switch (event.type) {
+    case 'persisted':
+      replica.disk.persistedGeneration = event.logGeneration;
+      onPersisted(replica, event);
+      break;
     case 'entriesRead':
       onEntriesRead(replica, context, event);
       break;
@@ -99,14 +131,14 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
     case 'snapshotFetched':
       onSnapshotFetched(replica, context, event);
       break;
-    case 'probe':
-      if (replica.peers.has(event.peer)) sendHeartbeat(context, event.peer);
+    case 'diverged':
+      onDiverged(replica, context, event.divergence);
       break;
-    case 'connected':
-      onConnected(replica, context, event.peer);
+    case 'repair':
+      startRepair(replica, context, event.source);
       break;
-    case 'connectionRefused':
-      onConnectionRefused(replica, context, event.peer);
+    case 'repaired':
+      onRepaired(replica, context, event.index);
       break;
     default:
       unreachable(event);

@@ -14,7 +14,7 @@ import { keepPullAlive } from './replication/pull-entries.ts';
 import { nextBatchDeadline } from './replication/serve-entries.ts';
 import { reevaluateSource } from './replication/sync-source.ts';
 import { lastPosition } from './state/log.ts';
-import { mayVote, type Replica } from './state/replica.ts';
+import { mayLead, type Replica } from './state/replica.ts';
 import { emit, type StepContext } from './state/step-context.ts';
 import { addMs } from './state/time.ts';
 import type { MonotonicMs } from './state/types.ts';
@@ -33,7 +33,7 @@ export function nextDeadline(replica: Replica): MonotonicMs {
 }
 
 const mayCampaign = (replica: Replica): boolean =>
-  replica.role !== 'leader' && !replica.disk.isStalled && mayVote(replica);
+  replica.role !== 'leader' && !replica.disk.isStalled && mayLead(replica);
 
 /** Runs the heartbeat and election timers if they are due. */
 export function onTick(replica: Replica, step: StepContext): void {

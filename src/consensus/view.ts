@@ -15,6 +15,7 @@ import {
   leaseReadRemainingMs,
   leaseRemainingMs,
 } from './reads/leader-lease.ts';
+import { canStartRepair } from './recovery/divergence.ts';
 import { getUnsavedCommit } from './recovery/log-loss.ts';
 import { peekTimestamp } from './replication/timestamps.ts';
 import type { ClusterReference } from './state/cluster-identity.ts';
@@ -23,6 +24,7 @@ import { getCluster, type Replica } from './state/replica.ts';
 import type { FreshnessBound } from './state/replica-state.ts';
 import type {
   Config,
+  Divergence,
   Envelope,
   Fact,
   Identity,
@@ -57,6 +59,10 @@ export type View = {
   readonly appliedIndex: LogIndex;
   /** The commit position, if its entry is durable here and the position has not been saved yet. */
   readonly unsavedCommit: Position | undefined;
+  /** Set while this server's state is known to differ from the majority's. */
+  readonly divergence: Divergence | undefined;
+  /** Whether a `repair` event would start a snapshot download now. */
+  readonly canStartRepair: boolean;
   /** Whether this server is the leader and has uncommitted entries. */
   readonly isCommitting: boolean;
   /** The number of extra heartbeat rounds sent for ReadIndex reads since startup. */
@@ -179,6 +185,14 @@ class ReplicaView implements View {
 
   get unsavedCommit(): Position | undefined {
     return getUnsavedCommit(this.#replica);
+  }
+
+  get divergence(): Divergence | undefined {
+    return this.#replica.recovery.divergence;
+  }
+
+  get canStartRepair(): boolean {
+    return canStartRepair(this.#replica);
   }
 
   get isCommitting(): boolean {

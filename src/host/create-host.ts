@@ -30,6 +30,7 @@ import { SnapshotInstaller } from './core/snapshot-installer.ts';
 import { Snapshotter } from './core/snapshotter.ts';
 import { CustomMachineManager } from './custom/custom-machines.ts';
 import { ExpiryTicker, type LeaderSettings } from './expiry.ts';
+import { StateRepair } from './integrity/state-repair.ts';
 import { StateVerifier } from './integrity/state-verifier.ts';
 import { JobDispatcher } from './jobs/dispatcher.ts';
 import { JobMeter } from './jobs/metrics.ts';
@@ -70,6 +71,7 @@ export type CreatedHost = HostContext & {
   readonly meter: JobMeter;
   readonly customMachines: CustomMachineManager;
   readonly verifier: StateVerifier;
+  readonly repair: StateRepair;
   /** Starts the host. Pass `runStep` to intercept effects, for example to crash between two. */
   start(runStep?: (effects: readonly Effect[], runEffect: (effect: Effect) => void) => void): void;
   /** Persists the commit position. Call it before a graceful shutdown. */
@@ -95,13 +97,14 @@ function persistCommit(host: Host, metadata: MetadataStore): void {
 
 async function stopAll(
   { host, applyLoop, snapshots, snapshotter }: HostContext,
-  backgroundTasks: readonly { stop(): void }[],
+  backgroundTasks: readonly { stop(): Promise<void> | void }[],
 ): Promise<void> {
-  for (const task of backgroundTasks) task.stop();
+  const stoppingTasks = backgroundTasks.map(async task => await task.stop());
   host.stop();
   await applyLoop.stop();
   await snapshots.stop();
   await snapshotter.stop();
+  await Promise.all(stoppingTasks);
 }
 
 function runAllEffects(effects: readonly Effect[], runEffect: (effect: Effect) => void): void {
@@ -130,6 +133,7 @@ const createSnapshotter = (
     clock,
     intervalBytes: limits.snapshotIntervalBytes,
     lastSizeBytes: snapshot.sizeBytes,
+    lastIndex: snapshot.position.index,
     onSaved: (position, savedSnapshot, durationMs) => {
       observer.snapshotSaved(position, savedSnapshot, durationMs);
       return compactor.snapshotSaved(position);
@@ -139,13 +143,13 @@ const createSnapshotter = (
 
 const createInstaller = (
   { snapshotStore, observer }: HostOptions,
-  host: Host,
-  applyLoop: ApplyLoop,
+  { host, applyLoop, snapshotter }: Pick<HostContext, 'host' | 'applyLoop' | 'snapshotter'>,
   onFailure: (error: Error) => void,
 ): SnapshotInstaller =>
   new SnapshotInstaller({
     store: snapshotStore,
-    fetched: position => host.dispatch({ type: 'snapshotFetched', position }),
+    snapshotter,
+    fetched: (position, isRepair) => host.dispatch({ type: 'snapshotFetched', position, isRepair }),
     install: fetchedState => {
       applyLoop.replace(fetchedState);
       observer.skippedTo(fetchedState.appliedIndex as LogIndex, host.view().commit.term);
@@ -179,7 +183,13 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
   const queries = new QueryExecutor({ ...context, ...sources, dispatcher, meter });
-  return { backgroundTasks, queries, dispatcher, nodeLease, customMachines, verifier };
+  const repair = new StateRepair(context, {
+    verifier,
+    store: options.snapshotStore,
+    emit: event => observer.onEvent(event),
+  });
+  const services = { queries, dispatcher, nodeLease, customMachines, verifier, repair };
+  return { backgroundTasks: [...backgroundTasks, repair], ...services };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */
@@ -212,7 +222,7 @@ export function createHost(options: HostOptions): CreatedHost {
     },
     failed: halt,
   });
-  const snapshotInstaller = createInstaller(options, host, applyLoop, halt);
+  const snapshotInstaller = createInstaller(options, { host, applyLoop, snapshotter }, halt);
   const context: HostContext = {
     clock,
     timers,

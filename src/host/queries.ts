@@ -13,7 +13,12 @@ import {
 } from './core/journal-reader.ts';
 import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
-import { fromQueryError, minIndexRejection, type ReadRejection } from './core/rejection.ts';
+import {
+  fromQueryError,
+  minIndexRejection,
+  type ReadRejection,
+  rejectIfDiverged,
+} from './core/rejection.ts';
 import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
 import type { CustomMachineManager } from './custom/custom-machines.ts';
 import { describeActivity, listWorkers, type OverviewSources } from './jobs/overview.ts';
@@ -78,6 +83,9 @@ export class QueryExecutor {
   ): Promise<QueryReply<Name>> {
     const receivedAtMs = this.#context.host.now();
     const mustWait = options.minIndex > this.#context.applyLoop.state.appliedIndex;
+    // Do not keep the client waiting for an entry only to reject its read then.
+    const diverged = mustWait ? rejectIfDiverged(this.#context) : undefined;
+    if (diverged !== undefined) return { answer: undefined, refused: diverged };
     if (mustWait && !(await this.#hasApplied(options.minIndex, options.waitMaxMs))) {
       const { appliedIndex } = this.#context.applyLoop.state;
       return { answer: undefined, refused: minIndexRejection(options.minIndex, appliedIndex) };

@@ -212,13 +212,13 @@ const createHandle = (
 /** Opens the SQLite mirror if enabled. It reads the log, so close it before the storage. */
 async function openSqlite(
   { hasDatabase, dataRoot, nodeId }: ServerOptions,
-  { context: { applyLoop, log }, raftView }: Components,
+  { context: { applyLoop, log, repair }, raftView }: Components,
   eventLog: EventLog,
 ): Promise<SqliteMirror | undefined> {
   if (hasDatabase !== true) return undefined;
   return SqliteMirror.open({
     path: join(dataRoot, nodeId, 'raft.db'),
-    sources: { applyLoop, log, view: raftView },
+    sources: { applyLoop, log, repair, view: raftView },
     onFailure: problem => eventLog.log('warn', `stopped writing raft.db: ${problem}`),
   });
 }
@@ -277,10 +277,14 @@ function assembleComponents(
   const monitors = { foreignPeers: new ForeignPeerTracker(), telemetry: new Telemetry(raftView) };
   const listener = createTransportListener(event => host.host.dispatch(event), monitors, eventLog);
   const peers = security.members;
-  const { transport, service, faults } = openTransport(options, storage, raftView, listener, peers);
+  const { transport, service, faults } = openTransport(options, storage, raftView, {
+    listener,
+    security: peers,
+    getRepair: () => host.repair,
+  });
   const snapshots = createSnapshotStore(options, storage, raftView, eventLog, textMirror, peers);
   const onConfig = (): void => updateAddresses(raftView, transport, addresses);
-  const host = createHost({
+  const host: CreatedHost = createHost({
     replica,
     state: loaded.state,
     snapshot: loaded,
@@ -296,6 +300,7 @@ function assembleComponents(
     machines: options.machines,
   });
   onConfig();
+  host.repair.onReplaced(() => textMirror?.startOver());
   const scrubber = createScrubber(options, storage, host, snapshots.fetcher, eventLog);
   const context: ServerContext = {
     ...host,

@@ -184,6 +184,7 @@ export function fact(
     memoryBudgetBytes: 0,
     isDiskStalled: false,
     isRecovering: false,
+    divergedAt: undefined,
     timing: { heartbeatIntervalMs, electionTimeoutMs, leaseMs },
     olderLeaseMs: 0,
     transferee: undefined,

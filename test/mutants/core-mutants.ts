@@ -325,7 +325,7 @@ export const coreMutants: readonly Mutant[] = [
     'a snapshot older than the commit index is installed',
     inFile(
       'consensus/replication/install-snapshot.ts',
-      "  if (position.index <= replica.commit.index || replica.role === 'leader') return;\n",
+      "  if (!isRepair && (position.index <= replica.commit.index || replica.role === 'leader')) return;\n",
       '',
     ),
   ),

@@ -43,6 +43,11 @@ import { until } from '../fixtures/until.ts';
 
 type Call = Parameters<ServerToServerHandlers['FetchSnapshot']>[0];
 
+const healthyRepair = {
+  createGuard: () => () => undefined,
+  prepareSnapshot: () => Promise.resolve(),
+};
+
 /** Aborts the call after the given number of snapshot bytes. */
 function breakAfter(call: Call, bytes: number): void {
   const write = call.write.bind(call);
@@ -101,6 +106,7 @@ test('an interrupted snapshot download resumes after the bytes already received 
     isMember: ({ id }) => id === 'n0',
     directory: source,
     sources: { state, log, archive, timers: systemTimers },
+    getRepair: () => healthyRepair,
   });
   let calls = 0;
   const FetchSnapshot: ServerToServerHandlers['FetchSnapshot'] = call => {
@@ -208,6 +214,7 @@ test('a snapshot request from a non-member is rejected', async t => {
     isMember: () => false,
     directory: tmpdir(),
     sources: undefined as never,
+    getRepair: () => healthyRepair,
   });
   const FetchSnapshot: ServerToServerHandlers['FetchSnapshot'] = call =>
     snapshotSource.serve(call, readEnvelope(requirePresent(call.request.envelope, 'envelope')));
@@ -269,7 +276,7 @@ test('a snapshot transfer splits a large batch of journal entries into chunks on
 });
 
 test('readTransferRequest rejects a snapshot request whose offset or sequence numbers are negative, fractional, NaN or too large', t => {
-  const numbers = { offset: 40, afterSeq: 3, throughSeq: 0 };
+  const numbers = { offset: 40, afterSeq: 3, throughSeq: 0, minIndex: 7 };
   const request = { envelope: null, position, ...numbers, takesParts: true };
   t.deepEqual(readTransferRequest(request), {
     known: position,
@@ -277,7 +284,7 @@ test('readTransferRequest rejects a snapshot request whose offset or sequence nu
     takesParts: true,
   });
   t.is(readTransferRequest({ ...request, position: null }).known, undefined);
-  for (const field of ['offset', 'afterSeq', 'throughSeq']) {
+  for (const field of ['offset', 'afterSeq', 'throughSeq', 'minIndex']) {
     for (const value of [-1, 0.5, Number.NaN, 2 ** 53]) {
       t.throws(() => readTransferRequest({ ...request, [field]: value }), undefined, field);
     }

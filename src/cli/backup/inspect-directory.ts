@@ -151,6 +151,13 @@ async function readLog(
   if (metadata?.isRecovering === true) {
     problems.push('the server had lost part of its log and had not finished recovering it');
   }
+  if (metadata?.divergence !== undefined) {
+    const { index, agreeing } = metadata.divergence;
+    problems.push(
+      `the state differed from the majority's at index ${index} and was not repaired, so it may ` +
+        `hold wrong values; prefer the directory of ${agreeing.join(' or ')}`,
+    );
+  }
   if (metadata?.isOutdated === true) {
     problems.push('the directory was rolled back to an older copy; later writes are missing');
   }

@@ -13,8 +13,15 @@ export type ElectionLostReason =
   | 'newerTerm'
   | 'newerConfig'
   | 'noMajority'
-  | 'recovering';
-export type StepDownReason = 'newerTerm' | 'noQuorum' | 'fruitless' | 'transferred' | 'recovering';
+  | 'recovering'
+  | 'diverged';
+export type StepDownReason =
+  | 'newerTerm'
+  | 'noQuorum'
+  | 'fruitless'
+  | 'transferred'
+  | 'recovering'
+  | 'diverged';
 export type SourceReason =
   | 'leader'
   | 'leaderUnreachable'
@@ -104,6 +111,10 @@ export type ClusterEvent =
   | { readonly type: 'logLost'; readonly heldBefore: Position; readonly last: Position }
   /** After `logLost`, the log has caught up with a current leader, so the server may vote again. */
   | { readonly type: 'logRecovered'; readonly position: Position }
+  /** This server's state differs from the majority's, so it has stopped serving. */
+  | { readonly type: 'repairStarted'; readonly index: number; readonly agreeing: readonly NodeId[] }
+  | { readonly type: 'repairInstalled'; readonly source: NodeId; readonly index: number }
+  | { readonly type: 'repairFinished'; readonly index: number }
   /** So many voters have lost log entries that no leader can be elected. */
   | { readonly type: 'majorityLost'; readonly lost: readonly NodeId[] }
   /** The sync source has no entries that extend the local log. */

@@ -134,6 +134,15 @@ const eventFormatters: EventFormatters = {
     ),
   logRecovered: ({ position }) =>
     info(`log recovered up to ${formatPosition(position)}; this server can vote again`),
+  repairStarted: ({ index, agreeing }) =>
+    warn(
+      `repair started: the state differs from that of ${agreeing.join(', ')} at index ${index}; ` +
+        'until it is repaired, this server does not lead or serve reads, snapshots or backups',
+    ),
+  repairInstalled: ({ source, index }) =>
+    info(`replaced the state with that of ${source} at index ${index}; comparing it again`),
+  repairFinished: ({ index }) =>
+    info(`repair finished: the state equals the majority's at index ${index}; serving again`),
   majorityLost: ({ lost }) =>
     error(
       `no leader can be elected safely: ${lost.join(', ')} lost log entries, and the other ` +
@@ -220,6 +229,7 @@ function formatMemberChange(change: MemberChange): string {
 
 const stepDownReasons = {
   noQuorum: 'lost contact with the majority',
+  diverged: "its state differs from the majority's",
   fruitless: 'replication stalled although followers receive heartbeats',
   newerTerm: 'there is a newer term',
   transferred: 'transferred the leadership',
@@ -230,6 +240,7 @@ const electionLostReasons = {
   anotherLeader: 'another server is the leader',
   newerTerm: 'there is a newer term',
   newerConfig: 'the cluster membership changed',
+  diverged: "its state differs from the majority's",
   noMajority: 'this server did not receive a majority of the votes',
   recovering: 'local log entries were lost',
 } as const;

@@ -7,7 +7,7 @@ import { getMsSinceLeaderChange } from '../state/leader-change.ts';
 import { lastPosition } from '../state/log.ts';
 import { findMember, isQuorum } from '../state/quorum.ts';
 import { nextRandomBetween } from '../state/random.ts';
-import { mayVote, type Replica, usesTree } from '../state/replica.ts';
+import { mayLead, mayVote, type Replica, usesTree } from '../state/replica.ts';
 import { emit, type StepContext, send } from '../state/step-context.ts';
 import { addMs, restartElectionTimer } from '../state/time.ts';
 import { baseFanOut, getRank } from '../state/topology.ts';
@@ -125,7 +125,7 @@ export function campaignIfTransferee(
   const isTransferTarget =
     fact.role === 'leader' && fact.term === replica.term && fact.transferee === replica.identity.id;
   const canCampaign = replica.role === 'follower' || replica.role === 'preCandidate';
-  if (isTransferTarget && canCampaign && mayVote(replica)) campaign(replica, step, true);
+  if (isTransferTarget && canCampaign && mayLead(replica)) campaign(replica, step, true);
 }
 
 /**

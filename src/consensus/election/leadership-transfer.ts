@@ -74,6 +74,8 @@ function findTransferProblem(
   if (replica.facts.get(transferee)?.fact.isRecovering === true) {
     return `${transferee} has lost part of its log and is still recovering`;
   }
+  if (replica.facts.get(transferee)?.fact.divergedAt !== undefined)
+    return `the state of ${transferee} differs from the majority's and is not repaired yet`;
   return isLinkUp(replica, transferee, now) ? undefined : `${transferee} cannot be reached`;
 }
 
@@ -88,6 +90,7 @@ function chooseTransferee(replica: Replica, now: MonotonicMs): NodeId | undefine
     .flatMap(({ id }) => replica.facts.get(id)?.fact ?? [])
     // A recovering server does not campaign, so writes would block until the transfer times out.
     .filter(({ isRecovering }) => !isRecovering)
+    .filter(({ divergedAt }) => divergedAt === undefined)
     .sort(
       (a, b) =>
         comparePositions(b.durable, a.durable) || getRoundTripMs(a.owner) - getRoundTripMs(b.owner),

@@ -22,7 +22,7 @@ export function observeTerm(replica: Replica, step: StepContext, term: Term): vo
 }
 
 /** Why a leader steps down. `fruitless` means that replication stalled (see stalled-leader.ts). */
-type StepDownReason = 'newerTerm' | 'noQuorum' | 'fruitless' | 'recovering';
+type StepDownReason = 'newerTerm' | 'noQuorum' | 'fruitless' | 'recovering' | 'diverged';
 
 /** Becomes a follower in the current term, ending any candidacy or leadership. */
 export function becomeFollower(

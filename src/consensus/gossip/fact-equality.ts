@@ -37,6 +37,7 @@ const isSameLogState = (a: Fact, b: Fact): boolean =>
   a.commandLevel === b.commandLevel &&
   a.memoryBudgetBytes === b.memoryBudgetBytes &&
   a.isDiskStalled === b.isDiskStalled &&
+  a.divergedAt === b.divergedAt &&
   a.isRecovering === b.isRecovering;
 
 const isSameMembership = (a: Fact, b: Fact): boolean =>

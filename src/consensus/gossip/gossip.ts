@@ -145,6 +145,7 @@ export function buildOwnFact(
     cutoffPuller: usesTree(replica) ? getCutoffPuller(replica) : undefined,
     isDiskStalled: replica.disk.isStalled,
     isRecovering: replica.recovery.isRecovering,
+    divergedAt: replica.recovery.divergence?.index,
     timing: replica.configuredTimings,
     olderLeaseMs: oldLeaseRemainingMs(replica, now),
     transferee: getAnnouncedTransferee(replica),

@@ -85,6 +85,7 @@ const hasElectionChange = (before: Fact, after: Fact): boolean =>
   before.vote !== after.vote ||
   before.support !== after.support ||
   before.isDiskStalled !== after.isDiskStalled ||
+  before.divergedAt !== after.divergedAt ||
   before.isRecovering !== after.isRecovering;
 
 /**

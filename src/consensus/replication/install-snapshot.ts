@@ -41,7 +41,7 @@ export function startSnapshotFetch(replica: Replica, step: StepContext, source: 
 export function onSnapshotFetched(
   replica: Replica,
   step: StepContext,
-  { position }: SnapshotFetchedEvent,
+  { position, isRepair = false }: SnapshotFetchedEvent,
 ): void {
   const source = replica.pulling.fetchingFrom;
   replica.pulling.fetchingFrom = undefined;
@@ -49,17 +49,25 @@ export function onSnapshotFetched(
     if (source !== undefined) excludeSourceBriefly(replica, step, source);
     return;
   }
+  // Safety rule 14: a repair discards the whole log, including entries that we have acknowledged.
+  if (isRepair && position.index < replica.log.lastIndex) return;
   // The log may have caught up during the transfer.
-  if (position.index <= replica.commit.index || replica.role === 'leader') return;
+  if (!isRepair && (position.index <= replica.commit.index || replica.role === 'leader')) return;
   // Sanity check: we have already adopted the source's term, which is at least the snapshot's.
   if (position.term > replica.term + counterJumpMax || position.index > counterMax) return;
-  installSnapshot(replica, step, position);
+  installSnapshot(replica, step, position, isRepair);
 }
 
 /**
  * Installs a snapshot. It covers only committed entries, so conflicting entries can be discarded.
+ * A repair also discards matching entries, because their content may be wrong.
  */
-function installSnapshot(replica: Replica, step: StepContext, position: Position): void {
+function installSnapshot(
+  replica: Replica,
+  step: StepContext,
+  position: Position,
+  isRepair: boolean,
+): void {
   const { log } = replica;
   // Safety rule 3: the snapshot contains entries of that term.
   observeTerm(replica, step, position.term);
@@ -68,7 +76,7 @@ function installSnapshot(replica: Replica, step: StepContext, position: Position
   if (isCampaigning) becomeFollower(replica, step, 'anotherLeader');
   if (replica.pulling.stream !== undefined) dropSource(replica, step, 'logCut');
   const hasSnapshotEntry = hasPosition(log, position) && replica.durableIndex >= position.index;
-  if (!hasSnapshotEntry) {
+  if (isRepair || !hasSnapshotEntry) {
     if (log.lastIndex > position.index) {
       recordTruncation(replica, step, (position.index + 1) as LogIndex);
     }

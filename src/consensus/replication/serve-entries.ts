@@ -100,9 +100,17 @@ function openStream(replica: Replica, step: StepContext, from: NodeId, request: 
 
 function checkPullPosition(replica: Replica, prev: Position): PullRefusedReason | undefined {
   if (replica.role === 'fresh') return 'notServing';
+  if (isSuspectAfter(replica, prev)) return 'notServing';
   if (prev.index < replica.log.base.index) return 'tooOld';
   return hasPosition(replica.log, prev) ? undefined : 'diverged';
 }
+
+/**
+ * Whether the entry after `prev` may be the cause of this server's divergence (safety rule 13).
+ * Later entries are served, because a peer may need them to win this server's vote.
+ */
+const isSuspectAfter = ({ recovery }: Replica, prev: Position): boolean =>
+  prev.index < (recovery.divergence?.index ?? 0);
 
 export function refusePull(
   replica: Replica,
@@ -145,8 +153,12 @@ const hasSwitchedSource = (replica: Replica, { id }: Puller): boolean =>
   usesTree(replica) && replica.facts.get(id)?.fact.source !== replica.identity.id;
 
 function servePuller(replica: Replica, step: StepContext, puller: Puller): void {
+  if (isSuspectAfter(replica, puller.sent)) {
+    closeStream(replica, step, puller, 'notServing');
+    return;
+  }
   if (puller.sent.index < replica.log.base.index) {
-    refuseCompacted(replica, step, puller);
+    closeStream(replica, step, puller, 'tooOld');
     return;
   }
   updatePacing(replica, puller, step.now);
@@ -194,11 +206,16 @@ export function nextBatchDeadline(replica: Replica): number {
   return earliestDeadline;
 }
 
-/** Closes a stream whose next entries have been compacted. */
-function refuseCompacted(replica: Replica, step: StepContext, { id, pullId, sent }: Puller): void {
+/** Closes a stream whose next entries cannot be sent. */
+function closeStream(
+  replica: Replica,
+  step: StepContext,
+  { id, pullId, sent }: Puller,
+  reason: PullRefusedReason,
+): void {
   replica.pullers.delete(id);
   const request = { pullId, prev: sent, logGeneration: 0 };
-  refusePull(replica, step, id, request, 'tooOld');
+  refusePull(replica, step, id, request, reason);
 }
 
 function readFromDisk(replica: Replica, step: StepContext, puller: Puller): void {

@@ -102,6 +102,7 @@ function isEligibleSource(replica: Replica, fact: Fact, now: MonotonicMs): boole
   const { identity } = replica;
   if (fact.owner === identity.id || fact.role === 'fresh') return false;
   if (!isSourceAvailable(replica, fact.owner, now)) return false;
+  if ((fact.divergedAt ?? 0) > replica.log.lastIndex) return false;
   if (usesTree(replica) && shouldAvoidSource(replica, fact.owner, now)) return false;
   if (fact.owner === replica.leader) return true;
   if (pullsThroughUs(replica, fact)) return false;
@@ -144,6 +145,7 @@ const isInTree = (replica: Replica, fact: Fact): boolean =>
 
 function getSourceCost(replica: Replica, fact: Fact, now: MonotonicMs): number {
   if (usesTree(replica)) return getTreeCost(replica, fact, now);
+  if (fact.divergedAt !== undefined) return 3 * lastResortCostMs;
   const roundTripMs = replica.peers.get(fact.owner)?.roundTripMs ?? 0;
   const loadCost = Math.max(0, fact.pullerCount - pullersWithoutPenalty) * pullerCostMs;
   const hopCost = fact.depth * hopCostMs;

@@ -46,8 +46,11 @@ export type Effect =
       readonly throughIndex: LogIndex;
       readonly maxBytes: number;
     }
-  /** Fetches the source's newest snapshot. The host responds with `snapshotFetched`. */
-  | { readonly type: 'fetchSnapshot'; readonly source: NodeId }
+  /**
+   * Fetches the source's newest snapshot. The host responds with `snapshotFetched`. A repair sets
+   * `replacesThrough`, the log index that the snapshot must cover.
+   */
+  | { readonly type: 'fetchSnapshot'; readonly source: NodeId; readonly replacesThrough?: LogIndex }
   /**
    * Discards all entries and restarts the log after `base`. Takes effect before any later append.
    */

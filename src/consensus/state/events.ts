@@ -1,6 +1,7 @@
 import type { LogIndex, MemberChange, NodeId, Position, WallMs } from '../../common/types.ts';
 import type { Entry } from './facts.ts';
 import type { Message } from './messages.ts';
+import type { Divergence } from './persistent-state.ts';
 
 /** A command to append to the log. The host chooses `id` to match the response. */
 export type Proposal = { readonly id: number; readonly payload: Uint8Array };
@@ -45,7 +46,17 @@ export type Event =
    * The result of `fetchSnapshot`: the position of the now durable snapshot, or undefined on
    * failure.
    */
-  | { readonly type: 'snapshotFetched'; readonly position: Position | undefined }
+  | {
+      readonly type: 'snapshotFetched';
+      readonly position: Position | undefined;
+      readonly isRepair?: boolean;
+    }
+  /** The host has found that this server's state differs from the majority's. */
+  | { readonly type: 'diverged'; readonly divergence: Divergence }
+  /** Replaces the state and the log of this diverged server with a snapshot of `source`. */
+  | { readonly type: 'repair'; readonly source: NodeId }
+  /** The replaced state equals the majority's at `index`. */
+  | { readonly type: 'repaired'; readonly index: number }
   /** Sets opaque application data to include in this server's gossip. */
   | { readonly type: 'note'; readonly note: string | undefined }
   /** Like `note`, for the hashes of this server's replicated state. */

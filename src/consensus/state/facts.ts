@@ -131,6 +131,8 @@ export type Fact = {
    * Whether the server has lost part of its log. If so, it neither votes nor acknowledges entries.
    */
   readonly isRecovering: boolean;
+  /** Set while the server is diverged: the log index at which its state differed. */
+  readonly divergedAt?: number | undefined;
   /** The server's heartbeat, election and lease settings. Peers log a warning if theirs differ. */
   readonly timing: Timing;
 

@@ -8,6 +8,13 @@ export type KnownBoot = {
   readonly incarnation: number;
 };
 
+/** Records that a server's state differed from the majority's at the log index `index`. */
+export type Divergence = {
+  readonly index: number;
+  /** The voters that shared the majority's state. */
+  readonly agreeing: readonly NodeId[];
+};
+
 /** State that is persisted in addition to the term, vote, configuration and log. */
 export type ReplicaMetadata = {
   /**
@@ -32,6 +39,8 @@ export type ReplicaMetadata = {
   readonly committed: Position | undefined;
   /** The most recent truncation: the first removed index and the highest removed term. */
   readonly removedFrom: Position | undefined;
+  /** Set from the detection of a divergence until its repair has been verified. */
+  readonly divergence?: Divergence | undefined;
 };
 
 /** The state that a server loads from disk at startup. */

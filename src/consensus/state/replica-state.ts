@@ -3,6 +3,7 @@ import type {
   Config,
   ConfigId,
   DirectoryId,
+  Divergence,
   Fact,
   LogIndex,
   MemberChange,
@@ -270,6 +271,8 @@ export type DiskState = {
   /** Appends that are not durable yet, oldest first. */
   unpersisted: { readonly lastIndex: LogIndex; readonly appendedAt: MonotonicMs }[];
   isStalled: boolean;
+  /** The log generation of the latest completed write. Earlier removals are durable. */
+  persistedGeneration: number;
 };
 
 /** State for detecting and recovering from log loss (see log-loss.ts). */
@@ -290,6 +293,8 @@ export type RecoveryState = {
   savedCommit: Position;
   commitSavedAt: MonotonicMs;
   isMajorityLossReported: boolean;
+  /** Set while the state is known to differ from the majority's (see divergence.ts). Persisted. */
+  divergence: Divergence | undefined;
 };
 
 /** Bookkeeping for publishing this server's own state by gossip (see gossip.ts). */

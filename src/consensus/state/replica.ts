@@ -170,9 +170,13 @@ export const getCluster = ({ config, newcomer, identity }: Replica): ClusterRefe
   clusterName: identity.clusterName,
 });
 
-/** Whether this server may vote and campaign: it is a voter and its log is intact. */
+/** Whether this server may vote: it is a voter and its log is intact. */
 export const mayVote = (replica: Replica): boolean =>
   !replica.recovery.isRecovering && isVoter(replica);
+
+/** Whether this server may campaign: it may vote and is not diverged (safety rule 12). */
+export const mayLead = (replica: Replica): boolean =>
+  replica.recovery.divergence === undefined && mayVote(replica);
 
 export const isVoter = (replica: Replica): boolean =>
   isMember(replica.config, replica.identity) &&

@@ -43,4 +43,9 @@ export type {
   UpdatePosition,
   UpdatePositionReply,
 } from './messages.ts';
-export type { KnownBoot, PersistentState, ReplicaMetadata } from './persistent-state.ts';
+export type {
+  Divergence,
+  KnownBoot,
+  PersistentState,
+  ReplicaMetadata,
+} from './persistent-state.ts';

@@ -69,6 +69,7 @@ async function sendHealth({ member }: EtcdApi, response: ServerResponse): Promis
   const isHealthy =
     member.isReady &&
     member.hasLeader &&
+    member.context.host.view().divergence === undefined &&
     (await member.linearize().then(
       () => true,
       () => false,

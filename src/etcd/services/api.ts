@@ -1,4 +1,5 @@
 import type { Type } from 'protobufjs';
+import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 import type { Call, ResponseStream } from '../core/call.ts';
 import { EtcdCaller } from '../core/caller.ts';
@@ -23,15 +24,18 @@ export class EtcdApi {
   readonly #callers = new WeakMap<Connection, EtcdCaller>();
   readonly #streams = new Map<ResponseStream, Call>();
   readonly #leaderTimer: NodeJS.Timeout;
-  readonly #unsubscribe: () => void;
+  readonly #unsubscribers: readonly (() => void)[];
   #leaderlessTimeouts = 0;
   #unaryCallCount = 0;
 
   constructor(member: EtcdMember) {
-    const { host, requests } = member.context;
+    const { host, requests, repair } = member.context;
     this.member = member;
     this.#hub = new WatchHub(() => member.states);
-    this.#unsubscribe = requests.onAdvance(() => this.#hub.sync());
+    this.#unsubscribers = [
+      requests.onAdvance(() => this.#hub.sync()),
+      repair.onDiverged(() => this.#endStreams(this.#findDivergedError('noLeader'))),
+    ];
     const { electionTimeoutMs } = host.view().timings;
     this.#leaderTimer = setInterval(() => this.#checkLeader(), electionTimeoutMs).unref();
   }
@@ -58,6 +62,9 @@ export class EtcdApi {
       if (admission !== undefined) await admission;
       const request = decode(method.requestType, bytes);
       const response = await method.unary(this.member, request, call, bytes.length);
+      // A write may have been committed, so its outcome is unknown.
+      const diverged = this.#findDivergedError('timedOut');
+      if (diverged !== undefined) return diverged;
       return Array.isArray(response) ? response : [encode(method.responseType, response)];
     } catch (error) {
       return this.toError(error);
@@ -83,6 +90,7 @@ export class EtcdApi {
     }
     try {
       await this.#admit(method, call);
+      this.#throwIfDiverged();
       if (this.#streams.size >= streamsMax) {
         throw etcdError('tooManyRequests', `this member has ${streamsMax} open streams`);
       }
@@ -105,12 +113,28 @@ export class EtcdApi {
   /** Ends the streams, so that their clients connect to another member. */
   close(): void {
     clearInterval(this.#leaderTimer);
-    this.#unsubscribe();
-    for (const responses of this.#streams.keys()) responses.end(etcdError('stopped'));
+    for (const unsubscribe of this.#unsubscribers) unsubscribe();
+    this.#endStreams();
+  }
+
+  #endStreams(error = etcdError('stopped')): void {
+    for (const responses of this.#streams.keys()) responses.end(error);
+  }
+
+  /** Both errors have the status UNAVAILABLE, on which clients try another member. */
+  #findDivergedError(name: 'noLeader' | 'timedOut'): EtcdError | undefined {
+    const rejection = rejectIfDiverged(this.member.context);
+    return rejection && etcdError(name, rejection.detail);
+  }
+
+  #throwIfDiverged(): void {
+    const error = this.#findDivergedError('noLeader');
+    if (error !== undefined) throw error;
   }
 
   #admit({ access }: Method, { caller, requiresLeader }: Call): Promise<void> | undefined {
     const { member } = this;
+    this.#throwIfDiverged();
     if (requiresLeader && !member.hasLeader) throw etcdError('noLeader');
     const admission = caller.admit(access);
     return member.isReady ? admission : Promise.resolve(admission).then(() => member.whenReady());

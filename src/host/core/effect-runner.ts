@@ -43,7 +43,7 @@ export function createEffectRunner({
       case 'resetLog':
         return log.reset(effect.base, effect.logGeneration);
       case 'fetchSnapshot':
-        return snapshots.fetch(effect.source);
+        return snapshots.fetch(effect.source, effect.replacesThrough);
       case 'loadSnapshot':
         return snapshots.load(effect.position);
       case 'send':

@@ -88,9 +88,19 @@ export type SnapshotStore = {
   ): Promise<SavedSnapshot | undefined>;
   /**
    * Downloads a peer's newest snapshot and the journal entries it covers. Resolves once both are
-   * durable locally, or to undefined if the download failed.
+   * durable locally, or to undefined if the download failed. With `replacesThrough`, the snapshot
+   * must cover that log index, and the peer's journal replaces the whole archive.
    */
-  fetch(source: NodeId): Promise<FetchedSnapshot | undefined>;
+  fetch(source: NodeId, replacesThrough?: LogIndex): Promise<FetchedSnapshot | undefined>;
+  /**
+   * Keeps the files and the captured state of a server that diverged at `index`. Never rejects: the
+   * repair matters more than the evidence.
+   */
+  keepEvidence(
+    index: number,
+    state: { readonly position: Position; readonly records: Iterable<Uint8Array> },
+    isStopped: () => boolean,
+  ): Promise<void>;
 };
 
 /** Receives notifications for logging and monitoring. It cannot affect the protocol. */

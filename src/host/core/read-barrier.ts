@@ -1,6 +1,11 @@
 import { unreachable } from '../../common/assert.ts';
 import type { HostContext } from './host-context.ts';
-import { notAppliedRejection, notLeaderRejection, type ReadRejection } from './rejection.ts';
+import {
+  notAppliedRejection,
+  notLeaderRejection,
+  type ReadRejection,
+  rejectIfDiverged,
+} from './rejection.ts';
 
 /** The consistency level of a read. `quorum` is Raft's ReadIndex. */
 export type Consistency = 'lease' | 'quorum' | 'bounded' | 'local';
@@ -48,8 +53,10 @@ export class ReadBarrier {
         this.#readBounded(options.maxStalenessMs, read, reply);
         break;
       case 'local':
-        this.#context.counters.localReads += 1;
-        reply({ value: read(), guarantee: { consistency: 'local' } });
+        this.#unlessDiverged(reply, () => {
+          this.#context.counters.localReads += 1;
+          reply({ value: read(), guarantee: { consistency: 'local' } });
+        });
         break;
       default:
         unreachable(options.consistency);
@@ -132,6 +139,12 @@ export class ReadBarrier {
     this.#whenApplied(horizon.upTo.index, reply, serveRead, remainingMs);
   }
 
+  #unlessDiverged<T>(reply: ReadCallback<T>, run: () => void): void {
+    const rejection = rejectIfDiverged(this.#context);
+    if (rejection === undefined) run();
+    else this.#reject(rejection, reply);
+  }
+
   #reject<T>(rejection: ReadRejection, reply: ReadCallback<T>): void {
     this.#context.counters.refusedReads += 1;
     reply({ refused: rejection });
@@ -150,7 +163,7 @@ export class ReadBarrier {
     const { requests, applyLoop } = this.#context;
     const reason = timeoutMs === undefined ? 'overloaded' : 'tooStale';
     const onWaitEnded = (isApplied: boolean): void => {
-      if (isApplied) run();
+      if (isApplied) this.#unlessDiverged(reply, run);
       else this.#reject(notAppliedRejection(index, reason), reply);
     };
     requests.whenApplied(index, applyLoop.state.appliedIndex, onWaitEnded, timeoutMs);

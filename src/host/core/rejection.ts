@@ -1,5 +1,6 @@
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { QueryRefusal, QueryRefused } from '../../machines/contract/machine.ts';
+import type { Host } from './host.ts';
 
 /** The reason why this server rejected a read. The read had no effect. */
 export type ReadRejection = {
@@ -50,3 +51,14 @@ export const minIndexRejection = (minIndex: number, appliedIndex: number): ReadR
   detail:
     `this server has applied entries up to ${appliedIndex}, ` + `but the read requires ${minIndex}`,
 });
+
+/**
+ * Rejects a use of this server's state while it differs from the majority's (safety rule 13). The
+ * reason is `tooStale`, on which clients of every release try another server.
+ */
+export function rejectIfDiverged({ host }: { readonly host: Host }): ReadRejection | undefined {
+  const { divergence, identity } = host.view();
+  if (divergence === undefined) return undefined;
+  const problem = `the state of ${identity.id} differs from the majority's and is being repaired`;
+  return { reason: 'tooStale', detail: `${problem}; use another server` };
+}

@@ -1,15 +1,17 @@
-import type { Entry, Position } from '../../consensus/state/types.ts';
+import type { Entry, LogIndex, Position } from '../../consensus/state/types.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { captureState } from '../../machines/runtime/snapshot-records.ts';
 import type { Clock, SavedSnapshot, SnapshotStore } from './environment.ts';
 
 export type SnapshotterOptions = {
-  readonly store: SnapshotStore;
+  readonly store: Pick<SnapshotStore, 'save'>;
   readonly clock: Clock;
   /** Bytes of log between snapshots. The size of the last snapshot is used if it is larger. */
   readonly intervalBytes: number;
   /** Size of the snapshot loaded at startup. */
   readonly lastSizeBytes: number;
+  /** Index of the snapshot loaded at startup. */
+  readonly lastIndex: number;
   /** Called after each snapshot. The next one does not start until the promise settles. */
   readonly onSaved: (
     position: Position,
@@ -29,12 +31,16 @@ export class Snapshotter {
   /** Forces a snapshot right after an upgrade. State in the 0.1 format is never snapshotted. */
   #isSnapshotForced = false;
   #lastSizeBytes: number;
+  /** Index of the newest snapshot on disk. */
+  #lastIndex: number;
+  #isPaused = false;
   #activeSave: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: SnapshotterOptions) {
     this.#options = options;
     this.#lastSizeBytes = options.lastSizeBytes;
+    this.#lastIndex = options.lastIndex;
   }
 
   /** Takes a snapshot at the next applied entry, regardless of the size of the log. */
@@ -54,17 +60,44 @@ export class Snapshotter {
     if (
       this.#bytesSinceSnapshot < thresholdBytes ||
       this.#activeSave !== undefined ||
+      this.#isPaused ||
       this.#isStopped
     )
       return;
-    this.#bytesSinceSnapshot = 0;
-    this.#isSnapshotForced = false;
-    const { term, index } = entry;
-    this.#activeSave = this.#save(state, { term, index })
-      .catch(this.#options.onFailure)
-      .finally(() => {
-        this.#activeSave = undefined;
-      });
+    this.#startSave(state, { term: entry.term, index: entry.index });
+  }
+
+  /** Records that a peer's snapshot has become the newest one. */
+  onInstalled({ index }: Position): void {
+    this.#lastIndex = Math.max(this.#lastIndex, index);
+  }
+
+  /**
+   * Takes a snapshot of `state` now, unless the newest one covers the applied entry `index`. Rejects
+   * if no such snapshot results.
+   */
+  async cover(
+    index: number,
+    state: ReplicatedState,
+    positionAt: (index: LogIndex) => Position,
+  ): Promise<void> {
+    while (this.#activeSave !== undefined) await this.#activeSave;
+    if (this.#lastIndex >= index) return;
+    if (state.legacy === undefined && !this.#isPaused && !this.#isStopped)
+      this.#startSave(state, positionAt(state.appliedIndex as LogIndex));
+    await this.#activeSave;
+    if (this.#lastIndex < index) throw new Error('this server could not save a snapshot');
+  }
+
+  /** Waits for the snapshot in progress, then runs `task` and starts no snapshot until it ends. */
+  async whilePaused(task: () => Promise<void>): Promise<void> {
+    this.#isPaused = true;
+    try {
+      await this.#activeSave;
+      await task();
+    } finally {
+      this.#isPaused = false;
+    }
   }
 
   /** Abandons any snapshot in progress. Its temporary file never becomes a snapshot. */
@@ -73,12 +106,23 @@ export class Snapshotter {
     await this.#activeSave;
   }
 
+  #startSave(state: ReplicatedState, position: Position): void {
+    this.#bytesSinceSnapshot = 0;
+    this.#isSnapshotForced = false;
+    this.#activeSave = this.#save(state, position)
+      .catch(this.#options.onFailure)
+      .finally(() => {
+        this.#activeSave = undefined;
+      });
+  }
+
   async #save(state: ReplicatedState, position: Position): Promise<void> {
     const { store, clock, onSaved } = this.#options;
     const startedAt = clock.monotonicNow();
     const savedSnapshot = await store.save(position, captureState(state), () => this.#isStopped);
     if (savedSnapshot === undefined) return;
     this.#lastSizeBytes = savedSnapshot.sizeBytes;
+    this.#lastIndex = Math.max(this.#lastIndex, position.index);
     await onSaved(position, savedSnapshot, clock.monotonicNow() - startedAt);
   }
 }

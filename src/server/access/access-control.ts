@@ -1,6 +1,7 @@
 import { AdminBootstrap } from '../../host/auth/admin-bootstrap.ts';
 import { StateFreshness } from '../../host/auth/state-freshness.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
+import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import { type AuthContext, getOwnerId } from '../../machines/auth/caller.ts';
 import type { Denial, Principal } from '../../machines/auth/principal.ts';
 import { authFeatureLevel, getAuthState } from '../../machines/auth/state.ts';
@@ -120,6 +121,8 @@ export class AccessControl {
     // an idle cluster, and the local clock may be behind the leader's.
     const authContext = { states, wallMs: Math.max(clock.wallMs, host.wallNow()) };
     const principal = this.#requiresCredentials ? caller.principal : this.identify(caller);
+    const divergedRefusal = this.#refuseIfDiverged(principal);
+    if (divergedRefusal !== undefined) return divergedRefusal;
     const denial =
       (this.isEnabled ? caller.verify(authContext) : undefined) ??
       rule.authorize(authContext, principal);
@@ -140,7 +143,8 @@ export class AccessControl {
    */
   admit(caller: Caller, rule: AccessRule, done: (refusal: Refused | undefined) => void): void {
     const refusal = this.check(caller, rule, false);
-    if (refusal?.reason !== 'REFUSAL_UNVERIFIED') done(refusal);
+    const isDiverged = this.#context.host.view().divergence !== undefined;
+    if (refusal?.reason !== 'REFUSAL_UNVERIFIED' || isDiverged) done(refusal);
     else this.whenCurrent(isCurrent => done(this.check(caller, rule, isCurrent)));
   }
 
@@ -172,6 +176,15 @@ export class AccessControl {
 
   get #isIsolated(): boolean {
     return this.#requiresCredentials && !this.#stateFreshness.isFresherThan(isolationMaxMs);
+  }
+
+  /** Tokens and the rights of users are part of the state, which a diverged server cannot trust. */
+  #refuseIfDiverged(principal: Principal | undefined): Refused | undefined {
+    if (principal?.kind !== 'token' && principal?.kind !== 'user') return undefined;
+    const rejection = rejectIfDiverged(this.#context);
+    if (rejection === undefined) return undefined;
+    const detail = `the server cannot verify the caller: ${rejection.detail}`;
+    return { reason: 'REFUSAL_UNVERIFIED', detail };
   }
 
   #mayBeStaleDenial({ code, isUnknownToken }: Denial, principal: Principal | undefined): boolean {

@@ -2,7 +2,9 @@ import { join } from 'node:path';
 import type { NodeId } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import type { SnapshotStore } from '../../host/core/environment.ts';
+import type { StateRepair } from '../../host/integrity/state-repair.ts';
 import type { EventLog } from '../../logging/event-log.ts';
+import { keepEvidence } from '../../storage/directory/evidence.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import { writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
@@ -23,6 +25,13 @@ import { resolvePeerAddresses } from './peer-addresses.ts';
 
 type Storage = ServerStorage<LoadedState>;
 
+type PeerHandlers = {
+  readonly listener: TransportListener;
+  readonly security: PeerSecurity;
+  /** The host is created after the transport. */
+  readonly getRepair: () => StateRepair;
+};
+
 /** A link is reconnected if a heartbeat stays unanswered for this many election timeouts. */
 const silentElectionTimeoutsMax = 3;
 /** A link that opened on demand closes after this many election timeouts without a request. */
@@ -33,13 +42,17 @@ export function openTransport(
   { dataRoot, nodeId, troubles: faults }: ServerOptions,
   { loaded: { state }, log, archive }: Storage,
   raftView: View,
-  listener: TransportListener,
-  security: PeerSecurity,
+  { listener, security, getRepair }: PeerHandlers,
 ): ReturnType<typeof createGrpcTransport> & { readonly faults: InjectedFaultCounts } {
   const isMember: View['isKnown'] = server => raftView.isKnown(server);
   const directory = join(dataRoot, nodeId);
   const journalSources = { state, log, archive, timers: systemTimers };
-  const snapshotSource = new SnapshotSource({ isMember, directory, sources: journalSources });
+  const snapshotSource = new SnapshotSource({
+    isMember,
+    directory,
+    sources: journalSources,
+    getRepair,
+  });
   const { transport, service } = createGrpcTransport({
     cluster: () => raftView.cluster,
     isMember,
@@ -84,7 +97,20 @@ export function createSnapshotStore(
       const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
       return writeSnapshot(nodeFileSystem, directory, header, records, isStopped);
     },
-    fetch: source => fetcher.fetch(source),
+    fetch: (source, replacesThrough) => fetcher.fetch(source, replacesThrough),
+    keepEvidence: async (index, { position, records }, isStopped) => {
+      const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
+      const evidence = { index, header, records, isStopped };
+      try {
+        const kept = await keepEvidence(nodeFileSystem, directory, evidence);
+        if (kept === undefined) return;
+        const { path, omitted } = kept;
+        const note = omitted.length > 0 ? `, except ${omitted.length} for lack of disk space` : '';
+        eventLog.log('warn', `kept the diverged files as evidence in ${path}${note}`);
+      } catch (error) {
+        eventLog.log('warn', `could not keep the diverged files: ${(error as Error).message}`);
+      }
+    },
     fetcher,
   };
 }

@@ -4,6 +4,7 @@ import { mebibyte } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
+import type { StateRepair } from '../../host/integrity/state-repair.ts';
 import { estimateJobBytes, getJobId, type JobRecord, jobStates } from '../../machines/jobs/job.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import {
@@ -31,7 +32,10 @@ const logReadMaxBytes = mebibyte;
 const logReadsPerFlushMax = 16;
 const entryTextMaxBytes = 64 * 1024;
 
-type MirrorSources = Pick<HostContext, 'applyLoop' | 'log'> & { readonly view: View };
+type MirrorSources = Pick<HostContext, 'applyLoop' | 'log'> & {
+  readonly view: View;
+  readonly repair: Pick<StateRepair, 'onReplaced'>;
+};
 
 /**
  * Mirrors jobs, queues and recent log entries to `raft.db` for inspection with SQL. The server
@@ -85,6 +89,7 @@ export class SqliteMirror {
     this.#sources = options.sources;
     this.#onFailure = options.onFailure;
     this.#thread = thread;
+    options.sources.repair.onReplaced(() => this.#requestRebuild());
     thread.on('message', ({ problem }: SqliteReply) => this.#onReply(problem));
     thread.on('error', ({ message }) => this.#onReply(message));
     this.#threadExit = new Promise(resolve => thread.once('exit', () => resolve()));
@@ -100,6 +105,12 @@ export class SqliteMirror {
     await this.#threadExit;
   }
 
+  /** Rewrites all rows at the next flush. */
+  #requestRebuild(): void {
+    this.#needsRebuild = true;
+    this.#writtenRaftState = '';
+  }
+
   #onReply(problem: string | undefined): void {
     this.#isBatchInFlight = false;
     if (problem === undefined) {
@@ -108,8 +119,7 @@ export class SqliteMirror {
     }
     // Another process holds the database lock. Rebuild once it is released.
     if (/locked|busy/i.test(problem)) {
-      this.#needsRebuild = true;
-      this.#writtenRaftState = '';
+      this.#requestRebuild();
       return;
     }
     for (const timer of this.#timers) clearInterval(timer);
@@ -201,7 +211,7 @@ export class SqliteMirror {
     const { term, vote, commit, appliedIndex } = this.#sources.view;
     const queues = this.#takeQueueRows();
     const entries = await this.#readNewEntries(appliedIndex);
-    const isCaughtUp = this.#nextEntryIndex > appliedIndex;
+    const isCaughtUp = this.#nextEntryIndex > appliedIndex && !this.#needsRebuild;
     this.#writtenRaftState = isCaughtUp ? [term, vote, commit.index, appliedIndex].join() : '';
     const meta = { term, votedFor: vote, commitIndex: commit.index, appliedIndex };
     return { meta, entries, ...queues };

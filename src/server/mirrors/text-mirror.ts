@@ -4,6 +4,7 @@ import {
   existsSync,
   readdirSync,
   renameSync,
+  rmSync,
   truncateSync,
   writeFileSync,
 } from 'node:fs';
@@ -141,6 +142,17 @@ export class TextMirror {
       this.#lastPosition = { index, term };
       this.#logLines.push(`${snapshotMarker} ${index} ${term}`);
     });
+  }
+
+  /** Starts a new logs.txt after a repair, because its lines may describe wrong entries. */
+  startOver(): void {
+    this.#defer(() => {
+      this.#logLines = [];
+      renameSync(this.#resolvePath('logs.txt'), this.#resolvePath('logs.diverged.txt'));
+      rmSync(this.#resolvePath('logs.1.txt'), { force: true });
+      this.#startNewLog(this.#lastPosition);
+    });
+    this.flush();
   }
 
   close(): void {

@@ -7,7 +7,7 @@ import {
   readBatches,
   UnreadableJournalError,
 } from '../../host/core/journal-reader.ts';
-import { notAppliedRejection } from '../../host/core/rejection.ts';
+import { notAppliedRejection, rejectIfDiverged } from '../../host/core/rejection.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
 import { captureBackup, countKeysInRecord } from '../../machines/runtime/snapshot-records.ts';
@@ -49,7 +49,7 @@ export const createBackupHandler =
     };
     const serveWhenApplied = (index: number, send: () => Promise<void>): void =>
       requests.whenApplied(index, applyLoop.state.appliedIndex, isApplied => {
-        const refusal = rejectIfUpgrading(context);
+        const refusal = rejectIfUpgrading(context) ?? rejectIfDiverged(context);
         if (refusal !== undefined)
           endStreamWith(call, { refused: hostRejectionToRefusal(refusal) });
         else if (isApplied) serve(send);
@@ -100,7 +100,7 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
     await writeWithBackpressure(call, {
       header: { position, keys: keyCount, firstSeq, lastSeq, ...(clusterId && { clusterId }) },
     });
-    const sender = new BackupItemSender(call);
+    const sender = new BackupItemSender(context, call);
     for (const record of records) {
       // Encoding a large record takes a while. Yield to flush earlier writes and handle peer
       // messages.
@@ -115,12 +115,13 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
 }
 
 async function sendJournal(
-  { applyLoop, log, archive, timers }: ServerContext,
+  context: ServerContext,
   call: Call,
   { fromSeq, throughSeq }: Pick<BackupRange, 'fromSeq' | 'throughSeq'>,
 ): Promise<void> {
+  const { applyLoop, log, archive, timers } = context;
   const sources = { state: applyLoop.state, log, archive, timers };
-  const sender = new BackupItemSender(call);
+  const sender = new BackupItemSender(context, call);
   try {
     for await (const batch of readBatches(sources, fromSeq, throughSeq)) {
       await sender.send({ type: 'batch', batch });
@@ -136,14 +137,17 @@ async function sendJournal(
 /** Sends backup parts in chunks, followed by their totals for verification. */
 class BackupItemSender {
   readonly #call: Call;
+  readonly #assertAgrees: () => void;
   readonly #counter = new BackupCounter();
   #itemCount = 0;
 
-  constructor(call: Call) {
+  constructor(context: ServerContext, call: Call) {
+    this.#assertAgrees = context.repair.createGuard();
     this.#call = call;
   }
 
   async send(item: BackupItem): Promise<void> {
+    this.#assertAgrees();
     this.#counter.add(item);
     for (const chunk of splitIntoChunks(item, this.#itemCount)) {
       await writeWithBackpressure(this.#call, { piece: writeBackupChunk(chunk) });
@@ -152,6 +156,7 @@ class BackupItemSender {
   }
 
   async end(gapReason = ''): Promise<void> {
+    this.#assertAgrees();
     await writeWithBackpressure(this.#call, {
       end: { totals: this.#counter.totals, gap: gapReason },
     });

@@ -3,6 +3,7 @@ import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import type { JournalEntry } from '../../host/core/journal-reader.ts';
 import { JournalWatch } from '../../host/core/journal-watch.ts';
 import { MachineWatch, type Watcher } from '../../host/core/machine-watch.ts';
+import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { authorizeWatch } from '../../machines/runtime/authorize.ts';
 import { decodeFilter, encodeChange } from '../../machines/runtime/query.ts';
@@ -28,7 +29,7 @@ export const watch = (context: ServerContext) => (call: Call) => {
     if (call.writableEnded) return;
     endStreamWith(call, { ended: reason });
   };
-  const refusal = rejectIfUpgrading(context);
+  const refusal = rejectIfUpgrading(context) ?? rejectIfDiverged(context);
   if (refusal !== undefined) {
     end(hostRejectionToRefusal(refusal));
     return;
@@ -64,6 +65,10 @@ function streamChanges<Name extends WatchName>(
 ): void {
   const { requests, host, access } = context;
   const { name, filter, end, caller, rule } = watch;
+  const endIfDiverged = (): void => {
+    const rejection = rejectIfDiverged(context);
+    if (rejection !== undefined) end(hostRejectionToRefusal(rejection));
+  };
   const writer = new CountedWriter<WatchReply>(call);
   const watcher: Watcher<WatchChange<Name>> = {
     get isClosed() {
@@ -97,7 +102,9 @@ function streamChanges<Name extends WatchName>(
     if (host.view().leader !== undefined) machineWatch.ping();
   }, pingIntervalMs);
   const stopMonitoring = access.monitor(caller, rule, denial => denyStream(call, denial));
+  const stopRepairListener = context.repair.onDiverged(endIfDiverged);
   const stop = (): void => {
+    stopRepairListener();
     stopMonitoring();
     clearInterval(pingTimer);
     unsubscribe();
@@ -105,6 +112,7 @@ function streamChanges<Name extends WatchName>(
   call.on('cancelled', stop);
   call.on('error', stop);
   call.on('close', stop);
+  endIfDiverged();
   // The initial empty message gives the client its starting cursor.
   machineWatch.ping();
   advance();

@@ -58,9 +58,12 @@ export class SnapshotFetcher {
     this.#options = options;
   }
 
-  /** Resolves once snapshot and journal are durable, or to undefined if the download failed. */
-  fetch(source: NodeId): Promise<FetchedSnapshot | undefined> {
-    return this.#fetch(source).catch(({ message }: Error) => {
+  /**
+   * Resolves once snapshot and journal are durable, or to undefined if the download failed. A repair
+   * passes `minIndex`, which the snapshot must cover, and gets the whole journal again.
+   */
+  fetch(source: NodeId, minIndex = 0): Promise<FetchedSnapshot | undefined> {
+    return this.#fetch(source, minIndex).catch(({ message }: Error) => {
       this.#options.log(`could not fetch a snapshot from ${source}: ${message}`);
       return undefined;
     });
@@ -94,10 +97,10 @@ export class SnapshotFetcher {
     });
   }
 
-  async #fetch(source: NodeId): Promise<FetchedSnapshot | undefined> {
+  async #fetch(source: NodeId, minIndex: number): Promise<FetchedSnapshot | undefined> {
     clearTimeout(this.#discardTimer);
     try {
-      return await this.#withClient(source, client => this.#receive(source, client));
+      return await this.#withClient(source, client => this.#receive(source, client, minIndex));
     } finally {
       // Delete the partial file after a while. The download may never be resumed, for example if
       // this server catches up from another peer's log.
@@ -131,6 +134,7 @@ export class SnapshotFetcher {
   async #receive(
     source: NodeId,
     client: InstanceType<typeof ServerToServer>,
+    minIndex: number,
   ): Promise<FetchedSnapshot> {
     const envelope = this.#options.envelope(source);
     const partialSnapshot = this.#partialSnapshot;
@@ -141,12 +145,13 @@ export class SnapshotFetcher {
     const call = client.fetchSnapshot({
       envelope: writeEnvelope(envelope),
       ...resumePoint,
-      afterSeq: this.#options.archive.lastSeq,
+      afterSeq: minIndex > 0 ? 0 : this.#options.archive.lastSeq,
+      minIndex,
       takesParts: true,
     });
     this.#snapshotCall = call;
     const fetchedSnapshot = await withReplies(call, replies =>
-      this.#persist(replies, envelope.clusterId),
+      this.#persist(replies, envelope.clusterId, minIndex),
     );
     this.#options.log(
       `fetched the snapshot at index ${fetchedSnapshot.position.index} from ${source}`,
@@ -158,14 +163,18 @@ export class SnapshotFetcher {
   async #persist(
     replies: AsyncGenerator<Reply>,
     ownClusterId: ClusterId | undefined,
+    minIndex: number,
   ): Promise<FetchedSnapshot> {
     const { directory, archive } = this.#options;
     const path = join(directory, partialFileName);
     const { position, first: firstJournalReply } = await this.#receiveFile(path, replies);
+    if (position.index < minIndex)
+      throw new Error(`the snapshot ends at index ${position.index}, before ${minIndex}`);
     // Verify first: journal entries that come with a corrupt or foreign snapshot must not be
     // stored.
     const state = await this.#verify(path, ownClusterId);
-    await archive.add(receiveBatches(firstJournalReply, replies), position.index);
+    const batches = receiveBatches(firstJournalReply, replies);
+    await archive.add(batches, position.index, { replacesAll: minIndex > 0 });
     await installFetchedSnapshot(nodeFileSystem, directory, path, position);
     this.#partialSnapshot = undefined;
     return { position, state };
@@ -291,7 +300,8 @@ async function* withIdleTimeout(call: ClientReadableStream<Reply>): AsyncGenerat
     for await (const reply of call) {
       // Time spent by the consumer does not count towards the timeout.
       clearTimeout(timer);
-      yield reply as Reply;
+      // An empty reply only shows that the source is still preparing the snapshot.
+      if ((reply as Reply).part !== undefined) yield reply as Reply;
       timer = startTimer();
     }
   } finally {

@@ -8,6 +8,7 @@ import {
   type JournalSources,
   readBatches,
 } from '../../host/core/journal-reader.ts';
+import type { StateRepair } from '../../host/integrity/state-repair.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { listSnapshotPaths, readSnapshotHeader } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
@@ -20,6 +21,8 @@ import {
 } from '../../transport/wire/snapshot.ts';
 
 const chunkBytes = 256 * 1024;
+/** The interval of empty replies while a snapshot is taken, so that the peer keeps waiting. */
+const keepAliveIntervalMs = 1000;
 
 type Call = ServerWritableStream<FetchSnapshotRequest, FetchSnapshotReply>;
 
@@ -28,16 +31,19 @@ export class SnapshotSource {
   readonly #isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
   readonly #directory: string;
   readonly #journalSources: JournalSources;
+  readonly #getRepair: () => Pick<StateRepair, 'createGuard' | 'prepareSnapshot'>;
 
   constructor(options: {
     /** Only members may download the cluster's state. */
     readonly isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
     readonly directory: string;
     readonly sources: JournalSources;
+    readonly getRepair: () => Pick<StateRepair, 'createGuard' | 'prepareSnapshot'>;
   }) {
     this.#isMember = options.isMember;
     this.#directory = options.directory;
     this.#journalSources = options.sources;
+    this.#getRepair = options.getRepair;
   }
 
   serve(call: Call, { from, fromDirectoryId }: Envelope): void {
@@ -56,15 +62,19 @@ export class SnapshotSource {
 
   async #send(call: Call): Promise<void> {
     const request = readTransferRequest(call.request);
-    const { afterSeq, throughSeq } = request;
+    const { afterSeq, throughSeq, minIndex } = request;
+    const assertAgrees = this.#getRepair().createGuard();
+    assertAgrees();
     if (throughSeq > 0) {
       // The peer is repairing its archive and needs only a range of journal entries.
       for await (const batch of readBatches(this.#journalSources, afterSeq + 1, throughSeq)) {
+        assertAgrees();
         await sendBatch(call, batch, request);
       }
       await writeWithBackpressure(call, { isComplete: true });
       return;
     }
+    if (minIndex > 0) await this.#prepareSnapshot(call, minIndex);
     const [path] = listSnapshotPaths(nodeFileSystem, this.#directory);
     if (path === undefined) throw new Error('this server has no snapshot to send yet');
     const position = await this.#sendFile(call, path, request);
@@ -72,9 +82,18 @@ export class SnapshotSource {
     const fromSeq = Math.max(afterSeq + 1, firstRetainedSeq(this.#journalSources));
     for await (const batch of readBatches(this.#journalSources, fromSeq)) {
       if (batch.index > position.index || call.cancelled) break;
+      assertAgrees();
       await sendBatch(call, batch, request);
     }
+    assertAgrees();
     await writeWithBackpressure(call, { isComplete: true });
+  }
+
+  async #prepareSnapshot(call: Call, minIndex: number): Promise<void> {
+    const timer = setInterval(() => call.cancelled || call.write({}), keepAliveIntervalMs);
+    await this.#getRepair()
+      .prepareSnapshot(minIndex)
+      .finally(() => clearInterval(timer));
   }
 
   /** Streams the file. The open handle stays valid even if a newer snapshot replaces the file. */

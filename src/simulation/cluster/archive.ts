@@ -43,6 +43,11 @@ export class SimulatedArchive implements Archive {
     for (const batch of this.#batches) if (batch.firstSeq + batch.count > from) yield batch;
   }
 
+  clear(): void {
+    this.#batches = [];
+    this.#throughIndex = 0;
+  }
+
   /** Returns an independent copy of the current contents. */
   copy(): SimulatedArchive {
     const copy = new SimulatedArchive();

@@ -6,6 +6,7 @@ import type {
   ClusterId,
   Config,
   DirectoryId,
+  Divergence,
   KnownBoot,
   MonotonicMs,
   NodeId,
@@ -113,6 +114,10 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     return this.#metadata.isRecovering;
   }
 
+  get divergence(): Divergence | undefined {
+    return this.#metadata.divergence;
+  }
+
   get knownBoots(): readonly KnownBoot[] {
     return this.#metadata.knownBoots;
   }
@@ -192,9 +197,9 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     });
   }
 
-  /** Replaces the stored snapshot if the given one is newer. */
+  /** Replaces the stored snapshot unless that is newer than the given one. */
   storeSnapshot(snapshot: SimulatedSnapshot): void {
-    if (snapshot.position.index > (this.#snapshot?.position.index ?? 0)) this.#snapshot = snapshot;
+    if (snapshot.position.index >= (this.#snapshot?.position.index ?? 0)) this.#snapshot = snapshot;
   }
 
   /** Creates the replica state that a server has after starting from this disk. */

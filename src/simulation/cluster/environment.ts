@@ -1,4 +1,5 @@
 import type { Entry, NodeId } from '../../consensus/state/types.ts';
+import type { StateRepair } from '../../host/integrity/state-repair.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { InvariantChecker } from '../checkers/invariant-checker.ts';
 import type { Coverage } from '../core/coverage.ts';
@@ -6,6 +7,12 @@ import type { EventQueue } from '../core/event-queue.ts';
 import type { Network } from '../core/network.ts';
 import type { SimulationOptions } from '../core/options.ts';
 import type { DiskContent } from './disk.ts';
+
+/** What a running server offers to a peer that fetches its snapshot. */
+export type PeerData = {
+  readonly disk: DiskContent;
+  readonly repair: Pick<StateRepair, 'createGuard' | 'prepareSnapshot'>;
+};
 
 /** The simulation services shared by servers and clients. */
 export type Environment = {
@@ -20,7 +27,7 @@ export type Environment = {
   readonly directoryPrefix: string;
   now(): number;
   /** Returns the snapshot and archive of a server, or undefined if the server is down. */
-  getPeerData(id: NodeId): DiskContent | undefined;
+  getPeerData(id: NodeId): PeerData | undefined;
   /**
    * Simulates an address mix-up in which a server also exchanges messages with a second, unrelated
    * cluster. Returns a function that ends the mix-up.

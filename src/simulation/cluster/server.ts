@@ -14,9 +14,9 @@ import { SimulatedClock } from '../core/clock.ts';
 import type { NetworkNode } from '../core/network.ts';
 import { getInitialLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
-import { type DiskContent, SimulatedDisk } from './disk.ts';
+import { SimulatedDisk } from './disk.ts';
 import { DiskHealth } from './disk-rollback.ts';
-import type { Environment } from './environment.ts';
+import type { Environment, PeerData } from './environment.ts';
 import { type ProcessOwner, SimulatedProcess } from './process.ts';
 import { ServerEndpoint } from './server-endpoint.ts';
 
@@ -151,8 +151,8 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   }
 
   /** The snapshot and archive that peers can fetch, or undefined while the server is down. */
-  get peerData(): DiskContent | undefined {
-    return this.#process === undefined ? undefined : this.#disk;
+  get peerData(): PeerData | undefined {
+    return this.#process && { disk: this.#disk, repair: this.#process.host.repair };
   }
 
   get durableVote(): { term: number; vote: NodeId | undefined } {

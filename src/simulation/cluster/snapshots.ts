@@ -1,4 +1,4 @@
-import type { NodeId, Position } from '../../consensus/state/types.ts';
+import type { LogIndex, NodeId, Position } from '../../consensus/state/types.ts';
 import type { FetchedSnapshot, SavedSnapshot, SnapshotStore } from '../../host/core/environment.ts';
 import type { Random } from '../core/random.ts';
 import type { SimulatedDisk } from './disk.ts';
@@ -41,27 +41,51 @@ export class SimulatedSnapshots implements SnapshotStore {
   }
 
   /** Fetches a peer's snapshot. The peer may crash or replace the snapshot during the transfer. */
-  fetch(source: NodeId): Promise<FetchedSnapshot | undefined> {
+  fetch(source: NodeId, replacesThrough?: LogIndex): Promise<FetchedSnapshot | undefined> {
     const { id, disk, random, env, commandLevel } = this.#options;
     const { network, options, coverage } = env;
     if (this.#lifetime.hasExited) return neverSettles;
-    const initialSnapshot = env.getPeerData(source)?.snapshot;
+    const isPartitioned = (): boolean =>
+      network.isBlocked(source, id) || network.isBlocked(id, source);
+    const initialPeer = env.getPeerData(source);
+    const initialSnapshot = initialPeer?.disk.snapshot;
+    const assertAgrees = initialPeer?.repair.createGuard();
+    if (replacesThrough !== undefined && !isPartitioned()) {
+      env.flushPromises();
+      // A failure shows below, as a snapshot that is too old.
+      initialPeer?.repair.prepareSnapshot(replacesThrough).catch(() => undefined);
+    }
     return this.#lifetime.resolveAfter(random.next() * options.timings.electionTimeoutMs, () => {
-      const isPartitioned = network.isBlocked(source, id) || network.isBlocked(id, source);
-      const peerData = isPartitioned ? undefined : env.getPeerData(source);
-      if (initialSnapshot !== peerData?.snapshot)
+      const peer = isPartitioned() ? undefined : env.getPeerData(source);
+      const { snapshot, archive } = peer?.disk ?? {};
+      if (initialSnapshot !== snapshot)
         coverage.increment('source snapshot changed during transfer');
-      const { snapshot, archive } = peerData ?? {};
       // The transfer includes the journal up to the snapshot, so the source must have archived it.
       const isArchived = (archive?.throughIndex ?? 0) >= (snapshot?.position.index ?? 0);
-      if (snapshot === undefined || archive === undefined || !isArchived) {
+      const isRefused = throws(assertAgrees) || throws(peer?.repair.createGuard());
+      const isTooOld = (snapshot?.position.index ?? 0) < (replacesThrough ?? 0);
+      if (snapshot === undefined || archive === undefined || !isArchived || isRefused || isTooOld) {
         coverage.increment('snapshot not fetched');
         return undefined;
       }
       coverage.increment('snapshot fetched');
+      if (replacesThrough !== undefined) disk.archive.clear();
       disk.archive.copyFrom(archive, snapshot.position.index);
       disk.storeSnapshot(snapshot);
       return { position: snapshot.position, state: disk.load(commandLevel) };
     });
+  }
+
+  keepEvidence(): Promise<void> {
+    return this.#lifetime.resolveAfter(this.#options.random.between(0, 20), () => undefined);
+  }
+}
+
+function throws(check: (() => void) | undefined): boolean {
+  try {
+    check?.();
+    return false;
+  } catch {
+    return true;
   }
 }

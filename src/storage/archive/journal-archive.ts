@@ -142,10 +142,26 @@ export class JournalArchive {
 
   /**
    * Appends ordered batches and marks the log as archived up to `throughIndex`. Skips batches that
-   * are already present, since they may have been fetched from another server.
+   * are already present, since they may have been fetched from another server. With
+   * `replacesAll`, empties the archive first.
    */
-  add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
-    return this.#enqueue(() => this.#add(batches, throughIndex));
+  add(
+    batches: AsyncIterable<ArchivedBatch>,
+    throughIndex: number,
+    { replacesAll = false } = {},
+  ): Promise<void> {
+    return this.#enqueue(async () => {
+      if (replacesAll) await this.#clear();
+      await this.#add(batches, throughIndex);
+    });
+  }
+
+  async #clear(): Promise<void> {
+    for (const path of this.#corruptFiles.keys()) await this.#fileSystem.inBackground.remove(path);
+    this.#corruptFiles.clear();
+    await this.#removeBefore(Number.POSITIVE_INFINITY);
+    this.#throughIndex = 0;
+    this.#saveManifest(computeManifest([], undefined));
   }
 
   #enqueue(run: () => Promise<void>): Promise<void> {

@@ -91,6 +91,10 @@ const documentSchema = z.object({
   removedFrom: positionSchema.optional(),
   logFloor: logWatermarkSchema.optional(),
   archiveFloor: archiveManifestSchema.optional(),
+  /** The state differed from that of the `agreeing` majority at `index`, and is not repaired yet. */
+  divergence: z
+    .object({ index: counterSchema, agreeing: z.array(z.string()).readonly() })
+    .optional(),
 });
 export type MetadataDocument = z.infer<typeof documentSchema>;
 

@@ -5,6 +5,7 @@ import type {
   ClusterId,
   Config,
   DirectoryId,
+  Divergence,
   KnownBoot,
   NodeId,
   Position,
@@ -110,6 +111,10 @@ export class Metadata implements MetadataStore {
 
   get isOutdated(): boolean {
     return this.#db.data.isOutdated;
+  }
+
+  get divergence(): Divergence | undefined {
+    return this.#db.data.divergence as Divergence | undefined;
   }
 
   get knownBoots(): readonly KnownBoot[] {

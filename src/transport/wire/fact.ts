@@ -42,6 +42,7 @@ export function writeFact(fact: Fact): Buffer {
   writer.latin1(35, fact.machineNote);
   writer.text(36, fact.cutoffPuller);
   writer.latin1(50, fact.hashNote);
+  writer.count(55, fact.divergedAt ?? 0);
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -135,6 +136,7 @@ const createBlankFact = (): PartialFact => ({
   cutoffPuller: undefined,
   isDiskStalled: false,
   isRecovering: false,
+  divergedAt: undefined,
   commandLevel: 0,
   memoryBudgetBytes: 0,
   olderLeaseMs: 0,
@@ -304,6 +306,9 @@ const factReaders: FieldReaders<PartialFact> = {
   },
   [makeTag(30, 'count')]: (reader, fact) => {
     fact.isRecovering = reader.count() !== 0;
+  },
+  [makeTag(55, 'count')]: (reader, fact) => {
+    fact.divergedAt = requireCount<number>(reader.count(), 'fact.divergedAt') || undefined;
   },
   [makeTag(31, 'count')]: (reader, fact) => {
     fact.commandLevel = requireCount(reader.count(), 'fact.commandLevel');

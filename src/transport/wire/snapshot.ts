@@ -23,16 +23,19 @@ export type TransferRequest = {
   /** The last journal sequence number to send. 0 requests the snapshot and the journal up to it. */
   readonly throughSeq: number;
   readonly takesParts: boolean;
+  /** The log index that the snapshot must cover, or 0 for the newest snapshot. */
+  readonly minIndex: number;
 };
 
 export function readTransferRequest(request: WireRequest): TransferRequest {
-  const { position, offset, afterSeq, throughSeq, takesParts } = request;
+  const { position, offset, afterSeq, throughSeq, takesParts, minIndex } = request;
   return {
     known: position === null ? undefined : readPosition(position, 'position'),
     offset: requireCount(offset, 'offset'),
     afterSeq: requireCount(afterSeq, 'after_seq'),
     throughSeq: requireCount(throughSeq, 'through_seq'),
     takesParts,
+    minIndex: requireCount(minIndex, 'min_index'),
   };
 }
 

@@ -15,11 +15,11 @@ async function collectSnapshotIndexes(lastSizeBytes: number, sizeBytes: number):
         saved.push(index);
         return { sizeBytes };
       },
-      fetch: () => Promise.resolve(undefined),
     },
     clock: { monotonicNow: () => 0 as MonotonicMs, wallNow: () => 0 as WallMs },
     intervalBytes: 5 * entryBytes,
     lastSizeBytes,
+    lastIndex: 0,
     onSaved: () => Promise.resolve(),
     onFailure: error => {
       throw error;

@@ -106,6 +106,7 @@ const anyFact = fc.record({
   memoryBudgetBytes: fc.nat(),
   isDiskStalled: fc.boolean(),
   isRecovering: fc.boolean(),
+  divergedAt: fc.option(fc.integer({ min: 1 }), { nil: undefined }),
   olderLeaseMs: fc.double({ min: 0, max: 1e9, noNaN: true }),
   seenLeaseMs: leases,
   timing: fc.record({
