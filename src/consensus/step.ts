@@ -79,6 +79,9 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
       replica.appliedIndex = event.index;
       replica.commandLevel = event.commandLevel;
       break;
+    case 'diskMeasured':
+      replica.ownFact.diskRoom = event.room;
+      break;
     case 'note':
       replica.ownFact.note = event.note;
       break;

@@ -4,6 +4,7 @@ import {
   type LinkDescriptions,
   type ReplicaDescription,
 } from './gossip/describe.ts';
+import { listFullDisks, listLowReserves } from './gossip/disk-room.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownServer } from './gossip/gossip.ts';
 import { isConfigInstalled } from './membership/reconfigure.ts';
@@ -91,6 +92,10 @@ export type View = {
   readonly ownSequence: number;
   /** Returns the latest gossiped state of each member that has been heard from. */
   memberFacts(): readonly Fact[];
+  /** Returns the servers whose lack of disk space rules out an ordinary write of this size. */
+  listFullDisks(writeBytes: number, now: MonotonicMs): readonly NodeId[];
+  /** Returns the servers that a commit needs although they have nearly used up their reserve. */
+  listLowReserves(now: MonotonicMs): readonly NodeId[];
   /** The last index of this term that a peer is known to hold durably, or 0. For monitoring. */
   durableIndexOf(peer: NodeId): number;
   /** The position at an index that is still in the log. */
@@ -263,6 +268,14 @@ class ReplicaView implements View {
       const { fact } = facts.get(id) ?? {};
       return fact !== undefined && fact.directoryId === directoryId ? [fact] : [];
     });
+  }
+
+  listFullDisks(writeBytes: number, now: MonotonicMs): readonly NodeId[] {
+    return listFullDisks(this.#replica, writeBytes, now);
+  }
+
+  listLowReserves(now: MonotonicMs): readonly NodeId[] {
+    return listLowReserves(this.#replica, now);
   }
 
   durableIndexOf(peer: NodeId): number {

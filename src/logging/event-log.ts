@@ -7,7 +7,8 @@ import type { ClusterEvent } from '../common/events/cluster-event.ts';
 import { escapeControls, escapeMultiline } from '../common/events/control-characters.ts';
 import { type EventLevel, toEventMessage } from '../common/events/messages.ts';
 import { makeDirectories } from '../common/platform/make-directory.ts';
-import { mebibyte } from '../common/types.ts';
+import { isOutOfSpaceCode } from '../common/platform/out-of-space.ts';
+import { LogFile } from './log-file.ts';
 
 export type LogFormat = 'text' | 'json';
 export type EventLogOptions = {
@@ -20,8 +21,6 @@ export type EventLogOptions = {
   readonly isDebug?: boolean;
 };
 
-const fileMaxBytes = 10 * mebibyte;
-const logFilesMax = 5;
 /** Interval for aggregating frequent events and for rate limiting. */
 const summaryIntervalMs = 5000;
 /** Maximum lines per event type and interval. Further lines are only counted. */
@@ -37,6 +36,7 @@ type CommittedEvent = Extract<ClusterEvent, { type: 'committed' }>;
 export class EventLog {
   readonly #options: EventLogOptions;
   readonly #logger: Logger;
+  readonly #file: LogFile | undefined;
   #pullSummary: PulledEvent | undefined;
   #commitSummary: CommittedEvent | undefined;
   #lineCountsByKind = new Map<string, number>();
@@ -44,7 +44,8 @@ export class EventLog {
 
   constructor(options: EventLogOptions) {
     this.#options = options;
-    this.#logger = createEventLogger(options);
+    this.#file = openLogFile(options);
+    this.#logger = createEventLogger(options, this.#file);
   }
 
   emit(event: ClusterEvent): void {
@@ -87,19 +88,20 @@ export class EventLog {
   logFatal(text: string): void {
     const { name, file } = this.#options;
     const line = `${new Date().toISOString()} error ${name}  ${text}\n`;
-    writeSync(process.stderr.fd, line);
-    if (file !== undefined) appendFileSync(file, line);
+    tryToWrite(() => writeSync(process.stderr.fd, line));
+    if (file !== undefined) tryToWrite(() => appendFileSync(file, line, { mode: 0o600 }));
   }
 
   /** Logs a final message and flushes. The process may exit once this resolves. */
-  close(finalMessage: string): Promise<void> {
+  async close(finalMessage: string): Promise<void> {
     clearInterval(this.#timer);
     this.#summarize();
     this.log('info', finalMessage);
-    return new Promise(resolve => {
+    await new Promise(resolve => {
       this.#logger.once('finish', resolve);
       this.#logger.end();
     });
+    await this.#file?.flushed();
   }
 
   #logRateLimited(kind: string, level: EventLevel, text: string): void {
@@ -153,46 +155,68 @@ const colorByLevel: Readonly<Record<string, (text: string) => string>> = {
   error: pc.red,
 };
 
-function createEventLogger({ name, format: lineFormat, file }: EventLogOptions): Logger {
-  const createTextFormat = (useColor: boolean) =>
-    format.printf(({ timestamp, level, message }) => {
-      // Errors carry stack traces, which keep their line breaks.
-      const sanitize = level === 'error' ? escapeMultiline : escapeControls;
-      const text = `${timestamp} ${level.padEnd(5)} ${name}  ${sanitize(String(message))}`;
-      return useColor ? (colorByLevel[level]?.(text) ?? text) : text;
-    });
-  const jsonFormat = format.printf(({ timestamp, level, message }) =>
-    JSON.stringify({ time: timestamp, level, server: name, message }),
-  );
+type Line = { readonly timestamp?: unknown; readonly level: string; readonly message: unknown };
+
+function formatLine(options: EventLogOptions, { timestamp, level, message }: Line): string {
+  const { name } = options;
+  if (options.format === 'json')
+    return JSON.stringify({ time: timestamp, level, server: name, message });
+  // Errors carry stack traces, which keep their line breaks.
+  const sanitize = level === 'error' ? escapeMultiline : escapeControls;
+  return `${timestamp} ${level.padEnd(5)} ${name}  ${sanitize(String(message))}`;
+}
+
+function createEventLogger(options: EventLogOptions, file: LogFile | undefined): Logger {
+  const colors = options.format === 'json' ? {} : colorByLevel;
+  const terminalFormat = format.printf(line => {
+    const text = formatLine(options, line);
+    return colors[line.level]?.(text) ?? text;
+  });
   const logger = createLogger({
     level: 'info',
     format: format.timestamp(),
-    transports: [
-      new transports.Console({
-        format: lineFormat === 'json' ? jsonFormat : createTextFormat(true),
-      }),
-    ],
+    transports: [new transports.Console({ format: terminalFormat })],
   });
   // A line that cannot be written must not stop a server that can still serve.
   logger.on('error', () => undefined);
+  if (!process.stdout.listeners('error').includes(ignoreFullDisk))
+    process.stdout.on('error', ignoreFullDisk);
   if (file === undefined) return logger;
-  createFolder(dirname(file));
-  return logger.add(
-    new transports.File({
-      filename: file,
-      options: { flags: 'a', mode: 0o600 },
-      format: lineFormat === 'json' ? jsonFormat : createTextFormat(false),
-      maxsize: fileMaxBytes,
-      maxFiles: logFilesMax,
-      tailable: true,
-    }),
-  );
+  const fileFormat = format.printf(line => formatLine(options, line));
+  return logger.add(new transports.Stream({ stream: file, format: fileFormat }));
+}
+
+/** Standard output may be redirected to a file on a full disk. */
+function ignoreFullDisk(error: NodeJS.ErrnoException): void {
+  const isUnhandled = process.stdout.listenerCount('error') === 1;
+  if (!isOutOfSpaceCode(error) && isUnhandled) throw error;
+}
+
+/** Runs a write whose failure must not hide the error that it reports. */
+function tryToWrite(write: () => void): void {
+  try {
+    write();
+  } catch {
+    // The other destination may still have received the line.
+  }
+}
+
+function openLogFile(options: EventLogOptions): LogFile | undefined {
+  if (options.file === undefined) return undefined;
+  createFolder(dirname(options.file));
+  return new LogFile(options.file, lineCount => {
+    const message = `${lineCount} lines could not be written to this file`;
+    const timestamp = new Date().toISOString();
+    return `${formatLine(options, { timestamp, level: 'warn', message })}\n`;
+  });
 }
 
 function createFolder(path: string): void {
   try {
     makeDirectories(path);
   } catch (error) {
+    // The server must start on a full disk, or it could not help to free space.
+    if (isOutOfSpaceCode(error)) return;
     const { code } = error as NodeJS.ErrnoException;
     throw new StartupError(
       `the log directory ${path} cannot be used (${code}); fix its permissions, or pass ` +

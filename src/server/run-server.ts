@@ -27,6 +27,7 @@ import { bootReplica } from './lifecycle/boot-replica.ts';
 import { createTextMirror } from './lifecycle/create-text-mirror.ts';
 import { formatDiskError } from './lifecycle/disk-error-message.ts';
 import { createDiskStatus, logRecovery, monitorDiskSpace } from './lifecycle/disk-events.ts';
+import { publishDiskStatus } from './lifecycle/disk-monitor.ts';
 import { systemEnvironment } from './lifecycle/environment.ts';
 import {
   createHostListener,
@@ -150,6 +151,7 @@ async function start(
   addresses.start(context.host.view(), grpc, endpoint);
   logWhenUpgraded(context);
   context.start();
+  publishDiskStatus(storage.space, context, eventLog);
   scrubber.start();
   const stopAll = startConditionLog(context, eventLog, () =>
     stop(components, grpc, storage, eventLog),
@@ -212,14 +214,19 @@ const createHandle = (
 /** Opens the SQLite mirror if enabled. It reads the log, so close it before the storage. */
 async function openSqlite(
   { hasDatabase, dataRoot, nodeId }: ServerOptions,
-  { context: { applyLoop, log, repair }, raftView }: Components,
+  { context: { applyLoop, log, repair, diskStatus }, raftView }: Components,
   eventLog: EventLog,
 ): Promise<SqliteMirror | undefined> {
   if (hasDatabase !== true) return undefined;
-  return SqliteMirror.open({
-    path: join(dataRoot, nodeId, 'raft.db'),
-    sources: { applyLoop, log, repair, view: raftView },
-    onFailure: problem => eventLog.log('warn', `stopped writing raft.db: ${problem}`),
+  const onFailure = (problem: string): void =>
+    eventLog.log('warn', `stopped writing raft.db: ${problem}`);
+  const path = join(dataRoot, nodeId, 'raft.db');
+  const sources = { applyLoop, log, repair, view: raftView };
+  return SqliteMirror.open({ path, sources, onFailure }).catch((error: Error) => {
+    // The server must start on a full disk, or it could not help to free space.
+    if (diskStatus().level !== 'full') throw error;
+    onFailure(error.message);
+    return undefined;
   });
 }
 
@@ -228,7 +235,7 @@ async function prepareStorage(
   eventLog: EventLog,
 ): ReturnType<typeof prepareUpgrade> {
   logRecovery(storage, eventLog);
-  await monitorDiskSpace(storage, eventLog);
+  await monitorDiskSpace(storage);
   return prepareUpgrade(storage, eventLog);
 }
 

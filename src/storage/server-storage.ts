@@ -1,5 +1,6 @@
 import { StartupError } from '../common/errors/startup-error.ts';
 import { JournalArchive } from './archive/journal-archive.ts';
+import { estimateCompactionBytes } from './compaction-space.ts';
 import { openDataDirectory } from './directory/data-directory.ts';
 import { DiskSpace } from './fs/disk-space.ts';
 import { type FileSystem, nodeFileSystem } from './fs/file-system.ts';
@@ -50,9 +51,11 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     );
     const openStores = async () => {
       const loadedSnapshot = await options.load(path);
-      // The archive may not use the reserved disk space. On a full disk, entries stay in the log
-      // until they can be archived.
-      const archive = await JournalArchive.open(baseFileSystem, path, directory.metadata);
+      const archive = await JournalArchive.open(
+        diskSpace.withHalfReserve(),
+        path,
+        directory.metadata,
+      );
       const openedLog = await WriteAheadLog.open({
         directory: path,
         directoryId: directory.metadata.directoryId,
@@ -77,6 +80,8 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
       directory.lock.release();
       throw error;
     });
+    const sources = { fileSystem, directory: path, log, archive: otherStorage.archive };
+    diskSpace.estimateCompactionBytes = () => estimateCompactionBytes(sources);
     const close = async (): Promise<void> => {
       diskSpace.stop();
       await log.close();

@@ -181,6 +181,7 @@ export function fact(
     depth: 0,
     pullerCount: 0,
     cutoffPuller: undefined,
+    diskRoom: undefined,
     memoryBudgetBytes: 0,
     isDiskStalled: false,
     isRecovering: false,

@@ -128,8 +128,8 @@ export const jobMutants: readonly Mutant[] = [
     'waiting claims are dropped when a proposal fails',
     inFile(
       dispatcher,
-      '    this.#requeue(waiters);\n    this.#cancelRetry ??=',
-      '    this.#cancelRetry ??=',
+      '    this.#requeue(waiters);\n    this.#retryLater();',
+      '    this.#retryLater();',
     ),
   ),
   mutant(

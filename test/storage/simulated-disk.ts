@@ -224,6 +224,14 @@ export class SimulatedDisk implements FileSystem {
     this.#changeName({ type: 'unlink', path });
   }
 
+  truncate(path: string, sizeBytes: number): void {
+    this.#recordOperation(this.#getInode(path), { type: 'truncate', sizeBytes });
+  }
+
+  getSize(path: string): number {
+    return this.#inodesByPath.get(path)?.cached.length ?? 0;
+  }
+
   /** A failed flush discards all unsynced changes except `spared`. */
   #flush(inode: Inode, spared: readonly Change[]): void {
     try {

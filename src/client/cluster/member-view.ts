@@ -38,6 +38,7 @@ export type MemberView = {
   readonly isRecovering: boolean;
   readonly damagedFiles: readonly string[];
   readonly isDiskFull: boolean;
+  readonly diskSpace?: ServerDescription['diskSpace'];
   readonly security?: ServerDescription['security'];
   readonly telemetry?: ServerDescription['telemetry'];
   readonly machineProblems?: ServerDescription['machineProblems'] | undefined;
@@ -85,6 +86,7 @@ export function buildMemberView(
     isRecovering: description?.isRecovering ?? false,
     damagedFiles: description?.damagedFiles ?? [],
     isDiskFull: description?.isDiskFull ?? false,
+    diskSpace: description?.diskSpace,
     security: description?.security,
     telemetry: description?.telemetry,
     machineProblems: description?.machineProblems,

@@ -34,6 +34,8 @@ export type ServerDescription = {
   readonly damagedFiles: readonly string[];
   /** The server has no disk space for new writes. */
   readonly isDiskFull: boolean;
+  /** The space on the data directory's disk; undefined if the server does not report it. */
+  readonly diskSpace?: { readonly freeBytes: number; readonly totalBytes: number } | undefined;
   /** The security mode and certificates; undefined if the server does not support TLS. */
   readonly security?: SecurityStatus | undefined;
   /** The server's software version; empty before 0.2. */
@@ -75,6 +77,9 @@ export const parseDescription = (description: Description): ServerDescription =>
   isRecovering: description.isRecovering,
   damagedFiles: description.damagedFiles,
   isDiskFull: description.isDiskFull,
+  diskSpace: description.diskTotalBytes
+    ? { freeBytes: description.diskFreeBytes, totalBytes: description.diskTotalBytes }
+    : undefined,
   security: description.security ?? undefined,
   version: description.version,
   commandLevel: description.commandLevel,

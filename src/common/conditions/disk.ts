@@ -1,4 +1,30 @@
 import type { ConditionDefinitions } from './definition.ts';
 
+const freeSpace =
+  'Delete other files from the disk, enlarge it, limit the journal with "retention", or delete ' +
+  'keys and jobs.';
+
 /** Disk space, speed and integrity. */
-export const diskConditions = {} as const satisfies ConditionDefinitions;
+export const diskConditions = {
+  diskLow: {
+    check: 'disk',
+    severity: 'warning',
+    summary: 'A disk is nearly full',
+    remedy: freeSpace,
+    limits: ['limits.diskReserveBytes'],
+  },
+  diskFull: {
+    check: 'disk',
+    severity: 'error',
+    summary: 'A disk is full, so new data is rejected if a commit needs that server',
+    remedy: `${freeSpace} Writes resume automatically.`,
+    limits: ['limits.diskReserveBytes', 'diskFull'],
+  },
+  diskReserveLow: {
+    check: 'disk',
+    severity: 'error',
+    summary: 'A full disk has nearly no reserve left, so job claims pause and soon all writes fail',
+    remedy: 'Delete other files from the disk or enlarge it now.',
+    limits: ['limits.diskReserveBytes'],
+  },
+} as const satisfies ConditionDefinitions;

@@ -103,7 +103,7 @@ export const clusterErrors = {
     status: 507,
     outcome: 'rejected',
     title: 'Disk full',
-    hint: 'Free disk space on the leader. Reads still work, and writes resume automatically.',
+    hint: 'Free disk space on the named servers. Reads and deletions still work, and writes resume automatically.',
   },
   invalidOperation: {
     status: 400,

@@ -36,6 +36,8 @@ const isSameLogState = (a: Fact, b: Fact): boolean =>
   a.logGeneration === b.logGeneration &&
   a.commandLevel === b.commandLevel &&
   a.memoryBudgetBytes === b.memoryBudgetBytes &&
+  a.diskRoom?.roomBytes === b.diskRoom?.roomBytes &&
+  a.diskRoom?.isReserveLow === b.diskRoom?.isReserveLow &&
   a.isDiskStalled === b.isDiskStalled &&
   a.divergedAt === b.divergedAt &&
   a.isRecovering === b.isRecovering;

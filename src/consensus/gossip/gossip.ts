@@ -144,6 +144,7 @@ export function buildOwnFact(
     pullerCount: replica.pullers.size,
     cutoffPuller: usesTree(replica) ? getCutoffPuller(replica) : undefined,
     isDiskStalled: replica.disk.isStalled,
+    diskRoom: replica.ownFact.diskRoom,
     isRecovering: replica.recovery.isRecovering,
     divergedAt: replica.recovery.divergence?.index,
     timing: replica.configuredTimings,

@@ -1,5 +1,5 @@
 import type { LogIndex, MemberChange, NodeId, Position, WallMs } from '../../common/types.ts';
-import type { Entry } from './facts.ts';
+import type { DiskRoom, Entry } from './facts.ts';
 import type { Message } from './messages.ts';
 import type { Divergence } from './persistent-state.ts';
 
@@ -57,6 +57,8 @@ export type Event =
   | { readonly type: 'repair'; readonly source: NodeId }
   /** The replaced state equals the majority's at `index`. */
   | { readonly type: 'repaired'; readonly index: number }
+  /** Sets the gossip about this server's disk space. Undefined means that it has plenty. */
+  | { readonly type: 'diskMeasured'; readonly room: DiskRoom | undefined }
   /** Sets opaque application data to include in this server's gossip. */
   | { readonly type: 'note'; readonly note: string | undefined }
   /** Like `note`, for the hashes of this server's replicated state. */

@@ -62,6 +62,14 @@ export type Role =
   | 'candidate'
   | 'leader';
 
+/** How much disk space a server has left for writes. */
+export type DiskRoom = {
+  /** The space that ordinary writes may still use; 0 if the disk is full. */
+  readonly roomBytes: number;
+  /** Whether the space reserved for deletions and revocations is nearly used up. */
+  readonly isReserveLow: boolean;
+};
+
 /** A leader's heartbeat number within its term. Only that leader increments it. */
 export type Round = { readonly term: Term; readonly round: number };
 
@@ -127,6 +135,8 @@ export type Fact = {
    */
   readonly cutoffPuller?: NodeId | undefined;
   readonly isDiskStalled: boolean;
+  /** Set if the server is short of disk space. */
+  readonly diskRoom?: DiskRoom | undefined;
   /**
    * Whether the server has lost part of its log. If so, it neither votes nor acknowledges entries.
    */

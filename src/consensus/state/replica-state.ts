@@ -307,6 +307,7 @@ export type OwnGossipState = {
   note: string | undefined;
   /** Like `note`, for the hashes of this server's replicated state. */
   hashNote?: string;
+  diskRoom?: Fact['diskRoom'];
   /** The host's latest report about its custom state machines, if it has any. */
   machines?: {
     readonly loaded: string;

@@ -18,6 +18,7 @@ export type {
   Config,
   ConfigId,
   DigestEntry,
+  DiskRoom,
   Entry,
   Fact,
   GossipEntry,

@@ -283,6 +283,7 @@ export class JobDispatcher {
 
   /** Counts the claimable jobs of a queue. If the queue is rate-limited, sets a timer to retry. */
   #countClaimable(queue: string): number {
+    if (this.#isPausedForDiskSpace()) return 0;
     const nowMs = logTimeNow(this.#context);
     const { count, opensAtMs } = getClaimCapacity(this.#jobsState, queue, nowMs);
     if (count === 0 && opensAtMs !== undefined) {
@@ -320,6 +321,18 @@ export class JobDispatcher {
       return;
     }
     this.#requeue(waiters);
+    this.#retryLater();
+  }
+
+  /** Claims pause when the disk reserve runs low, which leaves the rest to jobs that are running. */
+  #isPausedForDiskSpace(): boolean {
+    const { host } = this.#context;
+    const isPaused = host.view().listLowReserves(host.now()).length > 0;
+    if (isPaused) this.#retryLater();
+    return isPaused;
+  }
+
+  #retryLater(): void {
     this.#cancelRetry ??= this.#context.timers.after(retryDelayMs, () => {
       this.#cancelRetry = undefined;
       this.#dispatch();

@@ -67,6 +67,11 @@ export class Scheduler {
     const nowMs = host.wallNow();
     if (allSchedules === this.#lastScannedSchedules && nowMs < this.#nextScanAtMs) return;
     this.#lastScannedSchedules = allSchedules;
+    // A schedule adds jobs, so it waits for disk space as clients do. It then applies `missed`.
+    if (host.view().listFullDisks(0, host.now()).length > 0) {
+      this.#sleepUntil(nowMs + retryDelayMs, nowMs);
+      return;
+    }
     let nextRunAtMs = Number.POSITIVE_INFINITY;
     for (const [, schedule] of allSchedules.entries()) {
       const runAtMs = this.#recentlyFiredSchedules.has(schedule)

@@ -1,5 +1,4 @@
 import { quotaAbortReason } from '../../common/errors/quota-error.ts';
-import { isAuthOperation } from '../auth/state.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { compactToRevision, keysSlot, newestRevision } from '../kv/state.ts';
@@ -11,6 +10,7 @@ import {
   totalMachineBytes,
 } from './memory-usage.ts';
 import type { Operation } from './registry.ts';
+import { isRemedy } from './remedies.ts';
 import type { Transaction } from './transaction.ts';
 
 /**
@@ -23,47 +23,6 @@ const smallOutputMaxBytes = 256;
 const unlimitedFactor = Number.POSITIVE_INFINITY;
 
 /**
- * Operations that are allowed above the memory quota. They free memory, keep existing work running,
- * or only fill a table of bounded size.
- */
-const quotaExemptOperations: ReadonlySet<Operation['op']> = new Set([
-  'custom.activate',
-  'etcd.compact',
-  'etcd.publish',
-  'etcd.revoke',
-  'jobs.claim',
-  'jobs.clean',
-  'jobs.delete',
-  'jobs.releaseDeduplication',
-  'jobs.steer',
-  'jobs.steerMany',
-  'journal.append',
-  'keys.compact',
-  'keys.delete',
-  'keys.guard',
-  'keys.leave',
-  'keys.range',
-  'keys.release',
-  'keys.renew',
-  'leases.expire',
-  'leases.revoke',
-  'schedules.remove',
-  'services.begin',
-  'services.beginCopy',
-  'services.claimVolumes',
-  'services.configure',
-  'services.finishCopy',
-  'services.leave',
-  'services.mark',
-  'services.move',
-  'services.moveEmpty',
-  'services.remove',
-  'services.renew',
-  'services.report',
-  'services.restart',
-] as const);
-
-/**
  * Creates the quota check for a transaction that has not started yet. The check throws Aborted if
  * the transaction has grown the state and the result exceeds the quota.
  *
@@ -71,7 +30,7 @@ const quotaExemptOperations: ReadonlySet<Operation['op']> = new Set([
  * agree, writes in flight cannot overshoot, and a retry of a committed write gets its first result.
  */
 export function createQuotaCheck(
-  state: MeteredState,
+  state: MeteredState & { readonly level: number },
   { success, failure }: Transaction,
 ): ((draft: Draft) => void) | undefined {
   const { quotaBytes } = state;
@@ -82,7 +41,7 @@ export function createQuotaCheck(
     if (afterBytes <= beforeBytes) return;
     const neededBytes = afterBytes + bookkeepingBytes(state);
     const exceedsQuota = (operation: Operation): boolean =>
-      neededBytes > quotaBytes * getQuotaFactor(draft, operation);
+      neededBytes > quotaBytes * getQuotaFactor(draft, operation, state.level);
     if (neededBytes > quotaBytes && (draft.succeeded ? success : failure).some(exceedsQuota)) {
       throw new Aborted(quotaAbortReason(neededBytes, quotaBytes));
     }
@@ -101,10 +60,7 @@ function reclaimHistory(draft: Draft, availableBytes: number): void {
 }
 
 /** The multiple of the quota up to which an operation may grow the state. */
-function getQuotaFactor(draft: Draft, operation: Operation): number {
-  // Credentials must remain revocable and renewable when the memory quota is used up. The auth
-  // tables have their own size limits.
-  if (isAuthOperation(operation)) return unlimitedFactor;
+function getQuotaFactor(draft: Draft, operation: Operation, level: number): number {
   switch (operation.op) {
     case 'jobs.finish':
       return hasLargeOutput(operation) ? jobOutputQuotaFactor : unlimitedFactor;
@@ -116,8 +72,11 @@ function getQuotaFactor(draft: Draft, operation: Operation): number {
     case 'services.scale':
       // Scaling down grows the state at first: it keeps the previous plan for a rollback.
       return addsInstances(draft) ? 1 : unlimitedFactor;
+    case 'journal.append':
+      // The journal is on disk. Memory holds only a table of bounded size.
+      return unlimitedFactor;
     default:
-      return quotaExemptOperations.has(operation.op) ? unlimitedFactor : 1;
+      return isRemedy(operation, level) ? unlimitedFactor : 1;
   }
 }
 

@@ -4,6 +4,7 @@ import type { NodeId } from '../../consensus/state/types.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
+import type { DiskStatus } from '../../storage/fs/disk-space.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
 import type { InjectedFaultCounts } from '../../transport/peer/fault-injection.ts';
@@ -47,8 +48,7 @@ export type ServerContext = CreatedHost & {
   readonly isRecovering: () => boolean;
   /** Returns the names of corrupt files, and name patterns for missing journal files. */
   readonly damagedFiles: () => readonly string[];
-  /** True while the disk has no space for new writes. */
-  readonly isDiskFull: () => boolean;
+  readonly diskStatus: () => DiskStatus;
   /** Probes the disk, the peer links and the configuration file. */
   readonly probe: () => Promise<Diagnostics>;
 };

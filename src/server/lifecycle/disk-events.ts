@@ -37,31 +37,15 @@ export function logRecovery(
 export const createDiskStatus = ({ metadata, space }: ServerStorage, scrubber: Scrubber) => ({
   isRecovering: () => metadata.isRecovering,
   damagedFiles: () => scrubber.damagedFiles,
-  isDiskFull: () => space.isFull,
+  diskStatus: () => space.status,
 });
 
-/** Starts monitoring disk space, and logs when the disk is nearly full, full or usable again. */
-export async function monitorDiskSpace(
-  { space, close }: Pick<ServerStorage, 'space' | 'close'>,
-  eventLog: Pick<EventLog, 'log'>,
-): Promise<void> {
-  const listener = {
-    filling: (usedFraction: number) => {
-      const percent = Math.floor(usedFraction * 100);
-      eventLog.log(
-        'warn',
-        `the disk is ${percent} % full; free some space before writes are rejected`,
-      );
-    },
-    full: (isFull: boolean) =>
-      isFull
-        ? eventLog.log(
-            'error',
-            'the disk is full: writes are rejected until space is freed; reads still work',
-          )
-        : eventLog.log('info', 'the disk has free space again: accepting writes'),
-  };
-  await space.start(listener).catch(async (error: Error) => {
+/** Creates the reserve files and starts measuring disk space. */
+export async function monitorDiskSpace({
+  space,
+  close,
+}: Pick<ServerStorage, 'space' | 'close'>): Promise<void> {
+  await space.start().catch(async (error: Error) => {
     await close();
     throw new StartupError(formatDiskError(error, 'the data directory'), { cause: error });
   });

@@ -74,7 +74,7 @@ export function openTransport(
 /** Creates a store that saves snapshots to files and fetches them from peers over gRPC. */
 export function createSnapshotStore(
   { dataRoot, nodeId }: ServerOptions,
-  { archive, loaded }: Storage,
+  { archive, loaded, space }: Storage,
   raftView: View,
   eventLog: EventLog,
   textMirror: TextMirror | undefined,
@@ -95,7 +95,7 @@ export function createSnapshotStore(
       // their lines would otherwise be lost.
       textMirror?.flush();
       const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
-      return writeSnapshot(nodeFileSystem, directory, header, records, isStopped);
+      return writeSnapshot(space.withHalfReserve(), directory, header, records, isStopped);
     },
     fetch: (source, replacesThrough) => fetcher.fetch(source, replacesThrough),
     keepEvidence: async (index, { position, records }, isStopped) => {

@@ -14,6 +14,7 @@ import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
 import { DumpFormatter, getNodeNumber } from '../../common/events/dump-messages.ts';
 import { makeDirectories } from '../../common/platform/make-directory.ts';
+import { isOutOfSpaceCode } from '../../common/platform/out-of-space.ts';
 import { fileSize, rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, NodeId, Term } from '../../consensus/state/types.ts';
@@ -101,9 +102,9 @@ export class TextMirror {
     this.#formatter = new DumpFormatter(options.self);
     this.#directory = join(options.root, mirrorDirectoryName(options));
     this.#readMetadata = options.readMetadata;
+    this.#onFailure = options.onFailure;
     const preservedPath = this.#prepareFiles(options.lineCount, options.isNew);
     if (preservedPath !== undefined) options.onPreserved(preservedPath);
-    this.#onFailure = options.onFailure;
     this.#timer = setInterval(() => this.flush(), flushIntervalMs);
   }
 
@@ -190,6 +191,11 @@ export class TextMirror {
       this.#append('dump.txt', []);
       return preservedPath;
     } catch (error) {
+      // The server must start on a full disk, or it could not help to free space.
+      if (isOutOfSpaceCode(error)) {
+        this.#fail(error as Error);
+        return undefined;
+      }
       const { code } = error as NodeJS.ErrnoException;
       throw new StartupError(
         `cannot write text records to ${this.#directory} (${code}); fix the permissions, or ` +
@@ -207,11 +213,15 @@ export class TextMirror {
     try {
       this.#writeAll();
     } catch (error) {
-      this.#hasFailed = true;
-      this.#deferredTasks = [];
       clearInterval(this.#timer);
-      this.#onFailure(error as Error);
+      this.#fail(error as Error);
     }
+  }
+
+  #fail(error: Error): void {
+    this.#hasFailed = true;
+    this.#deferredTasks = [];
+    this.#onFailure(error);
   }
 
   #writeAll(): void {

@@ -77,7 +77,8 @@ function describeBriefly({ host, nodeId }: ServerContext): Description {
 
 function describeFully(context: ServerContext, leaseRemainingMs: number): Description {
   const { host, transport, startedAtWallMs, counters, foreignPeers } = context;
-  const { openChanges, isRecovering, damagedFiles, isDiskFull } = context;
+  const { openChanges, isRecovering, damagedFiles } = context;
+  const disk = context.diskStatus();
   const { leader, facts } = host.view().describe(host.now());
   const upgradeOutage = describeUpgrade(context);
   return {
@@ -99,7 +100,9 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
     openChanges: [...openChanges],
     isRecovering: isRecovering(),
     damagedFiles: [...damagedFiles()],
-    isDiskFull: isDiskFull(),
+    isDiskFull: disk.level === 'full',
+    diskFreeBytes: disk.freeBytes,
+    diskTotalBytes: disk.totalBytes,
     security: context.security.describe(),
     version,
     commandLevel: context.applyLoop.state.level,

@@ -7,7 +7,6 @@ import {
   coreRejectionToRefusal,
   createRefusal,
   notLeaderRefusal,
-  refuseIfDiskFull,
   refuseIfUpgrading,
 } from './rejections.ts';
 
@@ -26,7 +25,8 @@ export const openSession =
       });
       return;
     }
-    const refusal = refuseIfDiskFull(context) ?? refuseIfUpgrading(context);
+    // A full disk does not prevent this, because a client needs a session to delete or revoke.
+    const refusal = refuseIfUpgrading(context);
     if (refusal !== undefined) {
       reply({ refused: refusal });
       return;

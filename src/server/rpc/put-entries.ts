@@ -1,5 +1,6 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
 import { checkAdmission } from '../../host/core/admission.ts';
+import { checkDiskSpace } from '../../host/core/disk-admission.ts';
 import type { PutEntriesReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { PutEntriesRequest__Output as PutRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -19,7 +20,6 @@ import {
   coreRejectionToRefusal,
   createRefusal,
   notLeaderRefusal,
-  refuseIfDiskFull,
 } from './rejections.ts';
 import {
   InvalidTransactions,
@@ -149,8 +149,10 @@ function admitPut(
     decodedCommands,
   }: { commands: readonly Uint8Array[]; decodedCommands: readonly TransactCommand[] },
 ) {
-  const refusal =
-    refuseIfDiskFull(context) ?? admissionToRefusal(checkAdmission(context, decodedCommands));
+  const sizeBytes = commands.reduce((sum, { length }) => sum + length, 0);
+  const refusal = admissionToRefusal(
+    checkDiskSpace(context, decodedCommands, sizeBytes) ?? checkAdmission(context, decodedCommands),
+  );
   return refusal === undefined ? { commands, decodedCommands } : { refusal };
 }
 

@@ -71,6 +71,7 @@ const admissionReasons = {
   level: 'REFUSAL_LEVEL',
   // Clients treat this like a leadership transfer: they retry shortly.
   raising: 'REFUSAL_TRANSFERRING',
+  diskFull: 'REFUSAL_DISK_FULL',
   idempotencyFull: 'REFUSAL_IDEMPOTENCY_FULL',
 } as const satisfies Readonly<Record<AdmissionRejection['reason'], Refusal>>;
 
@@ -83,23 +84,11 @@ export const admissionToRefusal = (
     transactions: [...rejection.indexes],
   };
 
-/** Rejects writes on a leader with a full disk. A follower redirects to the leader instead. */
-export const refuseIfDiskFull = ({
-  isDiskFull,
-  host,
-}: Pick<ServerContext, 'isDiskFull' | 'host'>): Refused | undefined =>
-  isDiskFull() && host.view().role === 'leader' ? diskFullRefusal : undefined;
-
 /** Rejects writes on the leader until all members have been upgraded from version 0.1. */
 export function refuseIfUpgrading(context: ServerContext): Refused | undefined {
   const refusal = context.host.view().role === 'leader' ? rejectIfUpgrading(context) : undefined;
   return refusal && hostRejectionToRefusal(refusal);
 }
-
-const diskFullRefusal: Refused = createRefusal(
-  'REFUSAL_DISK_FULL',
-  "the leader's disk is full: writes are rejected until space is freed",
-);
 
 /** Converts a rejection of the consensus core to its wire form. */
 export function coreRejectionToRefusal(result: RequestResult): Refused {

@@ -1,6 +1,7 @@
 import type { ServerUnaryCall, ServiceDefinition, sendUnaryData } from '@grpc/grpc-js';
 import { encodeUtf8, endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
 import { parseQuotaError } from '../../common/errors/quota-error.ts';
+import { checkDiskSpace } from '../../host/core/disk-admission.ts';
 import { InternalSession } from '../../host/core/internal-session.ts';
 import { parseDenial } from '../../machines/auth/principal.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
@@ -18,7 +19,7 @@ import { type AccessRule, denialToRefusal } from '../access/access-control.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { runAuthorizedQuery } from './read-access.ts';
-import { refuseIfDiskFull, refuseIfUpgrading } from './rejections.ts';
+import { refuseIfUpgrading } from './rejections.ts';
 
 type CommandResult = { readonly data: string; readonly isDone: boolean };
 
@@ -113,8 +114,6 @@ async function executeSet(
   key: string,
   value: string,
 ): Promise<CommandResult> {
-  const refusal = refuseIfDiskFull(context) ?? refuseIfUpgrading(context);
-  if (refusal !== undefined) return { data: refusal.detail ?? '', isDone: false };
   const putOperation = {
     op: 'keys.put',
     key: encodeUtf8(key),
@@ -126,6 +125,10 @@ async function executeSet(
   } as const;
   const { access } = context;
   const transaction = singleOperation(putOperation);
+  const refusal =
+    checkDiskSpace(context, [{ items: [{ transaction }] }], putOperation.value.length) ??
+    refuseIfUpgrading(context);
+  if (refusal !== undefined) return { data: refusal.detail ?? '', isDone: false };
   const rule: AccessRule = {
     authorize: (authContext, principal) =>
       authorizeTransaction(authContext, principal, transaction),

@@ -1,116 +1,120 @@
 import { join } from 'node:path';
 import { mebibyte } from '../../common/types.ts';
-import { type FileSystem, FsyncError, type LogFile } from './file-system.ts';
+import { type FileSystem, isOutOfSpace, type LogFile } from './file-system.ts';
+import { ReserveFile } from './reserve-file.ts';
 
-/**
- * Files that reserve disk space and are deleted when the disk fills up. The metadata has its own,
- * so that votes can still be persisted after the log has used up its reserve.
- */
-const logReserveName = 'reserve';
-const metadataReserveName = 'reserve-metadata';
+/** The metadata has its own reserve, so that votes are persisted after the log has used up its. */
 const metadataReserveBytes = mebibyte / 4;
-/** On a small disk, the space reserved for emergencies is capped at this fraction of its size. */
+/** On a small disk, the reserve is capped at this fraction of its size. */
 const reserveFraction = 1 / 20;
-/** With less free space than this at startup, the log's reserve file is deleted to make room. */
-const startupFreeMinBytes = mebibyte / 2;
+/** Free space that a start needs for its lock file and the like. */
+const startupFreeMinBytes = mebibyte / 4;
+/** Released beyond the size of a write, for partly used blocks and the file system's own records. */
+const releaseMarginBytes = 16 * 1024;
 const pollIntervalMs = 1000;
 /**
- * How many disk checks to skip after failing to recreate a reserve file. Under a quota, the disk
- * can report free space even though writes keep failing.
+ * How many disk checks to skip after failing to refill a reserve file. Under a quota, the disk can
+ * report free space even though writes keep failing.
  */
 const refillBackoffPolls = 10;
-const warnUsedFraction = 0.8;
-const warnResetFraction = 0.75;
+/** Space is low when the room for writes is below both of these, or below `lowReserves`. */
+const [lowFraction, lowMaxBytes] = [0.1, 10 * 1024 * mebibyte];
+const lowReserves = 4;
+/** A disk stays low or full until it has this multiple of the threshold, so that it does not flap. */
+const recoveryFactor = 1.5;
 
-export type DiskSpaceListener = {
-  /** Called when disk usage reaches 80%. */
-  filling(usedFraction: number): void;
-  /** Called when the server starts or stops rejecting new writes for lack of space. */
-  full(isFull: boolean): void;
+export type DiskStatus = {
+  /** While the disk is `full`, only remedies are accepted. */
+  readonly level: 'ok' | 'low' | 'full';
+  readonly freeBytes: number;
+  readonly totalBytes: number;
+  /** Free space that ordinary writes must leave, for remedies and the next compaction. */
+  readonly keptBytes: number;
+  /** Space that ordinary writes in flight may still use; 0 while the disk is full. */
+  readonly roomBytes: number;
+  /** Whether remedies have used three quarters of the reserve. */
+  readonly isReserveLow: boolean;
 };
 
-/** Returns true for a full disk or an exceeded quota, after which a write may safely be retried. */
-export const isOutOfSpace = (error: unknown): boolean =>
-  ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '') &&
-  !(error instanceof FsyncError);
-
 /**
- * Monitors free disk space. New writes are rejected before the disk is completely full, and two
- * reserve files hold space for writes that must still succeed: votes and entries already in flight.
+ * Monitors free disk space. The disk counts as full while it still has room for the next compaction
+ * and for a reserve of remedies, such as deletions. Reserve files hold that reserve a second time,
+ * in case another program takes the free space.
  */
 export class DiskSpace {
+  /** Returns the space that the next snapshot and the archiving of the journal can take. */
+  estimateCompactionBytes = (): number => 0;
+  readonly reserveBytes: number;
   readonly #directory: string;
   readonly #fileSystem: FileSystem;
-  readonly #reserveBytes: number;
-  #isFull = false;
-  #hasWarned = false;
+  readonly #logReserve: ReserveFile;
+  readonly #metadataReserve: ReserveFile;
+  #status: DiskStatus;
+  #onMeasured = (_: DiskStatus): void => undefined;
+  #unmeasuredBytes = 0;
   #backoffPollsLeft = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(fileSystem: FileSystem, directory: string, reserveBytes: number) {
     this.#directory = directory;
     this.#fileSystem = fileSystem;
-    const { totalBytes } = fileSystem.getSpace(directory);
-    this.#reserveBytes = Math.floor(Math.min(reserveBytes, totalBytes * reserveFraction));
+    const space = fileSystem.getSpace(directory);
+    this.reserveBytes = Math.floor(Math.min(reserveBytes, space.totalBytes * reserveFraction));
+    const reserve = (name: string, bytes: number): ReserveFile =>
+      new ReserveFile(fileSystem, join(directory, name), bytes);
+    this.#logReserve = reserve('reserve', this.reserveBytes);
+    this.#metadataReserve = reserve('reserve-metadata', metadataReserveBytes);
+    const roomBytes = space.freeBytes;
+    this.#status = { ...space, level: 'ok', keptBytes: 0, roomBytes, isReserveLow: false };
+  }
+
+  get status(): DiskStatus {
+    return this.#status;
   }
 
   get isFull(): boolean {
-    return this.#isFull;
+    return this.#status.level === 'full';
   }
 
-  /** Deletes the log's reserve file if the disk is nearly full. Call it before the first write. */
+  /** Sets the listener that receives the status now and after every measurement. */
+  onMeasured(listener: (status: DiskStatus) => void): void {
+    this.#onMeasured = listener;
+    listener(this.#status);
+  }
+
+  /** Takes space from the reserve if the disk has almost none. Call it before the first write. */
   freeSpaceForStartup(): void {
     const { freeBytes } = this.#fileSystem.getSpace(this.#directory);
-    if (freeBytes < startupFreeMinBytes) this.#releaseReserveFile(logReserveName);
+    if (freeBytes < startupFreeMinBytes) this.#logReserve.release(startupFreeMinBytes - freeBytes);
   }
 
-  /**
-   * Wraps the file system so that a write on a full disk deletes a reserve file and retries once.
-   */
+  /** Returns a file system for the log and the metadata, whose writes may use the whole reserve. */
   withReserve(): FileSystem {
-    const fileSystem = this.#fileSystem;
-    return {
-      ...fileSystem,
-      openLogFile: async path => this.#withReserveRetry(await fileSystem.openLogFile(path)),
-      writeAndSync: (path, text) => {
-        try {
-          fileSystem.writeAndSync(path, text);
-        } catch (error) {
-          if (!isOutOfSpace(error) || !this.#releaseReserveFile(metadataReserveName)) throw error;
-          fileSystem.writeAndSync(path, text);
-        }
-      },
-    };
-  }
-
-  #withReserveRetry(file: LogFile): LogFile {
-    const write = async (buffer: Uint8Array, offset: number): Promise<void> => {
+    const writeAndSync = (path: string, text: string): void => {
       try {
-        await file.write(buffer, offset);
+        this.#fileSystem.writeAndSync(path, text);
       } catch (error) {
-        if (!isOutOfSpace(error) || !this.#releaseReserveFile(logReserveName)) throw error;
-        await file.write(buffer, offset);
+        const bytes = text.length + releaseMarginBytes;
+        if (!isOutOfSpace(error)) throw error;
+        if (!this.#metadataReserve.release(bytes) && !this.#logReserve.release(bytes)) throw error;
+        writeAndSync(path, text);
       }
     };
-    return {
-      write,
-      // No retry is needed here: if this runs out of space, the log falls back to `write`.
-      writeThrough: (buffer, offset) => file.writeThrough(buffer, offset),
-      read: (buffer, offset) => file.read(buffer, offset),
-      datasync: () => file.datasync(),
-      truncate: sizeBytes => file.truncate(sizeBytes),
-      sizeBytes: () => file.sizeBytes(),
-      close: () => file.close(),
-    };
+    return { ...this.#withReserveAbove(0), writeAndSync };
+  }
+
+  /** Returns a file system for snapshots and the archive, which leave half the reserve to the log. */
+  withHalfReserve(): FileSystem {
+    return this.#withReserveAbove(Math.ceil(this.reserveBytes / 2));
   }
 
   /** Checks the disk now and then periodically. */
-  async start(listener: DiskSpaceListener): Promise<void> {
-    await this.#poll(listener);
+  async start(): Promise<void> {
+    await this.#poll();
     const scheduleNextPoll = (): void => {
       this.#timer = setTimeout(() => {
         // Ignore a failed poll. The next write will report a broken disk.
-        this.#poll(listener)
+        this.#poll()
           .catch(() => undefined)
           .finally(() => {
             if (this.#timer !== undefined) scheduleNextPoll();
@@ -124,92 +128,107 @@ export class DiskSpace {
   stop(): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
+    this.#onMeasured = () => undefined;
   }
 
-  async #poll(listener: DiskSpaceListener): Promise<void> {
-    const { freeBytes, totalBytes } = this.#fileSystem.getSpace(this.#directory);
-    this.#warnIfFilling(1 - freeBytes / totalBytes, listener);
-    const missingBytes = this.#missingReserves().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-    // Require extra headroom, or refilling the reserve would make the disk full again.
-    const hasHeadroom = freeBytes > missingBytes + 1.5 * this.#reserveBytes;
-    const hasSpace = hasHeadroom && (missingBytes === 0 || (await this.#refillReserve()));
-    // Treat a missing reserve file as low space, because deleting it is what freed the space.
-    const isLowOnSpace = freeBytes < this.#reserveBytes || missingBytes > 0;
-    const isFull = !hasSpace && (this.#isFull || isLowOnSpace);
-    if (isFull === this.#isFull) return;
-    this.#isFull = isFull;
-    listener.full(isFull);
+  #withReserveAbove(keptBytes: number): FileSystem {
+    const fileSystem = this.#fileSystem;
+    const openLogFile = async (path: string): Promise<LogFile> => {
+      const file = await this.#retry(() => fileSystem.openLogFile(path), 0, keptBytes);
+      return {
+        write: async (buffer, offset) => {
+          await this.#retry(() => file.write(buffer, offset), buffer.length, keptBytes);
+          this.#countWrite(buffer.length);
+        },
+        // No retry is needed here: if this runs out of space, the log falls back to `write`.
+        writeThrough: (buffer, offset) => {
+          this.#unmeasuredBytes += buffer.length;
+          return file.writeThrough(buffer, offset);
+        },
+        read: (buffer, offset) => file.read(buffer, offset),
+        datasync: () => file.datasync(),
+        truncate: sizeBytes => file.truncate(sizeBytes),
+        sizeBytes: () => file.sizeBytes(),
+        close: () => file.close(),
+      };
+    };
+    return { ...fileSystem, openLogFile };
   }
 
-  #warnIfFilling(usedFraction: number, listener: DiskSpaceListener): void {
-    if (usedFraction < warnResetFraction) this.#hasWarned = false;
-    if (usedFraction < warnUsedFraction || this.#hasWarned) return;
-    this.#hasWarned = true;
-    listener.filling(usedFraction);
+  /** Repeats an operation that finds the disk full for as long as the reserve can make room. */
+  #retry<Result>(run: () => Promise<Result>, bytes: number, keptBytes: number): Promise<Result> {
+    return run().catch((error: unknown) => {
+      if (!isOutOfSpace(error) || !this.#logReserve.release(bytes + releaseMarginBytes, keptBytes))
+        throw error;
+      this.#measureIfStarted();
+      return this.#retry(run, bytes, keptBytes);
+    });
   }
 
-  #missingReserves(): { readonly name: string; readonly sizeBytes: number }[] {
-    const names = this.#listFileNames();
-    const reserves = [
-      { name: logReserveName, sizeBytes: this.#reserveBytes },
-      { name: metadataReserveName, sizeBytes: metadataReserveBytes },
-    ];
-    return reserves.filter(({ name }) => !names.includes(name));
+  /** Measures between polls, because fast writers would otherwise use the reserve unnoticed. */
+  #countWrite(bytes: number): void {
+    this.#unmeasuredBytes += bytes;
+    const stepBytes = Math.max(this.reserveBytes / 8, this.#status.roomBytes / 16);
+    if (this.#unmeasuredBytes >= stepBytes) this.#measureIfStarted();
   }
 
-  /** Recreates missing reserves. Returns false if space runs out, for example under a quota. */
-  async #refillReserve(): Promise<boolean> {
-    this.#backoffPollsLeft -= 1;
-    if (this.#backoffPollsLeft > 0) return false;
-    let areAllCreated = true;
-    for (const { name, sizeBytes } of this.#missingReserves()) {
-      areAllCreated = (await this.#tryCreateReserve(name, sizeBytes)) && areAllCreated;
-    }
-    if (!areAllCreated) this.#backoffPollsLeft = refillBackoffPolls;
-    return areAllCreated;
-  }
-
-  async #tryCreateReserve(name: string, sizeBytes: number): Promise<boolean> {
-    const path = join(this.#directory, `${name}.new`);
-    const { rename, remove } = this.#fileSystem.inBackground;
+  #measureIfStarted(): void {
     try {
-      await this.#writeZeros(path, sizeBytes);
-      await rename(path, join(this.#directory, name));
-      return true;
-    } catch (error) {
-      // Delete the partial file, which would only consume the remaining space.
-      await remove(path).catch(() => undefined);
-      if (!isOutOfSpace(error)) throw error;
-      return false;
-    }
-  }
-
-  /** Writes real zeros, because a sparse file would reserve no space. */
-  async #writeZeros(path: string, sizeBytes: number): Promise<void> {
-    const file = await this.#fileSystem.openLogFile(path);
-    try {
-      for (let offset = 0; offset < sizeBytes; offset += mebibyte) {
-        await file.write(Buffer.alloc(Math.min(mebibyte, sizeBytes - offset)), offset);
-      }
-      await file.datasync();
-    } finally {
-      await file.close();
-    }
-  }
-
-  /** Deletes a reserve file. Returns false if it was already released. */
-  #releaseReserveFile(name: string): boolean {
-    if (!this.#listFileNames().includes(name)) return false;
-    this.#fileSystem.remove(join(this.#directory, name));
-    return true;
-  }
-
-  #listFileNames(): readonly string[] {
-    try {
-      return this.#fileSystem.list(this.#directory);
+      if (this.#timer !== undefined) this.#measure();
     } catch {
-      // The directory does not exist yet on the first start.
-      return [];
+      // A failed measurement must not fail the write that caused it.
+    }
+  }
+
+  async #poll(): Promise<void> {
+    const depleted = this.#listDepletedReserves();
+    if (depleted.length > 0) await this.#refill(depleted);
+    this.#measure();
+  }
+
+  #measure(): void {
+    this.#unmeasuredBytes = 0;
+    const { reserveBytes } = this;
+    const { freeBytes, totalBytes } = this.#fileSystem.getSpace(this.#directory);
+    const keptBytes = reserveBytes + this.estimateCompactionBytes();
+    const spareBytes = freeBytes - keptBytes;
+    const level = this.#assess(spareBytes, totalBytes);
+    // Writes in flight may overshoot into the reserve. An ordinary write thus finds no room only
+    // if the disk is reported as full, or if the write is very large.
+    const roomBytes = level === 'full' ? 0 : Math.ceil(spareBytes + reserveBytes / 2);
+    const isReserveLow = freeBytes + this.#logReserve.sizeBytes < reserveBytes / 4;
+    this.#status = { level, freeBytes, totalBytes, keptBytes, roomBytes, isReserveLow };
+    this.#onMeasured(this.#status);
+  }
+
+  #assess(spareBytes: number, totalBytes: number): DiskStatus['level'] {
+    const { level } = this.#status;
+    const fullBelowBytes = level === 'full' ? (recoveryFactor - 1) * this.reserveBytes : 0;
+    // A depleted reserve counts as full, because depleting it is what freed the space.
+    if (spareBytes < fullBelowBytes || this.#listDepletedReserves().length > 0) return 'full';
+    const lowBelowBytes = Math.max(
+      Math.min(lowMaxBytes, lowFraction * totalBytes),
+      lowReserves * this.reserveBytes,
+    );
+    const marginBytes = level === 'ok' ? 0 : (recoveryFactor - 1) * this.reserveBytes;
+    return spareBytes < lowBelowBytes + marginBytes ? 'low' : 'ok';
+  }
+
+  #listDepletedReserves(): ReserveFile[] {
+    return [this.#logReserve, this.#metadataReserve].filter(
+      ({ sizeBytes, capacityBytes }) => sizeBytes < capacityBytes,
+    );
+  }
+
+  async #refill(reserves: readonly ReserveFile[]): Promise<void> {
+    const { freeBytes } = this.#fileSystem.getSpace(this.#directory);
+    const neededBytes = reserves.reduce((sum, { capacityBytes }) => sum + capacityBytes, 0);
+    // Require extra headroom, or refilling the reserve would use the space that remedies need.
+    if (freeBytes <= neededBytes + this.reserveBytes) return;
+    this.#backoffPollsLeft -= 1;
+    if (this.#backoffPollsLeft > 0) return;
+    for (const reserve of reserves) {
+      if (!(await reserve.refill())) this.#backoffPollsLeft = refillBackoffPolls;
     }
   }
 }

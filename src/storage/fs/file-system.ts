@@ -1,6 +1,7 @@
 import * as fs from 'node:fs';
 import { copyFile, type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { isOutOfSpaceCode } from '../../common/platform/out-of-space.ts';
 
 /** An open file. The interface is minimal so that tests can inject a fault into every operation. */
 export type LogFile = {
@@ -31,6 +32,9 @@ export type FileSystem = {
   writeAndSync(path: string, text: string): void;
   rename(from: string, to: string): void;
   remove(path: string): void;
+  truncate(path: string, sizeBytes: number): void;
+  /** Returns the size of a file in bytes, or 0 if it does not exist. */
+  getSize(path: string): number;
   /** Succeeds if the directory already exists. */
   makeDirectory(path: string): void;
   /** Reports the space on the disk that holds the path or its nearest existing ancestor. */
@@ -60,6 +64,10 @@ export class FsyncError extends Error {
     this.code = (cause as NodeJS.ErrnoException).code;
   }
 }
+
+/** Returns true for a full disk or an exceeded quota, after which a write may safely be retried. */
+export const isOutOfSpace = (error: unknown): boolean =>
+  isOutOfSpaceCode(error) && !(error instanceof FsyncError);
 
 /** Syncs the file, wrapping any failure in an FsyncError. */
 export const syncWithoutRetry = (file: LogFile): Promise<void> =>
@@ -178,6 +186,8 @@ export const nodeFileSystem: FileSystem = {
   },
   rename: (from, to) => fs.renameSync(from, to),
   remove: path => fs.rmSync(path, { force: true }),
+  truncate: (path, sizeBytes) => fs.truncateSync(path, sizeBytes),
+  getSize: path => fs.statSync(path, { throwIfNoEntry: false })?.size ?? 0,
   makeDirectory: path => fs.mkdirSync(path, { recursive: true, mode: 0o700 }),
   getSpace(path) {
     let existingAncestor = path;

@@ -29,6 +29,8 @@ export function readOnly(fileSystem: FileSystem): FileSystem {
     writeAndSync: noop,
     rename: noop,
     remove: noop,
+    truncate: noop,
+    getSize: path => fileSystem.getSize(path),
     makeDirectory: noop,
     getSpace: path => fileSystem.getSpace(path),
     inBackground: {

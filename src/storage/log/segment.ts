@@ -4,8 +4,13 @@ import { binarySearch } from '../../common/collections/binary-search.ts';
 import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
-import { isOutOfSpace } from '../fs/disk-space.ts';
-import { type FileSystem, FsyncError, type LogFile, syncWithoutRetry } from '../fs/file-system.ts';
+import {
+  type FileSystem,
+  FsyncError,
+  isOutOfSpace,
+  type LogFile,
+  syncWithoutRetry,
+} from '../fs/file-system.ts';
 import {
   decodeRecord,
   encodeMarker,

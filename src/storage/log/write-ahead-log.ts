@@ -1,8 +1,7 @@
 import { assert } from '../../common/assert.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, Position } from '../../consensus/state/types.ts';
-import { isOutOfSpace } from '../fs/disk-space.ts';
-import type { FileSystem, LogFile } from '../fs/file-system.ts';
+import { type FileSystem, isOutOfSpace, type LogFile } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
 import type { LogStore, LogStoreListener } from '../log-store.ts';
 import { findSegmentCorruption, type LogCorruption } from './check-log.ts';
@@ -107,7 +106,7 @@ export class WriteAheadLog implements LogStore {
     return this.#syncCount;
   }
 
-  get files(): readonly Pick<Segment, 'path' | 'endOffset'>[] {
+  get files(): readonly Readonly<Segment>[] {
     return this.#segments;
   }
 

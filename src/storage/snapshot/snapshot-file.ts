@@ -150,7 +150,7 @@ async function syncFile(fileSystem: FileSystem, path: string): Promise<void> {
   await file.datasync().finally(() => file.close());
 }
 
-const parseSnapshotIndex = (path: string): number =>
+export const parseSnapshotIndex = (path: string): number =>
   Number(snapshotNamePattern.exec(basename(path))?.[1]);
 
 /**

@@ -43,6 +43,7 @@ export function writeFact(fact: Fact): Buffer {
   writer.text(36, fact.cutoffPuller);
   writer.latin1(50, fact.hashNote);
   writer.count(55, fact.divergedAt ?? 0);
+  if (fact.diskRoom) writer.counts(65, fact.diskRoom.roomBytes, Number(fact.diskRoom.isReserveLow));
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -135,6 +136,7 @@ const createBlankFact = (): PartialFact => ({
   pullerCount: 0,
   cutoffPuller: undefined,
   isDiskStalled: false,
+  diskRoom: undefined,
   isRecovering: false,
   divergedAt: undefined,
   commandLevel: 0,
@@ -276,6 +278,10 @@ const logReaders: FieldReaders<PartialFact> = {
   },
   [makeTag(22, 'count')]: (reader, fact) => {
     fact.isDiskStalled = reader.count() !== 0;
+  },
+  [makeTag(65, 'bytes')]: (reader, fact) => {
+    const { first, second } = readIntegerPair(reader, 'fact.diskRoom');
+    fact.diskRoom = { roomBytes: first, isReserveLow: second !== 0 };
   },
 };
 

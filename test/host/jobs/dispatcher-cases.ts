@@ -33,7 +33,15 @@ function createLeader() {
   const position = (index: number) => ({ index, term: log[index - 1]?.term ?? 0 });
   const dispatcher = new JobDispatcher({
     applyLoop: { state },
-    host: { view: () => ({ ...world, positionAt: position, stamp: () => 1000 }), now: () => 0 },
+    host: {
+      view: () => ({
+        ...world,
+        positionAt: position,
+        stamp: () => 1000,
+        listLowReserves: () => [],
+      }),
+      now: () => 0,
+    },
     requests: {
       onAdvance: (run: () => void) => {
         notifyApplied = run;

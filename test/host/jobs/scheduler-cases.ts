@@ -17,7 +17,11 @@ function createLeader() {
   let notifyApplied = (): void => undefined;
   const context = {
     applyLoop: { state: log.state },
-    host: { view: () => ({ role: world.role }), wallNow: () => world.nowMs },
+    host: {
+      view: () => ({ role: world.role, listFullDisks: () => [] }),
+      now: () => 0,
+      wallNow: () => world.nowMs,
+    },
     requests: {
       onAdvance: (run: () => void) => {
         notifyApplied = run;

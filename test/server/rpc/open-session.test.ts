@@ -35,7 +35,6 @@ async function openDuringReplay(arrange: (proposed: Uint8Array) => Uint8Array[])
     access: createOpenAccess(),
     applyLoop: { state },
     host: { view: () => ({ role: 'leader', membersBelow: () => ['n1'] }) },
-    isDiskFull: () => false,
     requests,
   };
   let reply: OpenSessionReply = {};

@@ -16,6 +16,7 @@ import { until } from '../../fixtures/until.ts';
 import { batches, toAsync } from '../archive/archive-corruption.ts';
 import { entry, openLog } from '../crash-points.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
+import { diskSpaceCases } from './disk-space-cases.ts';
 
 const directory = '/data';
 const reserveBytes = 1000;
@@ -45,53 +46,7 @@ class SmallDisk extends SimulatedDisk {
   }
 }
 
-test('DiskSpace reports the disk as full before space runs out, and clears that state only once free space is well above the threshold', async t => {
-  const disk = new SmallDisk();
-  const space = new DiskSpace(disk, directory, reserveBytes);
-  const events: unknown[] = [];
-  await space.start({
-    filling: used => events.push(Math.round(100 * used)),
-    full: isFull => events.push(isFull),
-  });
-  t.teardown(() => space.stop());
-  t.deepEqual(events, []);
-  t.true(disk.paths().includes('/data/reserve'));
-  disk.freeBytes = 150_000;
-  await until('the warning', () => events.length > 0);
-  t.deepEqual(events, [85]);
-  t.false(space.isFull);
-  disk.freeBytes = 900;
-  await until('the disk counts as full', () => space.isFull);
-  disk.freeBytes = 1100;
-  const { pollCount } = disk;
-  await until('two more polls', () => disk.pollCount > pollCount + 1);
-  t.true(space.isFull, 'a little free space is not enough');
-  disk.freeBytes = 500_000;
-  await until('the disk has space again', () => !space.isFull);
-  t.deepEqual(events, [85, true, false]);
-});
-
-test('a write on a full disk succeeds by deleting a preallocated reserve file, which is recreated once space is free', async t => {
-  const disk = new SmallDisk();
-  const space = new DiskSpace(disk, directory, reserveBytes);
-  await space.start({ filling: () => undefined, full: () => undefined });
-  t.teardown(() => space.stop());
-  const fsWithReserve = space.withReserve();
-  const file = await fsWithReserve.openLogFile('/data/log');
-  disk.freeBytes = 0;
-  disk.errorAt = disk.operationCount + 1;
-  await file.write(Buffer.from('entry'), 0);
-  t.false(disk.paths().includes('/data/reserve'));
-  t.true(disk.paths().includes('/data/reserve-metadata'), 'the metadata reserve is separate');
-  disk.errorAt = disk.operationCount + 1;
-  fsWithReserve.writeAndSync('/data/metadata.json.new', 'vote');
-  t.is(disk.readTextIfPresent('/data/metadata.json.new'), 'vote');
-  t.false(disk.paths().includes('/data/reserve-metadata'));
-  disk.errorAt = disk.operationCount + 1;
-  await t.throwsAsync(file.write(Buffer.from('more'), 5), { message: /no space/ });
-  disk.freeBytes = 1e6;
-  await until('the reserve is refilled', () => disk.paths().includes('/data/reserve'));
-});
+for (const { title, run } of diskSpaceCases) test(title, t => t.notThrowsAsync(async () => run()));
 
 test('the write-ahead log retries a write that fails on a full disk, but never retries a failed fsync', async t => {
   const largeBytes = 100_000;
@@ -118,7 +73,7 @@ test('the write-ahead log retries a write that fails on a full disk, but never r
   await log.close();
 });
 
-test('a journal archive write on a full disk fails instead of freeing the disk space reserved for the Raft log', async t => {
+test('a journal archive write on a full disk fails instead of freeing all the disk space reserved for the Raft log', async t => {
   const path = mkdtempSync(join(tmpdir(), 'gossip-raft-reserve-'));
   t.teardown(() => rmSync(path, { recursive: true }));
   let isFull = false;
@@ -143,7 +98,7 @@ test('a journal archive write on a full disk fails instead of freeing the disk s
     fileSystem,
   });
   t.teardown(() => storage.close());
-  await storage.space.start({ filling: () => undefined, full: () => undefined });
+  await storage.space.start();
   isFull = true;
   await t.throwsAsync(storage.archive.add(toAsync(batches(1, 2)), 4), { message: 'out of space' });
   t.true(existsSync(join(path, 'reserve')));
@@ -153,12 +108,11 @@ test('DiskSpace reports the disk as full and leaves no partial file when reservi
   const disk = new SmallDisk();
   disk.isQuotaUsedUp = true;
   const space = new DiskSpace(disk, directory, reserveBytes);
-  const events: boolean[] = [];
-  await space.start({ filling: () => undefined, full: isFull => events.push(isFull) });
+  await space.start();
   t.teardown(() => space.stop());
-  t.deepEqual([events, disk.paths(), disk.openCount], [[true], [], 0]);
+  t.deepEqual([space.isFull, disk.paths(), disk.openCount], [true, [], 0]);
   const { openedCount, pollCount } = disk;
-  await until('two more polls', () => disk.pollCount > pollCount + 1);
+  await until('two more polls', () => disk.pollCount > pollCount + 3);
   t.is(disk.openedCount, openedCount, 'the refill is not retried on every poll');
   t.true(space.isFull);
   disk.isQuotaUsedUp = false;
@@ -175,7 +129,7 @@ test('an I/O error while reserving disk space fails startup and closes all files
   const close = async (): Promise<void> => {
     isClosed = true;
   };
-  await t.throwsAsync(monitorDiskSpace({ space, close }, { log: () => undefined }), {
+  await t.throwsAsync(monitorDiskSpace({ space, close }), {
     instanceOf: StartupError,
     message: /cannot write to the data directory: the disk reported an I\/O error; check it/,
   });

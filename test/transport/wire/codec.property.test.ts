@@ -122,6 +122,12 @@ const anyFact = fc.record({
   machines: fc.option(fc.constant('bank@1 bank@2'), { nil: undefined }),
   machineNote: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
   hashNote: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
+  diskRoom: fc.option(
+    fc
+      .tuple(fc.nat(), fc.boolean())
+      .map(([roomBytes, isReserveLow]) => ({ roomBytes, isReserveLow })),
+    { nil: undefined },
+  ),
   cutoffPuller: fc.option(name, { nil: undefined }),
   membersHash: fc.option(name, { nil: undefined }),
 }) as unknown as fc.Arbitrary<Fact>;

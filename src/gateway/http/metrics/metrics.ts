@@ -9,7 +9,11 @@ import type { WatchHub } from '../../watch/watch-hub.ts';
 import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
 import type { SlowRequestLog } from '../slow-requests.ts';
 import { CertificateMetrics } from './certificate-metrics.ts';
+
 import { ConditionMetrics } from './condition-metrics.ts';
+
+import { DiskMetrics } from './disk-metrics.ts';
+
 import { JobMetrics } from './job-metrics.ts';
 import { LatencyMetrics } from './latency-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
@@ -49,6 +53,7 @@ export class GatewayMetrics {
   readonly #jobMetrics: JobMetrics;
   readonly #certificateMetrics = new CertificateMetrics(this.#registry);
   readonly #conditionMetrics = new ConditionMetrics(this.#registry);
+  readonly #diskMetrics = new DiskMetrics(this.#registry);
   readonly #memoryMetrics = new MemoryMetrics(this.#registry);
   readonly #latencyMetrics = new LatencyMetrics(this.#registry);
   readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
@@ -180,6 +185,7 @@ export class GatewayMetrics {
     this.#jobMetrics.observe(view);
     this.#certificateMetrics.observe(members);
     this.#conditionMetrics.observe(view);
+    this.#diskMetrics.observe(members);
     this.#memoryMetrics.observe(members);
     this.#latencyMetrics.observe(members);
     this.#faultTolerance.set(survives);

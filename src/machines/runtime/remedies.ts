@@ -1,0 +1,72 @@
+import { operationsLevel } from '../../common/types.ts';
+import { isAuthOperation } from '../auth/state.ts';
+import type { Operation } from './registry.ts';
+import type { Transaction } from './transaction.ts';
+
+/*
+ * A remedy frees a resource, finishes existing work or manages credentials. Remedies are accepted
+ * when the disk, the memory quota or a write queue is full. The memory quota is checked during
+ * apply, so a change to this classification needs a new feature level.
+ */
+
+const remedies: ReadonlySet<Operation['op']> = new Set([
+  'custom.activate',
+  'etcd.compact',
+  'etcd.publish',
+  'etcd.revoke',
+  'jobs.claim',
+  'jobs.clean',
+  'jobs.configure',
+  'jobs.delete',
+  'jobs.finish',
+  'jobs.releaseDeduplication',
+  'jobs.settle',
+  'jobs.steer',
+  'jobs.steerMany',
+  'keys.compact',
+  'keys.delete',
+  'keys.guard',
+  'keys.leave',
+  'keys.range',
+  'keys.release',
+  'keys.renew',
+  'leases.expire',
+  'leases.revoke',
+  'schedules.remove',
+  'services.begin',
+  'services.beginCopy',
+  'services.claimVolumes',
+  'services.configure',
+  'services.finishCopy',
+  'services.leave',
+  'services.mark',
+  'services.move',
+  'services.moveEmpty',
+  'services.remove',
+  'services.renew',
+  'services.report',
+  'services.restart',
+  'services.scale',
+] as const);
+
+/** Remedies from feature level 9 on. */
+const laterRemedies: ReadonlySet<Operation['op']> = new Set([
+  'custom.checkpoint',
+  'custom.remove',
+  'jobs.limit',
+  'keys.limit',
+  'leases.checkpoint',
+] as const);
+
+/** Whether the operation is a remedy. Apply must pass the feature level of the entry. */
+export function isRemedy(operation: Operation, level = operationsLevel): boolean {
+  // Replacing a leaked token or certificate includes creating one. The auth tables are bounded.
+  if (remedies.has(operation.op) || isAuthOperation(operation)) return true;
+  if (level < operationsLevel) return false;
+  if (operation.op === 'etcd.txn') return operation.steps.every(({ kind }) => kind !== 'put');
+  return laterRemedies.has(operation.op);
+}
+
+/** Whether a transaction holds only remedies, whichever branch runs. */
+export const isRemedyTransaction = ({ success, failure }: Transaction): boolean =>
+  [success, failure].every(branch => branch.every(operation => isRemedy(operation)));

@@ -1,0 +1,39 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, truncateSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { mebibyte } from '../../src/common/types.ts';
+import { LogFile } from '../../src/logging/log-file.ts';
+
+function createLog(t: ExecutionContext) {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-log-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const path = join(folder, 'n0.log');
+  const file = new LogFile(path, count => `lost ${count}\n`);
+  const write = (line: string): Promise<void> => {
+    file.write(`${line}\n`);
+    return file.flushed();
+  };
+  return { folder, path, write };
+}
+
+test('a log file resumes after failed writes, and says how many lines were lost', async t => {
+  const { folder, path, write } = createLog(t);
+  symlinkSync(join(folder, 'missing', 'file'), path);
+  await write('a');
+  await write('b');
+  rmSync(path);
+  await write('c');
+  t.is(readFileSync(path, 'utf8'), 'lost 2\nc\n');
+});
+
+test('a log file rotates at 10 MiB and keeps four older files', async t => {
+  const { folder, path, write } = createLog(t);
+  for (let count = 1; count <= 6; count += 1) {
+    await write(`file ${count}`);
+    truncateSync(path, 10 * mebibyte);
+    await write('last');
+  }
+  t.deepEqual(readdirSync(folder).sort(), ['n0.log', 'n01.log', 'n02.log', 'n03.log', 'n04.log']);
+  t.true(readFileSync(join(folder, 'n04.log'), 'utf8').startsWith('file 3\n'));
+});
