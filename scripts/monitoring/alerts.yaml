@@ -215,6 +215,22 @@ groups:
         annotations:
           summary: A custom state machine cannot start, cannot migrate or has diverged{{ with $labels.server }} ({{ . }}){{ end }}
           description: Read the server's log, correct the state machine and restart the server with it.
+      - alert: GossipRaftStateDiverged
+        expr: max by (job, server) (gossip_raft_condition{code="stateDiverged"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A server's replicated state differs from that of a majority of the voters{{ with $labels.server }} ({{ . }}){{ end }}
+          description: "The server repairs itself from the majority. Find the cause: check its memory and disk, and that custom state machines are deterministic."
+      - alert: GossipRaftStateDisputed
+        expr: max by (job, server) (gossip_raft_condition{code="stateDisputed"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The voters' replicated states differ, and no majority agrees on one{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Nothing is repaired automatically. Start any stopped voter. If all voters run, copy their data directories, find the correct one with local reads, and replace the other servers.
       - alert: GossipRaftRepairRunning
         expr: max by (job, server) (gossip_raft_condition{code="repairRunning"}) == 1
         for: 5m
@@ -247,6 +263,46 @@ groups:
         annotations:
           summary: A server has corrupt files{{ with $labels.server }} ({{ . }}){{ end }}
           description: Check the disk. Archives and metadata are repaired from peers; for a log file, restart the server.
+      - alert: GossipRaftIdempotencyNearlyFull
+        expr: max by (job, server) (gossip_raft_condition{code="idempotencyNearlyFull"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The idempotency table is nearly full{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Raise limits.idempotencyMaxBytes, which is capped at a quarter of the memory quota, or have the caller use fewer idempotency keys and smaller results. From feature level 9, the current SDK needs no key of its own.
+      - alert: GossipRaftIdempotencyFull
+        expr: max by (job, server) (gossip_raft_condition{code="idempotencyFull"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Writes with a new idempotency key are refused{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Raise limits.idempotencyMaxBytes, which is capped at a quarter of the memory quota, or have the caller use fewer idempotency keys and smaller results. From feature level 9, the current SDK needs no key of its own.
+      - alert: GossipRaftRetryWindowShort
+        expr: max by (job, server) (gossip_raft_condition{code="retryWindowShort"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The records of SDK writes are evicted early, so retries can end with an unknown outcome{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Have the caller reuse one client instead of creating one for each write.
+      - alert: GossipRaftSessionsNearlyFull
+        expr: max by (job, server) (gossip_raft_condition{code="sessionsNearlyFull"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: New sessions nearly fill the session table within a minute{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Have the caller reuse one gRPC client instead of connecting for each write, or use the HTTP API.
+      - alert: GossipRaftSessionsFull
+        expr: max by (job, server) (gossip_raft_condition{code="sessionsFull"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Sessions are evicted within a minute, so retries can end with an unknown outcome{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Have the caller reuse one gRPC client instead of connecting for each write, or use the HTTP API.
       - alert: GossipRaftConfigurationInvalid
         expr: max by (job, server) (gossip_raft_condition{code="configurationInvalid"}) == 1
         for: 5m

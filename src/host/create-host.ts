@@ -26,6 +26,7 @@ import { Host } from './core/host.ts';
 import type { HostContext } from './core/host-context.ts';
 import { PendingRequests } from './core/pending-requests.ts';
 import { QuotaManager } from './core/quota-manager.ts';
+import { watchRetryTables } from './core/retry-conditions.ts';
 import { SnapshotInstaller } from './core/snapshot-installer.ts';
 import { Snapshotter } from './core/snapshotter.ts';
 import { CustomMachineManager } from './custom/custom-machines.ts';
@@ -160,6 +161,7 @@ const createInstaller = (
 /** Creates the background tasks, and the query executor that reads from them. */
 function createTasks(context: HostContext, options: HostOptions, meter: JobMeter) {
   const { archive, observer, listener } = options;
+  watchRetryTables(context);
   const leaseManager = new LeaseManager(context);
   const expiryTicker = new ExpiryTicker(context, options.limits);
   const dispatcher = new JobDispatcher(context);

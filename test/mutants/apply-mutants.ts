@@ -30,8 +30,8 @@ export const applyMutants: readonly Mutant[] = [
     'the changes of an aborted transaction are kept',
     inFile(
       runtime,
-      "if (result.type === 'aborted') return result;\n  commitDraft(state, draft);",
-      "commitDraft(state, draft);\n  if (result.type === 'aborted') return result;",
+      "if (result.type === 'aborted') return recordResult(",
+      "if (result.type === 'aborted') commitDraft(state, draft);\n  if (result.type === 'aborted') return recordResult(",
     ),
   ),
   mutant(
@@ -53,9 +53,9 @@ export const applyMutants: readonly Mutant[] = [
   machineMutant(
     'idempotency keys age by the wall clock',
     inFile(
-      runtime,
-      'const { term, index, nowMs } = draft.at;\n  const encodedResult',
-      'const { term, index } = draft.at;\n  const nowMs = state.clock.wallMs;\n  const encodedResult',
+      'machines/runtime/deduplication.ts',
+      'const { term, index, nowMs } = at;',
+      'const { term, index, wallMs: nowMs } = at;',
     ),
   ),
   mutant(
@@ -118,8 +118,8 @@ export const applyMutants: readonly Mutant[] = [
     'an aborted request also aborts later requests in its entry',
     inFile(
       runtime,
-      'const result = idempotencyOutcome?.result ?? transactAndRecord(state, draft, item, access);',
-      "const before = session?.cachedResults.get(item.sequence - 1)?.result;\n  const isLost = itemIndex > 0 && before?.type === 'aborted';\n  const result = idempotencyOutcome?.result ?? (isLost ? before : transactAndRecord(state, draft, item, access));",
+      '? transactAndRecord(state, draft, { transaction, plan }, access)',
+      "? ([session?.cachedResults.get(item.sequence - 1)?.result].find(before => itemIndex > 0 && before?.type === 'aborted') ?? transactAndRecord(state, draft, { transaction, plan }, access))",
     ),
   ),
   mutant(
@@ -141,7 +141,7 @@ export const applyMutants: readonly Mutant[] = [
   mutant(
     'an idempotency key does not deduplicate writes across gateways',
     inFile(
-      runtime,
+      'machines/runtime/deduplication.ts',
       'const record = findIdempotencyRecord(keys, key, fingerprint, nowMs);',
       'const record = nowMs < 0 ? findIdempotencyRecord(keys, key, fingerprint, nowMs) : undefined;',
     ),
@@ -149,8 +149,8 @@ export const applyMutants: readonly Mutant[] = [
   mutant(
     'an idempotency key can be reused for a different request',
     inFile(
-      runtime,
-      "if (!record.isSame) return { result: { type: 'keyReused' }, resultBytes: 0 };\n",
+      'machines/runtime/deduplication.ts',
+      "if (!record.isSame) return answer({ type: 'keyReused' });\n",
       '',
     ),
   ),

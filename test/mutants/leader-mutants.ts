@@ -154,8 +154,8 @@ export const leaderMutants: readonly Mutant[] = [
     'admission ignores the age of keys in a full idempotency table',
     inFile(
       admission,
-      'if (!isIdempotencyTableFull(idempotencyStore, nowMs)) return undefined;',
-      'if (!isIdempotencyTableFull(idempotencyStore, 0)) return undefined;',
+      'isRefusedAsFull(state, item, keyOwner, nowMs)',
+      'isRefusedAsFull(state, item, keyOwner, 0)',
     ),
   ),
   mutant(

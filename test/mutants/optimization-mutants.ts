@@ -41,8 +41,8 @@ export const optimizationMutants: readonly Mutant[] = [
     'a batch is partially applied but fully acknowledged',
     inFile(
       runtime,
-      '  commitDraft(state, draft);\n  if (idempotency',
-      '  if (draft.at.item === 0) commitDraft(state, draft);\n  if (idempotency',
+      '  commitDraft(state, draft);\n  return recordResult',
+      '  if (draft.at.item === 0) commitDraft(state, draft);\n  return recordResult',
     ),
   ),
   machineMutant(

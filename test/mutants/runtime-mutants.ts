@@ -51,16 +51,16 @@ export const runtimeMutants: readonly Mutant[] = [
   machineMutant(
     'an aborted transaction is cached under its idempotency key',
     inFile(
-      runtime,
-      "  if (result.type === 'aborted') return result;\n  commitDraft(state, draft);\n",
-      "  if (result.type !== 'aborted') commitDraft(state, draft);\n",
+      'machines/runtime/deduplication.ts',
+      " || (plan.type === 'key' && result.type === 'aborted')",
+      '',
     ),
   ),
   machineMutant(
     'an idempotent replay is reported as having had an effect',
     inFile(
       runtime,
-      "hadEffect: idempotencyOutcome === undefined && result.type !== 'aborted'",
+      "hadEffect: isNew && result.type !== 'aborted'",
       "hadEffect: result.type !== 'aborted'",
     ),
   ),

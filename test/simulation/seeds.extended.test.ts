@@ -99,6 +99,7 @@ const requiredCoverage = [
   'query journal.batch',
   'idempotency key conflict',
   'idempotent write replayed',
+  'late SDK write refused',
   'journal entries read',
   'historical read',
   'historical read rejected: forgotten',

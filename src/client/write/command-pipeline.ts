@@ -164,6 +164,11 @@ export class CommandPipeline {
       this.#connect().catch(() => undefined);
       return;
     }
+    if (this.#sessionId === undefined) {
+      // Leaving the expired session earlier would make the outcomes in flight unknown.
+      if (this.#inFlight.size === 0) this.#reconnect(this.leader);
+      return;
+    }
     if (this.#streams.isWriting || this.#isPaused || this.#queue.length === 0) return;
     if (!this.#groupCommit.isDue(this.#queue.length, this.#inFlight)) return;
     const batch = this.#takeBatch();
@@ -269,23 +274,26 @@ export class CommandPipeline {
   }
 
   #resolveCommand(command: PendingCommand, { position, result: bytes }: Ack): void {
-    this.#remove(command);
     try {
       const result = decodeOrThrow(() => decodeResult(bytes));
+      if (result.type === 'sessionExpired') {
+        this.#onSessionExpired(command);
+        return;
+      }
       const { term, index } = position ?? { term: 0, index: 0 };
-      if (result.type === 'sessionExpired') this.#onSessionExpired(command);
-      else command.resolve({ result, term, index, leader: this.#streams?.server ?? '' });
+      command.resolve({ result, term, index, leader: this.#streams?.server ?? '' });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       command.reject(unknownOutcomeError(error.message));
     }
+    this.#remove(command);
   }
 
-  /** Once the session has expired, the outcome of commands sent in it cannot be determined. */
+  /** This attempt had no effect, so the command moves to a new session unless it was a retry. */
   #onSessionExpired(command: PendingCommand): void {
-    command.reject(unknownOutcomeError('the client session has expired'));
+    command.mayHaveEffect = command.attempt?.mayHaveCommitted === true;
+    this.#requeue([command]);
     this.#sessionId = undefined;
-    this.#reconnect(this.#streams?.server);
   }
 
   #failOnTimeout(command: PendingCommand): void {

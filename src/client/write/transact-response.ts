@@ -1,4 +1,5 @@
 import { unreachable } from '../../common/assert.ts';
+import { parseCallExpiry } from '../../common/call-key.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { parseQuotaError } from '../../common/errors/quota-error.ts';
 import { parseDenial } from '../../machines/auth/principal.ts';
@@ -28,6 +29,10 @@ export function toTransactResponse({
   if (quotaError !== undefined) throw quotaError;
   const denial = result.type === 'aborted' ? parseDenial(result.reason) : undefined;
   if (denial !== undefined) throw new ClusterError(denial.code, denial.detail);
+  if (result.type === 'aborted' && parseCallExpiry(result.reason) !== undefined) {
+    const message = `the cluster has no record of whether the write took effect: ${result.reason}`;
+    throw new ClusterError('outcomeUnknown', message);
+  }
   switch (result.type) {
     case 'done':
     case 'aborted':
@@ -39,7 +44,8 @@ export function toTransactResponse({
     case 'keyReused':
       throw new ClusterError('keyConflict', 'the Idempotency-Key was used for another request');
     case 'idempotencyFull': {
-      const message = 'the storage for idempotency keys is full, and none can be evicted yet';
+      const message =
+        "the storage for idempotency keys, or this caller's share of it, is full, and no key can be evicted yet";
       throw new ClusterError('idempotencyFull', message);
     }
     case 'sessionExpired':

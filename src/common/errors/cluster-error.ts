@@ -181,3 +181,6 @@ export class ClusterError extends Error {
 export const isAccessError = (error: unknown): boolean =>
   error instanceof ClusterError &&
   (error.code === 'unauthenticated' || error.code === 'permissionDenied');
+
+export const isIdempotencyFull = (error: unknown): boolean =>
+  error instanceof ClusterError && error.code === 'idempotencyFull';

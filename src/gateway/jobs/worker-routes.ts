@@ -22,15 +22,17 @@ import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
+import { isIdempotencyFull } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { queuesPerClaimMax } from '../../machines/jobs/worker-operations.ts';
-import type { OperationResult } from '../../machines/runtime/registry.ts';
+import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
+import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
-import { type Route, route } from '../http/route.ts';
+import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
 const waitMaxMs = 60_000;
@@ -81,6 +83,18 @@ const rawFieldReader =
   (name: string, maxBytes: number): ByteString | undefined =>
     extractRawMember(text, name, { maxBytes, fieldName: `"${prefix}${name}"` });
 
+/** Reports are safe to repeat, but a cluster below feature level 9 refuses any key once it is full. */
+const settle = (
+  ctx: Exchange,
+  context: GatewayContext,
+  operation: Extract<Operation, { readonly op: 'jobs.settle' }>,
+  options: WriteOptions,
+) =>
+  runOperation(ctx, context, operation, options).catch((error: unknown) => {
+    if (!isIdempotencyFull(error)) throw error;
+    return runOperation(ctx, context, operation, { ...options, idempotency: undefined });
+  });
+
 const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
   route({
     method: 'post',
@@ -100,7 +114,7 @@ const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
         op: 'jobs.settle',
         words: [toSettleInput(request, rawFieldReader(bytes))],
       } as const;
-      const { answer, leader } = await runOperation(ctx, context, operation, options);
+      const { answer, leader } = await settle(ctx, context, operation, options);
       const [{ type, state } = notFoundOutcome] = answer.outcomes;
       if (type === 'notFound') throw jobNotFoundProblem(id);
       const isCancelled = type === 'cancelled';
@@ -129,7 +143,7 @@ const settleJobsRoute = route({
     const requests = jobs.map((request, index) =>
       toSettleInput(request, rawFieldReader(rawRequests[index] ?? bytes, `jobs.${index}.`)),
     );
-    const { answer, leader } = await runOperation(
+    const { answer, leader } = await settle(
       ctx,
       context,
       { op: 'jobs.settle', words: requests },

@@ -1,10 +1,7 @@
 import { getOwnerId } from '../../machines/auth/caller.ts';
 import type { Command } from '../../machines/runtime/command.ts';
-import {
-  dedupWindowMs,
-  findIdempotencyRecord,
-  isIdempotencyTableFull,
-} from '../../machines/runtime/idempotency-keys.ts';
+import { isRefusedAsFull } from '../../machines/runtime/deduplication.ts';
+import { dedupWindowMs, findIdempotencyRecord } from '../../machines/runtime/idempotency-keys.ts';
 import { scopeIdempotency } from '../../machines/runtime/idempotency-scope.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { requiredFeatureLevel } from '../../machines/runtime/transaction.ts';
@@ -104,17 +101,20 @@ function checkIdempotencyCapacity(
   context: Context,
   items: TransactItems,
 ): AdmissionRejection | undefined {
-  const idempotencyStore = context.applyLoop.state.idempotency;
+  const { state } = context.applyLoop;
+  const idempotencyStore = state.idempotency;
   const nowMs = logTimeNow(context);
-  if (!isIdempotencyTableFull(idempotencyStore, nowMs)) return undefined;
-  const indexes = findIndexes(items, ({ idempotency, principal }) => {
+  const indexes = findIndexes(items, item => {
+    const { idempotency, principal } = item;
     if (idempotency === undefined) return false;
-    const keyOwner = principal && getOwnerId(context.applyLoop.state.states, principal);
+    const keyOwner = principal && getOwnerId(state.states, principal);
+    if (!isRefusedAsFull(state, item, keyOwner, nowMs)) return false;
     const { key, fingerprint } = scopeIdempotency(idempotency, keyOwner);
     return findIdempotencyRecord(idempotencyStore, key, fingerprint, nowMs) === undefined;
   });
   if (indexes.length === 0) return undefined;
-  const detail = 'the idempotency key store is full, and no key is old enough to be evicted';
+  const detail =
+    "the idempotency key store, or this caller's share of it, is full, and no key is old enough to be evicted";
   return { reason: 'idempotencyFull', detail, indexes };
 }
 

@@ -34,10 +34,16 @@ export class InternalSession {
     this.#context = context;
   }
 
-  transact(
+  async transact(
     transaction: Transaction,
     principal: Principal = { kind: 'anonymous' },
   ): Promise<Result | undefined> {
+    const result = await this.#submit(transaction, principal);
+    // A command is sent only once, so it had no effect if its session had been evicted.
+    return result?.type === 'sessionExpired' ? this.#submit(transaction, principal) : result;
+  }
+
+  #submit(transaction: Transaction, principal: Principal): Promise<Result | undefined> {
     return new Promise(resolve => {
       this.#queuedCommands.push({ transaction, principal, callback: resolve });
       if (this.#sessionId !== undefined) this.#sendQueuedCommands(this.#sessionId);
@@ -67,14 +73,14 @@ export class InternalSession {
   #onOpened(session: number): void {
     this.#isOpening = false;
     this.#sessionId = session;
-    this.#lastSequence = 0;
     this.#context.requests.subscribe(session, {
       acknowledged: ({ sequence, result }) => {
         const callback = this.#callbacksBySequence.get(sequence);
         this.#callbacksBySequence.delete(sequence);
         callback?.(result);
         // The next write opens a new session.
-        if (result.type === 'sessionExpired') this.#sessionId = undefined;
+        if (result.type === 'sessionExpired' && this.#sessionId === session)
+          this.#sessionId = undefined;
       },
       ended: () => this.#failPending(),
     });

@@ -1,5 +1,6 @@
 import { bytes, count, fields, refined } from '../../common/codec/codecs.ts';
 import { persisted, type SnapshotRule } from '../contract/machine.ts';
+import type { IdempotencyShares } from './idempotency-shares.ts';
 import {
   bytesPerRecord,
   type IdempotencyMatch,
@@ -32,6 +33,7 @@ export type IdempotencyKeys = {
   /** Log time of the newest record that was evicted for lack of space. */
   lastEvictedAtMs: number | undefined;
   readonly table: IdempotencyTable;
+  readonly shares: IdempotencyShares;
 };
 
 export const createIdempotencyKeys = (limits: IdempotencyLimits): IdempotencyKeys => ({
@@ -39,6 +41,7 @@ export const createIdempotencyKeys = (limits: IdempotencyLimits): IdempotencyKey
   maxBytes: limits.maxBytes,
   lastEvictedAtMs: undefined,
   table: new IdempotencyTable(),
+  shares: [],
 });
 
 export function findIdempotencyRecord(

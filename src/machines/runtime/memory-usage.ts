@@ -1,5 +1,6 @@
 import type { States } from '../contract/draft.ts';
 import { type KeysState, keysSlot } from '../kv/state.ts';
+import type { CallRecords } from './call-records.ts';
 import type { IdempotencyKeys } from './idempotency-keys.ts';
 import { machines } from './registry.ts';
 import { type Sessions, sessionsMemoryBytes } from './sessions.ts';
@@ -10,13 +11,19 @@ export type MeteredState = {
   readonly states: States;
   readonly sessions: Sessions;
   readonly idempotency: IdempotencyKeys;
+  readonly calls: CallRecords;
 };
 
 /**
- * The fraction of the memory quota that key history, cached results and idempotency records may
- * each use. They are capped because clients cannot delete them.
+ * The fraction of the memory quota that key history, cached results, idempotency records and the
+ * records of SDK writes may each use. They are capped because clients cannot delete them.
  */
-const quotaFractions = { history: 1 / 8, results: 1 / 8, idempotency: 1 / 4 } as const;
+const quotaFractions = {
+  history: 1 / 8,
+  results: 1 / 8,
+  idempotency: 1 / 4,
+  calls: 1 / 16,
+} as const;
 
 /**
  * Returns the maximum bytes that one kind of state in `quotaFractions` may use. Infinite while the
@@ -47,7 +54,8 @@ export function totalMachineBytes(states: States): number {
 export const bookkeepingBytes = (state: MeteredState): number =>
   historyReserveBytes(state) +
   sessionsMemoryBytes(state.sessions) +
-  state.idempotency.table.sizeBytes;
+  state.idempotency.table.sizeBytes +
+  state.calls.bytes;
 
 /** Returns the total estimated bytes that count against the memory quota. */
 export const usedBytes = (state: MeteredState): number =>
@@ -60,6 +68,7 @@ export const memoryMetrics = (state: MeteredState): Readonly<Record<string, numb
   historyBytes: historyReserveBytes(state),
   sessionsBytes: sessionsMemoryBytes(state.sessions),
   idempotencyBytes: state.idempotency.table.sizeBytes,
+  callsBytes: state.calls.bytes,
   ...Object.fromEntries(
     machines.map(({ name, memoryBytes }) => [
       `${name}Bytes`,

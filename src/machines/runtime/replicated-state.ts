@@ -1,5 +1,5 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
-import { initialFeatureLevel, mebibyte } from '../../common/types.ts';
+import { initialFeatureLevel, mebibyte, operationsLevel } from '../../common/types.ts';
 import { formatDenial } from '../auth/principal.ts';
 import type { MachineDefinition } from '../contract/definition.ts';
 import {
@@ -10,18 +10,24 @@ import {
   type States,
 } from '../contract/draft.ts';
 import { type AccessHooks, leaderHooks, recheckAccess, unattributedHooks } from './access-hooks.ts';
-import { type Command, type CommandItem, decodeCommand, type Idempotency } from './command.ts';
 import {
-  addIdempotencyRecord,
+  type CallLimits,
+  type CallRecords,
+  createCallRecords,
+  expireCallRecords,
+} from './call-records.ts';
+import { type Command, type CommandItem, decodeCommand } from './command.ts';
+import {
+  checkIdempotency,
+  isResultTooLarge,
+  type RecordPlan,
+  recordResult,
+} from './deduplication.ts';
+import {
   createIdempotencyKeys,
-  dedupWindowMs,
-  evictIdempotencyRecords,
-  findIdempotencyRecord,
   type IdempotencyKeys,
   type IdempotencyLimits,
-  isIdempotencyTableFull,
 } from './idempotency-keys.ts';
-import { decodeOwnedResult, encodeOwnedResult, scopeIdempotency } from './idempotency-scope.ts';
 import { isLegacyCommand } from './legacy/old-command.ts';
 import { applyLegacyEntry, createLegacyState, type LegacyState } from './legacy/old-state.ts';
 import { upgradeLegacyState } from './legacy/upgrade.ts';
@@ -31,10 +37,12 @@ import { createQuotaCheck } from './quota-check.ts';
 import { machines } from './registry.ts';
 import { findMissingCodeFor } from './required-code.ts';
 import type { Result } from './result.ts';
+import { evictLargestOwnersResults, makeRoomForSession } from './session-shares.ts';
 import {
   type CachedResult,
   cacheResult,
   createSessions,
+  enforceValueLimit,
   evictResults,
   findCachedResult,
   openSession,
@@ -57,6 +65,7 @@ export class MissingMachineCode extends UnreadableEntry {}
 export type StateLimits = {
   readonly sessions: SessionLimits;
   readonly idempotency: IdempotencyLimits;
+  readonly calls: CallLimits;
   /** Maximum timers fired per log entry. The rest fire with later entries. */
   readonly duePerEntryMax: number;
   /** The highest feature level that this version supports. */
@@ -71,6 +80,7 @@ export const stateLimits: StateLimits = {
     lifetimeMs: 24 * 60 * 60 * 1000,
     maxBytes: 64 * mebibyte,
   },
+  calls: { maxBytes: 16 * mebibyte, idleMaxMs: 10 * 60 * 1000 },
   duePerEntryMax: 1000,
   supportedLevel: supportedFeatureLevel,
 };
@@ -103,6 +113,7 @@ export type ReplicatedState = {
   readonly limits: StateLimits;
   readonly sessions: Sessions;
   readonly idempotency: IdempotencyKeys;
+  readonly calls: CallRecords;
   /** The code of the custom state machines. It is local, so `replaceState` keeps it. */
   definitions?: readonly MachineDefinition[];
   /** Local too. It is set while this server serves the etcd API. */
@@ -120,6 +131,7 @@ export const createReplicatedState = (limits: StateLimits = stateLimits): Replic
   limits,
   sessions: createSessions(limits.sessions),
   idempotency: createIdempotencyKeys(limits.idempotency),
+  calls: createCallRecords(limits.calls),
 });
 
 /** Overwrites the state in place, so that existing references see the new contents. */
@@ -160,6 +172,7 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
   advanceTime(state, entry);
   switch (command.type) {
     case 'openSession':
+      if (state.level >= operationsLevel) makeRoomForSession(state.sessions);
       openSession(state.sessions, entry.index).owner = command.owner;
       return [];
     case 'tick':
@@ -274,7 +287,9 @@ function commitDraft(state: ReplicatedState, draft: Draft): void {
 
 /** Advances log time and fires due timers, before the entry's command runs. */
 function advanceTime(state: ReplicatedState, entry: AppliedEntry): void {
+  const sinceMs = state.clock.nowMs;
   state.clock = advanceClock(state.clock, entry);
+  expireCallRecords(state.calls, sinceMs, state.clock.nowMs);
   let timerBudget = state.limits.duePerEntryMax;
   for (const { slot, timerRule } of machines) {
     const nextMs = timerRule.nextMs(state.states[slot.name] ?? {}, state.clock);
@@ -319,8 +334,19 @@ function applyTransactions(
     return { session: id, sequence: item.sequence, result, hadEffect };
   });
   pruneResults(state.sessions, session, ackedBelow);
-  evictResults(state.sessions, quotaShareBytes(state, 'results'));
+  limitResults(state, session);
   return appliedItems;
+}
+
+function limitResults(state: ReplicatedState, usedSession: Session | undefined): void {
+  const { sessions } = state;
+  const shareBytes = quotaShareBytes(state, 'results');
+  if (state.level >= operationsLevel) {
+    evictLargestOwnersResults(sessions, Math.min(shareBytes, sessions.limits.valuesMaxBytes));
+    return;
+  }
+  if (usedSession !== undefined) enforceValueLimit(sessions);
+  evictResults(sessions, shareBytes);
 }
 
 /**
@@ -353,68 +379,36 @@ function applyUnlessDuplicate(
     cacheResult(state.sessions, session, item.sequence, { result: deniedResult, valueBytes: 0 });
     return { result: deniedResult, hadEffect: false };
   }
-  const idempotencyOutcome = checkIdempotency(state, item.idempotency, access.owner);
-  const draft = createDraft(state, toApplyPoint(state, entry, itemIndex), item.transaction);
-  const result = idempotencyOutcome?.result ?? transactAndRecord(state, draft, item, access);
-  // A result decoded from an idempotency record is a full copy, so count its whole size.
-  const valueBytes =
-    idempotencyOutcome === undefined ? draft.resultBytes : idempotencyOutcome.resultBytes;
+  const plan = checkIdempotency(state, item, access.owner);
+  const { transaction } = item;
+  const draft = createDraft(state, toApplyPoint(state, entry, itemIndex), transaction);
+  const isNew = plan.type !== 'answer';
+  const result = isNew
+    ? transactAndRecord(state, draft, { transaction, plan }, access)
+    : plan.result;
+  // A result decoded from a record is a full copy, so count its whole size.
+  const valueBytes = isNew ? draft.resultBytes : plan.resultBytes;
   const cachedResult: CachedResult = { result, valueBytes };
   cacheResult(state.sessions, session, item.sequence, cachedResult);
-  return { result, hadEffect: idempotencyOutcome === undefined && result.type !== 'aborted' };
-}
-
-/** Returns a result if the idempotency key was already used or the table is full. */
-function checkIdempotency(
-  { idempotency: keys, clock: { nowMs } }: ReplicatedState,
-  idempotency: Idempotency | undefined,
-  owner: string | undefined,
-): { readonly result: Result; readonly resultBytes: number } | undefined {
-  if (idempotency === undefined) return undefined;
-  const { key, fingerprint } = scopeIdempotency(idempotency, owner);
-  const record = findIdempotencyRecord(keys, key, fingerprint, nowMs);
-  if (record === undefined) {
-    evictIdempotencyRecords(keys, nowMs);
-    return isIdempotencyTableFull(keys, nowMs)
-      ? { result: { type: 'idempotencyFull' }, resultBytes: 0 }
-      : undefined;
-  }
-  if (!record.isSame) return { result: { type: 'keyReused' }, resultBytes: 0 };
-  const { term, index, encodedResult } = record;
-  const replayFields = { term, index, isReplay: true, windowMs: dedupWindowMs(keys, nowMs) };
-  const result = decodeOwnedResult(encodedResult, owner);
-  if (result === undefined) return { result: { type: 'keyReused' }, resultBytes: 0 };
   return {
-    result: { type: 'remembered', result, ...replayFields },
-    resultBytes: encodedResult.length,
+    result,
+    hadEffect: isNew && result.type !== 'aborted' && result.type !== 'idempotencyFull',
   };
 }
 
-/**
- * Runs a transaction and records its idempotency key. Aborts are not recorded, so a retry can
- * succeed.
- */
+/** Runs a transaction and records its result under its idempotency key, if it has one. */
 function transactAndRecord(
   state: ReplicatedState,
   draft: Draft,
-  {
-    transaction,
-    idempotency,
-  }: { readonly transaction: Transaction; idempotency: Idempotency | undefined },
+  { transaction, plan }: { readonly transaction: Transaction; readonly plan: RecordPlan },
   access: AccessHooks,
 ): Result {
   const result = transact(draft, transaction, access);
-  if (result.type === 'aborted') return result;
+  if (result.type === 'aborted') return recordResult(state, plan, result, draft);
+  if (isResultTooLarge(state, plan, transaction, draft)) {
+    draft.abort();
+    return { type: 'idempotencyFull' };
+  }
   commitDraft(state, draft);
-  if (idempotency === undefined) return result;
-  const { term, index, nowMs } = draft.at;
-  const encodedResult = encodeOwnedResult(result, access.owner);
-  addIdempotencyRecord(state.idempotency, scopeIdempotency(idempotency, access.owner), {
-    term,
-    index,
-    atMs: nowMs,
-    encodedResult,
-  });
-  const retentionWindowMs = dedupWindowMs(state.idempotency, nowMs);
-  return { type: 'remembered', result, term, index, isReplay: false, windowMs: retentionWindowMs };
+  return recordResult(state, plan, result, draft);
 }

@@ -26,6 +26,8 @@ export type Session = {
   sequenceFloor: number;
   /** Total size of the values in this session's cached results. */
   valueBytes: number;
+  /** Estimated memory of this session's cached results, including their values. */
+  resultsBytes: number;
 };
 
 /**
@@ -56,17 +58,20 @@ export function openSession(sessions: Sessions, id: number, sequenceFloor = 0): 
     cachedResults: new Map<number, CachedResult>(),
     sequenceFloor,
     valueBytes: 0,
+    resultsBytes: 0,
   };
   sessions.byId.set(id, session);
   sessions.newest = session;
   if (sessions.byId.size <= sessions.limits.sessionsMax) return session;
   const [oldestEntry] = sessions.byId;
-  if (oldestEntry === undefined) return session;
-  sessions.byId.delete(oldestEntry[0]);
-  sessions.valueBytes -= oldestEntry[1].valueBytes;
-  for (const cachedResult of oldestEntry[1].cachedResults.values())
-    sessions.resultsBytes -= cachedResultBytes(cachedResult);
+  if (oldestEntry !== undefined) removeSession(sessions, ...oldestEntry);
   return session;
+}
+
+export function removeSession(sessions: Sessions, id: number, session: Session): void {
+  sessions.byId.delete(id);
+  sessions.valueBytes -= session.valueBytes;
+  sessions.resultsBytes -= session.resultsBytes;
 }
 
 /** Returns a session and marks it most recently used. Returns undefined if it was evicted. */
@@ -115,10 +120,12 @@ export function cacheResult(
   session.cachedResults.set(sequence, cachedResult);
   session.valueBytes += cachedResult.valueBytes;
   sessions.valueBytes += cachedResult.valueBytes;
-  sessions.resultsBytes += cachedResultBytes(cachedResult);
+  const bytes = cachedResultBytes(cachedResult);
+  session.resultsBytes += bytes;
+  sessions.resultsBytes += bytes;
 }
 
-/** Drops the results that the client has acknowledged, and any that exceed the limits. */
+/** Drops the results that the client has acknowledged, and any beyond the session's limit. */
 export function pruneResults(
   sessions: Sessions,
   session: Session | undefined,
@@ -135,12 +142,14 @@ export function pruneResults(
   // Rebuild the map only if at least half of it was dropped, which amortises the copy.
   if (2 * session.cachedResults.size <= countBefore)
     session.cachedResults = copyMap(session.cachedResults);
-  enforceValueLimit(sessions);
 }
 
-function dropResult(sessions: Sessions, session: Session, sequence: number): void {
+/** Drops a result. A retry of it, or of an earlier command, then gets `sessionExpired`. */
+export function dropResult(sessions: Sessions, session: Session, sequence: number): void {
   const { valueBytes = 0 } = session.cachedResults.get(sequence) ?? {};
-  sessions.resultsBytes -= cachedResultBytes(session.cachedResults.get(sequence));
+  const bytes = cachedResultBytes(session.cachedResults.get(sequence));
+  session.resultsBytes -= bytes;
+  sessions.resultsBytes -= bytes;
   session.cachedResults.delete(sequence);
   session.valueBytes -= valueBytes;
   sessions.valueBytes -= valueBytes;
@@ -148,7 +157,7 @@ function dropResult(sessions: Sessions, session: Session, sequence: number): voi
 }
 
 /** Enforces the size limit on cached values, starting with the least recently used session. */
-function enforceValueLimit(sessions: Sessions): void {
+export function enforceValueLimit(sessions: Sessions): void {
   for (const session of sessions.byId.values()) {
     if (sessions.valueBytes <= sessions.limits.valuesMaxBytes) return;
     if (session.valueBytes === 0) continue;

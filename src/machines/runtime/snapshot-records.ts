@@ -6,7 +6,15 @@ import { withoutInvitations } from '../auth/machine.ts';
 import { getAuthState } from '../auth/state.ts';
 import { type DerivedRule, persisted, type SnapshotRule } from '../contract/machine.ts';
 import { keys } from '../kv/machine.ts';
+import {
+  type CallFloors,
+  callFloorsSection,
+  callsSection,
+  listCallFloors,
+  restoreCallFloors,
+} from './call-sections.ts';
 import { idempotencySection } from './idempotency-keys.ts';
+import { sharesSection } from './idempotency-shares.ts';
 import { countLegacyKeys, isLegacyRecord, LegacyStateBuilder } from './legacy/old-records.ts';
 import type { LogClock } from './log-clock.ts';
 import { machines } from './registry.ts';
@@ -82,12 +90,15 @@ const quotaSection = persisted({
   restore: rows => rows.at(-1),
 });
 
-const runtimeSections = ({ sessions }: StateLimits): Sections => [
+const runtimeSections = ({ sessions, calls }: StateLimits): Sections => [
   ['head', headerSection as SnapshotRule<unknown>],
   ['sessions', sessionsSection(sessions) as SnapshotRule<unknown>],
   ['uses', idempotencySection as SnapshotRule<unknown>],
   ['quota', quotaSection as SnapshotRule<unknown>],
   ['sessionOwners', sessionOwnersSection as SnapshotRule<unknown>],
+  ['shares', sharesSection as SnapshotRule<unknown>],
+  ['calls', callsSection(calls) as SnapshotRule<unknown>],
+  ['callFloors', callFloorsSection as SnapshotRule<unknown>],
 ];
 
 function runtimeValues(state: ReplicatedState): Readonly<Record<string, unknown>> {
@@ -102,7 +113,16 @@ function runtimeValues(state: ReplicatedState): Readonly<Record<string, unknown>
     forgottenAtMs: lastEvictedAtMs,
   };
   const sessionOwners = listSessionOwners(sessions);
-  return { head: header, sessions, uses: idempotencyTable, quota: state.quotaBytes, sessionOwners };
+  return {
+    head: header,
+    sessions,
+    uses: idempotencyTable,
+    quota: state.quotaBytes,
+    sessionOwners,
+    shares: idempotency.shares,
+    calls: state.calls,
+    callFloors: listCallFloors(state.calls),
+  };
 }
 
 const machineSections = machines.map(({ code, slot, since, parts: sections }) => ({
@@ -253,16 +273,23 @@ export class StateBuilder {
       uses: idempotencyTable,
       quota,
       sessionOwners,
+      shares,
+      calls,
+      callFloors,
     } = this.#restoreMachine(runtimeMachineCode) as {
       /** The state header. */
       readonly head: StateHeader;
       readonly sessionOwners: SessionOwners;
       readonly quota: number | undefined;
+      readonly shares: ReplicatedState['idempotency']['shares'];
+      readonly calls: ReplicatedState['calls'];
+      readonly callFloors: CallFloors;
       readonly sessions: ReplicatedState['sessions'];
       /** The idempotency table. */
       readonly uses: ReplicatedState['idempotency']['table'];
     };
     restoreSessionOwners(sessions, sessionOwners);
+    restoreCallFloors(calls, callFloors);
     const emptyState = createReplicatedState(this.#limits);
     const { appliedIndex, level, nowMs, term, wallMs, token } = header;
     const { idempotencyMaxBytes: maxBytes, forgottenAtMs: lastEvictedAtMs } = header;
@@ -274,12 +301,14 @@ export class StateBuilder {
       clock,
       token,
       sessions,
+      calls,
       quotaBytes: quota,
       idempotency: {
         ...emptyState.idempotency,
         maxBytes,
         lastEvictedAtMs,
         table: idempotencyTable,
+        shares,
       },
       states: Object.fromEntries(
         machineSections.map(({ code, slot }) => [slot.name, this.#restoreMachine(code)]),

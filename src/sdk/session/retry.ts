@@ -52,6 +52,9 @@ const transientCodes: ReadonlySet<ClusterErrorCode> = new Set([
 /** Errors of a misconfigured endpoint. They recur on a retry, but another endpoint may work. */
 const endpointCodes: ReadonlySet<ClusterErrorCode> = new Set(['refused', 'notUnderstood']);
 
+/** An unknown outcome that no further attempt can resolve. */
+export class UnrepeatableError extends ClusterError {}
+
 export const isTransient = (error: unknown): error is ClusterError =>
   error instanceof ClusterError && transientCodes.has(error.code);
 
@@ -133,7 +136,7 @@ class RetryPolicy {
     const { isWrite, isRepeatable, isSingleAttempt, onRetry } = this.#call;
     if (isWrite && isUnknown(error)) {
       this.#unknownOutcome = error;
-      if (!isRepeatable) return undefined;
+      if (!isRepeatable || error instanceof UnrepeatableError) return undefined;
     }
     if (isEndpointFault(error)) this.#endpointFaults += 1;
     else if (!isTransient(error)) return undefined;

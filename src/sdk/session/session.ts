@@ -1,8 +1,8 @@
-import { randomUUID } from 'node:crypto';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { Endpoints } from './attempt.ts';
 import type { WriteOptions } from './call-options.ts';
+import { CallSlots } from './call-slots.ts';
 import { ClientClosedError } from './client-closed-error.ts';
 import {
   backoffMs,
@@ -49,6 +49,7 @@ export class Session<Transport extends Endpoints = Endpoints> {
   readonly #transport: Transport;
   readonly #options: SessionOptions;
   readonly #permits: Semaphore;
+  readonly #slots = new CallSlots();
   readonly #closing = new AbortController();
   readonly #closed = new AbortController();
   readonly #cleanUps = new Set<Promise<unknown>>();
@@ -82,15 +83,17 @@ export class Session<Transport extends Endpoints = Endpoints> {
 
   /** Sends a request that takes effect at most once, however often it is retried. */
   write<Result>(options: RequestOptions, send: Call<Transport, Result>['send']): Promise<Result> {
+    const { idempotencyKey } = options;
     const needsKey = options.isRepeatable === undefined && !this.#transport.retriesItself;
-    const idempotencyKey = options.idempotencyKey ?? (needsKey ? randomUUID() : undefined);
-    const isRepeatable = options.isRepeatable ?? idempotencyKey !== undefined;
-    return this.#request(options, { send, isWrite: true, isRepeatable, idempotencyKey });
+    const isRepeatable = options.isRepeatable ?? (needsKey || idempotencyKey !== undefined);
+    const needsSlot = needsKey && idempotencyKey === undefined;
+    return this.#request(options, { send, isWrite: true, isRepeatable, idempotencyKey }, needsSlot);
   }
 
   async #request<Result>(
     { signal: callerSignal, timeoutMs = this.timeoutMs, ...options }: RequestOptions,
     request: Pick<Call<Transport, Result>, 'send' | 'isWrite' | 'isRepeatable' | 'idempotencyKey'>,
+    needsSlot = false,
   ): Promise<Result> {
     const { limitMs = Number.POSITIVE_INFINITY } = options;
     const deadlineMs = performance.now() + timeoutMs;
@@ -119,7 +122,10 @@ export class Session<Transport extends Endpoints = Endpoints> {
         latestDeadlineMs,
         onRetry,
       };
-      return await sendWithRetries(this.#transport, call);
+      if (!needsSlot) return await sendWithRetries(this.#transport, call);
+      return await this.#slots.use(call.send, send =>
+        sendWithRetries(this.#transport, { ...call, send }),
+      );
     } finally {
       if (hasPermit) this.#permits.release();
       scope.detach();

@@ -23,6 +23,7 @@ import { emptyLog, type LogContent, toRecoveredLog } from '../../storage/log/mem
 import type { HardState, MetadataStore, RecoveredLog } from '../../storage/log-store.ts';
 import { isListedAsNonVoter, type SimulationOptions } from '../core/options.ts';
 import type { Random } from '../core/random.ts';
+import { simulatedCallLimits } from '../models/call-model.ts';
 import { SimulatedArchive } from './archive.ts';
 
 export type SimulatedSnapshot = {
@@ -182,7 +183,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
 
   /** Restores the state from the snapshot, or creates an empty state if there is no snapshot. */
   load(supportedLevel: number): ReplicatedState {
-    const limits = { ...stateLimits, supportedLevel };
+    const limits = { ...stateLimits, calls: simulatedCallLimits, supportedLevel };
     if (this.#snapshot === undefined) return createReplicatedState(limits);
     const builder = new StateBuilder(limits);
     for (const record of this.#snapshot.records) builder.add(record);

@@ -1,12 +1,16 @@
+import { parseCallKey } from '../../common/call-key.ts';
 import { encode } from '../../common/codec/codec.ts';
+import { operationsLevel } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { type Command, type CommandItem, decodeCommand } from '../../machines/runtime/command.ts';
+import { isJobReport, mayUseReserve } from '../../machines/runtime/idempotency-room.ts';
 import { bytesPerRecord } from '../../machines/runtime/idempotency-table.ts';
 import { advanceClock, initialClock, type LogClock } from '../../machines/runtime/log-clock.ts';
 import { stateLimits } from '../../machines/runtime/replicated-state.ts';
 import { type Result, transactionResultCodec } from '../../machines/runtime/result.ts';
 import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
+import { CallModel, type ModelCall } from './call-model.ts';
 import { toCanonicalJson } from './canonical.ts';
 import type { CustomData } from './custom-model.ts';
 import type { ModelDraft, ModelStates } from './model-draft.ts';
@@ -59,7 +63,10 @@ export class ModelLog {
   readonly #history: (ModelStates & Pick<LogClock, 'nowMs' | 'wallMs'>)[];
   readonly #sessions = new Map<number, ModelSession>();
   readonly #idempotencyRecords = new Map<string, IdempotencyRecord>();
+  readonly #calls = new CallModel();
   #idempotencyBytes = 0;
+  /** The part of `#idempotencyBytes` that counts towards the only caller's share. */
+  #shareBytes = 0;
   #idempotencyMaxBytes = stateLimits.idempotency.maxBytes;
 
   /** `definitions` is the code of the custom state machines that the log may activate. */
@@ -146,32 +153,62 @@ export class ModelLog {
   #applyRequest(
     entry: Entry,
     session: number,
-    item: CommandItem,
+    request: CommandItem,
   ): { readonly result: Result; readonly hadEffect: boolean; readonly step?: ModelStep } {
     const sessionState = this.#sessions.get(session);
-    if (sessionState === undefined || item.sequence < sessionState.ackedBelow) {
+    if (sessionState === undefined || request.sequence < sessionState.ackedBelow) {
       return { result: { type: 'sessionExpired' }, hadEffect: false };
     }
-    const cachedResult = sessionState.results.get(item.sequence);
+    const cachedResult = sessionState.results.get(request.sequence);
     if (cachedResult !== undefined) return { result: cachedResult, hadEffect: false };
-    const replayedResult = this.#findReplay(item);
+    const item = this.#dropUnusableKey(request);
+    const call = this.#readCall(item);
+    const replayedResult = call ? this.#calls.answer(call, this.#clock) : this.#findReplay(item);
     if (replayedResult !== undefined) {
       sessionState.results.set(item.sequence, replayedResult);
       return { result: replayedResult, hadEffect: false };
     }
     const { result: outcome, steps } = this.#transact(entry, item.transaction, false);
     const [step] = steps;
-    const result = step === undefined ? outcome : this.#recordIdempotent(entry, item, outcome);
+    const result = call
+      ? this.#calls.record(call, outcome, entry, this.#clock)
+      : this.#recordIdempotent(entry, item, outcome);
     sessionState.results.set(item.sequence, result);
     return { result, hadEffect: step !== undefined, ...(step && { step }) };
   }
 
-  #findReplay({ idempotency }: CommandItem): Result | undefined {
+  /** A job report is safe to repeat, so it runs without a record if its slot cannot decide. */
+  #dropUnusableKey(item: CommandItem): CommandItem {
+    const call = isJobReport(item.transaction) ? this.#readCall(item) : undefined;
+    return call && this.#calls.isUnresolved(call, this.#clock)
+      ? { ...item, idempotency: undefined }
+      : item;
+  }
+
+  /** Returns the identity of an SDK write, unless it was recorded as an ordinary key. */
+  #readCall({ idempotency }: CommandItem): ModelCall | undefined {
+    if (idempotency === undefined || this.level < operationsLevel) return undefined;
+    const { key, fingerprint } = idempotency;
+    const call = this.#idempotencyRecords.has(key) ? undefined : parseCallKey(key);
+    return call && { ...call, fingerprint };
+  }
+
+  #hasRoom(transaction: Transaction): boolean {
+    const isShared = this.level >= operationsLevel;
+    const maxBytes =
+      this.#idempotencyMaxBytes * (isShared && mayUseReserve(transaction) ? 1.25 : 1);
+    if (isShared && isJobReport(transaction) && this.#shareBytes >= maxBytes / 2) return false;
+    return (
+      this.#idempotencyBytes + bytesPerRecord <= maxBytes && this.#shareBytes <= (maxBytes * 7) / 8
+    );
+  }
+
+  #findReplay({ idempotency, transaction }: CommandItem): Result | undefined {
     if (idempotency === undefined) return undefined;
     const record = this.#idempotencyRecords.get(idempotency.key);
     if (record === undefined) {
-      const neededBytes = this.#idempotencyBytes + bytesPerRecord;
-      return neededBytes > this.#idempotencyMaxBytes ? { type: 'idempotencyFull' } : undefined;
+      const needsNoRecord = this.level >= operationsLevel && isJobReport(transaction);
+      return needsNoRecord || this.#hasRoom(transaction) ? undefined : { type: 'idempotencyFull' };
     }
     const { fingerprint, ...originalOutcome } = record;
     if (fingerprint !== idempotency.fingerprint) return { type: 'keyReused' };
@@ -185,13 +222,16 @@ export class ModelLog {
 
   #recordIdempotent(
     { term, index }: Entry,
-    { idempotency }: CommandItem,
+    { idempotency, transaction }: CommandItem,
     result: TransactionResult,
   ): Result {
-    if (idempotency === undefined) return result;
+    if (idempotency === undefined || result.type === 'aborted' || !this.#hasRoom(transaction))
+      return result;
     const { key, fingerprint } = idempotency;
     this.#idempotencyRecords.set(key, { fingerprint, result, term, index });
-    this.#idempotencyBytes += bytesPerRecord + encode(transactionResultCodec, result).length;
+    const bytes = bytesPerRecord + encode(transactionResultCodec, result).length;
+    this.#idempotencyBytes += bytes;
+    if (this.level >= operationsLevel) this.#shareBytes += bytes;
     return {
       type: 'remembered',
       result,

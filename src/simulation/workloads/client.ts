@@ -1,3 +1,5 @@
+import { parseCallExpiry } from '../../common/call-key.ts';
+import { operationsLevel } from '../../common/types.ts';
 import type { AdmissionRejection } from '../../host/core/admission.ts';
 import type { Acknowledgement } from '../../host/core/pending-requests.ts';
 import { etcdFeatureLevel } from '../../machines/etcd/state.ts';
@@ -16,11 +18,12 @@ import type { Environment } from '../cluster/environment.ts';
 import type { ProposalOutcome } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant, SimulationFailure } from '../core/failure.ts';
-import { getWorkloadLevel } from '../core/options.ts';
+import { getInitialLevel, getWorkloadLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { toEtcdWrite } from './etcd-write.ts';
 import { randomKey, randomKeyWrite } from './key-write.ts';
 import { randomTransaction } from './random-transaction.ts';
+import { pickSdkCall } from './sdk-calls.ts';
 import { randomStoreWrite, toObservedResult } from './store-write.ts';
 
 /** The probability that a response to a client is lost. */
@@ -58,6 +61,7 @@ export class SimulatedClient {
   readonly #random: Random;
   readonly #extraRandom: Random;
   readonly #storeRandom: Random;
+  readonly #callRandom: Random;
   readonly #createWrite: ClientTask;
   #session: number | undefined;
   #sequence = 0;
@@ -82,6 +86,7 @@ export class SimulatedClient {
     this.#random = new Random(mixSeed(seed, 5, index));
     this.#extraRandom = new Random(mixSeed(seed, 15, index));
     this.#storeRandom = new Random(mixSeed(seed, 42, index));
+    this.#callRandom = new Random(mixSeed(seed, 97, index));
     this.#targetServerIndex = this.#random.below(servers.length);
     this.#timeoutMs = env.options.clients.timeoutMs;
   }
@@ -186,6 +191,8 @@ export class SimulatedClient {
   /** Sometimes picks an idempotency key from a small rotating set, so that clients collide. */
   #pickIdempotencyKey(kind: string): Idempotency | undefined {
     const { workload, timings } = this.#env.options;
+    if (getInitialLevel(this.#env.options) >= operationsLevel - 1 && this.#callRandom.chance(0.6))
+      return pickSdkCall(this.#callRandom, this.#env, kind);
     if (!workload.hasIdempotencyKeys || !this.#extraRandom.chance(0.4)) return undefined;
     const timeWindow = Math.floor(this.#env.now() / (2 * timings.electionTimeoutMs));
     const key = `${timeWindow}-${this.#extraRandom.below(3)}`;
@@ -264,6 +271,10 @@ export class SimulatedClient {
   }
 
   #onAcknowledged({ done }: OutstandingWrite, { result, position }: Acknowledgement): void {
+    if (result.type === 'aborted' && parseCallExpiry(result.reason) !== undefined) {
+      this.#finishWrite('late SDK write refused');
+      return;
+    }
     switch (result.type) {
       case 'remembered': {
         const { term, index, isReplay } = result;

@@ -161,6 +161,7 @@ export const quotaCases: readonly Case[] = [
         etcdBytes: 0,
         historyBytes: 1_000_000,
         idempotencyBytes: 59,
+        callsBytes: 0,
         jobsBytes: 19_342,
         journalBytes: 56,
         keysBytes: 335,

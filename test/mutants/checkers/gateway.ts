@@ -53,6 +53,7 @@ export const checkers: readonly Checker[] = [
   fromCases('client safety', async () => [
     ...(await import('../../host/core/journal-watch-cases.ts')).journalWatchCases,
     ...(await import('../../sdk/client/safety-cases.ts')).clientSafetyCases,
+    ...(await import('../../sdk/client/call-slot-cases.ts')).callSlotCases,
   ]),
   fromCases(
     'key selectors',

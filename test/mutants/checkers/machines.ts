@@ -23,6 +23,7 @@ import { checkIdempotencyTable } from '../../machines/runtime/idempotency-table-
 import { legacyCases } from '../../machines/runtime/legacy/upgrade-cases.ts';
 import { checkLogTime } from '../../machines/runtime/log-time.ts';
 import { quotaCases } from '../../machines/runtime/quota-cases.ts';
+import { retryCases } from '../../machines/runtime/retry-cases.ts';
 import { checkRuntime } from '../../machines/runtime/runtime-check.ts';
 import { checkUnreadable } from '../../machines/runtime/unreadable-check.ts';
 import { checkRebalancing, unevenLoads } from '../../machines/services/rebalance-check.ts';
@@ -63,6 +64,7 @@ export const checkers: readonly Checker[] = [
     cases: () => administrationCases,
   },
   { name: 'memory quota', focus: 'machines', cases: () => quotaCases },
+  { name: 'retry records', focus: 'machines', cases: () => retryCases },
   { name: 'custom machines', focus: 'machines', cases: () => customCases },
   { name: 'custom machine drafts', focus: 'machines', run: () => checkDrafts(10) },
   { name: 'log clock', focus: 'machines', run: () => checkLogTime(300) },

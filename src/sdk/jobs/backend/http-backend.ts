@@ -6,6 +6,7 @@ import type { JobInput } from '../../../api/jobs/new-jobs.ts';
 import type { QueueSettingsInput } from '../../../api/jobs/queue-settings.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { parseGatewayUrl } from '../../../common/addresses.ts';
+import { isIdempotencyFull } from '../../../common/errors/cluster-error.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import { firstAttemptMaxMs } from '../../session/retry.ts';
 import type { AdminBackend } from './admin-backend.ts';
@@ -164,8 +165,13 @@ export class HttpBackend implements JobBackend {
       body: { jobs },
       expects: 'jobs',
     } as const;
-    return (await this.#calls.write<Jobs<SettleResult>>(route, { isUrgent: true, firstAttemptMs }))
-      .jobs;
+    const options = { isUrgent: true, firstAttemptMs };
+    const response = await this.#calls.write<Jobs<SettleResult>>(route, options).catch(error => {
+      // Up to 0.4.0, a full table refuses reports too, although they are safe to repeat.
+      if (!isIdempotencyFull(error)) throw error;
+      return this.#calls.write<Jobs<SettleResult>>(route, { ...options, isRepeatable: true });
+    });
+    return response.jobs;
   }
 
   async checkHeld(
