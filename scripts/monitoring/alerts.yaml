@@ -105,8 +105,11 @@ groups:
           summary: '{{ $labels.job }} has used 80 % of its memory quota'
           description: Delete keys or jobs, or raise limits.memoryQuotaBytes on all servers.
 
+      # ACME clients renew an HTTPS certificate only 30 days ahead. It alerts at 14 days.
       - alert: GossipRaftCertificateExpiring
-        expr: min by (job, server, kind) (gossip_raft_server_certificate_validity_seconds) < 30 * 86400
+        expr: |
+          min by (job, server, kind) (gossip_raft_server_certificate_validity_seconds{kind!="https"}) < 30 * 86400
+          or min by (job, server, kind) (gossip_raft_server_certificate_validity_seconds) < 14 * 86400
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -247,6 +250,30 @@ groups:
         annotations:
           summary: A server cannot repair its diverged state and serves no reads{{ with $labels.server }} ({{ . }}){{ end }}
           description: Start all voters and check their disk space and logs. If the state keeps diverging, check that custom state machines are deterministic and equal on all servers, or replace the server's hardware.
+      - alert: GossipRaftDiskLow
+        expr: max by (job, server) (gossip_raft_condition{code="diskLow"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A disk is nearly full{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Delete other files from the disk, enlarge it, limit the journal with "retention", or delete keys and jobs.
+      - alert: GossipRaftDiskFull
+        expr: max by (job, server) (gossip_raft_condition{code="diskFull"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A disk is full, so new data is rejected if a commit needs that server{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Delete other files from the disk, enlarge it, limit the journal with "retention", or delete keys and jobs. Writes resume automatically.
+      - alert: GossipRaftDiskReserveLow
+        expr: max by (job, server) (gossip_raft_condition{code="diskReserveLow"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A full disk has nearly no reserve left, so job claims pause and soon all writes fail{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Delete other files from the disk or enlarge it now.
       - alert: GossipRaftDiskStalled
         expr: max by (job, server) (gossip_raft_condition{code="diskStalled"}) == 1
         for: 2m
@@ -303,6 +330,46 @@ groups:
         annotations:
           summary: Sessions are evicted within a minute, so retries can end with an unknown outcome{{ with $labels.server }} ({{ . }}){{ end }}
           description: Have the caller reuse one gRPC client instead of connecting for each write, or use the HTTP API.
+      - alert: GossipRaftCertificateExpired
+        expr: max by (job, server) (gossip_raft_condition{code="certificateExpired"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A certificate in use has expired{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Renew it with "gossip-raft tls issue", or replace a CA with "gossip-raft tls rotate-ca".
+      - alert: GossipRaftCertificateRevoked
+        expr: max by (job, server) (gossip_raft_condition{code="certificateRevoked"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A member presents a revoked certificate{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Run "gossip-raft tls issue server NAME" and copy the new files to that server.
+      - alert: GossipRaftSecurityFilesInvalid
+        expr: max by (job, server) (gossip_raft_condition{code="securityFilesInvalid"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A process cannot load its certificates or security settings{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Correct the file. The process rereads it without a restart.
+      - alert: GossipRaftAdminAccessExpiring
+        expr: max by (job, server) (gossip_raft_condition{code="adminAccessExpiring"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The last valid admin token expires soon{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Create another one with "gossip-raft token create USER".
+      - alert: GossipRaftAdminAccessExpired
+        expr: max by (job, server) (gossip_raft_condition{code="adminAccessExpired"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: No admin has a valid token{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Run "gossip-raft token recover SERVER" on the machine of a server.
       - alert: GossipRaftConfigurationInvalid
         expr: max by (job, server) (gossip_raft_condition{code="configurationInvalid"}) == 1
         for: 5m

@@ -1,6 +1,7 @@
 /* All route groups. They are registered in the alphabetical order of their export names. */
 
 export { auditRoutes } from './auth/audit-routes.ts';
+export { certificateRoutes } from './auth/certificate-routes.ts';
 export { roleRoutes } from './auth/role-routes.ts';
 export { tokenRoutes } from './auth/token-routes.ts';
 export { userRoutes } from './auth/user-routes.ts';

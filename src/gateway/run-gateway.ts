@@ -1,13 +1,12 @@
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { hostname } from 'node:os';
 import { z } from 'zod';
 import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
 import { createCheckedClient, listSeedServers } from '../client/create-client.ts';
 import { JobClaims } from '../client/jobs/claims.ts';
 import { CompletionWaiters } from '../client/jobs/completion-waiters.ts';
 import { LockWaiters } from '../client/kv/lock-waiters.ts';
-import { formatAddress, formatUrl, isWildcard, parseHost } from '../common/addresses.ts';
+import { formatAddress, parseHost } from '../common/addresses.ts';
 import { logConditions } from '../common/conditions/condition-log.ts';
 import { ConditionMonitor } from '../common/conditions/monitor.ts';
 import {
@@ -21,10 +20,10 @@ import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { watchConfiguration } from '../config/watch-configuration.ts';
 import { CredentialStore } from '../security/credential-store.ts';
-import { monitorExpiry } from '../security/expiry.ts';
+import { DenialLog } from '../security/denial-log.ts';
 import type { ExpectedIdentity } from '../security/identity.ts';
-import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import type { LocalServer } from '../transport/local/local-server.ts';
+import { advertiseGateway } from './advertise.ts';
 import { createApp } from './app.ts';
 import type { FaultInjector } from './console/fault-injector.ts';
 import type { GatewayContext } from './http/context.ts';
@@ -128,7 +127,7 @@ export async function runInternalGateway(
   const { configuration, port = 0, host: givenHost = '0.0.0.0' } = options;
   const host = parseHost(givenHost) ?? givenHost;
   const { limits } = configuration;
-  const { credentials, closeCredentials, publicClient } = connectAsGateway(options, localServer);
+  const { credentials, publicClient } = connectAsGateway(options, localServer);
   const client = uncheckedClient(publicClient);
   const context = createContext({ ...options, host }, client);
   const { streams, claims } = context;
@@ -149,19 +148,19 @@ export async function runInternalGateway(
   const acceptor = acceptHttps(server, credentials, options.onWarning);
   const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
     acceptor.close();
-    closeCredentials();
+    credentials.close();
     client.close();
     throw error;
   });
-  const advertiseGateway = (): void => {
-    client.registerGateway(getAdvertisedEndpoint({ ...options, host }, address.port, getScheme()));
+  const stopAdvertising = advertiseGateway(context, credentials, { host, port: address.port });
+  const warnIfExposed = (): void => {
     const warning = context.securityMode === 'require' ? undefined : getExposureWarning(host);
     if (warning !== undefined) options.onWarning?.(warning);
   };
-  advertiseGateway();
+  warnIfExposed();
   warnAboutHosts(options);
   credentials.onChange((current, previous) => {
-    if (current.mode !== previous.mode) advertiseGateway();
+    if (current.mode !== previous.mode) warnIfExposed();
   });
   const stopBackgroundTasks = startBackgroundTasks(options, context);
   return {
@@ -173,7 +172,8 @@ export async function runInternalGateway(
     stop: async () => {
       stopBackgroundTasks();
       acceptor.close();
-      closeCredentials();
+      stopAdvertising();
+      credentials.close();
       // End pending claims so that workers can switch to another gateway immediately.
       claims.rejectAll();
       await close(server);
@@ -186,7 +186,7 @@ export async function runInternalGateway(
 /** Follows the configuration file and logs conditions, until the returned function is called. */
 function startBackgroundTasks(
   { configuration, onWarning }: GatewayOptions,
-  { gatewayClient, conditions, failures }: GatewayContext,
+  { gatewayClient, conditions, failures, denials }: GatewayContext,
 ): () => void {
   conditions.addSource(() => failures.listConditions());
   const stopWatchingConfig = watchConfiguration(configuration.path, {
@@ -202,6 +202,7 @@ function startBackgroundTasks(
   return () => {
     stopWatchingConfig();
     stopLogging();
+    denials.flush();
   };
 }
 
@@ -227,14 +228,7 @@ function connectAsGateway(
   );
   // The client must be able to forward tokens as soon as the listener accepts them.
   credentials.onChange(() => publicClient.credentials?.reload());
-  // A server warns about its own certificate.
-  const stopMonitoring =
-    ownServer === undefined && onWarning ? monitorExpiry(credentials, onWarning) : undefined;
-  const closeCredentials = (): void => {
-    stopMonitoring?.();
-    credentials.close();
-  };
-  return { credentials, closeCredentials, publicClient };
+  return { credentials, publicClient };
 }
 
 function createContext(options: GatewayOptions, client: ClusterClient): GatewayContext {
@@ -261,6 +255,7 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
     conditions: new ConditionMonitor(options.ownServer),
     metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, limiter, slowRequests }),
     failures: new FailureTracker(),
+    denials: new DenialLog(line => options.onWarning?.(line)),
     slowRequests,
     watches,
     streams,
@@ -291,20 +286,6 @@ function warnAboutHosts({ configuration, allowedHosts = [], onWarning }: Gateway
     if (parseAllowedHost(entry) !== undefined) continue;
     onWarning?.(`allowed host ${JSON.stringify(entry)} is ignored: use a host name or a URL`);
   }
-}
-
-/** Returns the endpoint to advertise, replacing a wildcard address with a reachable host name. */
-function getAdvertisedEndpoint(
-  { configuration, host, ownServer }: GatewayOptions,
-  port: number,
-  scheme: Scheme,
-): Door {
-  const candidates = [host, configuration.nodes[ownServer ?? '']?.host ?? host];
-  const url = formatUrl(
-    { host: candidates.find(name => !isWildcard(name)) ?? hostname(), port },
-    scheme,
-  );
-  return ownServer === undefined ? { url } : { url, server: ownServer };
 }
 
 /**

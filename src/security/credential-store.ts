@@ -3,7 +3,14 @@ import { isDeepStrictEqual } from 'node:util';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { loadSecuritySettings } from '../config/load-configuration.ts';
 import type { SecuritySettings } from '../config/security-settings.ts';
-import { type Credentials, loadTlsMaterial, type MaterialOptions } from './credentials.ts';
+import {
+  type Credentials,
+  type HttpsCertificate,
+  loadHttpsCertificate,
+  loadTlsMaterial,
+  type MaterialOptions,
+  type TlsMaterial,
+} from './credentials.ts';
 import { caFile, identityFiles } from './tls-files.ts';
 
 const pollIntervalMs = 500;
@@ -15,6 +22,8 @@ export type CredentialSource = {
 };
 
 export type CredentialStoreOptions = MaterialOptions & {
+  /** Whether to load `security.https`. A problem with those files never throws. */
+  readonly servesHttps?: boolean | undefined;
   /** Called once for each change that cannot be applied. */
   readonly warn?: ((message: string) => void) | undefined;
 };
@@ -34,6 +43,7 @@ export class CredentialStore {
   #current: Credentials;
   #hasSeenSecuritySection = false;
   #fileVersions: string;
+  #httpsProblem: string | undefined;
   #lastFailure: { readonly message: string; count: number } | undefined;
 
   /** Throws a StartupError if a required file is missing or invalid. */
@@ -46,13 +56,25 @@ export class CredentialStore {
     // restart.
     this.#readSettings();
     const { mode, adminTokenHash } = this.#settings;
-    const tls = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, options);
+    const tls = this.#loadMaterial(undefined);
+    this.#reportFailure(this.#httpsProblem);
     this.#current = { mode, adminTokenHash, tls };
     this.#timer = setInterval(() => this.#poll(), pollIntervalMs).unref();
   }
 
   get current(): Credentials {
     return this.#current;
+  }
+
+  /** The TLS directory. */
+  get directory(): string {
+    return this.#settings.tls;
+  }
+
+  /** Why the files on disk are not the ones in use. Undefined while they are. */
+  get problem(): string | undefined {
+    const { message, count = 0 } = this.#lastFailure ?? {};
+    return count >= 2 ? message : undefined;
   }
 
   /** Calls the listener after every change. Returns a function that unsubscribes it. */
@@ -68,9 +90,9 @@ export class CredentialStore {
     const { mode, adminTokenHash } = this.#settings;
     let tls = previousCredentials.tls;
     try {
-      const loadedTls = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, this.#options);
+      const loadedTls = this.#loadMaterial(tls);
       if (!isDeepStrictEqual(loadedTls, tls)) tls = loadedTls;
-      this.#reportFailure(settingsError);
+      this.#reportFailure(settingsError ?? this.#httpsProblem);
     } catch (error) {
       if (!(error instanceof StartupError)) throw error;
       const consequenceWithoutTls =
@@ -92,6 +114,37 @@ export class CredentialStore {
   close(): void {
     clearInterval(this.#timer);
     this.#listeners.clear();
+  }
+
+  #loadMaterial(previous: TlsMaterial | undefined): TlsMaterial | undefined {
+    this.#httpsProblem = undefined;
+    if (this.#settings.mode === 'off') return undefined;
+    const material = loadTlsMaterial(this.#settings, this.#options);
+    return { ...material, https: this.#loadHttps(previous?.https) };
+  }
+
+  /**
+   * Loads `security.https` apart from the other files: only HTTPS clients need it, so it must not
+   * keep a server from starting, or a gateway from following a CA rotation.
+   */
+  #loadHttps(previous: HttpsCertificate | undefined): HttpsCertificate | undefined {
+    const files = this.#options.servesHttps ? this.#settings.https : undefined;
+    if (files === undefined) return undefined;
+    let problem: string;
+    try {
+      const { https, validityError } = loadHttpsCertificate(files);
+      const isExpired = https.chain.some(({ expiresAtMs }) => expiresAtMs < Date.now());
+      const isOnlyChoice = previous === undefined || previous.cert === https.cert;
+      // Serving an expired certificate tells clients the cause. It is reported as expired.
+      if (validityError === undefined || (isExpired && isOnlyChoice)) return https;
+      problem = validityError;
+    } catch (error) {
+      if (!(error instanceof StartupError)) throw error;
+      problem = error.message;
+    }
+    const substitute = previous ? 'the previous certificate' : "the cluster's own certificate";
+    this.#httpsProblem = `${problem}; HTTPS uses ${substitute}`;
+    return previous;
   }
 
   #poll(): void {
@@ -145,7 +198,8 @@ export class CredentialStore {
   }
 }
 
-function readFileVersion(file: string): string {
+/** Returns text that changes whenever the file does. */
+export function readFileVersion(file: string): string {
   try {
     const { ino, size, ctimeMs } = statSync(file);
     return `${ino} ${size} ${ctimeMs}`;

@@ -32,8 +32,10 @@ export type TlsMaterial = {
   readonly authorities: readonly CertificateInfo[];
   readonly own: OwnCertificate | undefined;
   /** The certificate and key configured in `security.https`. */
-  readonly https: KeyPair | undefined;
+  readonly https: HttpsCertificate | undefined;
 };
+
+export type HttpsCertificate = KeyPair & { readonly chain: readonly CertificateInfo[] };
 
 /**
  * TLS settings with which every handshake fails. `ca` is a placeholder, because an empty value
@@ -53,28 +55,50 @@ const emptyTrustStore: TlsMaterial = {
 export const getDialMaterial = ({ mode, tls }: Credentials): TlsMaterial | undefined =>
   tls ?? (mode === 'require' ? emptyTrustStore : undefined);
 
-export type OwnCertificate = KeyPair & CertificateInfo & { readonly rootFingerprint: string };
+export type OwnCertificate = KeyPair &
+  CertificateInfo & {
+    readonly rootFingerprint: string;
+    /** The CAs from its issuer up to the root. */
+    readonly issuers: readonly CertificateInfo[];
+  };
 
 export type MaterialOptions = {
   /** Identity whose certificate and key to load. By default only the CAs are loaded. */
   readonly identity?: ExpectedIdentity | undefined;
   /** PEM bundle to trust instead of `ca.pem`. Without a `security` section it implies `require`. */
   readonly ca?: string | undefined;
-  /** Whether to load `security.https`. */
-  readonly servesHttps?: boolean | undefined;
 };
 
-/** Reads and validates the TLS files. Throws a StartupError that names the file and the cause. */
+/**
+ * Reads and validates the files in the TLS directory. Throws a StartupError that names the file and
+ * the cause.
+ */
 export function loadTlsMaterial(
-  { tls: directory, https }: SecuritySettings,
-  { identity, ca, servesHttps }: MaterialOptions,
+  { tls: directory }: SecuritySettings,
+  { identity, ca }: MaterialOptions,
 ): TlsMaterial {
   const trustedRoots = ca === undefined ? readCaBundle(directory) : parseCertificates(ca, 'the CA');
   return {
     ca: formatCertificates(trustedRoots),
     authorities: trustedRoots.map(describeCertificate),
     own: identity && loadOwnCertificate(directory, identity, trustedRoots),
-    https: servesHttps && https ? loadKeyPair(https, 'check security.https').pair : undefined,
+    https: undefined,
+  };
+}
+
+/**
+ * Reads the files of `security.https`. Throws a StartupError if they cannot be served. A certificate
+ * outside its validity period can be, so that is returned as `validityError`.
+ */
+export function loadHttpsCertificate(files: KeyPairFiles): {
+  readonly https: HttpsCertificate;
+  readonly validityError: string | undefined;
+} {
+  const { pair, chain } = loadKeyPair(files, 'check security.https');
+  const error = findValidityError([chain[0]]);
+  return {
+    https: { ...pair, chain: chain.map(describeCertificate) },
+    validityError: error && `${files.cert}: ${error}`,
   };
 }
 
@@ -110,7 +134,8 @@ function loadOwnCertificate(
   if (identity.kind !== 'user' && !mutualTlsUsages.every(usage => keyUsage.includes(usage))) {
     throw new StartupError(`${files.cert}: expected the key usages serverAuth and clientAuth`);
   }
-  return { ...pair, ...info, rootFingerprint: describeCertificate(root).fingerprint };
+  const issuers = trustPath.slice(1).map(describeCertificate);
+  return { ...pair, ...info, issuers, rootFingerprint: describeCertificate(root).fingerprint };
 }
 
 function loadKeyPair(files: KeyPairFiles, advice: string) {
@@ -119,8 +144,6 @@ function loadKeyPair(files: KeyPairFiles, advice: string) {
   if (!chain[0].checkPrivateKey(parsePrivateKey(pair.key, files.key))) {
     throw new StartupError(`${files.key} is not the key of ${files.cert}; copy both files again`);
   }
-  const error = findValidityError([chain[0]]);
-  if (error !== undefined) throw new StartupError(`${files.cert}: ${error}`);
   try {
     createSecureContext(pair);
   } catch (cause) {

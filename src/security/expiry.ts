@@ -1,44 +1,87 @@
+import type { ConditionReport } from '../common/conditions/condition.ts';
 import { dayMs } from '../common/units.ts';
 import type { CertificateInfo } from './certificates.ts';
-import type { CredentialStore } from './credential-store.ts';
+import type { TlsMaterial } from './credentials.ts';
 
-export const expiryWarningDays = 90;
+/** A certificate that a process presents or trusts, without its key. */
+export type CertificateInUse = Pick<
+  CertificateInfo,
+  'subject' | 'serial' | 'fingerprint' | 'expiresAtMs'
+> & {
+  /** `server`, `gateway`, `intermediate`, `ca` or `https`. */
+  readonly kind: string;
+};
 
-type CertificateExpiry = Pick<CertificateInfo, 'subject' | 'expiresAtMs'>;
+/** A server by name, or a standalone gateway by URL. */
+export type CertificateHolder = { readonly server?: string | undefined; readonly url?: string };
 
-/** Returns a warning for each certificate that expires within 90 days. */
-export function listExpiryWarnings(
-  ownCertificate: CertificateExpiry | undefined,
-  authorities: readonly CertificateExpiry[],
-  nowMs = Date.now(),
-): string[] {
-  const checkExpiry = (
-    kind: string,
-    { subject, expiresAtMs }: CertificateExpiry,
-    command: string,
-  ): string[] => {
-    if (expiresAtMs - nowMs > expiryWarningDays * dayMs) return [];
-    const verb = expiresAtMs < nowMs ? 'expired' : 'expires';
-    const date = new Date(expiresAtMs).toISOString();
-    return [`the ${kind} "${subject}" ${verb} on ${date}; run "gossip-raft tls ${command}"`];
-  };
+/** An expiry is reported this long in advance, at first without lowering health. */
+const noticePeriodMs = 90 * dayMs;
+/** An expiry lowers health this long in advance. */
+export const urgentPeriodMs = 14 * dayMs;
+
+/** Lists a process's certificates: its own with its issuers, the trusted CAs, and the HTTPS chain. */
+export function listCertificatesInUse(tls: TlsMaterial | undefined): CertificateInUse[] {
+  const { own, authorities = [], https } = tls ?? {};
+  const intermediates = own?.issuers.filter(
+    ({ fingerprint }) => !authorities.some(authority => authority.fingerprint === fingerprint),
+  );
   return [
-    ...(ownCertificate === undefined ? [] : checkExpiry('certificate', ownCertificate, 'issue')),
-    ...authorities.flatMap(authority => checkExpiry('CA', authority, 'rotate-ca')),
+    ...(own === undefined ? [] : [summarize(own.identity?.kind ?? 'server', own)]),
+    ...(intermediates ?? []).map(certificate => summarize('intermediate', certificate)),
+    ...authorities.map(certificate => summarize('ca', certificate)),
+    ...(https?.chain ?? []).map(certificate => summarize('https', certificate)),
   ];
 }
 
-/** Warns now, after each reload and once a day. Returns a function that stops the warnings. */
-export function monitorExpiry(store: CredentialStore, warn: (message: string) => void): () => void {
-  const warnIfExpiring = (): void => {
-    const { tls } = store.current;
-    for (const warning of listExpiryWarnings(tls?.own, tls?.authorities ?? [])) warn(warning);
-  };
-  const timer = setInterval(warnIfExpiring, dayMs).unref();
-  const unsubscribe = store.onChange(warnIfExpiring);
-  warnIfExpiring();
-  return () => {
-    clearInterval(timer);
-    unsubscribe();
-  };
+/** Selects the public fields. A process's own certificate object also holds its private key. */
+const summarize = (
+  kind: string,
+  { subject, serial, fingerprint, expiresAtMs }: CertificateInfo,
+): CertificateInUse => ({ kind, subject, serial, fingerprint, expiresAtMs });
+
+/** Reports each certificate that has expired or soon will. */
+export function listExpiryConditions(
+  holder: CertificateHolder,
+  certificates: readonly CertificateInUse[],
+  nowMs = Date.now(),
+): ConditionReport[] {
+  return certificates.flatMap(certificate => {
+    const leftMs = certificate.expiresAtMs - nowMs;
+    // Public CAs issue certificates for 90 days or less, so an early notice would never end.
+    if (leftMs > (certificate.kind === 'https' ? urgentPeriodMs : noticePeriodMs)) return [];
+    const { name, ...details } = describeUse(holder, certificate);
+    const date = new Date(certificate.expiresAtMs).toISOString().slice(0, 10);
+    return {
+      ...details,
+      code: leftMs > 0 ? 'certificateExpiring' : 'certificateExpired',
+      cause: `${name} ${leftMs > 0 ? 'expires' : 'expired'} on ${date}`,
+      isAdvisory: leftMs > urgentPeriodMs,
+    };
+  });
+}
+
+export const formatHolder = ({ server, url }: CertificateHolder): string =>
+  server ?? `the gateway ${url}`;
+
+export const formatReissueRemedy = (server: string): string =>
+  `Run "gossip-raft tls issue server ${server}" and copy the new files to ${server}. No restart is needed.`;
+
+function describeUse(holder: CertificateHolder, { kind, subject }: CertificateInUse) {
+  const { server } = holder;
+  const servers = server === undefined ? [] : [server];
+  if (kind === 'ca' || kind === 'intermediate') {
+    const name = `the ${kind === 'ca' ? 'CA' : 'intermediate CA'} "${subject}"`;
+    return { name, servers: [], remedy: 'Replace it with "gossip-raft tls rotate-ca".' };
+  }
+  if (kind === 'https') {
+    const name = `the HTTPS certificate "${subject}" of ${formatHolder(holder)}`;
+    const remedy = 'Replace the files that security.https names. No restart is needed.';
+    return { name, servers, remedy };
+  }
+  const remedy =
+    server === undefined
+      ? 'Run "gossip-raft tls issue gateway NAME" and copy the new files to the gateway. No restart is needed.'
+      : formatReissueRemedy(server);
+  return { name: `the certificate of ${formatHolder(holder)}`, servers, remedy };
 }

@@ -10,6 +10,8 @@ export type KeyPairFiles = { readonly cert: string; readonly key: string };
 export const caFile = (directory: string): string => join(directory, 'ca.pem');
 /** Path of the new CA's certificate. The file exists only during a CA rotation. */
 export const nextCaFile = (directory: string): string => join(directory, 'ca.next.pem');
+/** Path of the list of revoked certificates. The file exists only after a revocation. */
+export const revocationFile = (directory: string): string => join(directory, 'revoked.jsonl');
 export const caKeyFile = (directory: string): string => join(directory, 'ca.key');
 
 export function identityFiles(directory: string, { kind, name }: ExpectedIdentity): KeyPairFiles {

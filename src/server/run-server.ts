@@ -133,7 +133,7 @@ async function start(
     closeStorage,
   );
   server = components;
-  security.start(components.context);
+  security.start(components.context, () => resolvePeerAddresses(components.raftView));
   components.context.access.start();
   const listen = (): Promise<GrpcServer> =>
     startGrpcServer(endpoint, components.services, {

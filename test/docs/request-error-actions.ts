@@ -54,6 +54,8 @@ export const requestErrorActions: Readonly<Record<RequestProblemCode, string>> =
   builtInRole: 'Create a role with another name.',
   notGranted: 'Name a role that the user has, or a grant that the role has.',
   lastAdmin: 'Create another admin with a token first.',
+  certificateInUse:
+    'Give the member a new certificate first; see [revocation](../operations/certificates.md#revocation).',
   authLimit: 'Remove those that are no longer used.',
   lastServer: 'Start or resume another server first.',
   tooManyConnections:

@@ -1,10 +1,11 @@
 import { X509Certificate } from 'node:crypto';
-import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { loadSecuredConfiguration } from '../../src/cli/security/configuration-file.ts';
 import { initCluster, initSecurity } from '../../src/cli/security/init.ts';
 import { issueCertificate } from '../../src/cli/security/issue.ts';
+import { readLocalSerial } from '../../src/cli/security/local-certificates.ts';
 import { setSecurityMode } from '../../src/cli/security/mode.ts';
 import {
   finishRotation,
@@ -13,7 +14,9 @@ import {
 } from '../../src/cli/security/rotate-ca.ts';
 import { loadTlsMaterial } from '../../src/security/credentials.ts';
 import type { ExpectedIdentity } from '../../src/security/identity.ts';
+import { addRevocations } from '../../src/security/revocation-file.ts';
 import { parseToken, parseTokenDigest } from '../../src/security/token.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
 import { TestSecurity } from '../fixtures/test-security.ts';
 import { runCli } from './run-cli.ts';
 import { createScratchFolder, n0, type Owner } from './scratch.ts';
@@ -99,7 +102,10 @@ test.serial(
     const alice = { kind: 'user', name: 'alice' } as const;
     await security.issue(n0, { hosts: ['extra.test', 'fd00::2'] });
     await security.issue(alice);
-    writeFileSync(config, JSON.stringify({ nodes: { n0: 'extra.test:1' }, security: {} }));
+    writeFileSync(
+      config,
+      JSON.stringify({ nodes: { n0: `127.0.0.1:${await freePorts(1)}` }, security: {} }),
+    );
     const altNames = () =>
       new X509Certificate(load().own?.cert ?? '').subjectAltName
         ?.split(', ')
@@ -119,5 +125,26 @@ test.serial(
       t.deepEqual(load(identity).authorities, [next]);
     }
     t.deepEqual(altNames(), before);
+  },
+);
+
+test.serial(
+  'a second "rotate-ca reissue" deletes a pair that the first issued without knowing of a revocation',
+  async t => {
+    const { dir, config } = createWorkspace(t);
+    const security = await TestSecurity.create(dir, ['n0']);
+    const alice = { kind: 'user', name: 'alice' } as const;
+    await security.issue(alice);
+    const serial = readLocalSerial(security.directory, alice) ?? '';
+    writeFileSync(
+      config,
+      JSON.stringify({ nodes: { n0: `127.0.0.1:${await freePorts(1)}` }, security: {} }),
+    );
+    await runCli(dir, 'tls rotate-ca start');
+    t.regex(await runCli(dir, 'tls rotate-ca reissue'), /^Reissued .*user alice/);
+    addRevocations(security.directory, [{ serial, name: 'user alice', expiresAtMs: 0 }]);
+    t.regex(await runCli(dir, 'tls rotate-ca reissue'), /Deleted the new pair of user alice/);
+    t.false(existsSync(join(dir, 'tls/users/alice.key')));
+    await runCli(dir, 'tls rotate-ca finish');
   },
 );

@@ -56,6 +56,7 @@ export const requestProblems = {
   builtInRole: { status: 409, title: 'Built-in role' },
   notGranted: { status: 409, title: 'Role or grant not held' },
   lastAdmin: { status: 409, title: 'Last admin' },
+  certificateInUse: { status: 409, title: 'Certificate in use' },
   authLimit: { status: 409, title: 'Too many users, roles, grants or tokens' },
   lastServer: { status: 409, title: 'Last running server' },
   tooManyConnections: { status: 503, title: 'Too many connections' },

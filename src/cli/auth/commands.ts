@@ -93,7 +93,7 @@ function addTokenCommands(token: Command): void {
   addClientCommand(
     token,
     'list',
-    'list tokens with their ID, user, creation time, status and label',
+    'list tokens with their ID, user, creation time, status, label and last use',
   )
     .argument('[user]', 'user name (default: all users)', parseName)
     .action(async (user, options) => (await importTokens()).listTokens(user, options));

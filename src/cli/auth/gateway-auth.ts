@@ -27,6 +27,17 @@ export function createGatewayAuth(gateway: Gateway): AuthBackend {
     listUsers: () => readList('/v1/auth/users', 'users'),
     listRoles: () => readList('/v1/auth/roles', 'roles'),
     listTokens: user => readList(withQuery('/v1/auth/tokens', { user }), 'tokens'),
+    listCertificates: () => gateway.read('/v1/auth/certificates', 'in_use'),
+    revokeCertificate: (certificate, force) =>
+      gateway.write(
+        {
+          method: 'POST',
+          path: '/v1/auth/certificates/revoke',
+          body: JSON.stringify({ certificate, force }),
+          expects: 'serial',
+        },
+        { isRepeatable: true },
+      ),
     getCaller: () => gateway.read('/v1/auth/whoami', 'grants'),
     listAuditRecords: after => readList(withQuery('/v1/auth/audit', { after }), 'records'),
   };

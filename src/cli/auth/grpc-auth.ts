@@ -1,9 +1,14 @@
+import { fetchKnownCertificates, toCertificateStatus } from '../../api/auth/certificate-status.ts';
+import { planRevocation } from '../../api/auth/plan-revocation.ts';
+import { fetchTokens } from '../../api/auth/token-list.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { formatGrant } from '../../machines/auth/grant.ts';
 import { authLimits } from '../../machines/auth/state.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
+import { parseRevocationTarget } from '../../security/revocable-certificate.ts';
 import { createToken, parseToken, type TokenDigest } from '../../security/token.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { submitOperation } from '../support/run-operation.ts';
 import { runQuery } from '../support/run-query.ts';
 import type { AuthBackend, Caller, NewToken } from './auth-backend.ts';
@@ -29,16 +34,15 @@ export const createGrpcAuth = (client: ClusterClient, callerToken: string): Auth
       grants: grants.map(formatGrant),
     }));
   },
-  async listTokens(user) {
-    const { tokens } = await runQuery(client, 'auth.tokens', { user });
-    return tokens.map(token => ({
-      id: token.id,
-      user: token.user,
-      label: token.label,
-      created_at: formatTime(token.createdAtMs),
-      expires_at: formatOptionalTime(token.expiresAtMs),
-      revoked_at: formatOptionalTime(token.revokedAtMs),
-    }));
+  listTokens: async user => (await fetchTokens(client, user, commandTimeoutMs)).tokens,
+  listCertificates: async () =>
+    toCertificateStatus(await fetchKnownCertificates(client, commandTimeoutMs)),
+  async revokeCertificate(certificate, force) {
+    const target = parseRevocationTarget(certificate, client.credentials?.current.tls?.ca);
+    const known = await fetchKnownCertificates(client, commandTimeoutMs);
+    const operation = planRevocation(known, { ...target, force });
+    await commit(client, operation);
+    return operation;
   },
   getCaller: () => getCaller(client, parseToken(callerToken)?.id ?? ''),
   async listAuditRecords(after) {

@@ -67,7 +67,8 @@ export const listTokens = (user: string | undefined, options: ClientOptions): Pr
     const byAge = tokens.toSorted((a, b) => Date.parse(a.created_at) - Date.parse(b.created_at));
     for (const token of byAge) {
       const status = formatTokenStatus(token.expires_at, token.revoked_at);
-      const row = formatRow(token.id, token.user, token.created_at, status, token.label);
+      const lastUse = token.last_used_at ? `last used ${token.last_used_at}` : '';
+      const row = formatRow(token.id, token.user, token.created_at, status, token.label, lastUse);
       printResult(options, token, row);
     }
   });

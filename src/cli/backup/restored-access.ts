@@ -32,8 +32,9 @@ export function describeRevivedTokens(states: States, since: string): string[] {
     isTokenValid(token, Date.now()),
   ).length;
   return [
-    `tokens, rights and server certificates revoked after ${since} are valid again (valid ` +
+    `tokens and rights revoked after ${since} are valid again (valid ` +
       `tokens: ${validTokenCount}); review them with "gossip-raft token list", "user list" and "role list"`,
+    'certificates revoked since then stay revoked if every server has the current revoked.jsonl in its TLS directory',
     'newer tokens do not work; "gossip-raft token recover SERVER" creates an admin token',
   ];
 }

@@ -58,7 +58,9 @@ function addRolloutCommands(program: Command): void {
 }
 
 function addTlsCommands(program: Command): void {
-  const tlsCommand = program.command('tls').description('issue certificates and rotate the CA');
+  const tlsCommand = program
+    .command('tls')
+    .description('issue, list and revoke certificates, and rotate the CA');
   tlsCommand
     .command('issue')
     .description('issue or renew a certificate')
@@ -77,7 +79,22 @@ function addTlsCommands(program: Command): void {
       const { issueCertificate } = await import('./issue.ts');
       await issueCertificate({ kind, name }, options);
     });
+  addClusterOptions(tlsCommand.command('status'))
+    .description('list the certificates in use and the revoked ones')
+    .addOption(configOption())
+    .action(async options => (await import('./revoke.ts')).showCertificates(options));
+  addClusterOptions(tlsCommand.command('revoke'))
+    .description('revoke a certificate and close its connections')
+    .argument('<certificate>', 'certificate file, serial number or SHA-256 fingerprint')
+    .option('--force', 'revoke it although a member uses it, unless that would cost the quorum')
+    .addOption(configOption())
+    .action(async (certificate: string, options) =>
+      (await import('./revoke.ts')).revokeCertificate(certificate, options),
+    );
+  addRotationCommands(tlsCommand);
+}
 
+function addRotationCommands(tlsCommand: Command): void {
   const rotateCaCommand = tlsCommand
     .command('rotate-ca')
     .description('replace the CA in three steps');
@@ -90,7 +107,7 @@ function addTlsCommands(program: Command): void {
     .action(async options => (await importRotateCa()).startRotation(options));
   rotateCaCommand
     .command('reissue')
-    .description('reissue all certificates with the new CA')
+    .description('reissue certificates with the new CA, except for removed and revoked holders')
     .addOption(daysOption())
     .addOption(caKeyOption('private key of the new CA, if it is your own'))
     .addOption(configOption())

@@ -2,13 +2,15 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterConfiguration } from '../../config/cluster-configuration.ts';
-import { parseCertificates } from '../../security/certificates.ts';
+import { describeCertificate, parseCertificates } from '../../security/certificates.ts';
 import { formatIdentity, type Identity, listAltNames } from '../../security/identity.ts';
 import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
 import { toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
+import { readRevocations } from '../../security/revocation-file.ts';
 import { caFile, caKeyFile, identityFiles, readPem } from '../../security/tls-files.ts';
-import { print } from '../support/print.ts';
+import { print, printNotice } from '../support/print.ts';
 import { loadSecuredConfiguration } from './configuration-file.ts';
+import { readLocalChain } from './local-certificates.ts';
 import { assertValidName } from './server-argument.ts';
 
 type IssueOptions = {
@@ -36,12 +38,29 @@ export async function issueCertificate(identity: Identity, options: IssueOptions
   const keyPair = await authority.issue(identity, { hosts, days: options.days });
   const files = toKeyPairFiles(directory, identity, keyPair);
   if (directory !== tls) files.unshift({ path: caFile(directory), content: readPem(caFile(tls)) });
+  const notice = describePredecessor(directory, tls, identity);
   writeFiles(files);
   const expiry = new Date(parseCertificates(keyPair.cert, 'the certificate')[0].validTo);
   print(
     `issued a certificate for ${formatIdentity(identity)}, valid until ${expiry.toISOString()}`,
   );
   for (const { path } of files) print(`  ${path}`);
+  if (notice !== undefined) printNotice(notice);
+}
+
+/** Describes the certificate that a renewal overwrites, whose serial number is then lost. */
+function describePredecessor(
+  directory: string,
+  tls: string,
+  identity: Identity,
+): string | undefined {
+  const chain = readLocalChain(directory, identity);
+  if (chain === undefined) return undefined;
+  const { serial, expiresAtMs } = describeCertificate(chain[0]);
+  if (readRevocations(tls).some(revocation => revocation.serial === serial))
+    return `the previous certificate is revoked; the new one admits ${formatIdentity(identity)} again`;
+  if (expiresAtMs < Date.now()) return undefined;
+  return `this does not revoke the previous certificate; to do so, run "gossip-raft tls revoke ${serial}"`;
 }
 
 /** Loads the CA private key and finds the matching certificate in the directory's `ca.pem`. */

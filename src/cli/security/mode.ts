@@ -5,7 +5,7 @@ import {
   type SecuritySettings,
   securityModes,
 } from '../../config/security-settings.ts';
-import { loadTlsMaterial } from '../../security/credentials.ts';
+import { loadHttpsCertificate, loadTlsMaterial } from '../../security/credentials.ts';
 import type { ExpectedIdentity } from '../../security/identity.ts';
 import { writeFiles } from '../../security/issuing/write-files.ts';
 import { identityFiles } from '../../security/tls-files.ts';
@@ -36,7 +36,11 @@ export function setSecurityMode(
 
 /** Throws a StartupError if the CA, or a certificate whose key is on this machine, is unusable. */
 function validateTlsFiles(security: SecuritySettings, servers: readonly string[]): void {
-  loadTlsMaterial(security, { servesHttps: security.https && existsSync(security.https.key) });
+  loadTlsMaterial(security, {});
+  if (security.https !== undefined && existsSync(security.https.key)) {
+    const { validityError } = loadHttpsCertificate(security.https);
+    if (validityError !== undefined) throw new StartupError(validityError);
+  }
   const identities: ExpectedIdentity[] = servers.map(name => ({ kind: 'server', name }));
   for (const identity of [...identities, { kind: 'gateway' } as const]) {
     if (existsSync(identityFiles(security.tls, identity).key))

@@ -15,7 +15,7 @@ export type LocalSecurityState = {
 };
 export type RolloutMember = Pick<
   MemberView,
-  'id' | 'reachable' | 'isFollowing' | 'commandLevel' | 'security'
+  'id' | 'reachable' | 'isFollowing' | 'commandLevel' | 'security' | 'hasRevokedCertificate'
 >;
 export type RolloutAssessment = {
   /**
@@ -67,7 +67,8 @@ function findMemberBlockers(local: LocalSecurityState, member: RolloutMember): s
     return [`is at feature level ${commandLevel}, below ${authFeatureLevel}; upgrade all servers`];
   }
   if (security.mode !== local.mode) return [`is in mode "${security.mode}", not "${local.mode}"`];
-  if (security.isRevoked) return ['has a revoked certificate; run "gossip-raft tls issue"'];
+  if (security.isRevoked || member.hasRevokedCertificate)
+    return ['has a revoked certificate; run "gossip-raft tls issue"'];
   const trustedFingerprints = security.authorities.map(({ fingerprint }) => fingerprint);
   if (trustedFingerprints.sort().join() !== local.authorities.toSorted().join()) {
     return ['has a different ca.pem; copy the current one to it'];

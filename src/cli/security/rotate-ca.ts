@@ -1,20 +1,29 @@
-import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { basename, join } from 'node:path';
+import { existsSync, renameSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import {
+  describeCertificate,
   findTrustPath,
   findValidityError,
   formatCertificates,
   parseCertificates,
 } from '../../security/certificates.ts';
 import { readCaBundle } from '../../security/credentials.ts';
-import { formatIdentity, type Identity, parseIdentity } from '../../security/identity.ts';
+import { formatIdentity } from '../../security/identity.ts';
 import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
 import { type OutputFile, toKeyPairFiles, writeFiles } from '../../security/issuing/write-files.ts';
 import { caFile, caKeyFile, identityFiles, nextCaFile, readPem } from '../../security/tls-files.ts';
-import { print } from '../support/print.ts';
-import { loadSecuredConfiguration, type SecuredConfiguration } from './configuration-file.ts';
+import { print, printNotice } from '../support/print.ts';
+import { loadSecuredConfiguration } from './configuration-file.ts';
 import { listConfiguredHosts, readCertificateHosts } from './issue.ts';
+import { readLocalSerial } from './local-certificates.ts';
+import {
+  fetchClusterRecords,
+  listIdentities,
+  planRotation,
+  type RotationDecision,
+} from './rotation-plan.ts';
+import { type RotationRecord, readRotationRecord, rotationRecordFile } from './rotation-record.ts';
 
 type ConfigOptions = { readonly config: string };
 
@@ -49,7 +58,10 @@ export async function startRotation(
   printNextStep('reissue');
 }
 
-/** `gossip-raft tls rotate-ca reissue`: reissues the certificates, signed by the new CA. */
+/**
+ * `gossip-raft tls rotate-ca reissue`: reissues the certificates, signed by the new CA, except those
+ * of removed servers and revoked ones.
+ */
 export async function reissueCertificates(
   options: ConfigOptions & { readonly caKey?: string; readonly days?: number },
 ): Promise<void> {
@@ -61,20 +73,54 @@ export async function reissueCertificates(
     readPem(key, 'pass the key of the new CA with --ca-key FILE'),
     { cert: nextCaFile(tls), key },
   );
-  const identities = listIdentities(configuration);
+  const response = await fetchClusterRecords(configuration, authority);
+  const cluster = typeof response === 'string' ? undefined : response;
+  const decisions = planRotation(configuration, cluster);
+  const record: RotationRecord = { skipped: [], reissued: {} };
   const files: OutputFile[] = [];
-  for (const identity of identities) {
+  for (const { identity, originalSerial, skipReason } of decisions) {
+    if (skipReason !== undefined) {
+      record.skipped.push(formatIdentity(identity));
+      continue;
+    }
+    const memberHost = identity.kind === 'server' ? cluster?.members.get(identity.name) : undefined;
     const hosts = [
+      ...(memberHost === undefined ? [] : [memberHost]),
       ...listConfiguredHosts(configuration, identity),
       ...readCertificateHosts(tls, identity),
     ];
     const keyPair = await authority.issue(identity, { hosts, days: options.days });
+    const { serial } = describeCertificate(parseCertificates(keyPair.cert, 'the certificate')[0]);
+    record.reissued[formatIdentity(identity)] = { serial, replaced: originalSerial };
     files.push(...toKeyPairFiles(tls, identity, keyPair));
   }
-  writeFiles(files);
+  for (const decision of decisions) discardIfUnwarranted(tls, decision);
+  writeFiles([{ path: rotationRecordFile(tls), content: JSON.stringify(record) }, ...files]);
   if (existsSync(nextKeyFile(tls))) renameSync(nextKeyFile(tls), caKeyFile(tls));
-  print(`Reissued ${identities.map(formatIdentity).join(', ')}. Copy each pair to its machine.`);
+  print(`Reissued ${Object.keys(record.reissued).join(', ')}. Copy each pair to its machine.`);
+  for (const { identity, skipReason } of decisions.filter(({ skipReason }) => skipReason)) {
+    const name = formatIdentity(identity);
+    print(`Skipped ${name}: ${skipReason}. To admit it, run "gossip-raft tls issue ${name}".`);
+  }
+  if (cluster === undefined) {
+    printNotice(
+      `warning: cannot ask the cluster (${response}), so the configuration and revoked.jsonl ` +
+        'decided who gets a certificate; run this step again when the cluster is reachable',
+    );
+  }
   printNextStep('finish');
+}
+
+/** Deletes a pair that an earlier run issued only because it could not ask the cluster. */
+function discardIfUnwarranted(directory: string, decision: RotationDecision): void {
+  const { identity, isReissued, skipReason } = decision;
+  if (!isReissued || skipReason === undefined) return;
+  const serial = readLocalSerial(directory, identity);
+  for (const file of Object.values(identityFiles(directory, identity)))
+    rmSync(file, { force: true });
+  print(
+    `Deleted the new pair of ${formatIdentity(identity)}. If you have copied it, run "gossip-raft tls revoke ${serial}".`,
+  );
 }
 
 /** `gossip-raft tls rotate-ca finish`: removes the old CA from the trusted CAs. */
@@ -82,7 +128,9 @@ export function finishRotation(options: ConfigOptions): void {
   const configuration = loadSecuredConfiguration(options.config);
   const { tls } = configuration.security;
   const nextCas = parseCertificates(readNextCa(tls), nextCaFile(tls));
+  const skipped = readRotationRecord(tls).skipped;
   for (const identity of listIdentities(configuration)) {
+    if (skipped.includes(formatIdentity(identity))) continue;
     const { cert } = identityFiles(tls, identity);
     if (existsSync(cert) && findTrustPath(readChain(cert), nextCas) !== undefined) continue;
     throw new StartupError(
@@ -92,6 +140,7 @@ export function finishRotation(options: ConfigOptions): void {
   }
   writeFiles([{ path: caFile(tls), content: formatCertificates(nextCas) }]);
   rmSync(nextCaFile(tls));
+  rmSync(rotationRecordFile(tls), { force: true });
   print(`${caFile(tls)} now holds only the new CA. Copy it to every machine and client.`);
 }
 
@@ -107,25 +156,6 @@ async function chooseNextCa(clusterName: string, file: string | undefined) {
   const error = isComplete ? findValidityError(chain) : 'expected CA certificates up to the root';
   if (error !== undefined) throw new StartupError(`${file}: ${error}`);
   return { chain, key: undefined };
-}
-
-/**
- * Lists the configured servers, and every server, gateway and user that has a certificate in the
- * TLS directory.
- */
-function listIdentities({ nodes, security: { tls } }: SecuredConfiguration): Identity[] {
-  const listNames = (folder: string): string[] =>
-    (existsSync(join(tls, folder)) ? readdirSync(join(tls, folder)) : [])
-      .filter(file => file.endsWith('.pem'))
-      .map(file => basename(file, '.pem'));
-  const servers = new Set([...Object.keys(nodes), ...listNames('servers')]);
-  const { cert } = identityFiles(tls, { kind: 'gateway' });
-  const gateway = existsSync(cert) ? parseIdentity(readChain(cert)[0].subjectAltName) : undefined;
-  return [
-    ...[...servers].map(name => ({ kind: 'server' as const, name })),
-    ...(gateway?.kind === 'gateway' ? [gateway] : []),
-    ...listNames('users').map(name => ({ kind: 'user' as const, name })),
-  ];
 }
 
 const readChain = (file: string) => parseCertificates(readPem(file), file);

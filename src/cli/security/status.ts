@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs';
+import { listServerCertificates } from '../../client/cluster/certificate-inventory.ts';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { MemberView } from '../../client/cluster/member-view.ts';
 import { type SecurityMode, securityModes } from '../../config/security-settings.ts';
 import { describeCertificate, parseCertificates } from '../../security/certificates.ts';
-import { listExpiryWarnings } from '../../security/expiry.ts';
+import { listExpiryConditions } from '../../security/expiry.ts';
 import { nextCaFile, readPem } from '../../security/tls-files.ts';
 import type { CertificateSummary__Output as CertificateSummary } from '../../transport/generated/gossipraft/CertificateSummary.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -72,7 +73,8 @@ const readFingerprints = (file: string): string[] =>
       )
     : [];
 
-function formatMember({ id, reachable, security }: MemberView): string[] {
+function formatMember(member: MemberView): string[] {
+  const { id, reachable, security } = member;
   const title = `${id}: ${reachable ? `mode ${security?.mode ?? 'off'}` : 'unreachable'}`;
   if (!security?.certificate) return [title];
   const { certificate, authorities, rootFingerprint } = security;
@@ -85,7 +87,9 @@ function formatMember({ id, reachable, security }: MemberView): string[] {
     ...security.plaintextConnections.map(host => `plaintext: ${host}, connected`),
     ...security.plaintextCallers.map(caller => `plaintext: ${formatCaller(caller)}`),
     ...security.anonymousCallers.map(caller => `no token: ${formatCaller(caller)}`),
-    ...listExpiryWarnings(certificate, authorities).map(warning => `warning: ${warning}`),
+    ...listExpiryConditions({ server: id }, listServerCertificates(member)).map(
+      ({ cause, remedy }) => `warning: ${cause}. ${remedy}`,
+    ),
   ];
 }
 

@@ -182,9 +182,13 @@ function describeRetirement(
 }
 
 function describePendingJoin(
-  { id, address, fact }: MemberView,
+  { id, address, fact, hasRevokedCertificate }: MemberView,
   members: readonly MemberView[],
 ): string {
+  if (hasRevokedCertificate === true) {
+    const advice = `run "gossip-raft tls issue server ${id}" and copy the new files to ${id}`;
+    return `${id} was added, but its certificate is revoked: ${advice}`;
+  }
   const level = Math.max(0, ...members.map(({ commandLevel }) => commandLevel ?? 0));
   if (fact === undefined || fact.commandLevel >= level) {
     const leader = members.find(member => member.fact?.role === 'leader')?.fact;

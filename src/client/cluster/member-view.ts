@@ -40,6 +40,8 @@ export type MemberView = {
   readonly isDiskFull: boolean;
   readonly diskSpace?: ServerDescription['diskSpace'];
   readonly security?: ServerDescription['security'];
+  /** A server has refused this one because its certificate is revoked. */
+  readonly hasRevokedCertificate?: boolean;
   readonly telemetry?: ServerDescription['telemetry'];
   readonly machineProblems?: ServerDescription['machineProblems'] | undefined;
   /** Describes how the server's timing settings differ from the leader's. */
@@ -88,6 +90,9 @@ export function buildMemberView(
     isDiskFull: description?.isDiskFull ?? false,
     diskSpace: description?.diskSpace,
     security: description?.security,
+    hasRevokedCertificate: descriptions.some(({ conditions = [] }) =>
+      conditions.some(({ code, servers }) => code === 'certificateRevoked' && servers.includes(id)),
+    ),
     telemetry: description?.telemetry,
     machineProblems: description?.machineProblems,
     timingProblem: describeTimingMismatch(

@@ -104,9 +104,9 @@ export class CommandPipeline {
    * given, it is advertised to each leader.
    */
   start(gateway?: Door): void {
-    const hasGatewayUrlChanged = gateway?.url !== this.#gateway?.url;
+    const hasGatewayChanged = JSON.stringify(gateway) !== JSON.stringify(this.#gateway);
     this.#gateway = gateway;
-    if (hasGatewayUrlChanged) this.#reconnect(this.leader);
+    if (hasGatewayChanged) this.#reconnect(this.leader);
     else this.#connect().catch(() => undefined);
   }
 

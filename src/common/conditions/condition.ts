@@ -12,6 +12,8 @@ export type ConditionReport = {
   readonly remedy?: string;
   /** Replaces the registry's severity. */
   readonly severity?: ConditionDefinition['severity'];
+  /** Replaces the registry's `isAdvisory`. */
+  readonly isAdvisory?: boolean;
 };
 
 /**
@@ -40,7 +42,7 @@ export function toActiveCondition(
     servers: report.servers ?? defaultServers,
     cause: report.cause,
     remedy: report.remedy ?? remedy,
-    isAdvisory,
+    isAdvisory: report.isAdvisory ?? isAdvisory,
   };
 }
 

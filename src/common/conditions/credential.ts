@@ -1,4 +1,44 @@
 import type { ConditionDefinitions } from './definition.ts';
 
 /** Certificates and tokens. */
-export const credentialConditions = {} as const satisfies ConditionDefinitions;
+export const credentialConditions = {
+  certificateExpiring: {
+    check: 'certificates',
+    severity: 'warning',
+    summary: 'A certificate in use expires soon',
+    alert: 'GossipRaftCertificateExpiring',
+    remedy:
+      'Renew it with "gossip-raft tls issue", or replace a CA with "gossip-raft tls rotate-ca".',
+  },
+  certificateExpired: {
+    check: 'certificates',
+    severity: 'error',
+    summary: 'A certificate in use has expired',
+    remedy:
+      'Renew it with "gossip-raft tls issue", or replace a CA with "gossip-raft tls rotate-ca".',
+  },
+  certificateRevoked: {
+    check: 'certificates',
+    severity: 'error',
+    summary: 'A member presents a revoked certificate',
+    remedy: 'Run "gossip-raft tls issue server NAME" and copy the new files to that server.',
+  },
+  securityFilesInvalid: {
+    check: 'certificates',
+    severity: 'warning',
+    summary: 'A process cannot load its certificates or security settings',
+    remedy: 'Correct the file. The process rereads it without a restart.',
+  },
+  adminAccessExpiring: {
+    check: 'certificates',
+    severity: 'warning',
+    summary: 'The last valid admin token expires soon',
+    remedy: 'Create another one with "gossip-raft token create USER".',
+  },
+  adminAccessExpired: {
+    check: 'certificates',
+    severity: 'error',
+    summary: 'No admin has a valid token',
+    remedy: 'Run "gossip-raft token recover SERVER" on the machine of a server.',
+  },
+} as const satisfies ConditionDefinitions;

@@ -74,6 +74,12 @@ export class EtcdCaller {
     return this.#access.monitor(this.#rpcCaller, rule, refusal => end(this.#toError(refusal)));
   }
 
+  /** Logs a failed login that no access rule covers, and returns its error. */
+  rejectLogin(detail: string): EtcdError {
+    this.#access.recordDenial(this.#rpcCaller, { code: 'unauthenticated', detail });
+    return etcdError('authFailed', detail);
+  }
+
   #toError(refusal: Refused): EtcdError {
     const { peer, certificateError } = this.connection;
     const isAnonymous = (this.#token ?? peer ?? certificateError) === undefined;

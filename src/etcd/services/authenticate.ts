@@ -18,15 +18,16 @@ export async function authenticate(
   const { access } = member.context;
   if (!access.isEnabled) throw etcdError('authDisabled');
   const id = parseToken(password)?.id;
-  if (id === undefined) throw etcdError('authFailed', 'the password must be a token of the user');
+  if (id === undefined) throw caller.rejectLogin('the password must be a token of the user');
+  const claimant = new EtcdCaller(access, caller.connection, password);
   try {
-    await new EtcdCaller(access, caller.connection, password).admit(identifiedRule);
+    await claimant.admit(identifiedRule);
   } catch (error) {
     const isRejected = error instanceof EtcdError && error.status === 'unauthenticated';
     throw isRejected ? etcdError('authFailed', error.detail) : error;
   }
   if (getAuthState(member.states).tokens.get(id)?.user !== name) {
-    throw etcdError('authFailed', 'the token belongs to another user');
+    throw claimant.rejectLogin('the token belongs to another user');
   }
   return { header: member.header(), token: password };
 }

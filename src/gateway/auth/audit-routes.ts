@@ -1,10 +1,10 @@
 import { z } from 'zod';
+import { formatTime } from '../../api/auth/token-list.ts';
 import { integerParam } from '../../api/core/fields.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { authLimits } from '../../machines/auth/state.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
-import { formatTime } from './fields.ts';
 
 const listAuditRoute = route({
   method: 'get',

@@ -25,6 +25,3 @@ export const listChangeSchema = <Item>(items: z.ZodType<Item[]>) =>
     .refine(({ add, remove }) => add.length + remove.length > 0, {
       error: 'expected at least one item in "add" or "remove"',
     });
-
-export const formatTime = (wallMs: number | undefined): string | null =>
-  wallMs === undefined ? null : new Date(wallMs).toISOString();

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { fetchTokens, formatTime } from '../../api/auth/token-list.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { millisecondsSchema } from '../../api/jobs/job-fields.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
@@ -10,7 +11,7 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { authNameSchema, formatTime } from './fields.ts';
+import { authNameSchema } from './fields.ts';
 
 const tokensPath = '/v1/auth/tokens';
 
@@ -20,23 +21,9 @@ const listTokensRoute = route({
   permission: 'cluster:admin',
   query: z.strictObject({ user: authNameSchema.optional() }),
   async handle(ctx, { client }, { query, deadlineMs }) {
-    const { answer, view } = await client.query(
-      'auth.tokens',
-      { user: query.user },
-      leaseReadOptions,
-      deadlineMs,
-    );
+    const { tokens, view } = await fetchTokens(client, query.user, deadlineMs);
     setReadHeaders(ctx, view);
-    ctx.body = {
-      tokens: answer.tokens.map(token => ({
-        id: token.id,
-        user: token.user,
-        label: token.label,
-        created_at: formatTime(token.createdAtMs),
-        expires_at: formatTime(token.expiresAtMs),
-        revoked_at: formatTime(token.revokedAtMs),
-      })),
-    };
+    ctx.body = { tokens };
   },
 });
 

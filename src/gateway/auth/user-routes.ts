@@ -1,16 +1,11 @@
 import { z } from 'zod';
+import { formatTime } from '../../api/auth/token-list.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import {
-  authNameSchema,
-  formatTime,
-  listChangeSchema,
-  nameParamsSchema,
-  roleNamesSchema,
-} from './fields.ts';
+import { authNameSchema, listChangeSchema, nameParamsSchema, roleNamesSchema } from './fields.ts';
 
 const usersPath = '/v1/auth/users';
 const retryHint = 'Check GET /v1/auth/users before retrying.';

@@ -1,6 +1,7 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
 import type { Action, Resource } from '../../machines/contract/permission.ts';
+import { parseToken } from '../../security/token.ts';
 import type { GatewayContext } from './context.ts';
 import { type Exchange, isHttps } from './exchange.ts';
 
@@ -96,6 +97,35 @@ export async function confirmAccess(
     // While tokens are optional, callers without one can still monitor an unreachable cluster.
     if (client.hasUser || isAccessError(error)) throw error;
   }
+}
+
+/** Logs a 401 or 403 response. It names the route, because the path may contain a secret. */
+export function logDenial(
+  ctx: Exchange,
+  { denials }: GatewayContext,
+  routeName: string,
+  detail: string,
+): void {
+  const token = readBearerToken(ctx);
+  const id = parseToken(token ?? '')?.id;
+  denials.record({
+    address: ctx.req.socket.remoteAddress ?? 'unknown address',
+    caller: token && (id === undefined ? 'a malformed token' : `token ${id}`),
+    request: `${ctx.method} ${routeName}`,
+    detail,
+  });
+}
+
+/**
+ * Turns the rejection of the gateway's own certificate into an outage. As a 401, it would make the
+ * caller distrust a valid token instead of trying another gateway.
+ */
+export function blameGateway(error: unknown, { gatewayClient }: GatewayContext): unknown {
+  if (!(error instanceof ClusterError) || error.code !== 'unauthenticated') return error;
+  const serial = gatewayClient.credentials?.current.tls?.own?.serial;
+  if (serial === undefined || !error.message.includes(serial)) return error;
+  const message = `the servers refuse this gateway: ${error.message}; use another gateway, or run "gossip-raft tls issue" for this one`;
+  return new ClusterError('serverUnreachable', message);
 }
 
 /** Formats the WWW-Authenticate header of a 401 response (RFC 6750 §3). */

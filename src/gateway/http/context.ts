@@ -5,6 +5,7 @@ import type { LockWaiters } from '../../client/kv/lock-waiters.ts';
 import type { ConditionMonitor } from '../../common/conditions/monitor.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
+import type { DenialLog } from '../../security/denial-log.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { FailureTracker } from './failure-tracker.ts';
@@ -33,6 +34,7 @@ export type GatewayContext = {
   readonly conditions: ConditionMonitor;
   readonly metrics: GatewayMetrics;
   readonly failures: FailureTracker;
+  readonly denials: DenialLog;
   readonly slowRequests: SlowRequestLog;
   readonly watches: WatchHub;
   readonly streams: StreamLimiter;

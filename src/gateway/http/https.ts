@@ -27,6 +27,7 @@ export function acceptHttps(
   // only after it is admitted and decrypted.
   const listeners = server.listeners('connection');
   let nextWarningAtMs = 0;
+  let suppressedCount = 0;
   const acceptor = new TlsAcceptor(credentials, {
     alpn: ['http/1.1', 'http/1.0'],
     servesHttps: true,
@@ -35,9 +36,14 @@ export function acceptHttps(
       for (const listener of listeners) listener.call(server, socket);
     },
     rejected: (address, reason) => {
-      if (performance.now() < nextWarningAtMs) return;
-      nextWarningAtMs = performance.now() + warningIntervalMs;
-      warn?.(`rejected an HTTP connection from ${address}: ${reason}`);
+      if (performance.now() < nextWarningAtMs) {
+        suppressedCount += 1;
+        return;
+      }
+      const suffix =
+        suppressedCount > 0 ? ` (and ${suppressedCount} more since the last warning)` : '';
+      [nextWarningAtMs, suppressedCount] = [performance.now() + warningIntervalMs, 0];
+      warn?.(`rejected an HTTP connection from ${address}: ${reason}${suffix}`);
     },
   });
   server.removeAllListeners('connection').on('connection', socket => acceptor.accept(socket));

@@ -6,7 +6,7 @@ import {
   RequestProblem,
 } from '../../api/core/problem.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
-import { formatChallenge } from './access.ts';
+import { blameGateway, formatChallenge, logDenial } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkHostAndOrigin, setSecurityHeaders } from './guards/origin-check.ts';
@@ -39,7 +39,9 @@ export async function serveRequest(
     if (isShed(ctx.req)) shed(ctx, context);
     else await route.run();
   } catch (error) {
-    const problem = toProblem(error, ctx.state);
+    const problem = toProblem(blameGateway(error, context), ctx.state);
+    if (problem.status === 401 || problem.status === 403)
+      logDenial(ctx, context, route.routeName(), problem.detail);
     if (problem.code === 'internal') context.onError(ctx.state.requestId, error as Error);
     sendProblem(ctx, problem);
   }

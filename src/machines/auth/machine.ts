@@ -20,10 +20,17 @@ import {
   listValues,
   roleCodec,
   tokenCodec,
+  tokenUseCodec,
   updateAuth,
   userCodec,
 } from './state.ts';
-import { bootstrapAdminToken, createToken, recoverAdminToken, revokeToken } from './tokens.ts';
+import {
+  bootstrapAdminToken,
+  createToken,
+  recordTokenUse,
+  recoverAdminToken,
+  revokeToken,
+} from './tokens.ts';
 import { addUser, changeUser, removeUser } from './users.ts';
 
 /** The access control state machine: users, roles, tokens, certificates and the audit trail. */
@@ -46,6 +53,7 @@ export const auth = machine(authSlot, {
     invite: createInvitation,
     removeInvitation,
     record: recordAuditAction,
+    recordTokenUse,
   },
   conditions: {},
   queries: authQueries,
@@ -63,6 +71,7 @@ export const auth = machine(authSlot, {
     invitations: persistedMap(invitationCodec, ({ name }) => name),
     leaseOwners: persistedMap(leaseOwnerCodec, ({ lease }) => leaseKey(lease)),
     audit: persistedMap(auditRecordCodec, ({ number }) => auditKey(number)),
+    tokenUses: persistedMap(tokenUseCodec, ({ id }) => id),
     revision: derived(({ audit }: AuthState) => listValues(audit).at(-1)?.number ?? 0),
     isBootstrapped: persisted({
       row: flag,

@@ -23,6 +23,7 @@ export function authMemoryBytes(state: AuthState): number {
   return (
     state.users.size * bytesPerUser +
     state.tokens.size * bytesPerToken +
+    state.tokenUses.size * recordOverheadBytes +
     state.certificates.size * bytesPerCertificate +
     state.leaseOwners.size * recordOverheadBytes +
     state.roles.weigh(roleWeigher) +

@@ -9,6 +9,7 @@ import {
   type AuthState,
   auditRecordCodec,
   authLimits,
+  certificateCodec,
   certificateFields,
   grantsCodec,
   hashCodec,
@@ -18,6 +19,7 @@ import {
   nameCodec,
   roleNamesCodec,
   tokenFields,
+  tokenUseCodec,
   userFields,
 } from './state.ts';
 
@@ -53,6 +55,21 @@ const listTokensQuery = query({
       .filter(token => user === undefined || token.user === user)
       .map(({ hash: _hash, ...token }) => token),
   }),
+});
+
+const listTokenUsesQuery = query({
+  input: {},
+  output: { uses: list(tokenUseCodec) },
+  permission: needsAdmin,
+  execute: (state: AuthState) => ({ uses: listValues(state.tokenUses) }),
+});
+
+/** Lists the certificates that members have presented, and the revoked ones. */
+const listCertificatesQuery = query({
+  input: {},
+  output: { certificates: list(certificateCodec) },
+  permission: needsAdmin,
+  execute: (state: AuthState) => ({ certificates: listValues(state.certificates) }),
 });
 
 /** Describes the user and the rights of a token. */
@@ -131,6 +148,8 @@ export const authQueries = {
   users: listUsersQuery,
   roles: listRolesQuery,
   tokens: listTokensQuery,
+  tokenUses: listTokenUsesQuery,
+  certificates: listCertificatesQuery,
   whoami: whoamiQuery,
   audit: auditTrailQuery,
   revokedSerials: revokedSerialsQuery,

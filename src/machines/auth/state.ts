@@ -24,6 +24,7 @@ export const authLimits = {
   rolesPerUser: 16,
   grantsPerRole: 64,
   tokens: 10_000,
+  tokenUsesPerEntry: 1000,
   certificates: 10_000,
   invitations: 16,
   auditRecords: 1000,
@@ -66,6 +67,9 @@ export const tokenFields = {
 };
 export const tokenCodec = fields({ ...tokenFields, hash: hashCodec });
 export type TokenRecord = ValueOf<typeof tokenCodec>;
+
+/** The wall-clock time of a token's last recorded use. */
+export const tokenUseCodec = fields({ id: tokenIdCodec, atMs: count() });
 
 export const certificateFields = {
   /** The certificate's serial number, in lower-case hexadecimal. */
@@ -114,6 +118,8 @@ export type AuthState = {
    * say why a token is invalid.
    */
   readonly tokens: PersistentMap<TokenRecord>;
+  /** By token ID. Empty below feature level 9. */
+  readonly tokenUses: PersistentMap<ValueOf<typeof tokenUseCodec>>;
   /** The members' certificates and the revoked ones, by serial number. */
   readonly certificates: PersistentMap<CertificateRecord>;
   readonly invitations: PersistentMap<InvitationRecord>;
@@ -136,6 +142,7 @@ export const authSlot: Slot<AuthState, 'auth'> = {
     users: PersistentMap.empty(),
     roles: PersistentMap.empty(),
     tokens: PersistentMap.empty(),
+    tokenUses: PersistentMap.empty(),
     certificates: PersistentMap.empty(),
     invitations: PersistentMap.empty(),
     leaseOwners: PersistentMap.empty(),

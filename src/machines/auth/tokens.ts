@@ -1,5 +1,6 @@
-import { count, optional } from '../../common/codec/codecs.ts';
+import { count, fields, list, optional } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
+import { operationsLevel } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { requireAtMost, requireUser, updateRights } from './invariants.ts';
@@ -61,6 +62,33 @@ export const revokeToken = operation({
 });
 
 /**
+ * Records when tokens were last used. It is not audited, because it would push admin actions out of
+ * the audit trail.
+ */
+export const recordTokenUse = operation({
+  code: 17,
+  since: operationsLevel,
+  input: {
+    uses: list(fields({ id: tokenIdCodec, ageMs: count() }), { max: authLimits.tokenUsesPerEntry }),
+  },
+  output: {},
+  permission: needsServer,
+  apply: (draft, { uses }) => {
+    const { wallMs } = draft.at;
+    let { tokens, tokenUses } = draft.get(authSlot);
+    for (const { id, ageMs } of uses) {
+      if (!tokens.has(id)) continue;
+      // Servers report in any order. A time in the future stems from a clock that was since corrected.
+      const recordedAtMs = Math.min(tokenUses.get(id)?.atMs ?? 0, wallMs);
+      tokenUses = tokenUses.with(id, { id, atMs: Math.max(recordedAtMs, wallMs - ageMs) });
+    }
+    updateAuth(draft, { tokenUses });
+    return {};
+  },
+  text: ({ uses }) => ['AUTH TOKEN_USE', ...uses.map(({ id }) => quoteToken(id))].join(' '),
+});
+
+/**
  * Installs the admin token from the configuration file. It takes effect only once per cluster, so a
  * restart cannot restore the token after it was revoked.
  */
@@ -111,12 +139,13 @@ function addAdminToken(draft: Draft, token: Pick<TokenRecord, 'id' | 'hash' | 'l
 
 function addToken(draft: Draft, token: Omit<TokenRecord, 'createdAtMs' | 'revokedAtMs'>): void {
   const { wallMs } = draft.at;
-  let { tokens } = draft.get(authSlot);
+  let { tokens, tokenUses } = draft.get(authSlot);
   draft.require(!tokens.has(token.id), `tokenExists token ${token.id} already exists`);
   if (tokens.size >= authLimits.tokens) {
     const invalidTokens = listValues(tokens).filter(other => !isTokenValid(other, wallMs));
-    tokens = tokens.withoutAll(invalidTokens.map(({ id }) => id));
+    const ids = invalidTokens.map(({ id }) => id);
+    [tokens, tokenUses] = [tokens.withoutAll(ids), tokenUses.withoutAll(ids)];
   }
   const newToken = { ...token, createdAtMs: wallMs, revokedAtMs: undefined };
-  updateAuth(draft, { tokens: tokens.with(token.id, newToken) });
+  updateAuth(draft, { tokens: tokens.with(token.id, newToken), tokenUses });
 }

@@ -9,6 +9,7 @@ import { needs, type Permission } from '../../machines/contract/permission.ts';
 import { attributeCommand } from '../../machines/runtime/attribution.ts';
 import { authorize } from '../../machines/runtime/authorize.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import type { DeniedRequest } from '../../security/denial-log.ts';
 import { parseTokenDigest } from '../../security/token.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { RpcCaller } from './rpc-caller.ts';
@@ -29,7 +30,11 @@ export const toAccessRule = (permission: Permission): AccessRule => ({
 
 export type AccessContext = Pick<HostContext, 'host' | 'applyLoop' | 'requests' | 'timers'> & {
   readonly credentials: Pick<CredentialStore, 'current' | 'onChange'>;
-  readonly security: { recordAnonymous(address: string): void };
+  readonly security: {
+    recordAnonymous(address: string): void;
+    recordTokenUse(id: string): void;
+    recordDenial(code: Denial['code'], request: DeniedRequest): void;
+  };
 };
 
 type Caller = Pick<RpcCaller, 'principal' | 'verify' | 'address'>;
@@ -112,9 +117,32 @@ export class AccessControl {
   /**
    * Returns why the caller is refused, or undefined if it is allowed. Pass `isCurrent` as false if
    * this server's state may be stale: a denial that a newer log entry could reverse is then
-   * reported as REFUSAL_UNVERIFIED.
+   * reported as REFUSAL_UNVERIFIED. Any other denial is logged.
    */
   check(caller: Caller, rule: AccessRule, isCurrent = true): Refused | undefined {
+    const refusal = this.#findRefusal(caller, rule, isCurrent);
+    if (refusal === undefined || refusal.reason === 'REFUSAL_UNVERIFIED') return refusal;
+    const isForbidden = refusal.reason === 'REFUSAL_PERMISSION_DENIED';
+    const detail = refusal.detail ?? '';
+    this.recordDenial(caller, {
+      code: isForbidden ? 'permissionDenied' : 'unauthenticated',
+      detail,
+    });
+    return refusal;
+  }
+
+  /** Whether the caller is allowed without waiting for newer entries. Logs nothing. */
+  allows(caller: Caller, rule: AccessRule): boolean {
+    return this.#findRefusal(caller, rule, false) === undefined;
+  }
+
+  /** Logs and counts a denial. `check` does this itself. */
+  recordDenial({ principal, address }: Caller, { code, detail }: Denial): void {
+    const caller = principal && formatPrincipal(principal);
+    this.#context.security.recordDenial(code, { address, caller, detail });
+  }
+
+  #findRefusal(caller: Caller, rule: AccessRule, isCurrent: boolean): Refused | undefined {
     const { host, applyLoop } = this.#context;
     const { states, clock } = applyLoop.state;
     // Check expiry against the later of two times: the last entry's timestamp does not advance in
@@ -123,9 +151,10 @@ export class AccessControl {
     const principal = this.#requiresCredentials ? caller.principal : this.identify(caller);
     const divergedRefusal = this.#refuseIfDiverged(principal);
     if (divergedRefusal !== undefined) return divergedRefusal;
-    const denial =
-      (this.isEnabled ? caller.verify(authContext) : undefined) ??
-      rule.authorize(authContext, principal);
+    const credentialDenial = this.isEnabled ? caller.verify(authContext) : undefined;
+    if (credentialDenial === undefined && principal?.kind === 'token')
+      this.#context.security.recordTokenUse(principal.id);
+    const denial = credentialDenial ?? rule.authorize(authContext, principal);
     if (denial !== undefined) {
       return !isCurrent && this.#mayBeStaleDenial(denial, principal)
         ? this.#staleStateRefusal()
@@ -228,6 +257,11 @@ export class AccessControl {
   #recheckAll(): void {
     for (const recheck of this.#streamRechecks) recheck();
   }
+}
+
+function formatPrincipal(principal: Principal): string | undefined {
+  if (principal.kind === 'anonymous') return undefined;
+  return `${principal.kind} ${principal.kind === 'token' ? principal.id : principal.name}`;
 }
 
 export const denialToRefusal = ({ code, detail }: Denial): Refused => ({

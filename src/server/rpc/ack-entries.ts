@@ -7,6 +7,7 @@ import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { readCredentialStatus } from '../security/gateway-credentials.ts';
 import { AckStream } from './ack-stream.ts';
 import { denyStream, endStreamWith } from './end-stream.ts';
 import type { ServerStreamHandler } from './handlers.ts';
@@ -98,8 +99,10 @@ function validateEndpoint(
   { host, nodeId }: ServerContext,
   endpoint: Door | null | undefined,
 ): Door | null {
-  const { url = '', server } = endpoint ?? {};
+  const { url = '', server, certificates = [], fileProblem = '' } = endpoint ?? {};
   const isMember = [undefined, nodeId, ...host.view().peers].includes(server as NodeId);
-  return originPattern.test(url) && isMember ? { url, ...(server && { server }) } : null;
+  if (!originPattern.test(url) || !isMember) return null;
+  const credentials = readCredentialStatus(certificates, fileProblem);
+  return { url, ...(server && { server }), ...credentials };
 }
 const originPattern = /^https?:\/\/[^\s/?#]{1,255}$/;

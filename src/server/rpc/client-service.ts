@@ -25,6 +25,7 @@ import { rulesByPermissionName } from './permissions.ts';
 import { putEntries } from './put-entries.ts';
 import { createQueriesHandler } from './queries.ts';
 import { query } from './query.ts';
+import { recordTokenUse } from './record-token-use.ts';
 import {
   coreRejectionToRefusal,
   createRefusal,
@@ -76,6 +77,7 @@ export function createClientHandlers(
     ChangeMembers: wrapUnary(guard, changeMembers(context)),
     Backup: wrapServerStream(guard, createBackupHandler(context), refused => ({ refused })),
     Authorize: wrapUnary(guard, confirmPermission),
+    RecordTokenUse: wrapUnary(guard, recordTokenUse(context)),
     DescribeServer: wrapUnary(guard, describeServer(context)),
   };
 }

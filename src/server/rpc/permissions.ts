@@ -58,6 +58,7 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   TransferLeadership: () => adminOrServerRule,
   ChangeMembers: () => adminOrServerRule,
   Backup: () => adminRule,
+  RecordTokenUse: () => toAccessRule(needs.identified(needs.server())),
   // Any authenticated client may request the brief status, which it needs to find the leader.
   DescribeServer: ({ isBrief }: { isBrief: boolean }) =>
     isBrief ? authenticatedRule : monitorOrGatewayRule,

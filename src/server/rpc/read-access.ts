@@ -34,7 +34,7 @@ export function runAuthorizedQuery<Name extends QueryName>(
     servesData: true,
   };
   // Most callers are allowed at once. Only a denial may need to wait for newer entries.
-  if (access.check(caller, rule, false) === undefined)
+  if (access.allows(caller, rule))
     return runAdmittedQuery(context, caller, rule, query, onAdmitted);
   return new Promise(resolve => {
     access.admit(caller, rule, denial => {

@@ -12,13 +12,18 @@ const forgetAfterMs = 3_600_000;
 
 /** Tracks the clients that would be locked out by a stricter security mode or by removing a CA. */
 export class CallerTracker {
+  /** The number of connections whose client certificate failed verification. */
+  invalidCertificateCount = 0;
   /** Open connections, with the fingerprint of the client certificate's root CA, if any. */
   readonly #openConnections = new Map<Connection, string | undefined>();
+  /** Open connections whose certificate was already revoked at the previous `closeRevoked`. */
+  readonly #revokedConnections = new WeakSet<Connection>();
   readonly #plaintextCallers = new Map<string, number>();
   readonly #anonymousCallers = new Map<string, number>();
 
   recordConnection(connection: Connection): void {
     const { socket, address, peer, isTls } = connection;
+    if (connection.certificateError !== undefined) this.invalidCertificateCount += 1;
     const rootCertificate =
       peer && socket instanceof TLSSocket ? readPeerChain(socket).at(-1) : undefined;
     this.#openConnections.set(
@@ -29,6 +34,18 @@ export class CallerTracker {
       this.#openConnections.delete(connection);
       if (!isTls) recordHost(this.#plaintextCallers, address);
     });
+  }
+
+  /**
+   * Closes the connections of revoked certificates, which ends downloads in flight too. Each stays
+   * open until the next call, so that its requests first fail with an error that names the cause.
+   */
+  closeRevoked(isRevoked: (serial: string) => boolean): void {
+    for (const connection of this.#openConnections.keys()) {
+      if (this.#revokedConnections.has(connection)) connection.socket.destroy();
+      else if (connection.peer && isRevoked(connection.peer.serial))
+        this.#revokedConnections.add(connection);
+    }
   }
 
   recordAnonymous(hostAndPort: string): void {

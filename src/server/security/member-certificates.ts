@@ -1,4 +1,5 @@
 import { assert } from '../../common/assert.ts';
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { Config, Envelope, NodeId } from '../../consensus/state/types.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
@@ -12,8 +13,11 @@ import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
+import { formatReissueRemedy } from '../../security/expiry.ts';
 import type { DialCredentials } from '../../transport/grpc/dialer.ts';
 import type { PeerSecurity, PeerSender } from '../../transport/peer/peer-identity.ts';
+import { RefusedMembers } from './refused-members.ts';
+import { RevocationMirror } from './revocation-mirror.ts';
 
 type CertificateChange = Extract<
   Operation,
@@ -34,9 +38,13 @@ const presentIntervalMs = 2000;
  */
 export class MemberCertificates implements PeerSecurity {
   readonly dial: DialCredentials;
+  /** The number of peer messages and connections refused for a revoked certificate. */
+  refusalCount = 0;
   readonly #eventLog: EventLog;
+  readonly #mirror = new RevocationMirror(message => this.#eventLog.log('warn', message));
   /** The last certificate that each member presented. */
   readonly #presentedCertificates = new Map<NodeId, CertificateUse>();
+  readonly #refusedMembers = new RefusedMembers();
   #startedContext: HostContext | undefined;
   #timer: NodeJS.Timeout | undefined;
   #lastProposal = { key: '', atMs: 0 };
@@ -56,15 +64,43 @@ export class MemberCertificates implements PeerSecurity {
     clearInterval(this.#timer);
   }
 
-  findRevocation({ serial }: CertificateInfo, sender?: PeerSender): string | undefined {
+  findRevocation({ serial, identity }: CertificateInfo, sender?: PeerSender): string | undefined {
     const record = this.#certificateRecords.get(serial);
+    const [name, nowMs] = [identity?.name ?? '', this.#context.host.now()];
+    if (record?.isRevoked) this.#refusedMembers.recordRefusal(name, serial, nowMs);
+    else this.#refusedMembers.recordAcceptance(name, serial, nowMs);
     if (record === undefined) return undefined;
+    if (record.isRevoked && sender) this.refusalCount += 1;
     if (record.isRevoked) return explainRevocation(record, 'is revoked');
     // Reject a certificate registered to a different data directory. Otherwise a replacement server
     // could reuse it and become a voter just before it is revoked.
     const directoryId = this.#findDirectoryId(record);
     const isReused = sender && directoryId !== undefined && directoryId !== sender.fromDirectoryId;
     return isReused ? explainRevocation(record, 'belongs to another data directory') : undefined;
+  }
+
+  /** Reports the members, including this server, whose certificate is revoked. */
+  listConditions(): ConditionReport[] {
+    const { host } = this.#context;
+    const ownCertificate = this.dial.store.current.tls?.own;
+    if (ownCertificate !== undefined) this.findRevocation(ownCertificate);
+    const { config, identity } = host.view();
+    const { problem, missing } = this.#mirror;
+    const ownReports: ConditionReport[] = [];
+    if (problem !== undefined) {
+      const cause = `${identity.id} has an unusable file: ${problem}`;
+      ownReports.push({ code: 'securityFilesInvalid', cause });
+    }
+    for (const { name, serial } of missing) {
+      if (this.#findPresentedSerial(name) !== serial) continue;
+      const cause = `${name} uses a certificate that was revoked before the cluster was restored`;
+      const details = { servers: [name], cause, remedy: formatReissueRemedy(name) };
+      ownReports.push({ code: 'certificateRevoked', severity: 'warning', ...details });
+    }
+    return [
+      ...this.#refusedMembers.listConditions(config?.members ?? [], host.now()),
+      ...ownReports,
+    ];
   }
 
   recordUse(
@@ -114,6 +150,7 @@ export class MemberCertificates implements PeerSecurity {
     const { host, applyLoop } = this.#context;
     const view = host.view();
     if (ownCertificate === undefined || applyLoop.state.level < authFeatureLevel) return;
+    this.#mirror.update(this.dial.store.directory, this.#certificateRecords);
     if (view.role !== 'leader') {
       this.#presentToLeader(ownCertificate);
       return;
@@ -127,7 +164,8 @@ export class MemberCertificates implements PeerSecurity {
     if (config.members.length > 1) {
       this.recordUse(ownCertificate, { from: identity.id, fromDirectoryId: identity.directoryId });
     }
-    const change = this.#nextRevocation(config) ?? this.#nextRegistration();
+    const change =
+      this.#nextRevocation(config) ?? this.#nextRegistration() ?? this.#nextLostRevocation(config);
     if (change !== undefined) this.#propose(change);
   }
 
@@ -156,6 +194,17 @@ export class MemberCertificates implements PeerSecurity {
       return { op: 'auth.revokeCertificate', serial, name, expiresAtMs };
     }
     return undefined;
+  }
+
+  #nextLostRevocation({ members }: Config): CertificateChange | undefined {
+    const revocation = this.#mirror.findRepeatable(members, id => this.#findPresentedSerial(id));
+    return revocation && { op: 'auth.revokeCertificate', ...revocation };
+  }
+
+  #findPresentedSerial(name: string): string | undefined {
+    return name === this.#context.host.view().identity.id
+      ? this.dial.store.current.tls?.own?.serial
+      : this.#presentedCertificates.get(name as NodeId)?.certificate.serial;
   }
 
   #nextRegistration(): CertificateChange | undefined {

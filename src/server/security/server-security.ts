@@ -1,22 +1,44 @@
 import { join } from 'node:path';
-import { type Endpoint, formatAddress, isLoopback } from '../../common/addresses.ts';
+import {
+  type Endpoint,
+  formatAddress,
+  isLoopback,
+  type PeerAddress,
+} from '../../common/addresses.ts';
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import type { TokenUseContext } from '../../host/auth/record-token-use.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
-import type { CertificateInfo } from '../../security/certificates.ts';
+import type { Denial } from '../../machines/auth/principal.ts';
+import { getAuthState, isSerialRevoked } from '../../machines/auth/state.ts';
+import {
+  describeCredentials,
+  listCredentialConditions,
+} from '../../security/credential-conditions.ts';
 import { CredentialStore } from '../../security/credential-store.ts';
 import type { Credentials } from '../../security/credentials.ts';
-import { monitorExpiry } from '../../security/expiry.ts';
+import { DenialLog, type DeniedRequest } from '../../security/denial-log.ts';
+import { listCertificatesInUse } from '../../security/expiry.ts';
+import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
+import { listAdminAccessConditions } from './admin-access.ts';
 import { CallerTracker } from './caller-tracker.ts';
+import { listGatewayConditions } from './gateway-credentials.ts';
 import { MemberCertificates } from './member-certificates.ts';
+import { reportTokenUses } from './report-token-use.ts';
 import { assertNoRequireMarker, updateRequireMarker } from './require-marker.ts';
+import { TokenUseTracker } from './token-use-tracker.ts';
 
 type SecurityOptions = {
   readonly configuration: LoadedConfiguration;
   readonly dataRoot: string;
   readonly nodeId: string;
 };
+
+type SecurityContext = HostContext & TokenUseContext & { readonly callers: Iterable<Caller> };
+
+const pollIntervalMs = 1000;
 
 /** Owns a server's credentials, and reports on them in its log and status. */
 export class ServerSecurity {
@@ -26,7 +48,10 @@ export class ServerSecurity {
   readonly #directory: string;
   readonly #endpoint: Endpoint;
   readonly #eventLog: EventLog;
-  #stopExpiryWarnings: (() => void) | undefined;
+  readonly #denialLog = new DenialLog(line => this.#eventLog.log('warn', line));
+  readonly #denialCounts = { unauthenticated: 0, permissionDenied: 0 };
+  #tokenUses: TokenUseTracker | undefined;
+  #timer: NodeJS.Timeout | undefined;
 
   /** Throws a StartupError if the credentials are missing or invalid. Writes nothing. */
   constructor(options: SecurityOptions, endpoint: Endpoint, eventLog: EventLog) {
@@ -43,12 +68,20 @@ export class ServerSecurity {
   }
 
   /** Call it with the data directory locked, before the first message can arrive. */
-  start(context: HostContext): void {
+  start(context: SecurityContext, listPeers: () => readonly PeerAddress[]): void {
     const { credentials } = this;
     this.#onCredentialsChange(credentials.current, undefined);
     credentials.onChange((current, previous) => this.#onCredentialsChange(current, previous));
-    this.#stopExpiryWarnings = monitorExpiry(credentials, text => this.#eventLog.log('warn', text));
     this.members.start(context);
+    context.conditions.addSource(() => this.#listConditions(context));
+    this.#tokenUses = new TokenUseTracker(
+      () => context.host.now(),
+      uses => reportTokenUses(context, this.members, listPeers(), uses),
+    );
+    this.#timer = setInterval(() => {
+      this.callers.closeRevoked(serial => isSerialRevoked(context.applyLoop.state.states, serial));
+      void this.#tokenUses?.poll();
+    }, pollIntervalMs).unref();
   }
 
   /** Records a request that was served without a token or certificate. */
@@ -56,26 +89,61 @@ export class ServerSecurity {
     if (this.credentials.current.mode !== 'off') this.callers.recordAnonymous(hostAndPort);
   }
 
+  recordTokenUse(id: string): void {
+    this.#tokenUses?.record(id);
+  }
+
+  recordDenial(code: Denial['code'], request: DeniedRequest): void {
+    this.#denialCounts[code] += 1;
+    this.#denialLog.record(request);
+  }
+
   describe(): SecurityStatus {
     const { mode, tls } = this.credentials.current;
     if (tls?.own === undefined) return { mode };
+    const inUse = listCertificatesInUse(tls);
+    const select = (wantedKind: string) => inUse.filter(({ kind }) => kind === wantedKind);
     return {
       mode,
-      certificate: summarizeCertificate(tls.own),
+      certificate: select('server')[0] ?? null,
+      intermediates: select('intermediate'),
       rootFingerprint: tls.own.rootFingerprint,
       isRevoked: this.members.findRevocation(tls.own) !== undefined,
-      authorities: tls.authorities.map(authority => ({
-        ...summarizeCertificate(authority),
+      authorities: select('ca').map(authority => ({
+        ...authority,
         holders: this.callers.listHolders(authority.fingerprint),
       })),
       ...this.callers.describe(),
+      denialsByReason: {
+        ...this.#denialCounts,
+        certificate: this.callers.invalidCertificateCount + this.members.refusalCount,
+      },
     };
   }
 
   close(): void {
+    clearInterval(this.#timer);
+    this.#denialLog.flush();
     this.members.stop();
-    this.#stopExpiryWarnings?.();
     this.credentials.close();
+  }
+
+  #listConditions({ host, applyLoop, callers }: SecurityContext): ConditionReport[] {
+    const { credentials, members } = this;
+    const own = listCredentialConditions(
+      { server: host.view().identity.id },
+      describeCredentials(credentials),
+    );
+    if (credentials.current.mode === 'off') return own;
+    const authState = getAuthState(applyLoop.state.states);
+    // A follower's state may lack the newest tokens.
+    const isLeader = host.view().role === 'leader';
+    return [
+      ...own,
+      ...members.listConditions(),
+      ...listGatewayConditions(callers),
+      ...(isLeader ? listAdminAccessConditions(authState, host.wallNow()) : []),
+    ];
   }
 
   #onCredentialsChange({ mode, tls }: Credentials, previous: Credentials | undefined): void {
@@ -102,11 +170,3 @@ export class ServerSecurity {
     );
   }
 }
-
-/** Selects the public fields. The server's own certificate object also holds its private key. */
-const summarizeCertificate = ({ subject, serial, fingerprint, expiresAtMs }: CertificateInfo) => ({
-  subject,
-  serial,
-  fingerprint,
-  expiresAtMs,
-});

@@ -46,6 +46,7 @@ export function randomAuthOperation(random: Random): Operation {
     { op: 'auth.invite', name, proofHash: `hash-${name}`, sealed: encodeUtf8(hash), ttlMs: 2000 },
     { op: 'auth.removeInvitation', name },
     { op: 'auth.record', author: name, action: 'BACKUP' },
+    { op: 'auth.recordTokenUse', uses: [{ id, ageMs: ttlMs ?? 0 }] },
   ]);
 }
 
@@ -54,6 +55,7 @@ export const randomAuthQuery = (random: Random): NamedQuery =>
     { name: 'auth.users', query: {} },
     { name: 'auth.roles', query: {} },
     { name: 'auth.tokens', query: { user: random.pick([undefined, ...userNames]) } },
+    { name: 'auth.tokenUses', query: {} },
     { name: 'auth.revokedSerials', query: {} },
     { name: 'auth.invitations', query: {} },
   ]);

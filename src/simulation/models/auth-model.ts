@@ -14,6 +14,7 @@ type AuthRows = {
     expiresAtMs?: number | undefined;
     revokedAtMs?: number;
   };
+  tokenUses: { id: string; atMs: number };
   certificates: { serial: string; name: string; isRevoked: boolean };
   invitations: { name: string; expiresAtMs: number };
 };
@@ -113,6 +114,7 @@ export const authModel: MachineModel<'auth'> = {
     users: new Map(),
     roles: new Map(),
     tokens: new Map(),
+    tokenUses: new Map(),
     certificates: new Map(),
     invitations: new Map(),
   }),
@@ -185,6 +187,14 @@ export const authModel: MachineModel<'auth'> = {
       return { existed };
     },
     'auth.record': () => ({}),
+    'auth.recordTokenUse': (draft, { uses }) => {
+      const { wallMs } = draft.at;
+      for (const { id, ageMs } of uses.filter(use => getTable(draft, 'tokens').has(use.id))) {
+        const times = [getTable(draft, 'tokenUses').get(id)?.atMs ?? 0, wallMs - ageMs];
+        writeRow(draft, 'tokenUses', id, { id, atMs: Math.min(wallMs, Math.max(...times)) });
+      }
+      return {};
+    },
   },
   conditions: {},
   queries: {
@@ -198,6 +208,7 @@ export const authModel: MachineModel<'auth'> = {
     'auth.tokens': (draft, { user }: { readonly user?: string }) => ({
       tokens: listRows(draft, 'tokens').filter(token => token.user === (user ?? token.user)),
     }),
+    'auth.tokenUses': draft => ({ uses: listRows(draft, 'tokenUses') }),
     'auth.revokedSerials': draft => ({
       serials: listRows(draft, 'certificates').flatMap(row => (row.isRevoked ? row.serial : [])),
     }),

@@ -9,6 +9,7 @@ import { authFeatureLevel } from '../../../src/machines/auth/state.ts';
 const ca = (fingerprint: string, ...holders: string[]) => ({
   fingerprint,
   holders,
+  kind: 'ca',
   subject: '',
   serial: '',
   expiresAtMs: 0,
@@ -30,6 +31,8 @@ const member = (security: Partial<NonNullable<RolloutMember['security']>> = {}):
     certificate: null,
     rootFingerprint: 'old',
     isRevoked: false,
+    intermediates: [],
+    denialsByReason: {},
     authorities: [ca('old')],
     plaintextConnections: [],
     plaintextCallers: [],

@@ -14,7 +14,8 @@ export async function tourAccess(api: CheckedGateway): Promise<void> {
   const body = { user: 'ada', ttlMs: 600_000 };
   const { id } = await api.call<{ id: string }>('POST /v1/auth/tokens', { body });
   await api.call('DELETE /v1/auth/tokens/{id}', { path: [id] });
-  for (const name of ['whoami', 'users', 'roles', 'tokens', 'audit'])
+  await api.call('POST /v1/auth/certificates/revoke', { body: { certificate: 'ab' } });
+  for (const name of ['whoami', 'users', 'roles', 'tokens', 'certificates', 'audit'])
     await api.call(`GET /v1/auth/${name}`);
   await api.call('DELETE /v1/auth/users/{name}', { path });
   await api.call('DELETE /v1/auth/roles/{name}', { path });

@@ -36,7 +36,12 @@ function predictDenial(model: ModelDraft, id: string, operation: Operation): str
 
 /** Applies one operation to the log and to the model, and returns the outcome they agree on. */
 function applyToBoth(log: SecuredLog, model: ModelDraft, id: string, operation: Operation) {
-  const isInternal = ['auth.bootstrap', 'auth.recover', 'auth.record'].includes(operation.op);
+  const isInternal = [
+    'auth.bootstrap',
+    'auth.recover',
+    'auth.record',
+    'auth.recordTokenUse',
+  ].includes(operation.op);
   const actual = log.send(isInternal ? server : token(id), txn(operation));
   const reason = isInternal ? undefined : predictDenial(model, id, operation);
   const draft = createModelDraft(model.at, model);

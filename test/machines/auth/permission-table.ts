@@ -55,7 +55,7 @@ export const permissionTable = {
     row('auth.putRole auth.changeRole auth.removeRole auth.revokeToken auth.invite', 'admin'),
     row('auth.registerCertificate auth.revokeCertificate', 'admin server'),
     row('auth.removeInvitation', 'admin server'),
-    row('auth.bootstrap auth.recover auth.record', 'server'),
+    row('auth.bootstrap auth.recover auth.record auth.recordTokenUse', 'server'),
     row('keys.put keys.delete', writers, ['keys:write:app/']),
     row('keys.put keys.delete', writers, readWrite, { wantsPrevious: true }),
     row('keys.add', writers, readWrite),
@@ -122,6 +122,7 @@ export const permissionTable = {
     row('auth.users auth.roles auth.tokens auth.audit auth.invitations', 'admin', [
       'cluster:admin',
     ]),
+    row('auth.tokenUses auth.certificates', 'admin', ['cluster:admin']),
     row('auth.whoami', 'admin monitor', [], { id: 'monitor' }),
     row('auth.invitation', `${everyone} none`),
     row('auth.revokedSerials jobs.newest', everyone),

@@ -24,6 +24,10 @@ export const checkers: readonly Checker[] = [
     'TLS handshakes',
     async () => (await import('../../security/acceptor-cases.ts')).acceptorCases,
   ),
+  fromCases('certificates and tokens over time', async () => [
+    ...(await import('../../server/security/revocation-cases.ts')).revocationCases,
+    ...(await import('../../security/lifecycle-cases.ts')).lifecycleCases,
+  ]),
   {
     name: 'gateway logic',
     focus: 'gateway',

@@ -29,6 +29,7 @@ function createFollower() {
     },
     requests: { onAdvance: (run: () => void) => applyEvents.on('entry', run) },
     timers: { after: (_: number, run: () => void) => void timers.push(run) },
+    security: { recordTokenUse: () => undefined, recordDenial: () => undefined },
     credentials: { current: { mode: 'require' }, onChange: () => undefined },
   } as never);
   access.start();

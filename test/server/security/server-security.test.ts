@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import type { HostContext } from '../../../src/host/core/host-context.ts';
+import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
 import type { EventLog } from '../../../src/logging/event-log.ts';
 import type { ServerOptions } from '../../../src/server/core/server-options.ts';
 import { ServerSecurity } from '../../../src/server/security/server-security.ts';
@@ -15,7 +15,7 @@ test('a server with security disabled logs a warning only if it listens on a non
     const lines: string[] = [];
     const log: EventLog['log'] = (level, text) => lines.push(`${level} ${text}`);
     const security = new ServerSecurity(options, { host, port: 17_051 }, { log } as EventLog);
-    security.start({} as HostContext);
+    security.start({ conditions: new ConditionMonitor('n0') } as never, () => []);
     security.close();
     return lines.join('\n');
   };

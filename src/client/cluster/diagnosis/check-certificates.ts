@@ -1,5 +1,6 @@
-import { dayMs } from '../../../common/units.ts';
-import { expiryWarningDays } from '../../../security/expiry.ts';
+import { mergeConditions, toActiveCondition } from '../../../common/conditions/condition.ts';
+import { formatReissueRemedy, listExpiryConditions } from '../../../security/expiry.ts';
+import { listHeldCertificates } from '../certificate-inventory.ts';
 import type { MemberView } from '../member-view.ts';
 import {
   type Check,
@@ -12,72 +13,29 @@ import {
   warning,
 } from './finding.ts';
 
-type Certificate = {
-  readonly name: string;
-  readonly servers: readonly string[];
-  readonly expiresAtMs: number;
-  readonly remedy: string;
-};
-
 /** Checks the security modes, and that certificates are valid and trusted by all servers. */
-export const checkCertificates: Check = ({ members }, { observer, certificate }) => {
-  const reachable = members.filter(member => member.reachable);
+export const checkCertificates: Check = view => {
+  const reachable = view.members.filter(member => member.reachable);
   if (reachable.length === 0) return noDataResult();
-  const certificates = listCertificates(reachable);
-  if (certificate !== undefined) {
-    const name = `the certificate of ${observer}`;
-    const remedy = 'Renew it with "gossip-raft tls issue".';
-    certificates.push({ name, servers: [], expiresAtMs: certificate.expiresAtMs, remedy });
-  }
+  const holders = listHeldCertificates(view);
+  // Servers before 0.5.0 report no conditions. The reports of newer ones replace these findings.
+  const expiries = holders
+    .flatMap(holder => listExpiryConditions(holder, holder.certificates))
+    .map(report => toActiveCondition(report));
   const findings = [
     ...checkModes(reachable),
-    ...certificates.flatMap(checkExpiry),
+    ...mergeConditions(expiries).map(
+      ({ check: _check, isAdvisory: _isAdvisory, ...finding }) => finding,
+    ),
     ...reachable.flatMap(member => checkTrust(member, reachable)),
   ];
+  const certificates = holders.flatMap(holder => holder.certificates);
   if (certificates.length === 0) return { findings, summary: 'security is off', isSkipped: true };
   const expiresAtMs = Math.min(...certificates.map(({ expiresAtMs }) => expiresAtMs));
-  return { findings, summary: `the first expires on ${formatDate(expiresAtMs)}` };
+  const date = new Date(expiresAtMs).toISOString().slice(0, 10);
+  const verb = expiresAtMs > Date.now() ? 'expires' : 'expired';
+  return { findings, summary: `the first ${verb} on ${date}` };
 };
-
-const formatDate = (wallMs: number): string => new Date(wallMs).toISOString().slice(0, 10);
-
-function listCertificates(members: readonly MemberView[]): Certificate[] {
-  const authorities = new Map(
-    members
-      .flatMap(({ security }) => security?.authorities ?? [])
-      .map(authority => [authority.fingerprint, authority]),
-  );
-  return [
-    ...members.flatMap(({ id, security }) =>
-      security?.certificate
-        ? {
-            name: `the certificate of ${id}`,
-            servers: [id],
-            expiresAtMs: security.certificate.expiresAtMs,
-            remedy: formatReissueRemedy(id),
-          }
-        : [],
-    ),
-    ...[...authorities.values()].map(({ subject, expiresAtMs }) => ({
-      name: `the CA "${subject}"`,
-      servers: [],
-      expiresAtMs,
-      remedy: 'Replace it with "gossip-raft tls rotate-ca".',
-    })),
-  ];
-}
-
-const formatReissueRemedy = (id: string): string =>
-  `Run "gossip-raft tls issue server ${id}" and copy the new files to ${id}. No restart is needed.`;
-
-function checkExpiry({ name, servers, expiresAtMs, remedy }: Certificate): Finding[] {
-  const leftMs = expiresAtMs - Date.now();
-  const date = formatDate(expiresAtMs);
-  if (leftMs <= 0)
-    return [error('certificateExpired', servers, `${name} expired on ${date}`, remedy)];
-  if (leftMs > expiryWarningDays * dayMs) return [];
-  return [warning('certificateExpiring', servers, `${name} expires on ${date}`, remedy)];
-}
 
 function checkModes(members: readonly MemberView[]): Finding[] {
   const modes = groupServers(members.map(({ id, security }) => [id, security?.mode || 'off']));

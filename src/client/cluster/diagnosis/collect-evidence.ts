@@ -1,5 +1,4 @@
 import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
-import type { CertificateInfo } from '../../../security/certificates.ts';
 import type { Diagnostics__Output as Diagnostics } from '../../../transport/generated/gossipraft/Diagnostics.ts';
 import { type ProbeResult, probeTcp } from '../../../transport/grpc/tcp-probe.ts';
 import type { ClusterClient, ServerDescription } from '../../cluster-client.ts';
@@ -29,7 +28,6 @@ export type ServerEvidence = {
 export type Evidence = {
   /** Names the process that made the measurements, such as `the gateway`. */
   readonly observer: string;
-  readonly certificate?: CertificateInfo | undefined;
   readonly servers: readonly ServerEvidence[];
 };
 
@@ -49,10 +47,9 @@ export async function collectEvidence(
   const descriptions = servers.flatMap(({ description }) => description ?? []);
   const denial = servers.find(({ failure }) => isAccessError(failure))?.failure;
   if (denial !== undefined && descriptions.length === 0) throw denial;
-  const certificate = client.credentials?.current.tls?.own;
   return {
     view: mergeViews(client.servers, descriptions),
-    evidence: { observer, certificate, servers },
+    evidence: { observer, servers },
   };
 }
 

@@ -1,30 +1,36 @@
 import { Gauge, type Registry } from 'prom-client';
-import type { MemberView } from '../../../client/cluster/member-view.ts';
+import {
+  type HeldCertificates,
+  listHeldCertificates,
+} from '../../../client/cluster/certificate-inventory.ts';
+import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 
 /** Prometheus metrics for certificate expiry, by server. */
 export class CertificateMetrics {
+  /** Set once the gateway listens. Without a leader, no server reports its certificates. */
+  describeOwnGateway: (() => HeldCertificates) | undefined;
   readonly #validityGauge: Gauge;
 
   constructor(registry: Registry) {
     this.#validityGauge = new Gauge({
       name: 'gossip_raft_server_certificate_validity_seconds',
-      help: 'Time until the certificate (kind server) or the first trusted CA (kind ca) expires',
+      help:
+        'Time until the first certificate of a kind expires: server, gateway, https, ca or ' +
+        'intermediate. For a standalone gateway, `server` is its URL',
       labelNames: ['server', 'kind'],
       registers: [registry],
     });
   }
 
-  observe(members: readonly MemberView[]): void {
+  observe(view: ClusterView): void {
     this.#validityGauge.reset();
-    for (const { id: server, security } of members) {
-      if (!security?.certificate) continue;
-      const setValidityGauge = (kind: string, atMs: number): void =>
-        this.#validityGauge.set({ server, kind }, Math.floor((atMs - Date.now()) / 1000));
-      setValidityGauge('server', security.certificate.expiresAtMs);
-      setValidityGauge(
-        'ca',
-        Math.min(...security.authorities.map(({ expiresAtMs }) => expiresAtMs)),
-      );
-    }
+    const ownGateway = this.describeOwnGateway?.();
+    const series = [...listHeldCertificates(view), ...(ownGateway ? [ownGateway] : [])].flatMap(
+      ({ server, url = '', certificates }) =>
+        certificates.map(({ kind, expiresAtMs }) => ({ server: server ?? url, kind, expiresAtMs })),
+    );
+    // The last value of a series stays, so the earliest expiry goes last.
+    for (const { expiresAtMs, ...labels } of series.sort((a, b) => b.expiresAtMs - a.expiresAtMs))
+      this.#validityGauge.set(labels, Math.floor((expiresAtMs - Date.now()) / 1000));
   }
 }

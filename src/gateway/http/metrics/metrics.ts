@@ -9,11 +9,9 @@ import type { WatchHub } from '../../watch/watch-hub.ts';
 import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
 import type { SlowRequestLog } from '../slow-requests.ts';
 import { CertificateMetrics } from './certificate-metrics.ts';
-
 import { ConditionMetrics } from './condition-metrics.ts';
-
+import { DenialMetrics } from './denial-metrics.ts';
 import { DiskMetrics } from './disk-metrics.ts';
-
 import { JobMetrics } from './job-metrics.ts';
 import { LatencyMetrics } from './latency-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
@@ -51,9 +49,10 @@ export class GatewayMetrics {
   /** The metrics that have a `server` label. */
   readonly #perServerMetrics: (Gauge | Counter)[] = [];
   readonly #jobMetrics: JobMetrics;
-  readonly #certificateMetrics = new CertificateMetrics(this.#registry);
   readonly #conditionMetrics = new ConditionMetrics(this.#registry);
   readonly #diskMetrics = new DiskMetrics(this.#registry);
+  readonly certificates = new CertificateMetrics(this.#registry);
+  readonly #denialMetrics = new DenialMetrics(this.#registry);
   readonly #memoryMetrics = new MemoryMetrics(this.#registry);
   readonly #latencyMetrics = new LatencyMetrics(this.#registry);
   readonly #idempotencyGauges: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
@@ -183,9 +182,10 @@ export class GatewayMetrics {
   observeCluster(view: ClusterView): void {
     const { health, survives, term, leader, members } = view;
     this.#jobMetrics.observe(view);
-    this.#certificateMetrics.observe(members);
     this.#conditionMetrics.observe(view);
     this.#diskMetrics.observe(members);
+    this.certificates.observe(view);
+    this.#denialMetrics.observe(members);
     this.#memoryMetrics.observe(members);
     this.#latencyMetrics.observe(members);
     this.#faultTolerance.set(survives);

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { certificateStatusSchema } from '../../../api/auth/certificate-status.ts';
 import { readHeaders, writeHeaders } from '../headers.ts';
 import type { OperationGroup } from '../operation.ts';
 import { flag, integer, json, leader, named, text, texts, time } from './fields.ts';
@@ -16,6 +17,7 @@ const token = named(
     created_at: time,
     expires_at: expiry,
     revoked_at: time.nullable(),
+    last_used_at: time.nullable().describe('Up to 5 minutes early. Null if no use is recorded.'),
   }),
 );
 const auditRecord = named(
@@ -25,7 +27,7 @@ const auditRecord = named(
 
 export const access: OperationGroup = {
   tag: 'Access',
-  description: 'Users, roles and tokens of a secured cluster.',
+  description: 'Users, roles, tokens and certificates of a secured cluster.',
   inputs: {
     name: 'The name of the user or role.',
     user: 'The name of the user.',
@@ -117,6 +119,21 @@ export const access: OperationGroup = {
       inputs: { id: 'The token ID: 16 hexadecimal digits.' },
       responses: { 200: z.object({ id: text, revoked: flag, leader }) },
       errors: ['tokenNotFound', 'lastAdmin'],
+    },
+    'GET /v1/auth/certificates': {
+      id: 'listCertificates',
+      summary: 'List the certificates in use and the revoked ones',
+      responses: { 200: certificateStatusSchema },
+    },
+    'POST /v1/auth/certificates/revoke': {
+      id: 'revokeCertificate',
+      summary: 'Revoke a certificate',
+      inputs: {
+        certificate: 'The certificate in PEM format, its serial number or its SHA-256 fingerprint.',
+        force: 'Revoke it although a member uses it, unless that would cost the quorum.',
+      },
+      responses: { 200: z.object({ serial: text, name: text, revoked: flag, leader }) },
+      errors: ['certificateInUse', 'authLimit'],
     },
     'GET /v1/auth/audit': {
       id: 'listAuditRecords',

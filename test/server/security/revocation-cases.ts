@@ -1,0 +1,165 @@
+import assert from 'node:assert/strict';
+import type { KnownCertificates } from '../../../src/api/auth/certificate-status.ts';
+import { planRevocation } from '../../../src/api/auth/plan-revocation.ts';
+import { RequestProblem } from '../../../src/api/core/problem.ts';
+import { operationsLevel } from '../../../src/common/types.ts';
+import { dayMs } from '../../../src/common/units.ts';
+import { proposeTokenUses, type TokenUse } from '../../../src/host/auth/record-token-use.ts';
+import { getAuthState } from '../../../src/machines/auth/state.ts';
+import { parseCertificateId } from '../../../src/security/revocable-certificate.ts';
+import { listAdminAccessConditions } from '../../../src/server/security/admin-access.ts';
+import { RefusedMembers } from '../../../src/server/security/refused-members.ts';
+import { RevocationMirror } from '../../../src/server/security/revocation-mirror.ts';
+import {
+  TokenUseTracker,
+  tokenUsePeriodMs,
+} from '../../../src/server/security/token-use-tracker.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { admin, createToken, SecuredLog, server } from '../../machines/auth/secured-log.ts';
+
+/** Three voters, whose serial numbers are `a0`, `a1` and `a2`. n0 used `b0` before. */
+function describeCluster(
+  down: readonly string[],
+  revoked: readonly string[] = [],
+): KnownCertificates {
+  const members = [0, 1, 2].map(index => {
+    const [id, serial] = [`n${index}`, `a${index}`];
+    const reachable = !down.includes(id);
+    const certificate = { serial, fingerprint: serial.repeat(32), expiresAtMs: 1 };
+    const authorities = [{ serial: 'ca', fingerprint: '' }];
+    const security = reachable ? { certificate, intermediates: [], authorities } : undefined;
+    return { id, standing: 'voter', reachable, isFollowing: reachable, security };
+  });
+  const records = ['a0', 'a1', 'a2', 'b0'].map(serial => {
+    const isRevoked = revoked.includes(serial);
+    return { serial, name: `n${serial[1]}`, expiresAtMs: 1, member: undefined, isRevoked };
+  });
+  return { view: { members, callers: [] } as never, records };
+}
+
+function tryRevoke(known: KnownCertificates, id: string, force = false): string {
+  try {
+    return planRevocation(known, { id, force }).serial;
+  } catch (error) {
+    return error instanceof RequestProblem ? error.code : assert.fail(error as Error);
+  }
+}
+
+export const revocationCases: readonly Case[] = [
+  {
+    title:
+      "revoking a member's certificate needs force, and is refused if it would cost the quorum",
+    run: () => {
+      assert.equal(tryRevoke(describeCluster([]), 'b0'), 'b0');
+      assert.equal(tryRevoke(describeCluster([]), 'a0'), 'certificateInUse');
+      assert.equal(tryRevoke(describeCluster([]), 'a0'.repeat(32), true), 'a0');
+      assert.equal(tryRevoke(describeCluster(['n0']), 'b0'), 'certificateInUse');
+      assert.equal(tryRevoke(describeCluster(['n0']), 'a0', true), 'a0');
+      assert.equal(tryRevoke(describeCluster(['n0']), 'a1', true), 'certificateInUse');
+      assert.equal(tryRevoke(describeCluster([], ['a0']), 'a1', true), 'certificateInUse');
+      assert.equal(tryRevoke(describeCluster([], ['a0']), 'a0'), 'a0');
+    },
+  },
+  {
+    title:
+      'a revocation takes serial numbers as OpenSSL prints them, but no CA or unknown fingerprint',
+    run: () => {
+      for (const text of ['serial=0ABC', '00:0a:bc', '0xabc'])
+        assert.equal(parseCertificateId(text), '0abc');
+      for (const text of ['', 'n0', 'f'.repeat(41)])
+        assert.equal(parseCertificateId(text), undefined);
+      for (const id of ['ca', 'ff'.repeat(32)])
+        assert.equal(tryRevoke(describeCluster([]), id, true), 'badParameter');
+    },
+  },
+  {
+    title: 'a revocation from the file waits until its member presents another certificate',
+    run: () => {
+      const mirror = new RevocationMirror(assert.fail);
+      mirror.missing = [{ serial: 'old', name: 'n1', expiresAtMs: 1 }];
+      const find = (id: string, serial?: string) =>
+        mirror.findRepeatable([{ id }], () => serial)?.serial;
+      assert.deepEqual(
+        [find('n1'), find('n1', 'old'), find('n1', 'new'), find('n0')],
+        [undefined, undefined, 'old', 'old'],
+      );
+    },
+  },
+  {
+    title: 'a member counts as revoked only while it presents no valid certificate',
+    run: () => {
+      const refused = new RefusedMembers();
+      const count = (nowMs: number) =>
+        refused.listConditions([{ id: 'n2' }] as never, nowMs).length;
+      refused.recordAcceptance('n2', 'old', 0);
+      refused.recordRefusal('n2', 'old', 1);
+      assert.equal(count(2), 1);
+      refused.recordAcceptance('n2', 'new', 3);
+      refused.recordRefusal('n2', 'old', 4);
+      assert.equal(count(5), 0);
+    },
+  },
+  {
+    title: 'the expiry of the last admin token is reported 14 days ahead',
+    run: () => {
+      const log = new SecuredLog();
+      const listCodes = (days: number) =>
+        listAdminAccessConditions(getAuthState(log.state.states), log.wallMs + days * dayMs).map(
+          ({ code }) => code,
+        );
+      log.addUser('ann', 'keys:read');
+      log.expect('done', admin, createToken('short', 'admin', 20 * dayMs));
+      assert.deepEqual(listCodes(30), []);
+      log.expect('done', admin, { op: 'auth.revokeToken', id: 'admin' });
+      assert.deepEqual([5, 7, 21].map(listCodes), [
+        [],
+        ['adminAccessExpiring'],
+        ['adminAccessExpired'],
+      ]);
+    },
+  },
+  {
+    title: 'a server reports a token once per period, and again if the report failed',
+    run: async () => {
+      const reports: (readonly TokenUse[])[] = [];
+      let nowMs = 0;
+      const tracker = new TokenUseTracker(
+        () => nowMs,
+        async uses => reports.push(uses) > 1,
+      );
+      for (; nowMs < tokenUsePeriodMs + 2000; nowMs += 1000) {
+        await tracker.poll();
+        tracker.record('a');
+      }
+      assert.deepEqual(
+        reports,
+        [1000, 2000, 1000].map(ageMs => [{ id: 'a', ageMs }]),
+      );
+    },
+  },
+  {
+    title: 'token use is recorded from feature level 9, never moves back, and is not audited',
+    run: async () => {
+      const log = new SecuredLog();
+      const requests = { propose: () => assert.fail('an older member would stop at this entry') };
+      assert.equal(
+        await proposeTokenUses(
+          { applyLoop: log, requests, diskStatus: () => ({ level: 'ok' }) } as never,
+          [],
+        ),
+        false,
+      );
+      log.run({ type: 'raiseLevel', level: operationsLevel });
+      log.wallMs += 10_000;
+      const { revision } = getAuthState(log.state.states);
+      for (const ageMs of [1000, 5000]) {
+        const uses = ['admin', 'unknown'].map(id => ({ id, ageMs }));
+        log.expect('done', server, { op: 'auth.recordTokenUse', uses });
+      }
+      assert.deepEqual(log.query('auth.tokenUses', {}).uses, [
+        { id: 'admin', atMs: log.wallMs - 1000 },
+      ]);
+      assert.equal(getAuthState(log.state.states).revision, revision);
+    },
+  },
+];
