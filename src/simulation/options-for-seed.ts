@@ -42,7 +42,7 @@ export function optionsForSeed(seed: number): SimulationOptions {
       withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(optionsWithDiskFaults)))),
     ),
   );
-  return withNonVoters(withSampleMachine(withWorkloads));
+  return withDivergence(withNonVoters(withSampleMachine(withWorkloads)));
 }
 
 /**
@@ -173,6 +173,21 @@ function withNonVoters(options: SimulationOptions): SimulationOptions {
   // An upgrade to the first version with non-voters starts without them.
   const nonVoterCount = upgradesAtMs.length > 0 ? 0 : random.below(serverCount);
   return { ...options, nonVoterCount, changesVoters };
+}
+
+/**
+ * Sometimes plants divergences. Seeds up to 500 are excluded because mutation tests depend on them,
+ * and seeds that change the members because the damaged server could become a majority.
+ */
+function withDivergence(options: SimulationOptions): SimulationOptions {
+  const { seed, spareCount, neighbour, faultKinds: kinds, workload, timings } = options;
+  // The salt 4033 was picked so that the seeds used in regression tests do not get this fault.
+  const isEnabledForSeed = seed > 500 && new Random(mixSeed(seed, 4033)).chance(0.15);
+  const isIncompatible =
+    spareCount > 0 || neighbour !== 'none' || workload.hasServices || kinds.includes('olderDisk');
+  if (isIncompatible || !isEnabledForSeed) return options;
+  const stormMs = Math.max(options.stormMs, 25 * timings.electionTimeoutMs);
+  return { ...options, stormMs, faultKinds: [...kinds, 'diverge'] };
 }
 
 /** Sometimes schedules a rolling upgrade. */

@@ -329,6 +329,7 @@ export class World {
       ...this.#jobWorkloads,
     ];
     for (const writer of [...writers, ...this.#extraClients]) writer.stop();
+    await this.#assertRepaired();
     await this.#assertConvergence();
     this.#servers.find(({ isLeader }) => isLeader)?.crash(true);
     this.#faultInjector.repairAll();
@@ -356,6 +357,13 @@ export class World {
     const isDone = await this.#runUntil(this.#nowMs + timeoutMs, areVerified);
     assertInvariant(isDone, 'liveness: a member did not compare its final state hash');
     this.#coverage.increment('final state hashes agreed');
+  }
+
+  async #assertRepaired(): Promise<void> {
+    const timeoutMs = 200 * this.#options.timings.electionTimeoutMs;
+    const isRepaired = (): boolean => this.#servers.every(({ isDiverged }) => !isDiverged);
+    const isDone = await this.#runUntil(this.#nowMs + timeoutMs, isRepaired);
+    assertInvariant(isDone, 'liveness: a diverged server was not repaired');
   }
 
   async #assertReadable(): Promise<void> {

@@ -17,6 +17,7 @@ export type Mutant = {
     | 'nonVoters'
     | 'logLoss'
     | 'rollback'
+    | 'divergence'
     | 'sleep'
     | 'machines'
     | 'keys'

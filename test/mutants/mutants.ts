@@ -23,6 +23,7 @@ import type { Mutant } from './mutant.ts';
 import { optimizationMutants } from './optimization-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
+import { repairMutants } from './repair-mutants.ts';
 import { retryMutants } from './retry-mutants.ts';
 import { runtimeMutants } from './runtime-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
@@ -60,6 +61,7 @@ export const mutants: readonly Mutant[] = [
   ...authMutants,
   ...agentAccessMutants,
   ...recoveryMutants,
+  ...repairMutants,
   ...applyMutants,
   ...serviceMutants,
   ...volumeMutants,

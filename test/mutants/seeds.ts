@@ -11,6 +11,7 @@ const seedFilters: Readonly<Record<string, (seed: number) => boolean>> = {
   nonVoters: seed => optionsForSeed(seed).changesVoters === true,
   logLoss: seed => hasFault(seed, 'loseLog'),
   rollback: seed => hasFault(seed, 'olderDisk'),
+  divergence: seed => hasFault(seed, 'diverge'),
   sleep: seed => hasFault(seed, 'sleep'),
   fleet: seed => optionsForSeed(seed).workload.hasServices,
 };

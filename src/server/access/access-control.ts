@@ -22,6 +22,8 @@ export type AccessRule = {
    * too long refuses such requests.
    */
   readonly servesData?: boolean;
+  /** True if a diverged server admits the callers that its state accepts, to report its status. */
+  readonly isDiagnostic?: boolean;
 };
 
 export const toAccessRule = (permission: Permission): AccessRule => ({
@@ -149,12 +151,13 @@ export class AccessControl {
     // an idle cluster, and the local clock may be behind the leader's.
     const authContext = { states, wallMs: Math.max(clock.wallMs, host.wallNow()) };
     const principal = this.#requiresCredentials ? caller.principal : this.identify(caller);
-    const divergedRefusal = this.#refuseIfDiverged(principal);
-    if (divergedRefusal !== undefined) return divergedRefusal;
     const credentialDenial = this.isEnabled ? caller.verify(authContext) : undefined;
     if (credentialDenial === undefined && principal?.kind === 'token')
       this.#context.security.recordTokenUse(principal.id);
     const denial = credentialDenial ?? rule.authorize(authContext, principal);
+    const isDiagnosis = denial === undefined && rule.isDiagnostic === true;
+    const divergedRefusal = isDiagnosis ? undefined : this.#refuseIfDiverged(principal);
+    if (divergedRefusal !== undefined) return divergedRefusal;
     if (denial !== undefined) {
       return !isCurrent && this.#mayBeStaleDenial(denial, principal)
         ? this.#staleStateRefusal()

@@ -22,7 +22,9 @@ export const adminRule = toAccessRule(needs.admin());
 const monitorOrGatewayRule: AccessRule = {
   authorize: (authContext, principal) =>
     principal?.kind === 'gateway' ? undefined : authorize(authContext, principal, needs.monitor()),
+  isDiagnostic: true,
 };
+const briefStatusRule: AccessRule = { ...authenticatedRule, isDiagnostic: true };
 
 export const rulesByPermissionName = new Map<string, AccessRule>(
   Object.entries({
@@ -61,7 +63,7 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   RecordTokenUse: () => toAccessRule(needs.identified(needs.server())),
   // Any authenticated client may request the brief status, which it needs to find the leader.
   DescribeServer: ({ isBrief }: { isBrief: boolean }) =>
-    isBrief ? authenticatedRule : monitorOrGatewayRule,
+    isBrief ? briefStatusRule : monitorOrGatewayRule,
   Authorize: ({ permission }: { permission: string }) =>
     rulesByPermissionName.get(permission) ?? authenticatedRule,
 };

@@ -11,6 +11,7 @@ import type { DiskContent } from './disk.ts';
 /** What a running server offers to a peer that fetches its snapshot. */
 export type PeerData = {
   readonly disk: DiskContent;
+  readonly planted: { isInSnapshot(): boolean; checkServed(what: string): void };
   readonly repair: Pick<StateRepair, 'createGuard' | 'prepareSnapshot'>;
 };
 

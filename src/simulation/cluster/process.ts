@@ -22,6 +22,7 @@ import { mixSeed, Random } from '../core/random.ts';
 import type { SimulatedDisk } from './disk.ts';
 import type { Environment, ProcessLifetime } from './environment.ts';
 import { SimulatedLog } from './log.ts';
+import type { PlantedDivergence } from './planted-divergence.ts';
 import type { QueryRequest } from './replies.ts';
 import { SimulatedSnapshots } from './snapshots.ts';
 
@@ -41,6 +42,7 @@ export type ProcessOptions = {
 };
 
 export type ProcessOwner = {
+  readonly planted: PlantedDivergence;
   /** Called after the consensus core has processed an event, before the resulting effects run. */
   beforeEffects(): void;
   /** Called after an event's effects have run or a simulated power loss has interrupted them. */
@@ -123,6 +125,15 @@ export class SimulatedProcess implements ProcessLifetime {
     this.#options.env.checker.stateChecker.checkJobs(this.#options.id, jobs, appliedIndex);
   }
 
+  checkDivergence(): void {
+    this.#options.owner.planted.checkStep({
+      state: this.host.applyLoop.state,
+      verdict: this.host.verifier.verdict,
+      role: this.replica.role,
+      durableBaseIndex: this.store.durable.base.index,
+    });
+  }
+
   start(): void {
     this.host.start((effects, runEffect) => this.#runEffects(effects, runEffect));
   }
@@ -168,6 +179,7 @@ export class SimulatedProcess implements ProcessLifetime {
     let isAnswered = false;
     this.#readBarrier.read<T>(consistency, readState, answer => {
       isAnswered = true;
+      if ('value' in answer) this.#options.owner.planted.checkServed('a read');
       reply(answer);
     });
     if (consistency.consistency !== 'bounded' || isAnswered) return;
@@ -266,7 +278,7 @@ export class SimulatedProcess implements ProcessLifetime {
           env.checker.checkApply(id, index, items);
           if (workload.hasJobs && index % entriesPerJobCheck === 0) this.checkJobs();
         },
-        skippedTo: () => undefined,
+        skippedTo: () => owner.planted.onSnapshotInstalled(this.host.applyLoop.state),
         onEvent: event => this.#recordEvent(event),
         snapshotSaved: () => env.coverage.increment('snapshot saved'),
         snapshotFailed: error => this.#onSnapshotFailed(error),
@@ -306,6 +318,8 @@ export class SimulatedProcess implements ProcessLifetime {
       if (!untracedEffects.has(effect.type)) {
         this.#recordEvent(effect.type === 'answered' ? effect.result : effect);
       }
+      // A repair waits for a promise before it starts its download.
+      if ('replacesThrough' in effect) this.#options.env.flushPromises();
       runEffect(effect);
     }
     this.#options.owner.afterEffects(crashIndex !== undefined);

@@ -17,6 +17,7 @@ import { mixSeed, Random } from '../core/random.ts';
 import { SimulatedDisk } from './disk.ts';
 import { DiskHealth } from './disk-rollback.ts';
 import type { Environment, PeerData } from './environment.ts';
+import { PlantedDivergence } from './planted-divergence.ts';
 import { type ProcessOwner, SimulatedProcess } from './process.ts';
 import { ServerEndpoint } from './server-endpoint.ts';
 
@@ -36,6 +37,7 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   /** The simulated time of this server's upgrade. From then on, a restart runs the new version. */
   readonly #upgradedAtMs: number;
   readonly diskHealth: DiskHealth;
+  readonly planted: PlantedDivergence;
   /** Generates the random suffix of the ID (incarnation) that each boot of this server gets. */
   readonly #incarnationRandom: Random;
   /** The API that simulated clients call. */
@@ -62,6 +64,7 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     env.network.join(this);
     const name = `${env.directoryPrefix}${this.id}`;
     this.#disk = new SimulatedDisk(this.id, env.options.disk, this.#random, name);
+    this.planted = new PlantedDivergence(this.id, this.#disk, env);
   }
 
   get replica(): Replica | undefined {
@@ -129,7 +132,12 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
 
   /** Whether the server cannot count towards a majority because it has lost data. */
   get hasLostData(): boolean {
-    return this.isWiped || this.isRecovering;
+    return this.isWiped || this.isRecovering || this.isDiverged;
+  }
+
+  /** Whether the server has a planted divergence that is not completely repaired. */
+  get isDiverged(): boolean {
+    return this.planted.isPresent(this.#process?.host.applyLoop.state);
   }
 
   get directoryId(): DirectoryId {
@@ -152,7 +160,13 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
 
   /** The snapshot and archive that peers can fetch, or undefined while the server is down. */
   get peerData(): PeerData | undefined {
-    return this.#process && { disk: this.#disk, repair: this.#process.host.repair };
+    return (
+      this.#process && {
+        disk: this.#disk,
+        planted: this.planted,
+        repair: this.#process.host.repair,
+      }
+    );
   }
 
   get durableVote(): { term: number; vote: NodeId | undefined } {
@@ -326,7 +340,10 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
       this.crash(false);
       const { queue, now, options } = this.#env;
       queue.push(now() + options.timings.electionTimeoutMs, () => this.start());
-    } else this.#env.checker.checkStep(this);
+    } else {
+      this.#env.checker.checkStep(this);
+      this.#process?.checkDivergence();
+    }
     if (this.#hasLeft || this.diskHealth.isDetected) this.crash(true);
   }
 

@@ -2,7 +2,12 @@ import type { LogIndex, NodeId, Position } from '../../consensus/state/types.ts'
 import type { FetchedSnapshot, SavedSnapshot, SnapshotStore } from '../../host/core/environment.ts';
 import type { Random } from '../core/random.ts';
 import type { SimulatedDisk } from './disk.ts';
-import { type Environment, neverSettles, type ProcessLifetime } from './environment.ts';
+import {
+  type Environment,
+  neverSettles,
+  type PeerData,
+  type ProcessLifetime,
+} from './environment.ts';
 
 export type SimulatedSnapshotsOptions = {
   readonly id: NodeId;
@@ -42,7 +47,7 @@ export class SimulatedSnapshots implements SnapshotStore {
 
   /** Fetches a peer's snapshot. The peer may crash or replace the snapshot during the transfer. */
   fetch(source: NodeId, replacesThrough?: LogIndex): Promise<FetchedSnapshot | undefined> {
-    const { id, disk, random, env, commandLevel } = this.#options;
+    const { id, random, env } = this.#options;
     const { network, options, coverage } = env;
     if (this.#lifetime.hasExited) return neverSettles;
     const isPartitioned = (): boolean =>
@@ -57,23 +62,30 @@ export class SimulatedSnapshots implements SnapshotStore {
     }
     return this.#lifetime.resolveAfter(random.next() * options.timings.electionTimeoutMs, () => {
       const peer = isPartitioned() ? undefined : env.getPeerData(source);
-      const { snapshot, archive } = peer?.disk ?? {};
-      if (initialSnapshot !== snapshot)
+      if (initialSnapshot !== peer?.disk.snapshot)
         coverage.increment('source snapshot changed during transfer');
-      // The transfer includes the journal up to the snapshot, so the source must have archived it.
-      const isArchived = (archive?.throughIndex ?? 0) >= (snapshot?.position.index ?? 0);
       const isRefused = throws(assertAgrees) || throws(peer?.repair.createGuard());
-      const isTooOld = (snapshot?.position.index ?? 0) < (replacesThrough ?? 0);
-      if (snapshot === undefined || archive === undefined || !isArchived || isRefused || isTooOld) {
-        coverage.increment('snapshot not fetched');
-        return undefined;
-      }
-      coverage.increment('snapshot fetched');
-      if (replacesThrough !== undefined) disk.archive.clear();
-      disk.archive.copyFrom(archive, snapshot.position.index);
-      disk.storeSnapshot(snapshot);
-      return { position: snapshot.position, state: disk.load(commandLevel) };
+      const fetched =
+        peer === undefined || isRefused ? undefined : this.#copy(peer, replacesThrough);
+      coverage.increment(fetched === undefined ? 'snapshot not fetched' : 'snapshot fetched');
+      return fetched;
     });
+  }
+
+  #copy(peer: PeerData, replacesThrough: LogIndex | undefined): FetchedSnapshot | undefined {
+    const { disk, commandLevel } = this.#options;
+    const { snapshot, archive } = peer.disk;
+    if (snapshot === undefined || snapshot.position.index < (replacesThrough ?? 0))
+      return undefined;
+    // The transfer includes the journal up to the snapshot, so the source must have archived it.
+    if (archive.throughIndex < snapshot.position.index) return undefined;
+    peer.planted.checkServed('a snapshot');
+    // Hashes single out only a minority, so keep damage that is not detected yet from spreading.
+    if (peer.planted.isInSnapshot()) return undefined;
+    if (replacesThrough !== undefined) disk.archive.clear();
+    disk.archive.copyFrom(archive, snapshot.position.index);
+    disk.storeSnapshot(snapshot);
+    return { position: snapshot.position, state: disk.load(commandLevel) };
   }
 
   keepEvidence(): Promise<void> {

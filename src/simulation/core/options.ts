@@ -56,6 +56,7 @@ export const faultKinds = [
   'mixUp',
   'olderDisk',
   'loseSnapshot',
+  'diverge',
 ] as const;
 export type FaultKind = (typeof faultKinds)[number];
 
@@ -65,12 +66,12 @@ export const clockFaultKinds: readonly FaultKind[] = ['sleep', 'setClock'];
  * other options chosen for a seed.
  */
 export const independentFaultKinds: readonly FaultKind[] = [
-  ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot'] as const),
+  ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot', 'diverge'] as const),
   ...clockFaultKinds,
 ];
 
 /** Rare fault kinds that are added to a plan a few times, on top of the regular faults. */
-export const rareFaultKinds: readonly FaultKind[] = ['olderDisk', 'loseSnapshot'];
+export const rareFaultKinds: readonly FaultKind[] = ['olderDisk', 'loseSnapshot', 'diverge'];
 
 /** Client activity in addition to journal appends and key writes. */
 export type Workload = {

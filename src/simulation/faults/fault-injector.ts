@@ -1,7 +1,9 @@
 import { isMember, isMembershipStable } from '../../consensus/state/quorum.ts';
+import { isVoter } from '../../consensus/state/replica.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import type { Network } from '../core/network.ts';
+import { Random } from '../core/random.ts';
 import type { Fault } from './fault-plan.ts';
 import { findLatestLeader, type SimulatedOperator } from './operator.ts';
 
@@ -111,6 +113,9 @@ export class FaultInjector {
       case 'changeMembers':
         this.#operator.change(server, otherServer, randomFraction);
         return undefined;
+      case 'diverge':
+        this.#diverge(server, randomFraction);
+        return undefined;
       case 'mixUp':
         // A server that has not bootstrapped yet cannot distinguish the two clusters.
         if (!this.#servers.every(({ hasJoined }) => hasJoined)) return undefined;
@@ -176,6 +181,41 @@ export class FaultInjector {
       // Drop the connections to the old process.
       for (const other of this.#listPeers(server)) this.#resetConnections(server, other);
     });
+  }
+
+  /** Damages a server's memory or snapshot, and disturbs the server at about the time of its repair. */
+  #diverge(server: SimulatedServer, randomFraction: number): void {
+    const { now, queue, options, coverage } = this.#env;
+    const { process, planted, replica } = server;
+    if (process === undefined || replica === undefined || !this.#mayLoseData(server)) return;
+    const random = new Random(Math.floor(randomFraction * 2 ** 31));
+    const voterRole = server.isLeader ? 'leader' : 'follower';
+    coverage.increment(`divergence planted on a ${isVoter(replica) ? voterRole : 'non-voter'}`);
+    if (random.chance(0.7)) {
+      planted.plantInMemory(process.host.applyLoop.state, random.pick([0, 0, 1] as const));
+    } else {
+      server.crash(true);
+      planted.plantInSnapshot();
+      server.start();
+    }
+    const { electionTimeoutMs } = options.timings;
+    const atMs = now() + random.between(1, 6) * electionTimeoutMs;
+    const index = this.#servers.indexOf(server);
+    const disturbance: Fault = {
+      atMs,
+      kind: random.pick([
+        'crashBetweenEffects',
+        'powerLoss',
+        'kill',
+        'partition',
+        'cutLink',
+      ] as const),
+      server: index,
+      other: index,
+      durationMs: random.between(0.1, 2) * electionTimeoutMs,
+      chance: random.between(0.4, 1),
+    };
+    if (atMs < options.stormMs) queue.push(atMs, () => this.inject(disturbance));
   }
 
   #canPeersDetectRollback(server: SimulatedServer): boolean {

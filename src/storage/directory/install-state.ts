@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import type { FileSystem } from '../fs/file-system.ts';
 import { isQuarantineName } from '../fs/quarantine.ts';
+import { isEvidenceName } from './evidence.ts';
 import { isDatabaseFile, isStateFile, metadataName } from './owned-files.ts';
 
 /*
@@ -84,7 +85,10 @@ function moveOldState(
 ): string | undefined {
   const names = fileSystem
     .list(directory)
-    .filter(name => isStateFile(name) || isDatabaseFile(name) || isQuarantineName(name));
+    .filter(
+      name =>
+        isStateFile(name) || isDatabaseFile(name) || isQuarantineName(name) || isEvidenceName(name),
+    );
   if (names.length === 0) return undefined;
   const backupDirectory = join(directory, `before-recovery-${timestamp}`);
   fileSystem.makeDirectory(backupDirectory);

@@ -1,6 +1,7 @@
 import { failoverScenarios } from '../../consensus/election/failover-scenarios.ts';
 import { validationScenarios } from '../../consensus/gossip/validation-scenarios.ts';
 import { leaseScenarios } from '../../consensus/reads/lease-scenarios.ts';
+import { divergenceCases } from '../../consensus/recovery/divergence-cases.ts';
 import { syncSourceScenarios } from '../../consensus/replication/sync-source-scenarios.ts';
 import { safetyScenarios } from '../../consensus/safety-scenarios.ts';
 import { explore } from '../../simulation/explorer/explorer.ts';
@@ -21,6 +22,7 @@ export const checkers: readonly Checker[] = [
     modules: ['consensus'],
     cases: () => scenarioCases(safetyScenarios),
   },
+  { name: 'diverged servers', modules: ['consensus'], cases: () => divergenceCases },
   {
     name: 'leader failure detection',
     modules: ['consensus'],
