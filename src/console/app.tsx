@@ -16,6 +16,7 @@ import { DeploymentsPage } from './pages/services/deployments-page.tsx';
 import { NodesPage } from './pages/services/nodes-page.tsx';
 import { PlacementsPage } from './pages/services/placements.tsx';
 import { SignInPage } from './pages/sign-in-page.tsx';
+import { TokensPage } from './pages/tokens-page.tsx';
 import { securityMode } from './state/environment.ts';
 import { linkTo, useLocation } from './state/location.ts';
 import { type Identity, identity, signInReason, token } from './state/session.ts';
@@ -38,6 +39,7 @@ const pagesByPath: ReadonlyMap<string, ComponentType<PageProps>> = new Map([
   ['/services', DeploymentsPage],
   ['/services/nodes', NodesPage],
   ['/services/placements', PlacementsPage],
+  ['/tokens', TokensPage],
 ]);
 
 const identityIntervalMs = 15_000;

@@ -25,6 +25,7 @@ export const sections: readonly Section[] = [
   defineSection('Data', 'Keys', 'Leases', 'Locks', 'Journal'),
   defineSection('Queues', 'Jobs', 'Schedules', 'Workers'),
   defineSection('Services', 'Deployments', 'Nodes', 'Placements'),
+  ...(securityMode === 'off' ? [] : [defineSection('Tokens')]),
 ];
 
 export const Header = (props: {

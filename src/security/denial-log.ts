@@ -6,7 +6,7 @@ export type DeniedRequest = {
   readonly address: string;
   /** The claimed identity, such as `token ID`. Undefined without credentials. */
   readonly caller: string | undefined;
-  /** What was requested, such as `GET /v1/keys`. Defaults to `a request`. */
+  /** What was requested, such as `GET /v1/cluster`. Defaults to `a request`. */
   readonly request?: string;
   readonly detail: string;
 };

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { connect } from 'node:tls';
 import test, { type ExecutionContext } from 'ava';
 import { createCliRunner } from '../fixtures/cli-runner.ts';
+import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -71,7 +72,7 @@ test.serial(
   },
 );
 
-test.serial(
+testUnless(missingProgram('openssl'))(
   '"tls revoke" guards the quorum, and cuts off a member, a gateway and open connections',
   async t => {
     const { cluster, admin, expect, waitForLog, file } = await startCluster(t, 3);

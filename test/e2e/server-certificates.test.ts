@@ -37,7 +37,7 @@ test.serial('replacing or removing a member revokes its certificate', async t =>
   await waitForLog(cluster, 'fetched the snapshot', [name]);
   await waitForLog(cluster, twice('registered'));
 
-  t.regex(cluster.output(name), /warn.*the certificate .* expires on/);
+  await waitForLog(cluster, 'warn.*the certificate .* expires on', [name]);
   const metrics = await (await cluster.fetch('/metrics')).text();
   const pattern = new RegExp(`validity_seconds\\{server="${name}",kind="server"\\} (\\d+)`);
   t.is(Math.round(Number(pattern.exec(metrics)?.[1]) / 86_400), 30);

@@ -191,6 +191,11 @@ export const clusterCases: readonly EtcdCase[] = [
       );
       await execute(admin, { op: 'auth.revokeCertificate', serial, name: 'cat', expiresAtMs });
       assert.equal(await outcome(cat.put('cat/a')), invalidToken);
+      const { cluster } = servers;
+      const logLine = `(user cat): certificate ${serial} has been revoked`;
+      await until('the denial in the log', () =>
+        cluster.ids.some(id => cluster.output(id).includes(logLine)),
+      );
     },
   },
   {

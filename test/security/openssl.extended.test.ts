@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { createCredentials } from '../../src/cli/security/init.ts';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
 import { loadTlsMaterial } from '../../src/security/credentials.ts';
+import { listCertificatesInUse, listExpiryConditions } from '../../src/security/expiry.ts';
 import { writeFiles } from '../../src/security/issuing/write-files.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { createScratchFolder, n0, type Owner } from './scratch.ts';
@@ -41,7 +42,8 @@ function createWorkspace(t: Owner) {
       }
     }
   };
-  return { read, write, openssl, createCa, init, verify };
+  const load = () => loadTlsMaterial({ mode: 'require', tls: join(cwd, 'tls') }, { identity: n0 });
+  return { load, read, write, openssl, createCa, init, verify };
 }
 
 test('server and gateway certificates issued by the generated CA pass "openssl verify -x509_strict"', async t => {
@@ -96,4 +98,15 @@ test('createCredentials rejects a user-supplied CA whose key is encrypted, misma
   await t.throwsAsync(init('leaf.pem', 'leaf.key'), { message: /is not a CA/ });
   await t.throwsAsync(init('own.key', 'own.pem'), { message: /contains no certificate/ });
   t.throws(() => read('admin.token'), { code: 'ENOENT' });
+});
+
+test('the expiry of an intermediate CA is reported also if ca.pem holds only the root', async t => {
+  const { createCa, init, load, read, write } = createWorkspace(t);
+  createCa('root', ecKey, ' -days 1000');
+  createCa('own', ecKey, ' -CA root.pem -CAkey root.key -days 10');
+  write('bundle.pem', read('own.pem') + read('root.pem'));
+  await init('bundle.pem');
+  write('tls/ca.pem', read('root.pem'));
+  const conditions = listExpiryConditions({ server: 'n0' }, listCertificatesInUse(load()));
+  t.regex(conditions.map(({ cause }) => cause).join(), /the intermediate CA ".*CN=own" expires on/);
 });

@@ -69,6 +69,8 @@ consoleTest(
     const messages = {
       Leases: 'It needs the grant keys:read',
       Locks: 'Open a lock by name',
+      Tokens: 'It needs the grant cluster:admin',
+      Data: 'shop/price',
       Journal: 'It needs the grant journal:read',
       Services: 'It needs the grant services:read',
       Queues: 'Your token can read',
@@ -101,4 +103,16 @@ consoleTest('a monitor sees the cluster but cannot inject faults', async (tab, t
   await tab.see('It needs the grant queues:read');
   await tab.follow('Workers');
   await tab.see('No workers');
+});
+
+consoleTest('an admin sees when each token was last used', async (tab, t) => {
+  const used = await createToken(tab, 'busy', ['keys:read']);
+  const unused = await createToken(tab, 'idle', ['keys:read']);
+  await send(tab, used.token, 'GET /v1/auth/whoami');
+  await tab.lookUp('Token', readAdminToken());
+  await tab.follow('Tokens');
+  const listTimes = (id: string) => tab.row('Tokens', id).locator('time');
+  await listTimes(used.id).nth(1).waitFor({ timeout: 40_000 });
+  t.is(await listTimes(unused.id).count(), 1);
+  await tab.review('tokens');
 });

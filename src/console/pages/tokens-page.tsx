@@ -1,0 +1,67 @@
+import { useResource } from '../api/use-resource.ts';
+import { pluralize } from '../model/format.ts';
+import { token, useAccess } from '../state/session.ts';
+import { useStore } from '../state/store.ts';
+import { Panel } from '../ui/layout.tsx';
+import { Empty, Forbidden, Loaded } from '../ui/states.tsx';
+import { type Column, Pager, pageSize, Table, usePages } from '../ui/table.tsx';
+import { Badge, Name, Time } from '../ui/values.tsx';
+
+type Token = {
+  readonly id: string;
+  readonly user: string;
+  readonly label: string;
+  readonly created_at: string;
+  readonly expires_at: string | null;
+  readonly revoked_at: string | null;
+  readonly last_used_at: string | null;
+};
+
+/** The route returns all tokens at once, and they change rarely. */
+const refreshIntervalMs = 10_000;
+
+function Status({ revoked_at: revokedAt, expires_at: expiresAt }: Token) {
+  if (revokedAt !== null) return <Badge tone="neutral">revoked</Badge>;
+  const isExpired = expiresAt !== null && Date.parse(expiresAt) <= Date.now();
+  return isExpired ? <Badge tone="warn">expired</Badge> : <Badge tone="good">valid</Badge>;
+}
+
+const columns: Column<Token>[] = [
+  { title: 'Token', cell: ({ id }) => <Name text={id} /> },
+  { title: 'User', cell: ({ user }) => <Name text={user} /> },
+  { title: 'Label', cell: ({ label }) => <Name text={label} /> },
+  { title: 'Status', cell: Status },
+  { title: 'Created', cell: row => <Time at={row.created_at} /> },
+  { title: 'Expires', cell: row => <Time at={row.expires_at} /> },
+  { title: 'Last used', cell: row => <Time at={row.last_used_at} /> },
+];
+
+export function TokensPage() {
+  const isSignedIn = useStore(token) !== undefined;
+  const isAdmin = useAccess().can('cluster:admin');
+  return isSignedIn && isAdmin ? <TokenList /> : <Forbidden permission="cluster:admin" />;
+}
+
+function TokenList() {
+  const pages = usePages<number>();
+  const list = useResource<{ readonly tokens: readonly Token[] }>('v1/auth/tokens', {
+    intervalMs: refreshIntervalMs,
+  });
+  const [start, count] = [pages.start ?? 0, list.data?.tokens.length ?? 0];
+  return (
+    <Panel title="Tokens" note={list.data && pluralize(count, 'token')}>
+      <Loaded resource={list}>
+        {({ tokens }) => (
+          <Table
+            label="Tokens"
+            columns={columns}
+            rows={tokens.slice(start, start + pageSize)}
+            getKey={({ id }) => id}
+            empty={<Empty title="No tokens">Create one with the command line.</Empty>}
+          />
+        )}
+      </Loaded>
+      <Pager pages={pages} next={start + pageSize < count ? start + pageSize : null} />
+    </Panel>
+  );
+}
