@@ -1,5 +1,4 @@
-import { isMember, isMembershipStable } from '../../consensus/state/quorum.ts';
-import { isVoter } from '../../consensus/state/replica.ts';
+import { getVoters, isMember, isMembershipStable } from '../../consensus/state/quorum.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import type { Network } from '../core/network.ts';
@@ -190,7 +189,8 @@ export class FaultInjector {
     if (process === undefined || replica === undefined || !this.#mayLoseData(server)) return;
     const random = new Random(Math.floor(randomFraction * 2 ** 31));
     const voterRole = server.isLeader ? 'leader' : 'follower';
-    coverage.increment(`divergence planted on a ${isVoter(replica) ? voterRole : 'non-voter'}`);
+    const isVoter = getVoters(replica.config).some(({ id }) => id === server.id);
+    coverage.increment(`divergence planted on a ${isVoter ? voterRole : 'non-voter'}`);
     if (random.chance(0.7)) {
       planted.plantInMemory(process.host.applyLoop.state, random.pick([0, 0, 1] as const));
     } else {
