@@ -290,6 +290,30 @@ groups:
         annotations:
           summary: A server has corrupt files{{ with $labels.server }} ({{ . }}){{ end }}
           description: Check the disk. Archives and metadata are repaired from peers; for a log file, restart the server.
+      - alert: GossipRaftQuotaLow
+        expr: max by (job, server) (gossip_raft_condition{code="quotaLow"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: At least 80 % of the memory quota is used{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Delete keys or finished jobs, or give the servers that set the quota more memory.
+      - alert: GossipRaftMemberTooSmall
+        expr: max by (job, server) (gossip_raft_condition{code="memberTooSmall"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A member has a memory budget below the quota and may run out of memory{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Restart the server with more memory, remove it, or delete data.
+      - alert: GossipRaftJoinerTooSmall
+        expr: max by (job, server) (gossip_raft_condition{code="joinerTooSmall"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: An added server has too little memory to join{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Restart the server with more memory, add it with --force, or remove it.
       - alert: GossipRaftIdempotencyNearlyFull
         expr: max by (job, server) (gossip_raft_condition{code="idempotencyNearlyFull"}) == 1
         for: 5m
@@ -378,3 +402,11 @@ groups:
         annotations:
           summary: A server's configuration file is no longer valid{{ with $labels.server }} ({{ . }}){{ end }}
           description: Correct the file. A server cannot restart with it.
+      - alert: GossipRaftConfigurationEditHeld
+        expr: max by (job, server) (gossip_raft_condition{code="configurationEditHeld"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: An edit of a configuration file would displace most members and is not applied{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Restore the file, make the same edit on a majority of the voters, or confirm it with the "gossip-raft member" commands.

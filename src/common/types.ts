@@ -48,9 +48,15 @@ export type Timing = {
 export type MemberChange =
   /**
    * Adds a server or updates its address. A new server becomes a voter once it has caught up,
-   * unless a `setVoter` change follows in the same request.
+   * unless a `setVoter` change follows in the same request. With `isForced`, the current leader
+   * admits it even if its memory budget is below the cluster's usage.
    */
-  | { readonly type: 'put'; readonly id: NodeId; readonly address: string }
+  | {
+      readonly type: 'put';
+      readonly id: NodeId;
+      readonly address: string;
+      readonly isForced?: boolean;
+    }
   | { readonly type: 'remove'; readonly id: NodeId }
   /** Declares a data directory lost. It stops voting, and the server may join with a new one. */
   | { readonly type: 'replace'; readonly id: NodeId; readonly directoryId: DirectoryId }

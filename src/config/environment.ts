@@ -28,7 +28,15 @@ export type ServerSettings = {
   readonly bind?: BindAddress | undefined;
   /** `TIME`: whether to record the phase durations of service requests. Defaults to false. */
   readonly hasTimes: boolean;
+  /**
+   * `GOSSIP_RAFT_FEATURE_LEVEL`: the cluster's feature level does not rise above this while the
+   * server is a member, so that an upgrade can be rolled back. By default there is no limit.
+   */
+  readonly featureLevelMax?: number | undefined;
 };
+
+/** The feature level of release 0.3.0, the oldest to which a cluster can roll back. */
+export const heldLevelMin = 3;
 
 export const settingNames = [
   'LOG_PATH',
@@ -39,6 +47,7 @@ export const settingNames = [
   'RPC_PORT',
   'GATEWAY_PORT',
   'GOSSIP_RAFT_WORKLOADS',
+  'GOSSIP_RAFT_FEATURE_LEVEL',
 ] as const;
 
 type Environment = NodeJS.Dict<string>;
@@ -47,7 +56,13 @@ type Environment = NodeJS.Dict<string>;
 export function readServerSettings(path: string, environment: Environment): ServerSettings {
   const readSetting = createSettingReader(path, environment);
   const bindAddress = readSetting('GOSSIP_RAFT_BIND', parseBindAddress, 'HOST or HOST:PORT');
+  const featureLevelMax = readSetting(
+    'GOSSIP_RAFT_FEATURE_LEVEL',
+    parseLevel,
+    `a feature level of at least ${heldLevelMin}`,
+  );
   return {
+    ...(featureLevelMax === undefined ? {} : { featureLevelMax }),
     ...(bindAddress === undefined ? {} : { bind: bindAddress }),
     logPath: readSetting('LOG_PATH', text => resolvePath(dirname(path), text), 'a path'),
     isDebug: readSetting('DEBUG', text => parseBoolean(text) ?? false, '1 or 0') ?? false,
@@ -190,6 +205,9 @@ function parsePort(text: string): number | undefined {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   return port >= 1 && port <= 65_535 ? port : undefined;
 }
+
+const parseLevel = (text: string): number | undefined =>
+  /^\d{1,4}$/.test(text) && Number(text) >= heldLevelMin ? Number(text) : undefined;
 
 const parseBoolean = (text: string): boolean | undefined =>
   /^(?:1|true)$/i.test(text) || (/^(?:0|false)$/i.test(text) ? false : undefined);

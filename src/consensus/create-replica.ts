@@ -68,6 +68,7 @@ export function createReplica(options: ReplicaOptions): Replica {
     durableIndex: log.lastIndex,
     appliedIndex: persistent.applied.index,
     commandLevel: 0,
+    stateBytes: 0,
     applyIndex: persistent.applied.index,
     facts: new Map(),
     peers: new Map(),

@@ -78,6 +78,7 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
     case 'applied':
       replica.appliedIndex = event.index;
       replica.commandLevel = event.commandLevel;
+      replica.stateBytes = event.stateBytes ?? 0;
       break;
     case 'diskMeasured':
       replica.ownFact.diskRoom = event.room;

@@ -7,6 +7,7 @@ import {
 import { listFullDisks, listLowReserves } from './gossip/disk-room.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownServer } from './gossip/gossip.ts';
+import { listSmallJoiners, type SmallJoiner } from './membership/memory-admission.ts';
 import { isConfigInstalled } from './membership/reconfigure.ts';
 import { type ConfigRejection, checkConfig, type Sender } from './membership/validate-config.ts';
 import { getFreshnessBound, getStalenessMs } from './reads/bounded-staleness.ts';
@@ -124,6 +125,10 @@ export type View = {
    * Whether a quorum has the leader's configuration, so that every later leader will start from it.
    */
   readonly isConfigInstalled: boolean;
+  /** On the leader, the added servers whose memory budget is too small to admit them. */
+  readonly smallJoiners: readonly SmallJoiner[];
+  /** Whether this server knows of no leader, past or present, and so is part of a new cluster. */
+  readonly isAwaitingFirstLeader: boolean;
   describe(now: MonotonicMs): ReplicaDescription;
   describeLinks(now: MonotonicMs): LinkDescriptions;
 };
@@ -220,6 +225,17 @@ class ReplicaView implements View {
     return (
       this.#replica.config !== undefined && isConfigInstalled(this.#replica, this.#replica.config)
     );
+  }
+
+  get smallJoiners(): readonly SmallJoiner[] {
+    return listSmallJoiners(this.#replica);
+  }
+
+  get isAwaitingFirstLeader(): boolean {
+    const { log, config, newcomer, leader } = this.#replica;
+    if (log.lastIndex > 0 || leader !== undefined) return false;
+    if (config !== undefined) return config.id.term === 0;
+    return !newcomer.isWaitingReported && !newcomer.isMismatchReported;
   }
 
   staleMs(horizon: FreshnessBound, now: MonotonicMs): number {

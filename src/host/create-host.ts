@@ -24,6 +24,7 @@ import type {
 import { FeatureLevelManager } from './core/feature-level.ts';
 import { Host } from './core/host.ts';
 import type { HostContext } from './core/host-context.ts';
+import { joinBudgetBytes } from './core/member-budgets.ts';
 import { PendingRequests } from './core/pending-requests.ts';
 import { QuotaManager } from './core/quota-manager.ts';
 import { watchRetryTables } from './core/retry-conditions.ts';
@@ -217,7 +218,12 @@ export function createHost(options: HostOptions): CreatedHost {
     },
     replaced: () => services.verifier.onStateReplaced(),
     advanced: index => {
-      host.dispatch({ type: 'applied', index, commandLevel: state.level });
+      host.dispatch({
+        type: 'applied',
+        index,
+        commandLevel: state.level,
+        stateBytes: joinBudgetBytes(state),
+      });
       customMachines.onStateChanged();
       requests.advanced(index);
       jobMeter.collect();

@@ -277,7 +277,7 @@ function assembleComponents(
   const { log, archive, loaded } = storage;
   const nodeId = options.nodeId as NodeId;
   assertCodeIsLoaded(loaded, options);
-  const replica = bootReplica(configuration, nodeId, storage);
+  const replica = bootReplica(options, storage);
   const raftView = view(replica);
   const textMirror = createTextMirror(options, storage, raftView, eventLog);
   const serviceReporter = new ServiceReporter(options, loaded.state, log.lastIndex, eventLog);

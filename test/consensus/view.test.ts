@@ -1,10 +1,12 @@
 import test from 'ava';
 import { view } from '../../src/consensus/index.ts';
 import {
+  configWithoutN0,
   fact,
   makeLeader,
   monotonicMs,
   nodeId,
+  receiveConfig,
   receiveFacts,
   replica,
   stepAt,
@@ -63,4 +65,18 @@ test('membersBelow lists members whose feature level is unknown, except for the 
   const server = replica({ terms: [1], config: { ...threeServers, members } });
   t.deepEqual(view(server).membersBelow(1, { isBeginning: true }), [nodeId('n3')]);
   t.deepEqual(view(server).membersBelow(1), [nodeId('n1'), nodeId('n3')]);
+});
+
+test('a server awaits the first leader only while it has no log and knows of no cluster', t => {
+  const newServer = replica();
+  t.true(view(newServer).isAwaitingFirstLeader);
+  receiveConfig(newServer, 10, configWithoutN0);
+  t.false(view(newServer).isAwaitingFirstLeader);
+  t.false(view(replica({ terms: [1] })).isAwaitingFirstLeader);
+  const joiner = replica();
+  joiner.config = undefined;
+  joiner.role = 'fresh';
+  t.true(view(joiner).isAwaitingFirstLeader);
+  receiveConfig(joiner, 10, configWithoutN0);
+  t.false(view(joiner).isAwaitingFirstLeader);
 });

@@ -128,7 +128,10 @@ test('doctor names a nearly exhausted memory quota', async t => {
       return ![429, 503, 504].includes(status);
     });
   }
-  t.regex(getCause(await expectFindings(t, byUrl(), ['quotaLow']), 'quotaLow'), /% of 16 MiB/);
+  t.regex(
+    getCause(await expectFindings(t, byUrl(), ['quotaLow']), 'quotaLow'),
+    /% of the memory quota of 16 MiB, set by n0/,
+  );
 });
 
 test('doctor names edited and invalid configuration files', async t => {

@@ -19,6 +19,7 @@ export const suites = {
 export type Suite = keyof typeof suites;
 
 const suitesByModule: Readonly<Record<string, readonly Suite[]>> = {
+  cli: ['host'],
   consensus: ['core'],
   transport: ['core'],
   host: ['host', 'storage'],

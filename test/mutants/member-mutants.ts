@@ -1,6 +1,7 @@
-import { inFile, type Mutant, memberMutant, withFocus } from './mutant.ts';
+import { inFile, type Mutant, memberMutant, mutant, withFocus } from './mutant.ts';
 
 const admission = 'consensus/membership/admission.ts';
+const editGuard = 'cli/run/edit-guard.ts';
 const election = 'consensus/election/election.ts';
 const reconfigure = 'consensus/membership/reconfigure.ts';
 const removal = 'consensus/membership/removal.ts';
@@ -8,6 +9,18 @@ const nonVoterMutant = withFocus('nonVoters');
 
 /** Mutants of membership changes, such as those that allow disjoint majorities. */
 export const memberMutants: readonly Mutant[] = [
+  mutant(
+    'file edit: a minority of the voters confirms it',
+    inFile(editGuard, 'supporters.length >= quorumSize(voters.length)', 'supporters.length > 0'),
+  ),
+  mutant(
+    'file edit: earlier edits do not count',
+    inFile(editGuard, 'nowMs - atMs < editWindowMs', 'nowMs - atMs < 0'),
+  ),
+  mutant(
+    'file edit: an unrelated removal releases it',
+    inFile(editGuard, '!isStillHeld && ', '(isStillHeld, true) && '),
+  ),
   memberMutant(
     'a server with an older version joins while a newer command is in flight',
     inFile(

@@ -2,6 +2,7 @@ import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
 const check = 'machines/runtime/quota-check.ts';
 const state = 'machines/runtime/replicated-state.ts';
+const budgets = 'host/core/member-budgets.ts';
 const manager = 'host/core/quota-manager.ts';
 
 /** Faults in the accounting, enforcement and selection of the memory quota. */
@@ -40,10 +41,38 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   mutant(
     'quota: the leader ignores members whose budget is unknown',
+    inFile(budgets, 'budgetBytes || currentBytes', 'budgetBytes || Infinity'),
+  ),
+  mutant(
+    'quota: one small member lowers it below the usage',
+    inFile(budgets, 'bytes >= currentBytes || isHarmlessQuota(state, bytes)', 'bytes > 0'),
+  ),
+  mutant(
+    'quota: one small member discards history',
+    inFile(budgets, "history.bytes <= quotaShareBytes(lowered, 'history') &&", ''),
+  ),
+  mutant(
+    'quota: it exceeds the budgets of a majority of the voters',
+    inFile(budgets, 'Math.min(majorityBytes ?? currentBytes, ', 'Math.min('),
+  ),
+  mutant(
+    'quota: it rises above the budget of the member that has filled it',
+    inFile(budgets, 'bytes >= currentBytes || ', 'bytes > currentBytes || '),
+  ),
+  mutant(
+    'quota: a non-voter that is down limits it',
+    inFile(manager, 'if (!isVoter && ageMs > silenceMs) return [];', ''),
+  ),
+  mutant(
+    'quota: a server joins with a budget below the usage',
+    inFile('consensus/membership/admission.ts', '  hasEnoughMemory(replica, fact) &&\n', ''),
+  ),
+  mutant(
+    'quota: a forced addition exempts the server for good',
     inFile(
-      manager,
-      'budgetsByServer.get(id) || currentBytes',
-      'budgetsByServer.get(id) || Infinity',
+      'consensus/membership/reconfigure.ts',
+      '  pruneForcedJoiners(replica, nextConfig);\n',
+      '',
     ),
   ),
   mutant(

@@ -21,6 +21,13 @@ export function toStatusBody(view: ClusterView, context: ClusterSettings) {
     leader: leader ?? null,
     commit_index: commitIndex,
     changes,
+    conditions: (view.conditions ?? []).map(({ code, severity, servers, cause, remedy }) => ({
+      code,
+      severity,
+      servers,
+      cause,
+      remedy,
+    })),
     members: members.map(member => toMemberBody(member, context)),
     clients: view.callers.map(toCallerBody),
     foreign: view.foreigners.map(toForeignPeerBody),
@@ -85,8 +92,7 @@ function toMemberBody(member: MemberView, { nodes }: ClusterSettings) {
     disk_stalled: fact?.isDiskStalled ?? null,
     age_ms: ageMs,
     version: member.version ?? null,
-    command_level: member.commandLevel ?? null,
-    knows_command_level: fact?.commandLevel ?? null,
+    ...toLevelFields(member),
   };
 }
 
@@ -98,3 +104,9 @@ function toMemoryFields({ figures, fact }: MemberView) {
     memory_budget_bytes: fact?.memoryBudgetBytes || null,
   };
 }
+
+const toLevelFields = ({ commandLevel, levelHold, fact }: MemberView) => ({
+  command_level: commandLevel ?? null,
+  knows_command_level: levelHold?.supportedLevel ?? fact?.commandLevel ?? null,
+  held_command_level: levelHold?.heldLevel ?? null,
+});

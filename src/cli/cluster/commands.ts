@@ -49,6 +49,7 @@ function addMemberCommands(program: Command): void {
     .argument('<name>', 'server name')
     .argument('[address]', 'host:port (default: the address in the configuration)')
     .option('--non-voter', 'replicate without voting (default: as in the configuration)')
+    .option('--force', "add the server even if its memory budget is below the cluster's usage")
     .addOption(configOption())
     .addOption(waitOption())
     .addOption(timeoutOption())
@@ -76,7 +77,10 @@ function addMemberCommands(program: Command): void {
       'name of the new server (default: the same server rejoins without data)',
     )
     .option('--address <address>', 'host:port of the new server (default: from the configuration)')
-    .option('--force', 'proceed even if the member is still running with its data')
+    .option(
+      '--force',
+      'proceed even if the member is still running, or the new server is too small',
+    )
     .addOption(configOption())
     .addOption(waitOption())
     .addOption(timeoutOption())

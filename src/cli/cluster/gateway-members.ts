@@ -44,10 +44,12 @@ export function createGatewayMembers(gateway: Gateway): MemberBackend {
           cause,
         });
       }),
-    add: ({ id, address }, voter) => submit('PUT', memberPath(id), { address, voter }),
+    add: ({ id, address, isForced: force }, voter) =>
+      submit('PUT', memberPath(id), { address, voter, force }),
     setVoter: (name, voter) => submit('PUT', memberPath(name), { voter }),
     remove: name => submit('DELETE', memberPath(name)),
-    replace: (name, { id, address }) => replace(name, { with: id, address }),
+    replace: (name, { id, address, isForced: force }) =>
+      replace(name, { with: id, address, force }),
     resetDirectory: (name, force) => replace(name, { force }),
     async transferLeadership(to) {
       const body = JSON.stringify({ to });

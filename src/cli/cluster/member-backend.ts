@@ -3,7 +3,9 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { StatusBody } from '../../sdk/client/transport.ts';
 
-export type Membership = Pick<StatusBody, 'members' | 'leader' | 'changes'>;
+/** Gateways up to 0.4.0 send no conditions. */
+export type Membership = Pick<StatusBody, 'members' | 'leader' | 'changes'> &
+  Partial<Pick<StatusBody, 'conditions'>>;
 
 /**
  * The requests of the `member` and `leader` commands. A change resolves once a majority has accepted

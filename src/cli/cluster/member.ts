@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { PutChange } from '../../client/write/change-members.ts';
+import { type PutChange, withForce } from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
@@ -53,11 +53,14 @@ export async function listMembers(options: ClientOptions): Promise<void> {
 export async function addMember(
   id: string,
   address: string | undefined,
-  options: ChangeOptions & { readonly nonVoter?: boolean },
+  options: ChangeOptions & { readonly nonVoter?: boolean; readonly force?: boolean },
 ): Promise<void> {
   const isVoter = options.nonVoter === true ? false : undefined;
-  await changeMembers(options, async backend =>
-    backend.add(await buildPutChange(backend, id, address), isVoter),
+  await changeMembers(
+    options,
+    async backend =>
+      backend.add(withForce(await buildPutChange(backend, id, address), options.force), isVoter),
+    id,
   );
 }
 
@@ -93,10 +96,16 @@ export async function replaceMember(
       `${name} cannot replace itself; omit --with to let it rejoin with an empty data directory`,
     );
   }
-  await changeMembers(options, async backend =>
-    replacement === undefined
-      ? backend.resetDirectory(name, options.force === true)
-      : backend.replace(name, await buildPutChange(backend, replacement, address)),
+  await changeMembers(
+    options,
+    async backend =>
+      replacement === undefined
+        ? backend.resetDirectory(name, options.force === true)
+        : backend.replace(
+            name,
+            withForce(await buildPutChange(backend, replacement, address), options.force),
+          ),
+    replacement ?? name,
   );
 }
 
@@ -123,21 +132,32 @@ async function buildPutChange(
 async function changeMembers(
   options: ChangeOptions,
   submit: (backend: MemberBackend) => Promise<void>,
+  addedId?: string,
 ): Promise<void> {
   await withBackend(options, backends, async backend => {
     await submit(backend);
-    if (options.wait) await showProgress(backend, options);
+    if (options.wait) await showProgress(backend, options, addedId);
     else printResult(options, { done: false }, 'accepted; GET /v1/cluster shows the progress');
   });
 }
 
-/** Prints pending membership changes until all complete. Throws if progress stalls. */
-async function showProgress(backend: MemberBackend, options: ChangeOptions): Promise<void> {
+/** Prints pending membership changes until all complete. Throws if progress stalls, or if the
+ * leader does not admit the server `addedId`. */
+async function showProgress(
+  backend: MemberBackend,
+  options: ChangeOptions,
+  addedId: string | undefined,
+): Promise<void> {
   const { timeout: timeoutSeconds } = options;
   let lastStatus = '';
   let lastProgressAtMs = performance.now();
   for (;;) {
-    const { changes, members, leader } = await backend.pollMembership(1000 * timeoutSeconds);
+    const membership = await backend.pollMembership(1000 * timeoutSeconds);
+    const { changes, members, leader, conditions = [] } = membership;
+    const refusal = conditions.find(
+      ({ code, servers }) => code === 'joinerTooSmall' && servers.some(id => id === addedId),
+    );
+    if (refusal !== undefined) throw new StartupError(`${refusal.cause}. ${refusal.remedy}`);
     if (changes.length === 0 && leader !== null) {
       const ids = members.map(({ id }) => id);
       printResult(

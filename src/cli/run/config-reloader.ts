@@ -5,6 +5,7 @@ import { ServerDirectory } from '../../client/connection/server-directory.ts';
 import { buildClientSecurity } from '../../client/create-client.ts';
 import { changeMembers, planVoting } from '../../client/write/change-members.ts';
 import { encodeAddress, formatAddress } from '../../common/addresses.ts';
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { EventLevel } from '../../common/events/messages.ts';
@@ -13,6 +14,8 @@ import { type HostOverride, withOwnHost } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { listRestartSettings } from '../../config/restart-settings.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
+import { EditGuard } from './edit-guard.ts';
+import { describeHeldEdit, fetchLeaderConfig, fetchListedServers } from './held-edit.ts';
 
 const proposalTimeoutMs = 5000;
 /**
@@ -21,6 +24,8 @@ const proposalTimeoutMs = 5000;
  */
 const retryDelayMs = 1000;
 const rejectedRetryDelayMs = 5000;
+/** Interval at which the voters are asked again whether they have a held edit. */
+const heldRetryDelayMs = 2000;
 
 type ServerList = LoadedConfiguration['nodes'];
 
@@ -70,13 +75,16 @@ export type ReloadableServer = {
  *
  * Only the difference from the file's previous contents is proposed. A stale file on one machine
  * therefore cannot undo changes made elsewhere, and servers that share a file propose the same
- * change. A failed proposal is retried until it succeeds or the edit is reverted.
+ * change. A failed proposal is retried until it succeeds or the edit is reverted. `EditGuard`
+ * holds an edit that would displace most members.
  */
 export class ConfigReloader {
   readonly #startupConfiguration: LoadedConfiguration;
   readonly #server: ReloadableServer;
   readonly #ownHost: HostOverride;
   readonly #stopWatching: () => void;
+  readonly #guard: EditGuard;
+  #heldEdit: ConditionReport | undefined;
   /** The server list at startup or at the last accepted proposal. */
   #acceptedServers: ServerList;
   #desiredServers: ServerList;
@@ -90,6 +98,7 @@ export class ConfigReloader {
     this.#startupConfiguration = configuration;
     this.#server = server;
     this.#ownHost = ownHost;
+    this.#guard = new EditGuard(ownHost.id);
     this.#acceptedServers = configuration.nodes;
     this.#desiredServers = withOwnHost(configuration.nodes, ownHost);
     this.#lastMessageByTopic.set('warnings', configuration.warnings.join('; '));
@@ -104,6 +113,10 @@ export class ConfigReloader {
       },
     });
     this.#startProposing();
+  }
+
+  listConditions(): ConditionReport[] {
+    return this.#heldEdit === undefined ? [] : [this.#heldEdit];
   }
 
   stop(): void {
@@ -137,17 +150,24 @@ export class ConfigReloader {
       const changes = diffMembers(this.#acceptedServers, desiredServers);
       if (changes.length === 0) break;
       this.#retryDelayController = new AbortController();
-      const pendingChange = await this.#submit(changes);
+      const pendingChange = await this.#submit(changes, () => {
+        return this.#isStopped || this.#desiredServers !== desiredServers;
+      });
       if (pendingChange === undefined) this.#acceptedServers = desiredServers;
       else await this.#waitBeforeRetry(pendingChange);
     }
     this.#isProposing = false;
+    this.#guard.reset();
+    this.#heldEdit = undefined;
     this.#lastMessageByTopic.delete('open');
     this.#server.showOpenChanges([]);
   }
 
   /** Proposes the changes. Returns undefined if accepted, otherwise the reason and retry delay. */
-  async #submit(changes: readonly MemberChange[]): Promise<PendingChange | undefined> {
+  async #submit(
+    changes: readonly MemberChange[],
+    isOutdated: () => boolean,
+  ): Promise<PendingChange | undefined> {
     const text = changes.map(formatChange).join(', ');
     const security = buildClientSecurity(this.#startupConfiguration, {
       identity: { kind: 'server', name: this.#ownHost.id },
@@ -159,7 +179,11 @@ export class ConfigReloader {
         this.#server.addresses(),
         security,
       );
-      await changeMembers(new ServerCalls(directory), changes, proposalTimeoutMs);
+      const calls = new ServerCalls(directory);
+      this.#heldEdit = await this.#findHold(calls, changes);
+      // A held edit is not a pending change, for which the commands that confirm it would wait.
+      if (this.#heldEdit !== undefined || isOutdated()) return { pauseMs: heldRetryDelayMs };
+      await changeMembers(calls, changes, proposalTimeoutMs);
       this.#server.say(
         'info',
         `the cluster accepted a membership change from the configuration file: ${text}`,
@@ -177,9 +201,19 @@ export class ConfigReloader {
     }
   }
 
+  async #findHold(
+    calls: ServerCalls,
+    changes: readonly MemberChange[],
+  ): Promise<ConditionReport | undefined> {
+    const config = await fetchLeaderConfig(calls, proposalTimeoutMs);
+    const fetchFile = (voter: string) => fetchListedServers(calls, voter);
+    const held = await this.#guard.check(changes, config, fetchFile, performance.now());
+    return held && describeHeldEdit(held, this.#ownHost.id, this.#startupConfiguration.path);
+  }
+
   async #waitBeforeRetry({ message, pauseMs: ms }: PendingChange): Promise<void> {
     this.#logOnce('open', 'warn', message);
-    this.#server.showOpenChanges([message]);
+    this.#server.showOpenChanges(message === undefined ? [] : [message]);
     await wait(ms, undefined, { signal: this.#retryDelayController.signal }).catch(() => undefined);
   }
 
@@ -192,7 +226,7 @@ export class ConfigReloader {
   }
 }
 
-type PendingChange = { readonly message: string; readonly pauseMs: number };
+type PendingChange = { readonly message?: string; readonly pauseMs: number };
 
 function formatChange(change: MemberChange): string {
   if (change.type === 'put') return `${change.id} at ${change.address}`;

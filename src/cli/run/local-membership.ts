@@ -69,7 +69,7 @@ export async function reconcileAsServer(
  *
  * A member that is no longer listed is removed only if it is stopped and its data directory is on
  * this machine. That member is started temporarily, because its removal needs a majority of the old
- * membership.
+ * membership. Likewise, a voter is demoted only if its data directory is on this machine.
  */
 export class LocalMembership {
   readonly #options: ReconcileOptions;
@@ -105,7 +105,7 @@ export class LocalMembership {
    * the reason to keep waiting, or undefined if they match.
    */
   async #reconcileOnce(): Promise<string | undefined> {
-    const { client, configuration } = this.#options;
+    const { client } = this.#options;
     const view = await fetchClusterView(client);
     const respondingMembers = view.members.filter(
       ({ standing, reachable, fact }) =>
@@ -123,20 +123,20 @@ export class LocalMembership {
     for (const member of view.members) this.#retireIfUnlisted(member);
     if (view.leader === undefined) return view.reason;
     const isDone =
-      Object.entries(configuration.nodes).every(([id, { voter }]) =>
+      this.#listServers(view.members).every(([id, { voter }]) =>
         view.members.some(member => member.id === id && hasRole(member, voter !== false)),
       ) && !view.members.some(({ id }) => this.#retiringServers.has(id));
     return isDone ? undefined : this.#proposeChanges(view);
   }
 
   async #proposeChanges({ members, changes: pending, reason }: ClusterView): Promise<string> {
-    const { client, configuration, log, isCancelled } = this.#options;
+    const { client, log, isCancelled } = this.#options;
     const remainingIds = members
       .filter(({ isLeaving }) => !isLeaving)
       .map(({ id }) => id as NodeId);
     const retiringMembers = members.filter(({ id }) => this.#retiringServers.has(id));
     const changes: MemberChange[] = [
-      ...Object.entries(configuration.nodes)
+      ...this.#listServers(members)
         // A renamed server can join only after the old name has released the address.
         .filter(
           ([, node]) =>
@@ -162,6 +162,16 @@ export class LocalMembership {
     }
     log(`resizing the cluster: ${changes.map(formatChange).join(', ')}`);
     return reason;
+  }
+
+  /** Returns the listed servers, except the voters on other machines that the file would demote. */
+  #listServers(members: readonly MemberView[]) {
+    const isRemoteVoter = (id: string): boolean =>
+      members.some(member => member.id === id && hasRole(member, true)) &&
+      this.#readDirectoryId(id) === undefined;
+    return Object.entries(this.#options.configuration.nodes).filter(
+      ([id, { voter }]) => voter !== false || !isRemoteVoter(id),
+    );
   }
 
   #retireIfUnlisted({ id, address, reachable, isFollowing }: MemberView): void {

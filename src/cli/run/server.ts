@@ -110,6 +110,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     },
   );
   const reloader = new ConfigReloader(configuration, server, ownHost);
+  getServerContext(server).conditions.addSource(() => reloader.listConditions());
   onClusterShutdown(server.silence);
   trackCutPeers(cutPeers);
   stopOnSignal(() => {

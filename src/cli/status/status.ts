@@ -1,6 +1,7 @@
 import { toStatusBody } from '../../api/cluster/status-body.ts';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import { formatHealth } from '../../client/cluster/health.ts';
+import { formatQuotaSetters } from '../../common/conditions/quota-report.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { formatBytes } from '../../common/format-bytes.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -50,13 +51,29 @@ function printSummary(status: Status): void {
   const { cluster, health, leader, term, commit_index: commitIndex, members, changes } = status;
   const { memory_used_bytes: used, memory_quota_bytes: quota } =
     members.find(({ id }) => id === leader) ?? {};
+  const budgets = members.map(({ id, memory_budget_bytes: budgetBytes }) => ({ id, budgetBytes }));
   printTable([
     ['cluster', cluster],
     ['health', { text: formatHealth(status), style: healthStyles[health] ?? String }],
     ['leader', `${leader ?? 'none'}, term ${term}, commit index ${commitIndex}`],
-    ...(quota ? [['memory', `${formatBytes(used ?? 0)} of ${formatBytes(quota)}`]] : []),
+    ...(quota
+      ? [
+          [
+            'memory',
+            `${formatBytes(used ?? 0)} of ${formatBytes(quota)}${formatQuotaSetters(quota, budgets)}`,
+          ],
+        ]
+      : []),
+    ...describeHold(members),
     ...changes.map(change => ['pending', change]),
   ]);
+}
+
+function describeHold(members: readonly Member[]): string[][] {
+  const holders = members.filter(member => member.held_command_level);
+  if (holders.length === 0) return [];
+  const level = Math.min(...holders.map(member => member.held_command_level ?? 0));
+  return [['features', `held at level ${level} by ${holders.map(({ id }) => id).join(', ')}`]];
 }
 
 function toRow(member: Member, { commit_index: commitIndex }: Status): Cell[] {

@@ -28,7 +28,12 @@ const serversSchema = z.array(
 );
 const journalRangeSchema = optionsSchema({ from: integerSchema(0), limit: integerSchema(0) });
 const memberChangeSchema = z.discriminatedUnion('type', [
-  optionsSchema({ type: z.literal('put'), id: idSchema, address: stringSchema }),
+  optionsSchema({
+    type: z.literal('put'),
+    id: idSchema,
+    address: stringSchema,
+    isForced: z.boolean().optional(),
+  }),
   optionsSchema({ type: z.literal('remove'), id: idSchema }),
   optionsSchema({ type: z.literal('replace'), id: idSchema, directoryId: stringSchema }),
   optionsSchema({ type: z.literal('setVoter'), id: idSchema, isVoter: z.boolean() }),

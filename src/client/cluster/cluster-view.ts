@@ -8,6 +8,7 @@ import { unreachableError } from '../connection/server-calls.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
 import { assessHealth, degradeHealth, type HealthReport } from './health.ts';
 import { buildMemberView, type MemberView } from './member-view.ts';
+import { addLowQuota } from './memory-status.ts';
 
 export type ForeignPeerView = ServerDescription['foreigners'][number] & { readonly metBy: string };
 export type ClusterView = HealthReport & {
@@ -114,7 +115,11 @@ export function mergeViews(
     leader: leader?.server,
     commitIndex: Math.max(0, ...members.map(({ fact }) => fact?.commit.index ?? 0)),
     members,
-    changes: [...describeChanges(members), ...listPendingChanges(descriptions)],
+    changes: [
+      ...(config === undefined ? describeBootstrap(members) : []),
+      ...describeChanges(members, leader?.conditions ?? []),
+      ...listPendingChanges(descriptions),
+    ],
     clusterId: config?.clusterId,
     gossipTimeoutMs: timing && getGossipTimeoutMs(timing, members.length),
     callers: leader?.callers ?? [],
@@ -129,7 +134,10 @@ export function mergeViews(
   const reporters = freshestServer === undefined ? [] : [freshestServer, ...descriptions];
   return addConditions(
     view,
-    reporters.flatMap(({ conditions = [] }) => conditions),
+    addLowQuota(
+      reporters.flatMap(({ conditions = [] }) => conditions),
+      members,
+    ),
   );
 }
 
@@ -147,9 +155,23 @@ const findNewestConfig = (descriptions: readonly ServerDescription[]): Config | 
     .flatMap(({ config }) => (config === undefined ? [] : [config]))
     .sort((a, b) => compareConfigIds(b.id, a.id))[0];
 
+/** Names the servers for which a new cluster waits. */
+function describeBootstrap(members: readonly MemberView[]): string[] {
+  const awaited = members.filter(({ reachable }) => !reachable);
+  if (awaited.length === 0 || awaited.length === members.length) return [];
+  return [`a new cluster starts once all listed servers run: waiting for ${joinNames(awaited)}`];
+}
+
 /** Describes each member that is joining, leaving, or being promoted or demoted. */
-const describeChanges = (members: readonly MemberView[]): string[] =>
+const describeChanges = (
+  members: readonly MemberView[],
+  conditions: readonly ActiveCondition[],
+): string[] =>
   members.flatMap(member => {
+    const refusal = conditions.find(
+      ({ code, servers }) => code === 'joinerTooSmall' && servers.includes(member.id),
+    );
+    if (refusal !== undefined) return [refusal.cause];
     if (isRetiring(member)) return [describeRetirement(member, members)];
     if (member.standing === 'awaited') return [describePendingJoin(member, members)];
     return member.standing === 'learner' ? [describeCatchUp(member, members)] : [];
@@ -182,7 +204,7 @@ function describeRetirement(
 }
 
 function describePendingJoin(
-  { id, address, fact, hasRevokedCertificate }: MemberView,
+  { id, address, fact, levelHold, hasRevokedCertificate }: MemberView,
   members: readonly MemberView[],
 ): string {
   if (hasRevokedCertificate === true) {
@@ -199,6 +221,10 @@ function describePendingJoin(
       return `${id} was added, but lacks the state machines ${missing.join(', ')}: ${advice}`;
     }
     return `${id} was added: waiting for it to start at ${address}`;
+  }
+  if (levelHold !== undefined && levelHold.supportedLevel >= level) {
+    const problem = `holds feature level ${levelHold.heldLevel} and the cluster uses level ${level}`;
+    return `${id} was added, but ${problem}: restart it without GOSSIP_RAFT_FEATURE_LEVEL`;
   }
   return (
     `${id} was added, but supports only feature level ${fact.commandLevel} and the cluster ` +

@@ -1,7 +1,6 @@
 import type { ActiveCondition } from '../../common/conditions/condition.ts';
 import { quorumSize } from '../../consensus/state/quorum.ts';
 import { isEstablished, type MemberView } from './member-view.ts';
-import { listQuotaWarnings } from './memory-status.ts';
 
 /** GREEN: healthy. YELLOW: available but degraded. RED: unavailable. */
 export type Health = 'GREEN' | 'YELLOW' | 'RED';
@@ -115,12 +114,12 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
     ...(fact?.isDiskStalled === true ? ['has a stalled disk'] : []),
     ...(member.isDiskFull ? ['has a full disk and cannot accept writes as leader'] : []),
     ...describeCorruption(member),
-    ...listQuotaWarnings(member.figures),
     ...(member.machineProblems ?? []),
     ...(member.timingProblem === undefined ? [] : [member.timingProblem]),
   ];
   if (problems.length > 0 || isEstablished(standing)) return problems;
-  return [standing === 'awaited' ? `has not started yet at ${address}` : 'is catching up'];
+  if (standing !== 'awaited') return ['is catching up'];
+  return [member.reachable ? 'has not joined yet' : `has not started yet at ${address}`];
 }
 
 /** Maximum number of corrupt files that are listed by name. */

@@ -64,6 +64,7 @@ export type MemberView = {
   readonly version: string | undefined;
   /** The cluster's feature level according to this server; undefined if it is unreachable. */
   readonly commandLevel: number | undefined;
+  readonly levelHold?: ServerDescription['levelHold'];
   /** State machine metrics; empty if the server is unreachable. */
   readonly figures: ServerDescription['figures'];
 };
@@ -107,6 +108,7 @@ export function buildMemberView(
     leaseRemainingMs: description?.leaseRemainingMs ?? 0,
     version: description?.version || undefined,
     commandLevel: description?.commandLevel,
+    levelHold: description?.levelHold,
     figures: description?.figures ?? [],
   };
 }

@@ -1,7 +1,7 @@
-import { mebibyte } from '../../common/types.ts';
+import { type ActiveCondition, toActiveCondition } from '../../common/conditions/condition.ts';
+import { quotaWarningFraction, reportLowQuota } from '../../common/conditions/quota-report.ts';
 import { findMetric, type MachineMetric } from '../../machines/runtime/metrics.ts';
-
-const quotaWarningFraction = 0.8;
+import type { MemberView } from './member-view.ts';
 
 export type MemoryStatus = {
   readonly usedBytes: number;
@@ -18,14 +18,22 @@ export function readMemoryStatus(metrics: readonly MachineMetric[]): MemoryStatu
   return { usedBytes, quotaBytes, isNearQuota: usedBytes >= quotaWarningFraction * quotaBytes };
 }
 
-/**
- * Returns health warnings about the memory quota, as phrases to which the caller prepends the
- * server's name.
- */
-export function listQuotaWarnings(metrics: readonly MachineMetric[]): string[] {
-  const status = readMemoryStatus(metrics);
-  if (!status?.isNearQuota) return [];
-  const percent = Math.floor((100 * status.usedBytes) / status.quotaBytes);
-  const quotaText = `the memory quota of ${Math.round(status.quotaBytes / mebibyte)} MiB`;
-  return [`has used ${percent} % of ${quotaText} (writes that would exceed it are rejected)`];
+/** The usage on the server that reports the fullest quota. */
+export const findHighestUsage = (members: readonly MemberView[]): MemoryStatus | undefined =>
+  members
+    .flatMap(({ figures }) => readMemoryStatus(figures) ?? [])
+    .sort((a, b) => b.usedBytes / b.quotaBytes - a.usedBytes / a.quotaBytes)[0];
+
+export const listBudgets = (members: readonly MemberView[]) =>
+  members.map(({ id, fact }) => ({ id, budgetBytes: fact?.memoryBudgetBytes }));
+
+/** Derives `quotaLow` from the servers' metrics, unless a leader has reported it. */
+export function addLowQuota(
+  conditions: readonly ActiveCondition[],
+  members: readonly MemberView[],
+): readonly ActiveCondition[] {
+  const memory = findHighestUsage(members);
+  if (memory === undefined || conditions.some(({ code }) => code === 'quotaLow')) return conditions;
+  const reports = reportLowQuota(memory, listBudgets(members));
+  return [...conditions, ...reports.map(report => toActiveCondition(report))];
 }

@@ -165,6 +165,7 @@ export class ServerConnection {
     {
       wantsQueues = false,
       wantsDiagnostics = false,
+      wantsSettings = false,
       isBrief = false,
       leadsWithinMs = 0,
       tracedIndex = 0,
@@ -175,6 +176,7 @@ export class ServerConnection {
       ...this.#getCluster(),
       wantsQueues,
       wantsDiagnostics,
+      wantsSettings,
       isBrief,
       leadsWithinMs,
       tracedIndex,

@@ -42,6 +42,8 @@ export type ServerDescription = {
   readonly version: string;
   /** The cluster's feature level in this server's applied state. */
   readonly commandLevel: number;
+  /** Set if the server holds the cluster below the highest feature level that it supports. */
+  readonly levelHold?: { readonly heldLevel: number; readonly supportedLevel: number } | undefined;
   /** Metrics of the server's state machines. */
   readonly figures: readonly Figure[];
   /** Clients that currently write through this server. A long list is truncated. */
@@ -83,6 +85,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   security: description.security ?? undefined,
   version: description.version,
   commandLevel: description.commandLevel,
+  levelHold: description.levelHold ?? undefined,
   figures: description.figures,
   callers: description.callers,
   queues: description.queues,

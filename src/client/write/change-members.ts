@@ -37,6 +37,10 @@ async function lacksNonVoters(connection: ServerConnection, timeoutMs: number): 
   return ownEntry !== undefined && readFact(ownEntry.fact).commandLevel < nonVoterLevel;
 }
 
+/** With `force`, the leader admits the server even if its memory budget is too small. */
+export const withForce = (put: PutChange, force: boolean | undefined): PutChange =>
+  force === true ? { ...put, isForced: true } : put;
+
 /** Returns the change that promotes or demotes a member, or none if `isVoter` is undefined. */
 export const planVoting = (id: NodeId, isVoter: boolean | undefined): MemberChange[] =>
   isVoter === undefined ? [] : [{ type: 'setVoter', id, isVoter }];

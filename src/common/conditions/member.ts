@@ -1,4 +1,46 @@
 import type { ConditionDefinitions } from './definition.ts';
 
 /** Membership, memory budgets and the feature level. */
-export const memberConditions = {} as const satisfies ConditionDefinitions;
+export const memberConditions = {
+  configurationEditHeld: {
+    check: 'configuration',
+    severity: 'warning',
+    summary: 'An edit of a configuration file would displace most members and is not applied',
+    remedy:
+      'Restore the file, make the same edit on a majority of the voters, or confirm it with the "gossip-raft member" commands.',
+  },
+  quotaLow: {
+    check: 'quota',
+    severity: 'warning',
+    summary: 'At least 80 % of the memory quota is used',
+    remedy: 'Delete keys or finished jobs, or give the servers that set the quota more memory.',
+    limits: ['limits.memoryQuotaBytes'],
+  },
+  memberTooSmall: {
+    check: 'quota',
+    severity: 'warning',
+    summary: 'A member has a memory budget below the quota and may run out of memory',
+    remedy: 'Restart the server with more memory, remove it, or delete data.',
+  },
+  joinerTooSmall: {
+    check: 'quota',
+    severity: 'warning',
+    summary: 'An added server has too little memory to join',
+    remedy: 'Restart the server with more memory, add it with --force, or remove it.',
+  },
+  featureLevelHeld: {
+    check: 'versions',
+    severity: 'warning',
+    summary: 'A server holds the feature level, so new features are off',
+    remedy:
+      'When you no longer need to roll back, restart the server without GOSSIP_RAFT_FEATURE_LEVEL.',
+    isAdvisory: true,
+  },
+  featureLevelPassed: {
+    check: 'versions',
+    severity: 'warning',
+    summary: 'A server is set to hold a feature level that the cluster has already passed',
+    remedy: 'Unset GOSSIP_RAFT_FEATURE_LEVEL. Only a backup leads back to the older release.',
+    isAdvisory: true,
+  },
+} as const satisfies ConditionDefinitions;

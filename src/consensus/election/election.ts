@@ -234,6 +234,8 @@ function becomeLeader(replica: Replica, step: StepContext): void {
     timestampOrigin: undefined,
     durableIndexSum: 0,
     joinerSeenAt: undefined,
+    applicants: new Map(),
+    forcedJoiners: new Set(),
     progressAt: step.now,
     nextTransferAt: step.now,
   };

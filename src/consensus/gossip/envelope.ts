@@ -2,6 +2,7 @@ import { campaignIfTransferee, considerCandidacy, recordVote } from '../election
 import { observeTerm } from '../election/roles.ts';
 import { detectLeaderStepDown, observeRound } from '../election/rounds.ts';
 import { adoptConfig } from '../membership/configuration.ts';
+import { recordApplicant } from '../membership/memory-admission.ts';
 import { detectLogLoss } from '../recovery/log-loss.ts';
 import { markRolledBack, provesRollback } from '../recovery/rollback-detection.ts';
 import { adoptCommit } from '../replication/commit.ts';
@@ -107,6 +108,7 @@ function receiveJoinerFact(replica: Replica, step: StepContext, { from, facts }:
   const [senderEntry] = facts;
   if (senderEntry === undefined || senderEntry.fact.owner !== from || replica.config === undefined)
     return;
+  recordApplicant(replica, senderEntry.fact, step.now);
   if (isFromMemberOrJoiner(replica.config, from, senderEntry.fact))
     mergeFact(replica, senderEntry, step.now, true);
 }

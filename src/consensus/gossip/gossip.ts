@@ -136,7 +136,8 @@ export function buildOwnFact(
     applied: replica.appliedIndex,
     firstIndex: (log.base.index + 1) as Fact['firstIndex'],
     logGeneration: log.generation,
-    commandLevel: identity.commandLevel,
+    // A hold below the cluster's level must not make this server look unable to apply its log.
+    commandLevel: Math.max(identity.commandLevel, replica.commandLevel),
     memoryBudgetBytes: identity.memoryBudgetBytes ?? 0,
     configId: replica.config?.id ?? replica.newcomer.pendingConfigId,
     source: pullStream?.source,

@@ -3,6 +3,7 @@ import { compareConfigIds } from '../state/position.ts';
 import { hasNonVoters } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Config, Fact, Member, MonotonicMs } from '../state/types.ts';
+import { hasEnoughMemory } from './memory-admission.ts';
 
 /* Decides which added servers may join, and what a server's version must support. */
 
@@ -42,6 +43,7 @@ const isReadyToJoin = (replica: Replica, config: Config, fact: Fact, now: Monoto
   isFeatureLevelKnown(replica, config, now) &&
   supportsFeatureLevel(replica, fact) &&
   hasMachines(replica, fact) &&
+  hasEnoughMemory(replica, fact) &&
   // A cluster can bootstrap with non-voters, before its feature level has been raised.
   (fact.commandLevel >= nonVoterLevel || !hasNonVoters(config.members));
 

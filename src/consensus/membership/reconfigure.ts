@@ -25,6 +25,7 @@ import {
 } from './admission.ts';
 import { installConfig } from './configuration.ts';
 import { applyMemberChanges, diffVoters, type MemberChangeResult } from './member-changes.ts';
+import { checkBudgets, pruneForcedJoiners, recordForcedJoiners } from './memory-admission.ts';
 import { hasConfigInTerm } from './removal.ts';
 
 /*
@@ -109,7 +110,9 @@ function processRequest(
 ): void {
   const otherRequests = leadership.memberRequests.filter(other => other !== request);
   const decision = evaluateRequest(replica, config, request, step.now);
+  if (decision.type !== 'refused') recordForcedJoiners(replica, request.changes);
   if (decision.type !== 'changed') {
+    pruneForcedJoiners(replica, config);
     leadership.memberRequests = otherRequests;
     respond(step, request.id, decision);
     return;
@@ -128,6 +131,8 @@ function evaluateRequest(
 ): Extract<MemberChangeResult, { type: 'changed' }> | RequestResult {
   const result = applyMemberChanges(config, changes, replica.identity.id);
   if (result.type === 'refused') return unsafeChangeRefusal(result.problem);
+  const budgetProblem = checkBudgets(replica, config, changes, now);
+  if (budgetProblem !== undefined) return unsafeChangeRefusal(budgetProblem);
   if (result.members === config.members) return { type: 'membersAccepted' };
   const problem =
     checkNonVoterSupport(replica, config, result.members) ??
@@ -295,6 +300,7 @@ function installNextConfig(
     'I12: a configuration change must not add or remove more than one voter',
   );
   installConfig(replica, step, nextConfig);
+  pruneForcedJoiners(replica, nextConfig);
   // Heartbeats acknowledged by the old voters do not give a lease under the new configuration.
   invalidateLease(replica);
   startRound(replica, step);

@@ -30,9 +30,15 @@ export type Event =
   /** The log is on disk up to `index`. `logGeneration` reveals whether it was truncated since. */
   | { readonly type: 'persisted'; readonly logGeneration: number; readonly index: LogIndex }
   /**
-   * The log is applied up to `index`. `commandLevel` is the cluster's feature level at that index.
+   * The log is applied up to `index`. `commandLevel` is the cluster's feature level at that index,
+   * and `stateBytes` the memory budget that a server needs to join.
    */
-  | { readonly type: 'applied'; readonly index: LogIndex; readonly commandLevel: number }
+  | {
+      readonly type: 'applied';
+      readonly index: LogIndex;
+      readonly commandLevel: number;
+      readonly stateBytes?: number;
+    }
   /** The result of `readEntries`. Empty if the log changed during the read. */
   | {
       readonly type: 'entriesRead';

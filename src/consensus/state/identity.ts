@@ -26,8 +26,10 @@ export type Identity = {
   readonly listedServers: readonly ListedServer[];
   /** A hash of `listedServers`. Servers bootstrap a cluster only if their hashes match. */
   readonly membersHash: string;
-  /** The highest feature level that this server supports. */
+  /** The highest feature level that this server supports and, with `levelHold`, allows. */
   readonly commandLevel: number;
+  /** Set if the operator limits the feature level. The consensus core does not use it. */
+  readonly levelHold?: { readonly heldLevel: number; readonly supportedLevel: number };
   /**
    * The largest state machine memory quota that this server accepts. If undefined, the server
    * proposes no quota for the cluster.

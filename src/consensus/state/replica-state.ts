@@ -159,6 +159,13 @@ export type LeaderState = {
   transfer: LeadershipTransfer | undefined;
   /** Pending membership requests, oldest first. */
   memberRequests: MemberRequest[];
+  /** The servers that asked to join, whether or not they have been added. */
+  readonly applicants: Map<
+    NodeId,
+    { readonly memoryBudgetBytes: number; readonly seenAt: MonotonicMs }
+  >;
+  /** The awaited members that may join whatever their memory budget. */
+  readonly forcedJoiners: Set<NodeId>;
   /** The commit index at the last heartbeat. A member that reaches it counts as caught up. */
   catchUpIndex: LogIndex;
   /** The clock readings at the term's first proposal, from which entry timestamps are computed. */

@@ -75,6 +75,8 @@ export type Replica = {
   appliedIndex: LogIndex;
   /** The cluster's active feature level, as reported by the host. */
   commandLevel: number;
+  /** The memory budget that a server needs to join, as reported by the host. */
+  stateBytes: number;
   /** The index up to which the host has been asked to apply. */
   applyIndex: LogIndex;
 

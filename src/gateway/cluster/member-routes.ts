@@ -7,6 +7,7 @@ import {
   planAddition,
   planReplacement,
   planVoting,
+  withForce,
 } from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
@@ -32,6 +33,8 @@ const memberSchema = z
   .strictObject({
     address: addressSchema.optional(),
     voter: z.boolean({ error: 'expected true or false' }).optional(),
+    /** Adds the server even if its memory budget is below the cluster's usage. */
+    force: z.boolean({ error: 'expected true or false' }).optional(),
   })
   .superRefine(({ address, voter }, context) => {
     if (address !== undefined || voter !== undefined) return;
@@ -42,7 +45,7 @@ const replaceSchema = z
   .strictObject({
     with: serverNameSchema.optional(),
     address: addressSchema.optional(),
-    /** Replaces the member even if it is still running with its old data directory. */
+    /** Replaces the member even if it is still running, or its replacement has too little memory. */
     force: z.boolean().default(false),
   })
   .superRefine(({ with: other, address }, context) => {
@@ -65,14 +68,17 @@ export const memberRoutes: readonly Route[] = [
     params: memberParamsSchema,
     retryHint,
     body: jsonBody(memberSchema, '{"address":"localhost:50054"}'),
-    async handle(ctx, context, { params: { id }, body: { address, voter }, deadlineMs }) {
+    async handle(ctx, context, { params: { id }, body: { address, voter, force }, deadlineMs }) {
       const deadline = Date.now() + deadlineMs;
       const { client, nodes } = context;
       const changes =
         address === undefined
           ? planVoting((await client.member(id, deadlineMs)).id, voter)
-          : await planAddition({ type: 'put', id, address }, voter, nodes[id], () =>
-              client.currentConfig(deadlineMs),
+          : await planAddition(
+              withForce({ type: 'put', id, address }, force),
+              voter,
+              nodes[id],
+              () => client.currentConfig(deadlineMs),
             );
       await submitChanges(ctx, context, id, changes, deadline);
     },
@@ -103,7 +109,7 @@ export const memberRoutes: readonly Route[] = [
       const changes =
         other === undefined
           ? await planDirectoryReset(context.client, member, force)
-          : await planServerReplacement(context, member, { id: other, address }, deadlineMs);
+          : await planServerReplacement(context, member, { id: other, address, force }, deadlineMs);
       await submitChanges(ctx, context, id, changes, deadline);
     },
   }),
@@ -116,13 +122,17 @@ export const memberRoutes: readonly Route[] = [
 async function planServerReplacement(
   context: GatewayContext,
   member: Member,
-  replacement: { readonly id: NodeId; readonly address: string | undefined },
+  replacement: {
+    readonly id: NodeId;
+    readonly address: string | undefined;
+    readonly force: boolean;
+  },
   deadlineMs: number,
 ): Promise<readonly MemberChange[]> {
   const { id } = member;
   const putChange = toPutChange(context, id, replacement.id, replacement.address);
   const config = await context.client.currentConfig(deadlineMs);
-  const plan = planReplacement(config, member, putChange);
+  const plan = planReplacement(config, member, withForce(putChange, replacement.force));
   if (typeof plan !== 'string') return plan;
   const hint = `Specify a new server, or remove ${id} with DELETE /v1/members/${id}.`;
   throw new RequestProblem('alreadyMember', plan, hint);

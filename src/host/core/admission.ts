@@ -72,7 +72,7 @@ function checkFeatureLevel(
   if (outdatedMembers.length === 0) {
     return { reason: 'raising', detail: 'the feature level is being raised; try again', indexes };
   }
-  const problem = `some members do not support feature level ${level + 1} yet`;
+  const problem = `some members do not support feature level ${level + 1} yet, or hold a lower one`;
   return { reason: 'level', detail: `${problem}: ${outdatedMembers.join(', ')}`, indexes };
 }
 

@@ -1,6 +1,7 @@
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { isInitialState } from '../../machines/runtime/replicated-state.ts';
 import type { HostContext } from './host-context.ts';
+import { listHoldConditions } from './level-hold.ts';
 
 /**
  * How often the leader checks which feature levels the members support. It must poll, because they
@@ -24,6 +25,7 @@ export class FeatureLevelManager {
   }
 
   start(): void {
+    this.#context.conditions.addSource(() => listHoldConditions(this.#context));
     this.#unsubscribe = this.#context.requests.onAdvance(() => this.#poll());
   }
 

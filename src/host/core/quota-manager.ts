@@ -1,19 +1,26 @@
 import type { LogIndex } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
+import { getGossipTimeoutMs } from '../../consensus/state/topology.ts';
 import { quotaLevel } from '../../machines/contract/memory-estimate.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from './host-context.ts';
+import { chooseQuota, type MemberBudget } from './member-budgets.ts';
+import { listQuotaConditions } from './quota-conditions.ts';
 
 /**
  * How often the leader checks the members' memory budgets. It must poll, because they arrive by
  * gossip and not through the log.
  */
 const pollIntervalMs = 1000;
+/** A non-voter that is silent for this long no longer limits the quota. Allows for a restart. */
+const silenceMinMs = 10_000;
 
-/** On the leader, keeps the replicated memory quota equal to the smallest member's budget. */
+/** On the leader, keeps the replicated memory quota in line with the members' budgets. */
 export class QuotaManager {
   readonly #context: HostContext;
   #isProposalInFlight = false;
+  /** When this server first polled in its current term as leader. */
+  #firstPoll = { term: -1, atMs: 0 };
   #cancelTimer: (() => void) | undefined;
   #unsubscribe = (): void => undefined;
 
@@ -23,6 +30,12 @@ export class QuotaManager {
 
   start(): void {
     if (this.#context.host.view().identity.memoryBudgetBytes === undefined) return;
+    this.#context.conditions.addSource(() => {
+      const { host, applyLoop } = this.#context;
+      const view = host.view();
+      if (view.role !== 'leader') return [];
+      return listQuotaConditions(applyLoop.state, this.#listBudgets(view), view.smallJoiners);
+    });
     this.#unsubscribe = this.#context.requests.onAdvance(() => {
       if (this.#cancelTimer === undefined) this.#poll();
     });
@@ -44,8 +57,26 @@ export class QuotaManager {
     this.#cancelTimer = timers.after(pollIntervalMs, () => this.#poll());
     // Until an entry of this term is applied, the log may hold a newer quota than the state.
     if (this.#isProposalInFlight || !hasAppliedOwnTerm(view, state.appliedIndex)) return;
-    const quotaBytes = chooseQuota(view, state.quotaBytes);
-    if (quotaBytes !== state.quotaBytes) this.#propose(quotaBytes);
+    const quotaBytes = chooseQuota(state, this.#listBudgets(view));
+    if (quotaBytes !== state.quotaBytes && Number.isFinite(quotaBytes)) this.#propose(quotaBytes);
+  }
+
+  /** Lists the members that have joined, except the non-voters that are down. */
+  #listBudgets(view: View): MemberBudget[] {
+    const { identity, term, timings, config } = view;
+    const members = config?.members ?? [];
+    const nowMs = this.#context.host.now();
+    if (this.#firstPoll.term !== term) this.#firstPoll = { term, atMs: nowMs };
+    const silenceMs = Math.max(silenceMinMs, getGossipTimeoutMs(timings, members.length));
+    const entries = new Map(view.describe(nowMs).facts.map(entry => [entry.fact.owner, entry]));
+    return members.flatMap(({ id, isVoter, directoryId }) => {
+      if (directoryId === undefined) return [];
+      if (id === identity.id) return [{ id, isVoter, budgetBytes: identity.memoryBudgetBytes }];
+      const { fact, ageMs = nowMs - this.#firstPoll.atMs } = entries.get(id) ?? {};
+      if (!isVoter && ageMs > silenceMs) return [];
+      const isCurrent = fact?.directoryId === directoryId;
+      return [{ id, isVoter, budgetBytes: (isCurrent && fact.memoryBudgetBytes) || undefined }];
+    });
   }
 
   #propose(quotaBytes: number): void {
@@ -63,19 +94,3 @@ export class QuotaManager {
 
 const hasAppliedOwnTerm = (view: View, appliedIndex: number): boolean =>
   view.positionAt(appliedIndex as LogIndex).term === view.term;
-
-/**
- * Returns the smallest memory budget among the members. While a member's budget is unknown, the
- * quota is not raised, because that budget may be the smallest.
- */
-function chooseQuota(view: View, currentBytes = Number.POSITIVE_INFINITY): number {
-  const { identity, config } = view;
-  const budgetsByServer = new Map(
-    view.memberFacts().map(fact => [fact.owner, fact.memoryBudgetBytes]),
-  );
-  const peers = (config?.members ?? []).filter(
-    ({ id, directoryId }) => id !== identity.id && directoryId !== undefined,
-  );
-  const peerBudgets = peers.map(({ id }) => budgetsByServer.get(id) || currentBytes);
-  return Math.min(identity.memoryBudgetBytes ?? currentBytes, ...peerBudgets);
-}

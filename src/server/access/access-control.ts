@@ -24,6 +24,11 @@ export type AccessRule = {
   readonly servesData?: boolean;
   /** True if a diverged server admits the callers that its state accepts, to report its status. */
   readonly isDiagnostic?: boolean;
+  /**
+   * True if the request only reads the server's status. The configured admin token may do so before
+   * a new cluster has elected the leader that installs the token.
+   */
+  readonly showsStatus?: boolean;
 };
 
 export const toAccessRule = (permission: Permission): AccessRule => ({
@@ -39,7 +44,8 @@ export type AccessContext = Pick<HostContext, 'host' | 'applyLoop' | 'requests' 
   };
 };
 
-type Caller = Pick<RpcCaller, 'principal' | 'verify' | 'address'>;
+type Caller = Pick<RpcCaller, 'principal' | 'verify' | 'address'> &
+  Partial<Pick<RpcCaller, 'hasToken'>>;
 
 const anonymousPrincipal: Principal = { kind: 'anonymous' };
 /** Bounds how long a revoked token can read from a server that is cut off from the leader. */
@@ -122,6 +128,7 @@ export class AccessControl {
    * reported as REFUSAL_UNVERIFIED. Any other denial is logged.
    */
   check(caller: Caller, rule: AccessRule, isCurrent = true): Refused | undefined {
+    if (rule.showsStatus === true && this.#isFirstAdmin(caller)) return undefined;
     const refusal = this.#findRefusal(caller, rule, isCurrent);
     if (refusal === undefined || refusal.reason === 'REFUSAL_UNVERIFIED') return refusal;
     const isForbidden = refusal.reason === 'REFUSAL_PERMISSION_DENIED';
@@ -200,6 +207,16 @@ export class AccessControl {
     if (!this.isAttributing) return command;
     const owner = getOwnerId(this.#context.applyLoop.state.states, sender);
     return attributeCommand(command, { owner, principals });
+  }
+
+  /**
+   * A restarted or joining server also lacks the configured token until it has applied the log. It
+   * must not accept that token, which may have been revoked.
+   */
+  #isFirstAdmin(caller: Caller): boolean {
+    const digest = this.#adminBootstrap.pending;
+    if (digest === undefined || !this.#context.host.view().isAwaitingFirstLeader) return false;
+    return caller.hasToken?.(digest) === true;
   }
 
   get #requiresCredentials(): boolean {

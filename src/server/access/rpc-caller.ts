@@ -1,5 +1,5 @@
 import type { ServerUnaryCall } from '@grpc/grpc-js';
-import { type AuthContext, verifyToken } from '../../machines/auth/caller.ts';
+import { type AuthContext, isSameHash, verifyToken } from '../../machines/auth/caller.ts';
 import type { Denial, Principal } from '../../machines/auth/principal.ts';
 import { type AuthState, getAuthState, isSerialRevoked } from '../../machines/auth/state.ts';
 import { backdateMs } from '../../security/certificates.ts';
@@ -88,6 +88,12 @@ export class RpcCaller {
     const denial = this.#findDenial(authContext);
     this.#verified = denial === undefined ? { state, wallMs } : undefined;
     return denial;
+  }
+
+  /** Whether the caller presented this token, which the replicated state need not contain. */
+  hasToken({ id, hash }: TokenDigest): boolean {
+    const { digest } = this.#getCredentials();
+    return digest?.id === id && isSameHash(hash, digest.hash);
   }
 
   #findDenial(authContext: AuthContext): Denial | undefined {

@@ -50,7 +50,7 @@ export type ServerContext = CreatedHost & {
   readonly damagedFiles: () => readonly string[];
   readonly diskStatus: () => DiskStatus;
   /** Probes the disk, the peer links and the configuration file. */
-  readonly probe: () => Promise<Diagnostics>;
+  readonly probe: (scope?: 'settings') => Promise<Diagnostics>;
 };
 
 const contextsByServer = new WeakMap<object, ServerContext>();

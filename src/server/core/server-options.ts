@@ -6,7 +6,7 @@ import {
   stringSchema,
 } from '../../common/errors/arguments.ts';
 import { loadedConfigurationSchema } from '../../config/configuration-argument.ts';
-import type { ServerSettings } from '../../config/environment.ts';
+import { heldLevelMin, type ServerSettings } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
@@ -57,6 +57,7 @@ const serverOptionsSchema = optionsSchema({
       port: z.int().min(1).max(65_535).optional(),
     }).optional(),
     hasTimes: optionalFlagSchema,
+    featureLevelMax: z.int().min(heldLevelMin).optional(),
   } satisfies Record<keyof ServerSettings, z.ZodType>),
   hasTextRecords: optionalFlagSchema,
   hasDatabase: optionalFlagSchema,

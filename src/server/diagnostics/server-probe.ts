@@ -10,11 +10,14 @@ const probeTimeoutMs = 1200;
 /** Callers share a result for this long, which bounds the load that monitoring can cause. */
 const cacheMs = 2000;
 
-/** Returns a function that probes this server's disk, peer links and configuration file. */
+/**
+ * Returns a function that probes this server's disk, peer links and configuration file, or with the
+ * scope `settings` only the file.
+ */
 export function createServerProbe(
   { dataRoot, nodeId, configuration }: ServerOptions,
   host: HostContext['host'],
-): () => Promise<Diagnostics> {
+): (scope?: 'settings') => Promise<Diagnostics> {
   const diskProbe = new DiskProbe(join(dataRoot, nodeId));
   const probeSettings = createSettingsProbe(configuration);
   const probe = async (): Promise<Diagnostics> => {
@@ -25,7 +28,8 @@ export function createServerProbe(
     return { disk, ...links, settings: probeSettings() };
   };
   let cached: { readonly result: Promise<Diagnostics>; readonly atMs: number } | undefined;
-  return async () => {
+  return async scope => {
+    if (scope === 'settings') return { settings: probeSettings() };
     const receivedAtWallMs = Date.now();
     const startedAtMs = performance.now();
     if (cached === undefined || startedAtMs - cached.atMs > cacheMs) {

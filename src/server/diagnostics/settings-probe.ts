@@ -1,3 +1,4 @@
+import { formatAddress } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { listRestartSettings } from '../../config/restart-settings.ts';
@@ -35,7 +36,8 @@ export function createSettingsProbe(configuration: LoadedConfiguration): () => S
     const awaitingRestart = listRestartSettings(startupFile, file);
     const listedServers = Object.keys(file.nodes);
     const listedNonVoters = listedServers.filter(id => file.nodes[id]?.voter === false);
-    return { values, listedServers, listedNonVoters, awaitingRestart };
+    const listedAddresses = Object.values(file.nodes).map(node => formatAddress(node));
+    return { values, listedServers, listedNonVoters, listedAddresses, awaitingRestart };
   };
 }
 

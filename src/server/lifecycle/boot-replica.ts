@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { encodeAddress } from '../../common/addresses.ts';
-import { mebibyte } from '../../common/types.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { mebibyte, nonVoterLevel } from '../../common/types.ts';
 import { hashMembers, type LoadedConfiguration } from '../../config/load-configuration.ts';
 import { createReplica } from '../../consensus/index.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
@@ -15,13 +16,17 @@ import type {
 import { supportedFeatureLevel } from '../../machines/runtime/transaction.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import { memoryBudgetBytes, tailBudgetBytes } from '../core/memory-budget.ts';
+import type { ServerOptions } from '../core/server-options.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
 import { systemClock } from './environment.ts';
 
+type BootOptions = Pick<ServerOptions, 'configuration' | 'nodeId'> & {
+  readonly settings: Pick<ServerOptions['settings'], 'featureLevelMax'>;
+};
+
 /** Creates the consensus replica from the persisted state and the configuration. */
 export function bootReplica(
-  configuration: LoadedConfiguration,
-  nodeId: string,
+  { configuration, nodeId, settings: { featureLevelMax } }: BootOptions,
   { metadata, recovered, loaded }: ServerStorage<LoadedState>,
 ): Replica {
   const listedServers = Object.entries(configuration.nodes).map(([id, node]) => ({
@@ -29,6 +34,8 @@ export function bootReplica(
     address: encodeAddress(node),
     staysNonVoter: node.voter === false,
   }));
+  const heldLevel = Math.min(featureLevelMax ?? supportedFeatureLevel, supportedFeatureLevel);
+  if (metadata.config === undefined) assertHoldAllowsNonVoters(heldLevel, listedServers);
   return createReplica({
     identity: {
       clusterName: configuration.clusterName,
@@ -38,7 +45,11 @@ export function bootReplica(
       incarnation: metadata.incarnation,
       listedServers,
       membersHash: hashMembers(configuration) + restoreHashSuffix(metadata.config, loaded),
-      commandLevel: supportedFeatureLevel,
+      // Leaders of every release respect a hold that takes the form of a lower supported level.
+      commandLevel: Math.max(heldLevel, loaded.state.level),
+      ...(heldLevel < supportedFeatureLevel && {
+        levelHold: { heldLevel, supportedLevel: supportedFeatureLevel },
+      }),
       memoryBudgetBytes: memoryBudgetBytes(configuration.limits),
     },
     persistent: {
@@ -54,6 +65,15 @@ export function bootReplica(
     seed: Math.floor(Math.random() * 2 ** 31),
     now: systemClock.monotonicNow(),
   });
+}
+
+/** A new cluster stores its non-voters at once, in a format that older releases cannot read. */
+function assertHoldAllowsNonVoters(heldLevel: number, servers: readonly ListedServer[]): void {
+  if (heldLevel >= nonVoterLevel || !servers.some(({ staysNonVoter }) => staysNonVoter)) return;
+  throw new StartupError(
+    `GOSSIP_RAFT_FEATURE_LEVEL is ${heldLevel}, but the configuration lists non-voters, which ` +
+      `need level ${nonVoterLevel}; raise or unset it`,
+  );
 }
 
 /**

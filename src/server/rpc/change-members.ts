@@ -69,7 +69,8 @@ export function changeMembers(
 }
 
 function formatChange(change: MemberChange): string {
-  if (change.type === 'put') return `put ${change.id}=${change.address}`;
+  if (change.type === 'put')
+    return `put ${change.id}=${change.address}${change.isForced === true ? ' forced' : ''}`;
   if (change.type === 'setVoter') return `${change.isVoter ? 'promote' : 'demote'} ${change.id}`;
   return `${change.type} ${change.id}`;
 }

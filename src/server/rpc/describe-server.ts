@@ -1,5 +1,6 @@
 import { version } from '../../common/platform/package.ts';
 import { getIdempotencyMetrics } from '../../host/core/admission.ts';
+import { findLevelHold } from '../../host/core/level-hold.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
 import { describeUpgrade } from '../../host/core/upgrading.ts';
 import { collectMachineMetrics, collectMemoryMetrics } from '../../machines/runtime/metrics.ts';
@@ -23,7 +24,8 @@ export const describeServer = (
   context: ServerContext,
 ): UnaryHandler<DescribeServerRequest, DescribeServerReply> => {
   const readBarrier = new ReadBarrier(context);
-  return ({ wantsQueues, wantsDiagnostics, isBrief, leadsWithinMs, tracedIndex }, reply) => {
+  return (request, reply) => {
+    const { wantsQueues, wantsDiagnostics, isBrief, leadsWithinMs, tracedIndex } = request;
     if (isBrief) {
       whenLeading(context, leadsWithinMs, () => reply({ description: describeBriefly(context) }));
       return;
@@ -33,8 +35,8 @@ export const describeServer = (
     const queues = wantsQueues ? describeQueues(context) : {};
     const send = (diagnostics: Diagnostics | null): void =>
       reply({ description: { ...description, ...queues, telemetry, diagnostics } });
-    if (!wantsDiagnostics) return send(null);
-    context.probe().then(send, (error: unknown) => {
+    if (!wantsDiagnostics && !request.wantsSettings) return send(null);
+    context.probe(wantsDiagnostics ? undefined : 'settings').then(send, (error: unknown) => {
       context.onRequestError(error);
       send(null);
     });
@@ -106,6 +108,7 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
     security: context.security.describe(),
     version,
     commandLevel: context.applyLoop.state.level,
+    levelHold: findLevelHold(context) ?? null,
     figures: [
       ...collectMachineMetrics(context.applyLoop.state),
       { machine: 'custom', name: 'diverged', value: context.customMachines.divergedCount },

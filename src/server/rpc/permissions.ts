@@ -23,14 +23,15 @@ const monitorOrGatewayRule: AccessRule = {
   authorize: (authContext, principal) =>
     principal?.kind === 'gateway' ? undefined : authorize(authContext, principal, needs.monitor()),
   isDiagnostic: true,
+  showsStatus: true,
 };
-const briefStatusRule: AccessRule = { ...authenticatedRule, isDiagnostic: true };
+const briefStatusRule: AccessRule = { ...authenticatedRule, isDiagnostic: true, showsStatus: true };
 
 export const rulesByPermissionName = new Map<string, AccessRule>(
   Object.entries({
     authenticated: authenticatedRule,
     admin: adminRule,
-    monitor: toAccessRule(needs.monitor()),
+    monitor: { ...toAccessRule(needs.monitor()), showsStatus: true },
     'services.read': { ...toAccessRule(needs.readServices()), servesData: true },
     'services.deploy': { ...toAccessRule(needs.deployServices()), servesData: true },
   } satisfies Record<PermissionName, AccessRule>),

@@ -11,7 +11,11 @@ export function writeMemberChange(change: MemberChange): WireChange {
   const { id } = change;
   switch (change.type) {
     case 'put':
-      return { id, putAddress: normalizeAddress(change.address) };
+      return {
+        id,
+        putAddress: normalizeAddress(change.address),
+        ...(change.isForced && { isForced: true }),
+      };
     case 'remove':
       return { id, remove: true };
     case 'replace':
@@ -21,13 +25,20 @@ export function writeMemberChange(change: MemberChange): WireChange {
   }
 }
 
-export function readMemberChange(wireChange: WireChangeRead): MemberChange {
+export function readMemberChange(
+  wireChange: Omit<WireChangeRead, 'isForced'> & Pick<WireChange, 'isForced'>,
+): MemberChange {
   const id = parseServerName(wireChange.id);
   if (wireChange.change === 'putAddress') {
     const address = wireChange.putAddress ?? '';
     const problem = findAddressError(address);
     if (problem !== undefined) throw new MalformedMessage(`${id}: ${problem}`);
-    return { type: 'put', id, address: normalizeAddress(address) };
+    return {
+      type: 'put',
+      id,
+      address: normalizeAddress(address),
+      ...(wireChange.isForced && { isForced: true }),
+    };
   }
   if (wireChange.change === 'remove' && wireChange.remove === true) return { type: 'remove', id };
   if (wireChange.change === 'setVoter')

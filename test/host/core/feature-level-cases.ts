@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
 import { checkAdmission } from '../../../src/host/core/admission.ts';
 import { FeatureLevelManager } from '../../../src/host/core/feature-level.ts';
 import { type Command, decodeCommand } from '../../../src/machines/runtime/command.ts';
@@ -20,6 +21,7 @@ function createLeader(levels: Readonly<Record<string, number>>) {
   let advance = (): void => undefined;
   const context = {
     applyLoop: { state },
+    conditions: new ConditionMonitor('n0'),
     host: {
       now: () => 1000,
       view: () => ({

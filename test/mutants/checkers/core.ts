@@ -1,5 +1,6 @@
 import { failoverScenarios } from '../../consensus/election/failover-scenarios.ts';
 import { validationScenarios } from '../../consensus/gossip/validation-scenarios.ts';
+import { memoryAdmissionCases } from '../../consensus/membership/memory-admission-cases.ts';
 import { leaseScenarios } from '../../consensus/reads/lease-scenarios.ts';
 import { divergenceCases } from '../../consensus/recovery/divergence-cases.ts';
 import { syncSourceScenarios } from '../../consensus/replication/sync-source-scenarios.ts';
@@ -38,6 +39,7 @@ export const checkers: readonly Checker[] = [
     modules: ['consensus'],
     cases: () => scenarioCases(leaseScenarios),
   },
+  { name: 'memory admission', modules: ['consensus'], cases: () => memoryAdmissionCases },
   {
     name: 'replication streams',
     modules: ['transport', 'consensus'],

@@ -1,3 +1,4 @@
+import { editGuardCases } from '../../cli/run/edit-guard-cases.ts';
 import { admissionCases } from '../../host/core/admission-cases.ts';
 import { featureLevelCases } from '../../host/core/feature-level-cases.ts';
 import { leaseReadCases } from '../../host/core/lease-read-cases.ts';
@@ -15,6 +16,7 @@ import type { Checker } from '../checker.ts';
 
 /** Checkers for the host and the orchestrator agent. */
 export const checkers: readonly Checker[] = [
+  { name: 'configuration edits', modules: ['cli'], cases: () => editGuardCases },
   { name: 'quota selection', modules: ['host'], cases: () => quotaManagerCases },
   { name: 'machine rollout', modules: ['host'], cases: () => managerCases },
   { name: 'lease reads', modules: ['host'], cases: () => leaseReadCases },

@@ -38,7 +38,7 @@ test('servers restored from different backups cannot bootstrap a cluster togethe
       load: directory => loadState(directory, text => t.fail(text)),
     });
     t.is(storage.loaded.position.index, 2e12 as LogIndex);
-    const { identity } = bootReplica(configuration, 'n0', storage);
+    const { identity } = bootReplica({ configuration, nodeId: 'n0', settings: {} }, storage);
     await storage.close();
     return identity.membersHash;
   };

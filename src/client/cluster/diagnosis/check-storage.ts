@@ -1,16 +1,15 @@
+import { formatQuotaSetters } from '../../../common/conditions/quota-report.ts';
 import { formatBytes } from '../../../common/format-bytes.ts';
 import { mebibyte } from '../../../common/types.ts';
 import type { DiskProbe__Output as DiskProbe } from '../../../transport/generated/gossipraft/DiskProbe.ts';
 import type { MemberView } from '../member-view.ts';
-import { readMemoryStatus } from '../memory-status.ts';
+import { findHighestUsage, listBudgets } from '../memory-status.ts';
 import { type Check, error, type Finding, noDataResult, warning } from './finding.ts';
 
 const syncMaxMs = 100;
 /** Space is low when it is below both of these. */
 const freeMinFraction = 0.1;
 const freeMinBytes = 10 * 1024 * mebibyte;
-/** From this fraction of the memory quota on, ordinary writes no longer fit. */
-const quotaFullFraction = 0.98;
 
 /** Checks the sync time, free space and file integrity of each server's disk. */
 export const checkDisk: Check = ({ members }, { servers }) => {
@@ -69,19 +68,11 @@ function checkFiles({ id, damagedFiles }: MemberView): Finding[] {
   return [error('corruptFiles', [id], `${id} has corrupt files: ${firstFile}${others}`, remedy)];
 }
 
-/** Checks the replicated state against the memory quota. */
+/** Summarizes the use of the memory quota. Its problems are conditions. */
 export const checkQuota: Check = ({ members }) => {
-  const [memory] = members
-    .flatMap(({ figures }) => readMemoryStatus(figures) ?? [])
-    .sort((a, b) => b.usedBytes / b.quotaBytes - a.usedBytes / a.quotaBytes);
+  const memory = findHighestUsage(members);
   if (memory === undefined) return noDataResult();
-  const fraction = memory.usedBytes / memory.quotaBytes;
-  const summary = `${Math.floor(100 * fraction)} % of ${formatBytes(memory.quotaBytes)} used`;
-  if (!memory.isNearQuota) return { findings: [], summary };
-  const cause = `the memory quota is nearly exhausted (${summary}); writes that exceed it are rejected`;
-  const remedy =
-    'Delete keys or finished jobs, compact the history with "gossip-raft kv COMPACT", or raise ' +
-    'limits.memoryQuotaBytes on all servers.';
-  const report = fraction >= quotaFullFraction ? error : warning;
-  return { findings: [report('quotaLow', [], cause, remedy)], summary };
+  const { usedBytes, quotaBytes } = memory;
+  const usage = `${Math.floor((100 * usedBytes) / quotaBytes)} % of ${formatBytes(quotaBytes)} used`;
+  return { findings: [], summary: usage + formatQuotaSetters(quotaBytes, listBudgets(members)) };
 };

@@ -13,9 +13,9 @@ import {
 export const checkVersions: Check = ({ members, hasUpgradeOutage, reason }) => {
   const reachable = members.filter(member => member.reachable);
   const releases = groupServers(
-    reachable.map(({ id, version, fact }) => [
+    reachable.map(({ id, version, fact, levelHold }) => [
       id,
-      `${version ?? 'unknown'} (feature level ${fact?.commandLevel ?? 0})`,
+      `${version ?? 'unknown'} (feature level ${levelHold?.supportedLevel ?? fact?.commandLevel ?? 0})`,
     ]),
   );
   const machines = groupServers(reachable.map(({ id, fact }) => [id, fact?.machines || 'none']));

@@ -76,9 +76,20 @@ const member = named(
     version: text.nullable(),
     command_level: integer.nullable().describe('The active feature level.'),
     knows_command_level: integer.nullable().describe('The highest supported feature level.'),
+    held_command_level: integer
+      .nullable()
+      .describe('The feature level at which the server holds the cluster.'),
     ...memberDetails,
   }),
 );
+
+const condition = z.object({
+  code: text,
+  severity: z.enum(['error', 'warning']),
+  servers: texts,
+  cause: text,
+  remedy: text,
+});
 
 const caller = z.object({
   role: z.enum(['broker', 'client']).describe('`broker` is a gateway.'),
@@ -107,6 +118,7 @@ export const clusterStatus = named(
     term: integer,
     leader: text.nullable(),
     commit_index: integer,
+    conditions: z.array(condition).describe('Problems that the servers report.'),
     changes: texts.describe('Membership changes in progress.'),
     members: z.array(member),
     clients: z.array(caller).describe('The clients that write through the leader.'),

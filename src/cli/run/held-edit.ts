@@ -1,0 +1,81 @@
+import type { ServerCalls } from '../../client/connection/server-calls.ts';
+import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { MemberChange } from '../../common/types.ts';
+import { quorumSize } from '../../consensus/state/quorum.ts';
+import type { Config } from '../../consensus/state/types.ts';
+import { readConfig } from '../../transport/wire/gossip.ts';
+import type { HeldEdit, ListedServers } from './edit-guard.ts';
+
+/* The requests that `EditGuard` needs, and the report of an edit that it holds. */
+
+const fileTimeoutMs = 2000;
+/** Maximum number of changes that a report names. */
+const listedChangesMax = 8;
+
+/** Asks the leader, because this server may lag or may not be a member. */
+export async function fetchLeaderConfig(calls: ServerCalls, timeoutMs: number): Promise<Config> {
+  const { description } = await calls.callLeader(timeoutMs, (connection, attemptMs) =>
+    connection.describe(attemptMs, { isBrief: true }),
+  );
+  if (description?.leadsTerm !== undefined && description.config)
+    return readConfig(description.config);
+  throw new ClusterError('noLeader', 'the leader has changed');
+}
+
+/** Releases up to 0.4.0 report no file, but they propose its edits themselves. */
+export async function fetchListedServers(
+  calls: ServerCalls,
+  server: string,
+): Promise<ListedServers | undefined> {
+  const reply = await calls
+    .callServer(server, connection => connection.describe(fileTimeoutMs, { wantsSettings: true }))
+    .catch(() => undefined);
+  const settings = reply?.description?.diagnostics?.settings;
+  if (!settings || settings.listedServers.length === 0) return undefined;
+  return new Map(
+    settings.listedServers.map((id, index) => [
+      id,
+      {
+        address: settings.listedAddresses[index] ?? '',
+        isVoter: !settings.listedNonVoters.includes(id),
+      },
+    ]),
+  );
+}
+
+export function describeHeldEdit(
+  { displacements, earlierIds, supporters, voterCount }: HeldEdit,
+  server: string,
+  path: string,
+): ConditionReport {
+  const earlier =
+    earlierIds.length === 0 ? '' : `, after recent edits that affected ${earlierIds.join(', ')}`;
+  const commands = formatList(displacements.map(change => `"gossip-raft ${toCommand(change)}"`));
+  return {
+    code: 'configurationEditHeld',
+    cause:
+      `the configuration file of ${server} would ${formatList(displacements.map(toEffect))}` +
+      `${earlier}; nothing of this edit is applied, because only ${supporters.length} of ` +
+      `${voterCount} voters have it`,
+    remedy:
+      `If the edit is a mistake, restore ${path} on ${server}. Otherwise make the same edit on ` +
+      `${quorumSize(voterCount)} of the voters, or add and promote the new voters and then ` +
+      `confirm it with ${commands}.`,
+  };
+}
+
+const formatList = (items: readonly string[]): string =>
+  items.length > listedChangesMax
+    ? `${items.slice(0, listedChangesMax).join(', ')} and ${items.length - listedChangesMax} more`
+    : items.join(', ');
+
+function toEffect(change: MemberChange): string {
+  if (change.type === 'put') return `move ${change.id} to ${change.address}`;
+  return `${change.type === 'setVoter' ? 'demote' : 'remove'} ${change.id}`;
+}
+
+const toCommand = (change: MemberChange): string =>
+  change.type === 'put'
+    ? `member add ${change.id} ${change.address}`
+    : `member ${toEffect(change)}`;
