@@ -119,7 +119,7 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
   ];
   if (problems.length > 0 || isEstablished(standing)) return problems;
   if (standing !== 'awaited') return ['is catching up'];
-  return [member.reachable ? 'has not joined yet' : `has not started yet at ${address}`];
+  return [fact?.role === 'fresh' ? 'has not joined yet' : `has not started yet at ${address}`];
 }
 
 /** Maximum number of corrupt files that are listed by name. */
