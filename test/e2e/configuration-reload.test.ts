@@ -102,6 +102,8 @@ test.serial(
     writeFileSync(path, JSON.stringify({ ...document, nodes: rest }));
     await cluster.waitForOutput(/n2 {2}this server was removed from the cluster/);
     await cluster.waitForOutput(/n2 {2}stopped/);
+    // n2 can remove itself before the others poll the file, and they would then see no edit at all.
+    await cluster.waitForOutput(/n[01] {2}the cluster accepted .*: removal of n2/);
     t.true((await set('meanwhile')).ok);
     writeFileSync(path, JSON.stringify(document));
     await cluster.waitForOutput(/n2 is now a voter/);

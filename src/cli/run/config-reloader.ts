@@ -150,9 +150,7 @@ export class ConfigReloader {
       const changes = diffMembers(this.#acceptedServers, desiredServers);
       if (changes.length === 0) break;
       this.#retryDelayController = new AbortController();
-      const pendingChange = await this.#submit(changes, () => {
-        return this.#isStopped || this.#desiredServers !== desiredServers;
-      });
+      const pendingChange = await this.#submit(changes);
       if (pendingChange === undefined) this.#acceptedServers = desiredServers;
       else await this.#waitBeforeRetry(pendingChange);
     }
@@ -164,10 +162,7 @@ export class ConfigReloader {
   }
 
   /** Proposes the changes. Returns undefined if accepted, otherwise the reason and retry delay. */
-  async #submit(
-    changes: readonly MemberChange[],
-    isOutdated: () => boolean,
-  ): Promise<PendingChange | undefined> {
+  async #submit(changes: readonly MemberChange[]): Promise<PendingChange | undefined> {
     const text = changes.map(formatChange).join(', ');
     const security = buildClientSecurity(this.#startupConfiguration, {
       identity: { kind: 'server', name: this.#ownHost.id },
@@ -182,7 +177,7 @@ export class ConfigReloader {
       const calls = new ServerCalls(directory);
       this.#heldEdit = await this.#findHold(calls, changes);
       // A held edit is not a pending change, for which the commands that confirm it would wait.
-      if (this.#heldEdit !== undefined || isOutdated()) return { pauseMs: heldRetryDelayMs };
+      if (this.#heldEdit !== undefined) return { pauseMs: heldRetryDelayMs };
       await changeMembers(calls, changes, proposalTimeoutMs);
       this.#server.say(
         'info',
