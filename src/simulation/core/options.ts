@@ -1,4 +1,4 @@
-import { nonVoterLevel } from '../../common/types.ts';
+import { nonVoterLevel, operationsLevel } from '../../common/types.ts';
 import type { Limits, NodeId, Timings } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
@@ -9,11 +9,18 @@ import { mixSeed, Random } from './random.ts';
 export function getInitialLevel(options: SimulationOptions): number {
   const { machines, nonVoterCount = 0, changesVoters = false, upgradesAtMs } = options;
   if (machines !== undefined || nonVoterCount > 0) return supportedFeatureLevel;
-  if (!changesVoters) return getWorkloadLevel(options);
+  // With an upgrade, SDK writes are retried across the level that changes their records.
+  const callsLevel = operationsLevel - (upgradesAtMs.length > 0 ? 1 : 0);
+  if (!changesVoters)
+    return Math.max(hasSdkCalls(options) ? callsLevel : 0, getWorkloadLevel(options));
   // With an upgrade, the operator requests non-voters while some servers do not support them.
   const level = upgradesAtMs.length > 0 ? nonVoterLevel - 1 : nonVoterLevel;
   return Math.max(level, getWorkloadLevel(options));
 }
+
+/** Whether clients send writes with the SDK's idempotency keys. */
+export const hasSdkCalls = ({ seed, workload }: SimulationOptions): boolean =>
+  workload.hasIdempotencyKeys && new Random(mixSeed(seed, 96)).chance(0.35);
 
 /** Whether configuration files list the server with `"voter": false`. */
 export function isListedAsNonVoter(

@@ -1,5 +1,4 @@
 import { parseCallExpiry } from '../../common/call-key.ts';
-import { operationsLevel } from '../../common/types.ts';
 import type { AdmissionRejection } from '../../host/core/admission.ts';
 import type { Acknowledgement } from '../../host/core/pending-requests.ts';
 import { etcdFeatureLevel } from '../../machines/etcd/state.ts';
@@ -18,7 +17,7 @@ import type { Environment } from '../cluster/environment.ts';
 import type { ProposalOutcome } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant, SimulationFailure } from '../core/failure.ts';
-import { getInitialLevel, getWorkloadLevel } from '../core/options.ts';
+import { getWorkloadLevel, hasSdkCalls } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { toEtcdWrite } from './etcd-write.ts';
 import { randomKey, randomKeyWrite } from './key-write.ts';
@@ -191,7 +190,7 @@ export class SimulatedClient {
   /** Sometimes picks an idempotency key from a small rotating set, so that clients collide. */
   #pickIdempotencyKey(kind: string): Idempotency | undefined {
     const { workload, timings } = this.#env.options;
-    if (getInitialLevel(this.#env.options) >= operationsLevel - 1 && this.#callRandom.chance(0.6))
+    if (hasSdkCalls(this.#env.options) && this.#callRandom.chance(0.6))
       return pickSdkCall(this.#callRandom, this.#env, kind);
     if (!workload.hasIdempotencyKeys || !this.#extraRandom.chance(0.4)) return undefined;
     const timeWindow = Math.floor(this.#env.now() / (2 * timings.electionTimeoutMs));
