@@ -94,10 +94,9 @@ async function finishWorkOnFullDisks(fixture: Fixture): Promise<void> {
   const [refusal] = await Promise.all([fixture.put(), call('DELETE', '/v1/kv/new')]);
   assert.match(refusal.text, /"code":"diskFull".*"outcome":"rejected"/);
   assert.equal((await fixture.cluster.send('POST', '/put_all', [{}])).status, 507);
-  const mixed = {
-    success: [{ op: 'delete', key: 'a' }],
-    failure: [{ op: 'put', key: 'a', value: '' }],
-  };
+  const mixed = JSON.parse(
+    '{"then":[{"op":"delete","key":"a"}],"else":[{"op":"put","key":"a","value":""}]}',
+  );
   assert.equal((await fixture.cluster.send('POST', '/v1/txn', mixed)).status, 507);
   const [first, second] = (await claim(fixture, 5000)).jobs;
   await call('POST', `/v1/jobs/${first?.id}/complete`, { token: first?.token, result: 1 });
