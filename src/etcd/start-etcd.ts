@@ -49,6 +49,7 @@ export async function startEtcd(server: RunningServer, options: EtcdOptions): Pr
     warn,
     refused: createRefusalLog(server.say),
   });
+  context.conditions.addSource(() => api.listConditions(listener.connections));
   const unsubscribers = [
     warnAboutShortHistory(context, warn),
     context.credentials.onChange(() => member.leader.reloadCredentials()),

@@ -35,6 +35,7 @@ import {
   parseAllowedHost,
 } from './http/guards/host-check.ts';
 import { acceptHttps } from './http/https.ts';
+import { reportGatewayLimits } from './http/limit-conditions.ts';
 import { GatewayMetrics } from './http/metrics/metrics.ts';
 import { createHttpServer, defaultHttpLimits } from './http/server.ts';
 import { defaultSlowRequestMs, SlowRequestLog } from './http/slow-requests.ts';
@@ -145,6 +146,7 @@ export async function runInternalGateway(
     { ...defaultHttpLimits, connectionsMax },
     streams,
   );
+  reportGatewayLimits(context, server.getUsage);
   const acceptor = acceptHttps(server, credentials, options.onWarning);
   const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
     acceptor.close();

@@ -35,6 +35,7 @@ import {
   createTransportListener,
 } from './lifecycle/event-handlers.ts';
 import { toHostLimits } from './lifecycle/host-limits.ts';
+import { reportServerLimits } from './lifecycle/limit-conditions.ts';
 import { ListenAddresses } from './lifecycle/listen-addresses.ts';
 import { markNonVoters, resolvePeerAddresses } from './lifecycle/peer-addresses.ts';
 import { createSnapshotStore, openTransport } from './lifecycle/peer-io.ts';
@@ -152,6 +153,7 @@ async function start(
   logWhenUpgraded(context);
   context.start();
   publishDiskStatus(storage.space, context, eventLog);
+  reportServerLimits(context, grpc);
   scrubber.start();
   const stopAll = startConditionLog(context, eventLog, () =>
     stop(components, grpc, storage, eventLog),

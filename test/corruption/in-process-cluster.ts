@@ -22,7 +22,7 @@ import { freePorts } from '../fixtures/free-ports.ts';
 export const ids = ['n0', 'n1', 'n2'];
 
 /** Small limits, so that both the log and the archive span several files. */
-const limits = { snapshotIntervalBytes: 12_000, diskReserveBytes: 65_536 };
+const smallLimits = { snapshotIntervalBytes: 12_000, diskReserveBytes: 65_536 };
 
 type ServerHandle = { readonly server: RunningServer; fatal: string | undefined };
 
@@ -36,7 +36,8 @@ export class InProcessCluster {
   readonly #configuration: LoadedConfiguration;
   readonly #gateways: RunningGateway[] = [];
 
-  private constructor(ports: readonly number[]) {
+  private constructor(ports: readonly number[], extraLimits: object) {
+    const limits = { ...smallLimits, ...extraLimits };
     const nodes = Object.fromEntries(
       ids.map((id, index) => [id, { host: 'localhost', port: ports[index] }]),
     );
@@ -46,8 +47,8 @@ export class InProcessCluster {
     this.#configuration = loadConfiguration(this.configurationPath);
   }
 
-  static async start(): Promise<InProcessCluster> {
-    const cluster = new InProcessCluster(await freePorts(ids.length));
+  static async start(extraLimits: object = {}): Promise<InProcessCluster> {
+    const cluster = new InProcessCluster(await freePorts(ids.length), extraLimits);
     await cluster.#start();
     return cluster;
   }
@@ -65,6 +66,10 @@ export class InProcessCluster {
 
   get configurationPath(): string {
     return join(this.folder, 'configuration.json');
+  }
+
+  get gatewayPort(): number {
+    return this.#gateways[0]?.port ?? 0;
   }
 
   dataDirectory(id: string): string {
@@ -143,7 +148,7 @@ export class InProcessCluster {
       'x-gossip-raft': '1',
       'x-deadline-ms': '30000',
     };
-    const response = await fetch(`http://127.0.0.1:${this.#gateways[0]?.port}${path}`, {
+    const response = await fetch(`http://127.0.0.1:${this.gatewayPort}${path}`, {
       method,
       headers,
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),

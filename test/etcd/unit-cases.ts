@@ -48,14 +48,23 @@ export const unitCases: readonly Case[] = [
   {
     title: 'calls share one memory budget, and a call that ends returns its share once',
     run: () => {
-      const budget = { usedBytes: 0, maxBytes: 100 };
+      const budget = { usedBytes: 0, maxBytes: 100_000 };
       const [first, second] = [new Reservation(budget), new Reservation(budget)];
-      first.reserve(60);
-      assert.throws(() => second.reserve(41), { message: 'etcdserver: too many requests' });
+      first.reserve(60_000);
+      assert.throws(() => second.reserve(40_001), { message: 'etcdserver: too many requests' });
       first.close();
-      first.release(60);
-      second.reserve(100);
-      assert.equal(budget.usedBytes, 100);
+      first.release(60_000);
+      second.reserve(100_000);
+      assert.equal(budget.usedBytes, 100_000);
+    },
+  },
+  {
+    title: 'a small call, such as a deletion, fits when large ones have used up the memory budget',
+    run: () => {
+      const budget = { usedBytes: 0, maxBytes: 1_000_000 };
+      new Reservation(budget).reserve(1_000_000);
+      assert.throws(() => new Reservation(budget).reserve(5000));
+      assert.doesNotThrow(() => new Reservation(budget).reserve(100));
     },
   },
   {

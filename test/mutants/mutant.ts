@@ -29,6 +29,7 @@ export type Mutant = {
     | 'agentAccess'
     | 'discovery'
     | 'legacy'
+    | 'limits'
     | 'tls'
     | 'tree'
     | 'gateway';

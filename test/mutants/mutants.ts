@@ -17,6 +17,7 @@ import { keyMutants } from './key-mutants.ts';
 import { leaderMutants } from './leader-mutants.ts';
 import { leaseMutants } from './lease-mutants.ts';
 import { legacyMutants } from './legacy-mutants.ts';
+import { limitMutants } from './limit-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { memberMutants } from './member-mutants.ts';
 import type { Mutant } from './mutant.ts';
@@ -57,6 +58,7 @@ export const mutants: readonly Mutant[] = [
   ...memberMutants,
   ...historyMutants,
   ...quotaMutants,
+  ...limitMutants,
   ...customMutants,
   ...authMutants,
   ...agentAccessMutants,

@@ -29,6 +29,7 @@ import { LeaderStreams } from './leader-streams.ts';
 import {
   type CommandResponse,
   commandTimeoutError,
+  getSpareBytes,
   type PendingCommand,
   rejectionError,
   unknownOutcomeError,
@@ -118,7 +119,8 @@ export class CommandPipeline {
   ): Promise<CommandResponse> {
     if (this.#closeController.signal.aborted) return Promise.reject(closedError());
     const request = encodeRequest(transaction);
-    if (this.#pendingBytes + request.length > this.#pendingMaxBytes) {
+    const excessBytes = this.#pendingBytes + request.length - this.#pendingMaxBytes;
+    if (excessBytes > 0 && excessBytes > getSpareBytes(transaction)) {
       const message = 'too many uncommitted writes are pending in this client or gateway';
       return Promise.reject(new ClusterError('overloaded', message));
     }

@@ -1,4 +1,7 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { mebibyte } from '../../common/types.ts';
+import type { TransactRequest } from '../../machines/runtime/command.ts';
+import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
 import type { Result } from '../../machines/runtime/result.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { type ForwardedToken, isDenial } from '../../transport/wire/access.ts';
@@ -74,3 +77,7 @@ export function commandTimeoutError(
   }
   return refusal === undefined ? finder.noLeaderError : refusalError(refusal);
 }
+
+/** Returns the bytes by which a request may exceed the limit on pending writes. */
+export const getSpareBytes = ({ transaction }: TransactRequest): number =>
+  isRemedyTransaction(transaction) ? mebibyte : 0;

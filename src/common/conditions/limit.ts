@@ -1,4 +1,65 @@
 import type { ConditionDefinitions } from './definition.ts';
 
+const connectionLimits = [
+  'limits.httpConnectionsMax',
+  'limits.httpStreamsMax',
+  'tooManyConnections',
+  'gRPC connections per server',
+  'etcd streams per server',
+  'Open files',
+  'Waiting job claims',
+];
+const tableLimits = [
+  'limits.jobsMaxBytes',
+  'queueFull',
+  'authLimit',
+  'tooManySchedules',
+  'Schedules',
+  'Users; custom roles',
+  'Valid tokens; unexpired member and revoked certificates',
+  'Open invitations',
+  'State of a custom state machine',
+  'Deployments; instances; published ports',
+];
+const connectionsRemedy = 'Close unused connections, add gateways, or raise the named limit.';
+const tableRemedy = 'Delete the entries that are no longer needed.';
+
 /** Limits on connections, queues and tables. */
-export const limitConditions = {} as const satisfies ConditionDefinitions;
+export const limitConditions = {
+  connectionsLow: {
+    check: 'limits',
+    severity: 'warning',
+    summary: 'At least 90 % of the connections, streams or file descriptors are in use',
+    remedy: connectionsRemedy,
+    limits: connectionLimits,
+  },
+  connectionsExhausted: {
+    check: 'limits',
+    severity: 'error',
+    summary: 'All connections, streams or file descriptors are in use, so new ones are rejected',
+    remedy: connectionsRemedy,
+    limits: connectionLimits,
+  },
+  overloaded: {
+    check: 'limits',
+    severity: 'warning',
+    summary: 'A gateway or the leader keeps rejecting requests that it has no capacity for',
+    remedy:
+      'Reduce or batch the requests, add gateways, or check the disks and links of the voters.',
+    limits: ['limits.uncommittedMaxBytes', 'overloaded', 'Buffered etcd calls per server'],
+  },
+  tableLow: {
+    check: 'limits',
+    severity: 'warning',
+    summary: 'A table, such as that of tokens, schedules or jobs, is at least 90 % full',
+    remedy: tableRemedy,
+    limits: tableLimits,
+  },
+  tableFull: {
+    check: 'limits',
+    severity: 'error',
+    summary: 'A table, such as that of tokens, schedules or jobs, is full and rejects new entries',
+    remedy: tableRemedy,
+    limits: tableLimits,
+  },
+} as const satisfies ConditionDefinitions;

@@ -4,7 +4,11 @@ import { etcdError } from '../wire/errors.ts';
 /** Limit on the requests and responses that one member holds for all its etcd clients. */
 export const bufferedMaxBytes = 512 * mebibyte;
 
-export type MemoryBudget = { usedBytes: number; readonly maxBytes: number };
+/** A call this small, such as a deletion or a keep-alive, may exceed the budget by `spareFraction`. */
+const smallCallMaxBytes = 4096;
+const spareFraction = 1 / 16;
+
+export type MemoryBudget = { usedBytes: number; readonly maxBytes: number; onRefused?(): void };
 
 /** One call's share of the member's memory budget. */
 export class Reservation {
@@ -20,7 +24,10 @@ export class Reservation {
   reserve(bytes: number): void {
     const budget = this.#budget;
     if (this.#isClosed) throw etcdError('timedOut', 'the call has ended');
-    if (budget.usedBytes + bytes > budget.maxBytes) {
+    const spareBytes =
+      this.#bytes + bytes > smallCallMaxBytes ? 0 : spareFraction * budget.maxBytes;
+    if (budget.usedBytes + bytes > budget.maxBytes + spareBytes) {
+      budget.onRefused?.();
       const limit = `${budget.maxBytes / mebibyte} MiB`;
       throw etcdError('tooManyRequests', `requests and responses exceed ${limit}; read in pages`);
     }

@@ -2,6 +2,7 @@ import { createServer, type Server } from 'node:http';
 import type { ServerHttp2Session } from 'node:http2';
 import type { AddressInfo, Socket } from 'node:net';
 import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
+import { ConnectionLimiter } from '../../common/platform/connection-limiter.ts';
 import { type Connection, TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { listenWithRetry } from '../../transport/grpc/listen-retry.ts';
 import { rejectPlaintext } from '../../transport/grpc/tls-required.ts';
@@ -27,6 +28,7 @@ export type ListenerOptions = {
 
 /** Serves gRPC and the JSON routes on one port, with TLS as the security mode demands. */
 export class EtcdListener {
+  readonly connections: ConnectionLimiter;
   readonly #api: EtcdApi;
   readonly #options: ListenerOptions;
   readonly #server: Server;
@@ -62,14 +64,13 @@ export class EtcdListener {
     this.#startHttpParser = socket => {
       for (const listener of listeners) listener.call(server, socket);
     };
-    server.removeAllListeners('connection').on('connection', socket => {
+    this.connections = new ConnectionLimiter(options.connectionsMax);
+    server.removeAllListeners('connection').on('connection', (socket: Socket) => {
+      const address = socket.remoteAddress ?? 'unknown address';
+      const refusal = this.connections.admit(socket);
+      if (refusal !== undefined) return options.refused(address, refusal);
       this.#sockets.add(socket.once('close', () => this.#sockets.delete(socket)));
       this.#acceptor.accept(socket);
-    });
-    server.maxConnections = options.connectionsMax;
-    server.on('drop', data => {
-      const reason = `the limit of ${options.connectionsMax} connections is reached`;
-      options.refused(data?.remoteAddress ?? 'unknown address', reason);
     });
     this.#server = server;
   }

@@ -1,4 +1,6 @@
 import type { Type } from 'protobufjs';
+import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { OverloadDetector, reportUsage, type Usage } from '../../common/conditions/usage.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 import type { Call, ResponseStream } from '../core/call.ts';
@@ -14,12 +16,19 @@ import { WatchHub } from './watch-hub.ts';
 const leaderlessTimeoutsMax = 3;
 /** Maximum number of Watch and LeaseKeepAlive calls on one member. */
 const streamsMax = 10_000;
+/** Further streams for keep-alives, so that watches cannot make leases expire. */
+const spareStreamsMax = 10_000;
 
 /** The checks and the error handling that all calls share, over gRPC and over JSON. */
 export class EtcdApi {
   readonly member: EtcdMember;
   readonly #hub: WatchHub;
-  readonly #budget: MemoryBudget = { usedBytes: 0, maxBytes: bufferedMaxBytes };
+  readonly #budget: MemoryBudget = {
+    usedBytes: 0,
+    maxBytes: bufferedMaxBytes,
+    onRefused: () => this.#overload.recordRejection(),
+  };
+  readonly #overload = new OverloadDetector();
   /** The last caller on each connection, so that its token is hashed only once. */
   readonly #callers = new WeakMap<Connection, EtcdCaller>();
   readonly #streams = new Map<ResponseStream, Call>();
@@ -42,6 +51,18 @@ export class EtcdApi {
 
   get isIdle(): boolean {
     return this.#unaryCallCount === 0;
+  }
+
+  /** Reports the limits on connections, streams and buffered bytes. */
+  listConditions(connections: Usage): ConditionReport[] {
+    const owner = this.member.context.nodeId;
+    const remedy = 'Share one etcd client per process, or spread the clients over more members.';
+    const streams = { count: this.#streams.size, max: streamsMax };
+    return [
+      ...reportUsage('connections', connections, { owner, items: 'etcd connections', remedy }),
+      ...reportUsage('connections', streams, { owner, items: 'etcd streams', remedy }),
+      ...this.#overload.report(`the etcd API of ${owner}`),
+    ];
   }
 
   /** Close the call's `memory` when it ends. */
@@ -91,7 +112,7 @@ export class EtcdApi {
     try {
       await this.#admit(method, call);
       this.#throwIfDiverged();
-      if (this.#streams.size >= streamsMax) {
+      if (this.#streams.size >= streamsMax + (method.isRemedy ? spareStreamsMax : 0)) {
         throw etcdError('tooManyRequests', `this member has ${streamsMax} open streams`);
       }
       this.#streams.set(responses, call);

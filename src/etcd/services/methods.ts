@@ -35,7 +35,10 @@ type MethodRule = {
   readonly access: AccessRule;
   /** A lower limit on the request, for a call that needs no credentials. */
   readonly requestMaxBytes?: number;
-} & ({ readonly unary: UnaryHandler } | { readonly stream: StreamHandler });
+} & (
+  | { readonly unary: UnaryHandler }
+  | { readonly stream: StreamHandler; readonly isRemedy?: true }
+);
 
 export type Method = MethodRule & { readonly requestType: Type; readonly responseType: Type };
 export type UnaryMethod = Extract<Method, { readonly unary: UnaryHandler }>;
@@ -69,6 +72,7 @@ const rules: Readonly<Record<string, MethodRule>> = {
     routes: ['lease/keepalive'],
     access: authenticated,
     stream: ({ member }, ...rest) => keepAlive(member, ...rest),
+    isRemedy: true,
   },
   'Lease/LeaseTimeToLive': unary(
     authenticated,

@@ -42,6 +42,7 @@ export async function serveRequest(
     const problem = toProblem(blameGateway(error, context), ctx.state);
     if (problem.status === 401 || problem.status === 403)
       logDenial(ctx, context, route.routeName(), problem.detail);
+    if (problem.code === 'overloaded') context.limiter.overload.recordRejection();
     if (problem.code === 'internal') context.onError(ctx.state.requestId, error as Error);
     sendProblem(ctx, problem);
   }
@@ -60,6 +61,7 @@ export async function serveRequest(
 /** Rejects a request without running its route or throwing, which keeps overload cheap. */
 function shed(ctx: Exchange, { limiter }: GatewayContext): void {
   if (ctx.method !== 'GET' && ctx.method !== 'HEAD') limiter.countRefusal();
+  limiter.overload.recordRejection();
   sendProblem(ctx, toProblem(queueTimeoutError, ctx.state));
 }
 

@@ -1,12 +1,21 @@
 import { randomUUID } from 'node:crypto';
-import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
 import type { Socket } from 'node:net';
-import { createProblem } from '../../api/core/problem.ts';
+import { createProblem, RequestProblem } from '../../api/core/problem.ts';
+import type { Usage } from '../../common/conditions/usage.ts';
+import { type DescriptorBudget, getDescriptorBudget } from '../../common/platform/descriptors.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import { handleFramingErrors } from './guards/framing-errors.ts';
 import { securityHeaders } from './guards/origin-check.ts';
 import { type LastResponses, orderPipelinedRequests } from './guards/pipelining.ts';
 import { scheduleRequests } from './guards/request-scheduler.ts';
+import { claimSpareCapacity } from './guards/spare-capacity.ts';
 
 export type HttpLimits = {
   /** The maximum number of connections served concurrently. */
@@ -25,9 +34,13 @@ export const defaultHttpLimits: HttpLimits = {
   idleTimeoutMs: 120_000,
 };
 
-/** This many connections over the limit get a 503. Further ones are dropped without a response. */
+/**
+ * At least this many connections over the limit may send one remedy, or else get a 503. Further ones
+ * are dropped without a response.
+ */
 const overflowConnectionsMax = 64;
-const closeGraceMs = 1000;
+/** How long a connection over the limit may take to send its request, and to finish a remedy. */
+const [closeGraceMs, remedyGraceMs] = [1000, 30_000];
 const retryAfterSeconds = 1;
 /**
  * How often Node.js checks connections within one timeout period. By default it checks only every
@@ -41,8 +54,18 @@ export function createHttpServer(
   limits: HttpLimits = defaultHttpLimits,
   /** Streams have their own limit and do not count towards `connectionsMax`. */
   streams: Pick<StreamLimiter, 'count' | 'max'> = { count: 0, max: 0 },
-): Server {
-  const rejectedSockets = new WeakSet<Socket>();
+  descriptors = getDescriptorBudget(),
+): Server & { readonly getUsage: () => Usage } {
+  /** The connections over the limit, each with the timer that closes it. */
+  const rejectedSockets = new Map<Socket, NodeJS.Timeout>();
+  const closeAfter = (socket: Socket, delayMs: number): void => {
+    clearTimeout(rejectedSockets.get(socket));
+    rejectedSockets.set(
+      socket,
+      setTimeout(() => socket.destroy(), delayMs),
+    );
+  };
+  const refuse = (): RequestProblem => createRefusal(limits.connectionsMax, descriptors);
   const server = createServer({
     requireHostHeader: false,
     headersTimeout: limits.headersTimeoutMs,
@@ -52,8 +75,11 @@ export function createHttpServer(
   const lastResponses: LastResponses = new WeakMap();
   const scheduledListener = scheduleRequests(server, handle, rejectedSockets);
   const admit: RequestListener = (request, response) => {
-    if (rejectedSockets.has(request.socket)) rejectConnection(response, limits.connectionsMax);
-    else scheduledListener(request, response);
+    if (rejectedSockets.has(request.socket)) {
+      if (!admitOverflow(request, response, refuse)) return;
+      closeAfter(request.socket, remedyGraceMs);
+    }
+    scheduledListener(request, response);
   };
   server.on('request', orderPipelinedRequests(lastResponses, admit));
   server.maxConnections = limits.connectionsMax + streams.max + overflowConnectionsMax;
@@ -62,33 +88,51 @@ export function createHttpServer(
   // request, and Node's default of 5 s closes connections that a load balancer is about to reuse.
   server.keepAliveTimeout = 0;
   let connectionCount = 0;
+  const getUsage = () => ({ count: connectionCount - streams.count, max: limits.connectionsMax });
   server.on('connection', socket => {
+    const { isUsedUp } = descriptors;
+    if (isUsedUp && rejectedSockets.size >= overflowConnectionsMax) return void socket.destroy();
+    descriptors.track(socket);
     connectionCount += 1;
     socket.once('close', () => {
       connectionCount -= 1;
+      clearTimeout(rejectedSockets.get(socket));
+      rejectedSockets.delete(socket);
     });
-    if (connectionCount - streams.count <= limits.connectionsMax) return;
-    rejectedSockets.add(socket);
-    const timer = setTimeout(() => socket.destroy(), closeGraceMs);
-    socket.once('close', () => clearTimeout(timer));
+    if (isUsedUp || getUsage().count > limits.connectionsMax) closeAfter(socket, closeGraceMs);
   });
   handleFramingErrors(server, lastResponses);
-  return server;
+  return Object.assign(server, { getUsage });
 }
 
-function rejectConnection(response: ServerResponse, connectionsMax: number): void {
-  const problem = createProblem({
-    code: 'tooManyConnections',
-    detail: `this gateway has reached its limit of ${connectionsMax} connections`,
-    hint: 'Close unused connections, or raise limits.httpConnectionsMax in the configuration.',
-    outcome: 'rejected',
-    request: randomUUID(),
-  });
+/** Serves one remedy on a connection over the limit, and rejects any other request. */
+function admitOverflow(
+  request: IncomingMessage,
+  response: ServerResponse,
+  refuse: () => RequestProblem,
+): boolean {
+  response.setHeader('Connection', 'close');
+  if (claimSpareCapacity(request, refuse)) return true;
+  const { code, message: detail, hint, outcome } = refuse();
+  const problem = createProblem({ code, detail, hint, outcome, request: randomUUID() });
   response.writeHead(problem.status, {
     ...securityHeaders,
     'Content-Type': 'application/problem+json',
     'Retry-After': String(retryAfterSeconds),
-    Connection: 'close',
   });
   response.end(JSON.stringify(problem));
+  return false;
 }
+
+const createRefusal = (connectionsMax: number, descriptors: DescriptorBudget): RequestProblem =>
+  descriptors.isUsedUp
+    ? new RequestProblem(
+        'tooManyConnections',
+        `the limit on open files allows this gateway only ${descriptors.max} connections`,
+        'Close unused connections, or raise the limit (LimitNOFILE or ulimit -n).',
+      )
+    : new RequestProblem(
+        'tooManyConnections',
+        `this gateway has reached its limit of ${connectionsMax} connections`,
+        'Close unused connections, or raise limits.httpConnectionsMax in the configuration.',
+      );

@@ -2,9 +2,11 @@ import { expectResult, type ResultFor } from '../../api/core/operation-result.ts
 import { requireApplied } from '../../api/transaction-result.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
+import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { takePendingRefusal } from './guards/spare-capacity.ts';
 import type { WriteOptions } from './route.ts';
 
 /** The result of a transaction that was applied without aborting. */
@@ -35,6 +37,8 @@ export async function sendTransaction(
   transaction: Transaction,
   { deadlineMs, idempotency }: WriteOptions,
 ): Promise<TransactResponse> {
+  const refusal = isRemedyTransaction(transaction) ? undefined : takePendingRefusal(ctx.req);
+  if (refusal !== undefined) throw refusal;
   const response = await client.transact(transaction, { timeoutMs: deadlineMs, idempotency });
   setWriteHeaders(ctx, response);
   if (!response.isReplay) ctx.state.logIndex = response.index;

@@ -14,7 +14,7 @@ import { type WaitingClaim, WaitingWorkers } from './waiting-workers.ts';
 /** Delay before retrying a rejected proposal. */
 const retryDelayMs = 100;
 /** Maximum number of waiting claim requests. Further ones get an empty response. */
-const waitingClaimsMax = 100_000;
+export const waitingClaimsMax = 100_000;
 /** Longest time that a claim waits for the write that its worker announced. */
 const settleWaitMs = 5;
 

@@ -1,4 +1,5 @@
 import { quoteToken } from '../../common/tokenize.ts';
+import { operationsLevel } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { requireAtMost } from './invariants.ts';
@@ -54,6 +55,9 @@ function saveCertificate(draft: Draft, certificate: CertificateRecord): void {
     );
     certificates = certificates.withoutAll(expiredCertificates.map(({ serial }) => serial));
   }
-  requireAtMost(draft, certificates.size, authLimits.certificates, 'unexpired certificates');
+  // A full table must not keep a leaked certificate valid.
+  const isExempt = certificate.isRevoked && draft.level >= operationsLevel;
+  const countMax = isExempt ? authLimits.revokedCertificates : authLimits.certificates;
+  requireAtMost(draft, certificates.size, countMax, 'unexpired certificates');
   updateAuth(draft, { certificates });
 }

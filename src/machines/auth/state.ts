@@ -26,6 +26,8 @@ export const authLimits = {
   tokens: 10_000,
   tokenUsesPerEntry: 1000,
   certificates: 10_000,
+  /** From feature level 9 on, revocations may fill the table of certificates up to this size. */
+  revokedCertificates: 100_000,
   invitations: 16,
   auditRecords: 1000,
   labelBytes: 100,

@@ -69,4 +69,5 @@ export function isRemedy(operation: Operation, level = operationsLevel): boolean
 
 /** Whether a transaction holds only remedies, whichever branch runs. */
 export const isRemedyTransaction = ({ success, failure }: Transaction): boolean =>
-  [success, failure].every(branch => branch.every(operation => isRemedy(operation)));
+  success.every(operation => isRemedy(operation)) &&
+  failure.every(operation => isRemedy(operation));

@@ -24,7 +24,7 @@ export const schedulesSlot: Slot<SchedulesState, 'schedules'> = {
   create: () => ({ schedules: PersistentMap.empty() }),
 };
 
-const schedulesMax = 10_000;
+export const schedulesMax = 10_000;
 /** Maximum number of missed occurrences of one schedule that fire together. */
 export const occurrencesPerFireMax = 100;
 

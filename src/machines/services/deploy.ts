@@ -31,8 +31,8 @@ import {
 import { findLimitViolation } from './unit-traits.ts';
 import { changeFleet } from './update.ts';
 
-const deploymentsMax = 1000;
-const instancesMax = 10_000;
+export const deploymentsMax = 1000;
+export const instancesMax = 10_000;
 /** The requester's name, for display. */
 export const requester = text({ max: 100 });
 

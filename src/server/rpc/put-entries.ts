@@ -1,4 +1,5 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
+import { OverloadDetector } from '../../common/conditions/usage.ts';
 import { checkAdmission } from '../../host/core/admission.ts';
 import { checkDiskSpace } from '../../host/core/disk-admission.ts';
 import type { PutEntriesReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
@@ -49,6 +50,8 @@ export function putEntries(
   chunkTimeoutMs = defaultChunkTimeoutMs,
 ): (call: Call) => StreamHandler<PutRequest> {
   const reassemblyBudget: ReassemblyBudget = { usedBytes: 0, maxBytes: reassemblyMaxBytes };
+  const overload = new OverloadDetector();
+  context.conditions.addSource(() => overload.report(context.nodeId));
   return call => {
     call.sendMetadata(new Metadata());
     const sender = new RpcCaller(call);
@@ -62,6 +65,7 @@ export function putEntries(
     call.on('cancelled', stop);
     call.on('close', stop);
     const write = (reply: PutEntriesReply): void => {
+      if (reply.refused?.reason === 'REFUSAL_OVERLOADED') overload.recordRejection();
       if (call.writableEnded) return;
       if (call.writableLength > replyBacklogMaxMessages) call.end();
       else call.write(reply);

@@ -6,6 +6,7 @@ import {
 } from '@grpc/grpc-js';
 import { HealthImplementation, type ServingStatus } from 'grpc-health-check';
 import type { Endpoint } from '../../common/addresses.ts';
+import type { Usage } from '../../common/conditions/usage.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 import { ConnectionIndex } from './call-security.ts';
@@ -25,6 +26,8 @@ export type GrpcServer = {
   listen(endpoint: Endpoint): Promise<void>;
   /** Stops listening on the endpoint. Its connections get a short time to drain. */
   stopListening(endpoint: Endpoint): void;
+  /** Returns the use of connections on each endpoint. */
+  listConnections(): readonly Usage[];
   close(): Promise<void>;
 };
 
@@ -90,6 +93,7 @@ export async function startGrpcServer(
   return {
     setHealth: servingStatus => health.setStatus('', servingStatus),
     listen,
+    listConnections: () => Array.from(listeners.values(), ({ listener }) => listener.connections),
     stopListening: address => {
       const removedListener = listeners.get(toGrpcAddress(address));
       listeners.delete(toGrpcAddress(address));

@@ -1,6 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
 import { handshakeRecordType } from '../../common/network.ts';
+import { ConnectionLimiter } from '../../common/platform/connection-limiter.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { type Connection, TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { type ListenRetryOptions, listenWithRetry } from './listen-retry.ts';
@@ -26,6 +27,7 @@ const http2Preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
  * connections open forever, and cannot bind a port again after a failed attempt.
  */
 export class Listener {
+  readonly connections: ConnectionLimiter;
   readonly #server: Server;
   readonly #options: ListenerOptions;
   /** Sockets that have not been admitted. */
@@ -48,11 +50,7 @@ export class Listener {
         allowsPlaintext: socket => !this.#admittedSockets.has(socket),
       });
     this.#server = createServer({ allowHalfOpen: true }, socket => this.#accept(socket));
-    this.#server.maxConnections = options.connectionsMax;
-    this.#server.on('drop', data => {
-      const limitMessage = `the limit of ${options.connectionsMax} connections is reached`;
-      options.refused(data?.remoteAddress ?? 'unknown address', limitMessage);
-    });
+    this.connections = new ConnectionLimiter(options.connectionsMax);
   }
 
   /** Starts listening. Throws a StartupError on failure. */
@@ -84,11 +82,16 @@ export class Listener {
   }
 
   #accept(socket: Socket): void {
+    const address = socket.remoteAddress ?? 'unknown address';
+    const refusal = this.connections.admit(socket);
+    if (refusal !== undefined) {
+      this.#options.refused(address, refusal);
+      return;
+    }
     if (this.#acceptor !== undefined) {
       this.#acceptor.accept(socket);
       return;
     }
-    const address = socket.remoteAddress ?? 'unknown address';
     this.#awaitPreface({
       socket,
       address,

@@ -9,7 +9,6 @@ import {
 } from '../../storage/archive/archive-corruption.ts';
 import { countCrashPoints, tryCrashPoint } from '../../storage/crash-points.ts';
 import { dataDirectoryCases } from '../../storage/directory/data-directory-cases.ts';
-import { diskSpaceCases } from '../../storage/fs/disk-space-cases.ts';
 import { checkBitFlips } from '../../storage/log/bit-flips.ts';
 import { checkRunningLog } from '../../storage/log/scrub-checks.ts';
 import { writeThroughCases } from '../../storage/log/write-through-cases.ts';
@@ -58,7 +57,6 @@ export const checkers: readonly Checker[] = [
       (await checkDropped()) ??
       [...(await checkArchiveCorruption()), ...(await checkArchiveCrashes(5))][0],
   },
-  { name: 'disk space', modules: ['storage'], cases: () => diskSpaceCases },
   { name: 'log scrubbing', modules: ['storage'], run: checkRunningLog },
   { name: 'bit flips', modules: ['storage'], run: async () => (await checkBitFlips())[0] },
   {

@@ -1,7 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { OverloadDetector } from '../../../common/conditions/usage.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Exchange } from '../exchange.ts';
 import { requireTimeLeftMs } from '../request-state.ts';
+import { claimSpareCapacity } from './spare-capacity.ts';
 
 /** The latency target for admitted writes, well below the default request deadline. */
 const targetLatencyMs = 2000;
@@ -19,6 +21,8 @@ const sampleWeight = 1 / 16;
 const retryAfterMs = 1000;
 /** The longest delay imposed on a client that keeps retrying too early. */
 const backoffMaxMs = 4 * retryAfterMs;
+/** Capacity beyond the limits, for writes that delete, revoke or finish work. */
+const [spareWritesMax, spareMaxBytes] = [64, 4 * 1024 * 1024];
 
 /** Allocated once, because under overload it is thrown thousands of times. */
 const overloadedError = new ClusterError(
@@ -43,6 +47,8 @@ type AdmittedWrite = {
  * with `overloaded` (HTTP 429), and so are writes whose deadline is too close for the recent latency.
  */
 export class ConcurrencyLimiter {
+  readonly overload = new OverloadDetector();
+  readonly #spare = { writes: 0, bytes: 0 };
   readonly #concurrencyLimitMax: number;
   readonly #inFlightBytesMax: number;
   readonly #hasLeader: () => boolean;
@@ -95,17 +101,10 @@ export class ConcurrencyLimiter {
   async run(ctx: Exchange, run: () => Promise<void>): Promise<void> {
     const { req, state } = ctx;
     const backoffMs = this.#backoffBySocket.has(req.socket) ? await this.#delayEarlyRetry(ctx) : 0;
-    const contentLength = Number(req.headers['content-length'] ?? 0);
-    const exceedsByteLimit =
-      this.#bytesInFlight > 0 && this.#bytesInFlight + contentLength > this.#inFlightBytesMax;
-    if (exceedsByteLimit || this.#writesInFlight >= this.#limit || this.#wouldTimeOut(ctx)) {
-      const nextBackoffMs = Math.min(Math.max(retryAfterMs, 2 * backoffMs), backoffMaxMs);
-      this.#backoffBySocket.set(req.socket, {
-        untilMs: this.#nowMs() + nextBackoffMs,
-        ms: nextBackoffMs,
-      });
-      this.#rejectedCount += 1;
-      throw overloadedError;
+    if (!this.#hasRoom(ctx)) {
+      const refuse = (): Error => this.#refuse(ctx, backoffMs);
+      if (this.#spare.writes >= spareWritesMax || !claimSpareCapacity(req, refuse)) throw refuse();
+      return this.#runOnSpare(ctx, run);
     }
     const write = this.#admit();
     state.permit = {
@@ -127,6 +126,40 @@ export class ConcurrencyLimiter {
       if (isMeasured && (hasSucceeded || latencyMs > targetLatencyMs))
         this.#adjustLimit(Math.max(write.concurrency, this.#writesInFlight), latencyMs);
       this.#release(write);
+    }
+  }
+
+  #hasRoom(ctx: Exchange): boolean {
+    const contentLength = Number(ctx.req.headers['content-length'] ?? 0);
+    const exceedsByteLimit =
+      this.#bytesInFlight > 0 && this.#bytesInFlight + contentLength > this.#inFlightBytesMax;
+    return !exceedsByteLimit && this.#writesInFlight < this.#limit && !this.#wouldTimeOut(ctx);
+  }
+
+  #refuse({ req }: Exchange, lastBackoffMs: number): Error {
+    const ms = Math.min(Math.max(retryAfterMs, 2 * lastBackoffMs), backoffMaxMs);
+    this.#backoffBySocket.set(req.socket, { untilMs: this.#nowMs() + ms, ms });
+    this.#rejectedCount += 1;
+    return overloadedError;
+  }
+
+  async #runOnSpare({ state }: Exchange, run: () => Promise<void>): Promise<void> {
+    const spare = this.#spare;
+    let ownBytes = 0;
+    const addBytes = (bytes: number): Error | undefined => {
+      ownBytes += bytes;
+      spare.bytes += bytes;
+      return spare.bytes > spareMaxBytes ? overloadedError : undefined;
+    };
+    // A remedy is never a long poll, so it has no reason to release its slot early.
+    state.permit = { addBytes, release: () => undefined };
+    spare.writes += 1;
+    try {
+      await run();
+    } finally {
+      spare.writes -= 1;
+      spare.bytes -= ownBytes;
+      delete state.permit;
     }
   }
 

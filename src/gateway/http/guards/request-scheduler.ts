@@ -2,6 +2,7 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'n
 import type { Socket } from 'node:net';
 import { peekDeadlineMs } from '../request/parameters.ts';
 import { RequestQueue } from './request-queue.ts';
+import { isRemedyRequest } from './spare-capacity.ts';
 
 /** The time budget for starting requests in one event-loop iteration. */
 const timeSliceMs = 2;
@@ -40,7 +41,7 @@ export const isShed = (request: TimedRequest): boolean => request[isShedKey] ===
 export function scheduleRequests(
   server: Server,
   handle: RequestListener,
-  rejectedSockets = new WeakSet<Socket>(),
+  rejectedSockets: Pick<Set<Socket>, 'has'> = new Set(),
 ): RequestListener {
   const queue = new RequestQueue<Entry>();
   let isScheduled = false;
@@ -74,7 +75,8 @@ export function scheduleRequests(
   return (request: TimedRequest, response) => {
     const nowMs = performance.now();
     request[arrivalTimeKey] = nowMs;
-    queue.add({ request, response, lateAtMs: nowMs + queueTimeFraction * peekDeadlineMs(request) });
+    const lateAtMs = nowMs + queueTimeFraction * peekDeadlineMs(request);
+    queue.add({ request, response, lateAtMs }, queue.hasBacklog && isRemedyRequest(request));
     scheduleTimeSlice();
   };
 }

@@ -1,0 +1,31 @@
+import { reportDescriptors, reportUsage } from '../../common/conditions/usage.ts';
+import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
+import { listTableConditions } from '../../host/core/table-conditions.ts';
+import { waitingClaimsMax } from '../../host/jobs/dispatcher.ts';
+import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';
+import type { ServerContext } from '../core/server-context.ts';
+
+/** Reports the server's connections, file descriptors and waiting claims, and the cluster's tables. */
+export function reportServerLimits(context: ServerContext, grpc: GrpcServer): void {
+  const { conditions, nodeId: owner, dispatcher, applyLoop, host } = context;
+  conditions.addSource(() => [
+    ...grpc.listConnections().flatMap(usage =>
+      reportUsage('connections', usage, {
+        owner,
+        items: 'gRPC connections',
+        remedy: 'Share one client per process, close unused clients, or use HTTP gateways.',
+      }),
+    ),
+    ...reportDescriptors(owner, getDescriptorBudget()),
+    ...reportUsage(
+      'connections',
+      { count: dispatcher.waitingCount, max: waitingClaimsMax },
+      {
+        owner,
+        items: 'waiting job claims',
+        remedy: 'Run fewer workers with a higher concurrency.',
+      },
+    ),
+    ...listTableConditions(applyLoop.state.states, host.wallNow()),
+  ]);
+}

@@ -1,0 +1,15 @@
+import { connectionCases } from '../../common/platform/connection-cases.ts';
+import { spareCapacityCases } from '../../gateway/spare-capacity-cases.ts';
+import { tableCases } from '../../host/core/table-cases.ts';
+import { fullDiskCases } from '../../server/full-disk-cases.ts';
+import { diskSpaceCases } from '../../storage/fs/disk-space-cases.ts';
+import type { Checker } from '../checker.ts';
+
+/** Checkers for exhausted resources, cheapest first. */
+export const checkers: readonly Checker[] = Object.entries({
+  'connection limits': connectionCases,
+  'disk space': diskSpaceCases,
+  'full tables': tableCases,
+  'spare capacity': spareCapacityCases,
+  'full disks': fullDiskCases,
+}).map(([name, cases]) => ({ name, focus: 'limits', cases: () => cases }));
