@@ -38,7 +38,8 @@ class Fixture {
 
   async fill(servers: readonly string[]): Promise<void> {
     const causes = servers.map(id => `(?=.*the disk of ${id} is full)`);
-    await this.setFree(servers, 1000, new RegExp(causes.join('')));
+    // Less than the reserve of 64 KiB, but more than the quarter of it at which claims pause.
+    await this.setFree(servers, 20_000, new RegExp(causes.join('')));
   }
 
   async listFollowers(): Promise<string[]> {

@@ -14,7 +14,7 @@ export const memberConditions = {
     severity: 'warning',
     summary: 'At least 80 % of the memory quota is used',
     remedy: 'Delete keys or finished jobs, or give the servers that set the quota more memory.',
-    limits: ['limits.memoryQuotaBytes'],
+    limits: ['limits.memoryQuotaBytes', 'quotaExceeded'],
   },
   memberTooSmall: {
     check: 'quota',

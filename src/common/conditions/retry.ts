@@ -19,7 +19,7 @@ export const retryConditions = {
     severity: 'error',
     summary: 'Writes with a new idempotency key are refused',
     remedy: keysRemedy,
-    limits: ['limits.idempotencyMaxBytes'],
+    limits: ['limits.idempotencyMaxBytes', 'idempotencyFull'],
   },
   retryWindowShort: {
     check: 'limits',
@@ -27,20 +27,20 @@ export const retryConditions = {
     summary:
       'The records of SDK writes are evicted early, so retries can end with an unknown outcome',
     remedy: 'Have the caller reuse one client instead of creating one for each write.',
-    limits: ['stateLimits.calls.maxBytes'],
+    limits: ['Client sessions; records of SDK writes'],
   },
   sessionsNearlyFull: {
     check: 'limits',
     severity: 'warning',
     summary: 'New sessions nearly fill the session table within a minute',
     remedy: sessionsRemedy,
-    limits: ['stateLimits.sessions.sessionsMax'],
+    limits: ['Client sessions; records of SDK writes'],
   },
   sessionsFull: {
     check: 'limits',
     severity: 'error',
     summary: 'Sessions are evicted within a minute, so retries can end with an unknown outcome',
     remedy: sessionsRemedy,
-    limits: ['stateLimits.sessions.sessionsMax'],
+    limits: ['Client sessions; records of SDK writes'],
   },
 } as const satisfies ConditionDefinitions;

@@ -3,28 +3,32 @@ import { operationsLevel } from '../../../src/common/types.ts';
 import { listTableConditions } from '../../../src/host/core/table-conditions.ts';
 import { authLimits } from '../../../src/machines/auth/state.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
-import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import { machines, type Operation } from '../../../src/machines/runtime/registry.ts';
 import { isRemedy } from '../../../src/machines/runtime/remedies.ts';
 import { schedulesMax } from '../../../src/machines/schedules/machine.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { txn } from '../../fixtures/commands.ts';
-import { ServicesHarness } from '../../fixtures/services-harness.ts';
 import { addJob, claimJobs, jsonOfSize, putSchedule } from '../../fixtures/state-fillers.ts';
-import { createToken } from '../../machines/auth/secured-log.ts';
+import { admin, createToken, SecuredLog } from '../../machines/auth/secured-log.ts';
 
 const farFutureMs = 2 ** 45;
 
-class TableLog extends ServicesHarness {
+class TableLog extends SecuredLog {
+  constructor(level = operationsLevel) {
+    super();
+    this.run({ type: 'raiseLevel', level });
+  }
+
   /** Applies `create` for each number from `from` up to, but not including, `to`. */
   fill(from: number, to: number, create: (id: string) => Operation): void {
     for (let start = from; start < to; start += 1000) {
       const length = Math.min(1000, to - start);
-      this.do(...Array.from({ length }, (_, index) => create(String(start + index))));
+      this.expect('done', admin, ...Array.from({ length }, (_, index) => create(String(start + index))));
     }
   }
 
   accepts(operation: Operation): boolean {
-    return this.transact(txn(operation)).type === 'done';
+    return this.send(admin, txn(operation)).type === 'done';
   }
 
   get codes(): string[] {
@@ -53,7 +57,7 @@ const tables: Readonly<Record<string, Table>> = {
   },
   tokens: {
     max: authLimits.tokens,
-    create: id => createToken(id, 'owner'),
+    create: id => createToken(id, 'admin'),
     remove: id => ({ op: 'auth.revokeToken', id }),
   },
   invitations: {
@@ -76,14 +80,14 @@ const tables: Readonly<Record<string, Table>> = {
 
 function fillAndRemove(name: string, { max, create, remove }: Table): void {
   const log = new TableLog();
-  if (name === 'tokens') log.do(addUser('owner'));
-  log.fill(0, max / 2, create);
+  // The user admin and its token take one place.
+  log.fill(['users', 'tokens'].includes(name) ? 1 : 0, max / 2, create);
   assert.deepEqual(log.codes, []);
   log.fill(max / 2, max - 1, create);
   assert.deepEqual(log.codes, ['tableLow']);
   assert.deepEqual([log.accepts(create('last')), log.accepts(create('excess'))], [true, false]);
   assert.deepEqual(log.codes, ['tableFull']);
-  assert.ok(isRemedy(remove('0')) && log.accepts(remove('0')));
+  assert.ok(isRemedy(remove('1')) && log.accepts(remove('1')));
   assert.deepEqual(log.codes, ['tableLow']);
   assert.ok(log.accepts(create('excess')));
 }
@@ -121,9 +125,19 @@ export const tableCases: readonly Case[] = [
       const { table } = log.state.states['jobs'] as JobsState;
       const { token = 0 } = table.find('job0')?.run ?? {};
       const result = jsonOfSize(60_000);
-      log.do({ op: 'jobs.settle', words: [{ type: 'complete', id: 'job0', token, result }] });
+      log.expect('done', admin, { op: 'jobs.settle', words: [{ type: 'complete', id: 'job0', token, result }] });
       assert.equal(table.countOf('done'), 1);
       assert.ok(log.accepts({ op: 'jobs.delete', id: 'job0' }));
+    },
+  },
+  {
+    title: 'every operation that deletes, revokes, renews or releases is a remedy',
+    run: () => {
+      const pattern = /\.(delete|remove|revoke|clean|trim|compact|expire|renew|release|leave)/;
+      const missing = machines
+        .flatMap(({ name, operations }) => Object.keys(operations).map(op => `${name}.${op}`))
+        .filter(op => pattern.test(op) && !isRemedy({ op } as Operation));
+      assert.deepEqual(missing, []);
     },
   },
   {

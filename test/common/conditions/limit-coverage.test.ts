@@ -1,0 +1,102 @@
+import { readFileSync } from 'node:fs';
+import test from 'ava';
+import { problemTypes } from '../../../src/api/core/problem.ts';
+import { conditionRegistry } from '../../../src/common/conditions/registry.ts';
+
+/** Limits that no condition reports, by the reason why none is needed. */
+const exemptLimits: Readonly<Record<string, readonly string[]>> = {
+  'bounds one request or definition, which fails alone with an error that names the limit': [
+    'limits.bodyMaxBytes',
+    'tooLarge',
+    'tooMuch',
+    'headersTooLarge',
+    'rangeTooLarge',
+    'Key',
+    'HTTP body',
+    'SDK transaction, read response, one watched revision',
+    'Comparisons and operations per transaction',
+    'Values returned by a transaction or `prev`',
+    'Keys sorted, or compared and deleted in one transaction',
+    'Lock name, holder, content type',
+    'Journal object nesting',
+    'Jobs per batch',
+    'Job payload',
+    'Job result',
+    'Job error or progress',
+    'Queue name, job type',
+    'Job ID',
+    'Queue `keep`',
+    'Custom state machines per server; versions in one definition',
+    'Name of a custom state machine, command or query',
+    'Its input; query result; command result',
+    'Roles per user; grants per role',
+    'User or role name; token label; grant prefix',
+    'Specification of a service with its files; of a deployment',
+    'Volumes and bind mounts per service',
+  ],
+  'tunes performance or logging, and rejects nothing': [
+    'limits.tailMaxBytes',
+    'limits.pullDepthMax',
+    'limits.snapshotIntervalBytes',
+    'limits.checkBytesPerSecond',
+    'limits.slowRequestMs',
+  ],
+  'drops the oldest data by design, so being at the limit is the normal state': [
+    'limits.historyMaxRevisions',
+    'limits.historyMaxBytes',
+    'limits.historyMaxHours',
+    'retention.entriesMaxBytes',
+    'retention.entriesMaxHours',
+    'Retained job events',
+    'Audit records',
+  ],
+  'is counted inside one client or connection, which gets the error': [
+    'Watches per SDK client',
+    'Watches per client or gateway that cannot share a stream, because their grants are limited or 32 shared streams are open',
+    'Watches of a shared stream replaying history at once',
+    'gRPC streams per connection',
+  ],
+  'is reached only by an admin, whose membership change is refused': ['Members'],
+  'gives the answer that any held lock can give': ['Waiters per lock'],
+};
+
+/** Returns the first cell of each table row. Another test keeps the settings equal to the schema. */
+function listRows(page: string): string[] {
+  const rows = readFileSync(`docs/reference/${page}.md`, 'utf8').matchAll(
+    /^\| (.+?) \|.*\n(?!\|-)/gm,
+  );
+  return Array.from(rows, ([, cell = '']) => cell);
+}
+
+const settings = listRows('configuration')
+  .map(cell => cell.replaceAll('`', ''))
+  .filter(key => /^(limits|retention)\./.test(key));
+const errorCodes = Object.entries(problemTypes)
+  .filter(
+    ([code, { status }]) =>
+      [413, 429, 431, 507].includes(status) ||
+      /full|limit|quota|exceeded|exhausted|too(Many|Much|Large)/i.test(code),
+  )
+  .map(([code]) => code);
+const limits = [...settings, ...errorCodes, ...listRows('limits')];
+const reported = Object.values(conditionRegistry).flatMap(({ limits = [] }) => limits);
+const exempt = Object.values(exemptLimits).flat();
+
+test('every setting, documented limit and exhaustion error has a condition or a reason for none', t => {
+  t.deepEqual(
+    limits.filter(limit => !reported.includes(limit) && !exempt.includes(limit)),
+    [],
+    'name the limit in the `limits` of a condition, or classify it in this file',
+  );
+});
+
+test('conditions and exemptions name only limits that exist, and no limit has both', t => {
+  t.deepEqual(
+    [...reported, ...exempt].filter(limit => !limits.includes(limit)),
+    [],
+  );
+  t.deepEqual(
+    exempt.filter(limit => reported.includes(limit)),
+    [],
+  );
+});
