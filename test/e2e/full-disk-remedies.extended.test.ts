@@ -9,7 +9,12 @@ const test = testUnless(missingNamespaces());
 
 test('a token can be revoked while another program keeps the disk of the data, logs and mirrors full, across a restart', async t => {
   const disk = mountSmallDisk(t, 48);
-  const options = { count: 1, security: 'require', hasTextRecords: true, hasDatabase: true } as const;
+  const options = {
+    count: 1,
+    security: 'require',
+    hasTextRecords: true,
+    hasDatabase: true,
+  } as const;
   const cluster = await TestCluster.create(t, options);
   const root = join(disk, 'data');
   mkdirSync(root);

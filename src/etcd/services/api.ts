@@ -1,6 +1,6 @@
 import type { Type } from 'protobufjs';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { OverloadDetector, reportUsage, type Usage } from '../../common/conditions/usage.ts';
+import { OverloadDetector, reportUsage, type Usage } from '../../common/resource-usage.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 import type { Call, ResponseStream } from '../core/call.ts';

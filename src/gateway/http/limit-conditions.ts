@@ -1,4 +1,4 @@
-import { reportDescriptors, reportUsage, type Usage } from '../../common/conditions/usage.ts';
+import { reportDescriptors, reportUsage, type Usage } from '../../common/resource-usage.ts';
 import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
 import type { GatewayContext } from './context.ts';
 

@@ -1,6 +1,6 @@
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { reportUsage } from '../../common/conditions/usage.ts';
+import { reportUsage } from '../../common/resource-usage.ts';
 import { authLimits, authSlot, isTokenValid, listValues } from '../../machines/auth/state.ts';
 import type { Slot, States } from '../../machines/contract/draft.ts';
 import { customLimits } from '../../machines/custom/limits.ts';

@@ -1,4 +1,4 @@
-import { reportDescriptors, reportUsage } from '../../common/conditions/usage.ts';
+import { reportDescriptors, reportUsage } from '../../common/resource-usage.ts';
 import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
 import { listTableConditions } from '../../host/core/table-conditions.ts';
 import { waitingClaimsMax } from '../../host/jobs/dispatcher.ts';

@@ -1,5 +1,5 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
-import { OverloadDetector } from '../../common/conditions/usage.ts';
+import { OverloadDetector } from '../../common/resource-usage.ts';
 import { checkAdmission } from '../../host/core/admission.ts';
 import { checkDiskSpace } from '../../host/core/disk-admission.ts';
 import type { PutEntriesReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';

@@ -6,7 +6,7 @@ import {
 } from '@grpc/grpc-js';
 import { HealthImplementation, type ServingStatus } from 'grpc-health-check';
 import type { Endpoint } from '../../common/addresses.ts';
-import type { Usage } from '../../common/conditions/usage.ts';
+import type { Usage } from '../../common/resource-usage.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 import { ConnectionIndex } from './call-security.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
-import { OverloadDetector, reportDescriptors } from '../../../src/common/conditions/usage.ts';
+import { OverloadDetector, reportDescriptors } from '../../../src/common/resource-usage.ts';
 import { ConnectionLimiter } from '../../../src/common/platform/connection-limiter.ts';
 import { DescriptorBudget } from '../../../src/common/platform/descriptors.ts';
 import type { Case } from '../../fixtures/cases.ts';

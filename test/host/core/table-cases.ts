@@ -23,7 +23,11 @@ class TableLog extends SecuredLog {
   fill(from: number, to: number, create: (id: string) => Operation): void {
     for (let start = from; start < to; start += 1000) {
       const length = Math.min(1000, to - start);
-      this.expect('done', admin, ...Array.from({ length }, (_, index) => create(String(start + index))));
+      this.expect(
+        'done',
+        admin,
+        ...Array.from({ length }, (_, index) => create(String(start + index))),
+      );
     }
   }
 
@@ -125,7 +129,10 @@ export const tableCases: readonly Case[] = [
       const { table } = log.state.states['jobs'] as JobsState;
       const { token = 0 } = table.find('job0')?.run ?? {};
       const result = jsonOfSize(60_000);
-      log.expect('done', admin, { op: 'jobs.settle', words: [{ type: 'complete', id: 'job0', token, result }] });
+      log.expect('done', admin, {
+        op: 'jobs.settle',
+        words: [{ type: 'complete', id: 'job0', token, result }],
+      });
       assert.equal(table.countOf('done'), 1);
       assert.ok(log.accepts({ op: 'jobs.delete', id: 'job0' }));
     },

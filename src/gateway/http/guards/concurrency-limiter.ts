@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { OverloadDetector } from '../../../common/conditions/usage.ts';
+import { OverloadDetector } from '../../../common/resource-usage.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Exchange } from '../exchange.ts';
 import { requireTimeLeftMs } from '../request-state.ts';
