@@ -354,6 +354,46 @@ groups:
         annotations:
           summary: Sessions are evicted within a minute, so retries can end with an unknown outcome{{ with $labels.server }} ({{ . }}){{ end }}
           description: Have the caller reuse one gRPC client instead of connecting for each write, or use the HTTP API.
+      - alert: GossipRaftConnectionsLow
+        expr: max by (job, server) (gossip_raft_condition{code="connectionsLow"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: At least 90 % of the connections, streams or file descriptors are in use{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Close unused connections, add gateways, or raise the named limit.
+      - alert: GossipRaftConnectionsExhausted
+        expr: max by (job, server) (gossip_raft_condition{code="connectionsExhausted"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: All connections, streams or file descriptors are in use, so new ones are rejected{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Close unused connections, add gateways, or raise the named limit.
+      - alert: GossipRaftOverloaded
+        expr: max by (job, server) (gossip_raft_condition{code="overloaded"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A gateway or the leader keeps rejecting requests that it has no capacity for{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Reduce or batch the requests, add gateways, or check the disks and links of the voters.
+      - alert: GossipRaftTableLow
+        expr: max by (job, server) (gossip_raft_condition{code="tableLow"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A table, such as that of tokens, schedules or jobs, is at least 90 % full{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Delete the entries that are no longer needed.
+      - alert: GossipRaftTableFull
+        expr: max by (job, server) (gossip_raft_condition{code="tableFull"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: A table, such as that of tokens, schedules or jobs, is full and rejects new entries{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Delete the entries that are no longer needed.
       - alert: GossipRaftCertificateExpired
         expr: max by (job, server) (gossip_raft_condition{code="certificateExpired"}) == 1
         for: 2m

@@ -1,5 +1,5 @@
-import type { DescriptorBudget } from './platform/descriptors.ts';
 import type { ConditionReport } from './conditions/condition.ts';
+import type { DescriptorBudget } from './platform/descriptors.ts';
 
 /** How much of a limited resource is in use. */
 export type Usage = { readonly count: number; readonly max: number };

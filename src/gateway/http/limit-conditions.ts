@@ -1,5 +1,5 @@
-import { reportDescriptors, reportUsage, type Usage } from '../../common/resource-usage.ts';
 import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
+import { reportDescriptors, reportUsage, type Usage } from '../../common/resource-usage.ts';
 import type { GatewayContext } from './context.ts';
 
 /** Reports the gateway's own limits: connections, streams, file descriptors and overload. */

@@ -8,8 +8,8 @@ import {
 } from 'node:http';
 import type { Socket } from 'node:net';
 import { createProblem, RequestProblem } from '../../api/core/problem.ts';
-import type { Usage } from '../../common/resource-usage.ts';
 import { type DescriptorBudget, getDescriptorBudget } from '../../common/platform/descriptors.ts';
+import type { Usage } from '../../common/resource-usage.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import { handleFramingErrors } from './guards/framing-errors.ts';
 import { securityHeaders } from './guards/origin-check.ts';

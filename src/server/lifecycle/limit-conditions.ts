@@ -1,5 +1,5 @@
-import { reportDescriptors, reportUsage } from '../../common/resource-usage.ts';
 import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
+import { reportDescriptors, reportUsage } from '../../common/resource-usage.ts';
 import { listTableConditions } from '../../host/core/table-conditions.ts';
 import { waitingClaimsMax } from '../../host/jobs/dispatcher.ts';
 import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';

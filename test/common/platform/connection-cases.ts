@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { Socket } from 'node:net';
-import { OverloadDetector, reportDescriptors } from '../../../src/common/resource-usage.ts';
 import { ConnectionLimiter } from '../../../src/common/platform/connection-limiter.ts';
 import { DescriptorBudget } from '../../../src/common/platform/descriptors.ts';
+import { OverloadDetector, reportDescriptors } from '../../../src/common/resource-usage.ts';
 import type { Case } from '../../fixtures/cases.ts';
 
 function admitMany(limiter: ConnectionLimiter, count: number): Socket[] {

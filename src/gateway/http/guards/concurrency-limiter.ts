@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { OverloadDetector } from '../../../common/resource-usage.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { OverloadDetector } from '../../../common/resource-usage.ts';
 import type { Exchange } from '../exchange.ts';
 import { requireTimeLeftMs } from '../request-state.ts';
 import { claimSpareCapacity } from './spare-capacity.ts';
