@@ -9,6 +9,7 @@ import { credentialMutants } from './credential-mutants.ts';
 import { customMutants } from './custom-mutants.ts';
 import { etcdMutants } from './etcd-mutants.ts';
 import { gatewayMutants } from './gateway-mutants.ts';
+import { hashMutants } from './hash-mutants.ts';
 import { historyMutants } from './history-mutants.ts';
 import { hostMutants } from './host-mutants.ts';
 import { identityMutants } from './identity-mutants.ts';
@@ -56,6 +57,7 @@ export const mutants: readonly Mutant[] = [
   ...leaseMutants,
   ...legacyMutants,
   ...memberMutants,
+  ...hashMutants,
   ...historyMutants,
   ...quotaMutants,
   ...limitMutants,

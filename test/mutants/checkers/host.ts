@@ -6,6 +6,8 @@ import { quotaManagerCases } from '../../host/core/quota-manager-cases.ts';
 import { upgradingCases } from '../../host/core/upgrading-cases.ts';
 import { managerCases } from '../../host/custom/manager-cases.ts';
 import { expiryCases } from '../../host/expiry-cases.ts';
+import { hashCases } from '../../host/integrity/hash-cases.ts';
+import { verifierCases } from '../../host/integrity/verifier-cases.ts';
 import { jobDispatcherCases } from '../../host/jobs/dispatcher-cases.ts';
 import { schedulerCases } from '../../host/jobs/scheduler-cases.ts';
 import { leaseCheckpointCases } from '../../host/leases/lease-checkpointer-cases.ts';
@@ -19,6 +21,8 @@ export const checkers: readonly Checker[] = [
   { name: 'configuration edits', modules: ['cli'], cases: () => editGuardCases },
   { name: 'quota selection', modules: ['host'], cases: () => quotaManagerCases },
   { name: 'machine rollout', modules: ['host'], cases: () => managerCases },
+  { name: 'state hashes', modules: ['host', 'machines'], cases: () => hashCases },
+  { name: 'state comparison', modules: ['host'], cases: () => verifierCases },
   { name: 'lease reads', modules: ['host'], cases: () => leaseReadCases },
   {
     name: 'lease checkpoints',
