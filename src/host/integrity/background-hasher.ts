@@ -5,15 +5,13 @@ import { hashState, type OwnCheckpoint } from './hash-state.ts';
 
 /** How long hashing runs before it lets the server handle messages. */
 const sliceMs = 2;
-/** A longer slice counts as this long: the process was probably paused, and not computing. */
-const countedSliceMaxMs = 10;
 
 type Options = Pick<HostContext, 'clock' | 'timers'> &
   Pick<Hashing, 'createHash'> & { readonly onHashed: (checkpoint: OwnCheckpoint) => void };
 
 /** Hashes one state at a time in short slices, and measures how long that takes. */
 export class BackgroundHasher {
-  /** The time spent on the last complete hash. */
+  /** The time spent on the faster of the last two hashes. A pause may have inflated the other. */
   costMs = 0;
   /** The time spent hashing since startup. */
   totalMs = 0;
@@ -22,6 +20,7 @@ export class BackgroundHasher {
   /** The monotonic time at which the last hash was completed. */
   finishedAtMs = Number.NEGATIVE_INFINITY;
   readonly #options: Options;
+  #lastCostMs = 0;
   #runningCostMs = 0;
   #cancelTimer: (() => void) | undefined;
 
@@ -62,14 +61,15 @@ export class BackgroundHasher {
       return;
     }
     this.#cancelTimer = undefined;
-    this.costMs = this.#runningCostMs;
+    this.costMs = Math.min(this.#lastCostMs, this.#runningCostMs);
+    this.#lastCostMs = this.#runningCostMs;
     this.finishedAtMs = clock.monotonicNow();
     onHashed(step.value);
   }
 
   #countSlice(startedAtMs: number): void {
     const durationMs = this.#options.clock.monotonicNow() - startedAtMs;
-    this.#runningCostMs += Math.min(durationMs, countedSliceMaxMs);
+    this.#runningCostMs += durationMs;
     this.totalMs += durationMs;
     this.longestSliceMs = Math.max(this.longestSliceMs, durationMs);
   }

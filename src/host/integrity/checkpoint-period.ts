@@ -22,7 +22,7 @@ export function choosePeriodExponent({
   isHurried,
 }: {
   readonly periodMinMs: number;
-  /** The time that the last hash took. */
+  /** The time that one hash takes. */
   readonly costMs: number;
   readonly memberCount: number;
   readonly isHurried: boolean;

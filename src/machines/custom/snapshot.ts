@@ -65,6 +65,11 @@ export const recordsSection = persisted({
       if (state !== undefined) yield* writeValue(state, noPlace);
     }
   },
+  // Removing a nondeterministic machine must end the difference that it has caused.
+  toCompared: (row): Row =>
+    row.type === 'machine' && !row.hasState
+      ? { ...row, revision: 0, checkpoint: { index: 0, revision: 0, hash: 0 } }
+      : row,
   restore: rows => {
     let records = PersistentMap.empty<MachineRecord>();
     const remainingRows = rows.values();

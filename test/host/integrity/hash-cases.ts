@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { hashState, type OwnCheckpoint } from '../../../src/host/integrity/hash-state.ts';
+import { customState, withRecord } from '../../../src/machines/custom/state.ts';
 import { defaultRetryRules } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import {
@@ -76,6 +77,19 @@ export const hashCases: readonly Case[] = [
       });
       assert.equal(first, second);
       assert.notEqual(first, computeHash(createCurrentLog().state));
+    },
+  },
+  {
+    title: 'the state hash ignores what a removed custom machine computed before its removal',
+    run() {
+      const hashWith = (hash: number): string => {
+        const { state } = createCurrentLog();
+        const checkpoint = { index: 1, revision: hash, hash };
+        const record = { name: 'dice', version: 1, revision: hash, state: undefined, checkpoint };
+        const custom = withRecord(customState(state.states), record);
+        return computeHash({ ...state, states: { ...state.states, custom } });
+      };
+      assert.equal(hashWith(1), hashWith(2));
     },
   },
   {

@@ -12,6 +12,8 @@ import { plantDifference, toSectionName } from '../../host/integrity/plant-diffe
 import { SimulatedCluster } from '../scale/simulated-cluster.ts';
 
 const shape = { voters: 3, nonVoters: 1 };
+/** If the current state has already been hashed, only the next rehash finds the damage. */
+const rehashTimeoutMs = 65_000;
 
 function plant({ process }: SimulatedServer, section: string): void {
   const state = process?.host.applyLoop.state ?? createReplicatedState();
@@ -23,7 +25,7 @@ async function detect(
   cluster: SimulatedCluster,
   server: SimulatedServer,
   section: string,
-  timeoutMs = 3000,
+  timeoutMs = rehashTimeoutMs,
 ): Promise<Comparison | undefined> {
   const verifier = server.process?.host.verifier;
   let comparison: Comparison | undefined;
@@ -59,7 +61,8 @@ test('a difference is detected under load, also on the leader', async t => {
   const cluster = await SimulatedCluster.start(shape);
   cluster.startClient();
   await cluster.run(3000);
-  const comparison = await detect(cluster, cluster.get(cluster.leader.identity.id), 'auth.users');
+  const leader = cluster.get(cluster.leader.identity.id);
+  const comparison = await detect(cluster, leader, 'auth.users', 10_000);
   t.deepEqual(comparison?.sections, ['auth.users']);
 });
 
@@ -67,7 +70,7 @@ test('the simulator fails if hashes differ without a planted fault', async t => 
   const cluster = await SimulatedCluster.start(shape);
   await cluster.run(300);
   plant(cluster.get('n3'), 'auth.users');
-  await t.throwsAsync(cluster.run(3000), { message: /state hashes .* differ .* auth\.users/ });
+  await t.throwsAsync(cluster.run(rehashTimeoutMs), { message: /state hashes .* differ .* auth\.users/ });
 });
 
 test('every member of a replication tree is compared under load', async t => {
