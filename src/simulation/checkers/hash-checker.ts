@@ -15,12 +15,15 @@ export class HashChecker {
 
   check(id: NodeId, { verdict, latestCheckpoint: own }: StateVerifier): void {
     if (this.#damagedServers.has(id)) return;
+    if (own !== undefined) this.#checkHash(id, own);
     const isExcused = verdict.type === 'noMajority' && this.#damagedServers.size > 0;
     assertInvariant(
       verdict.type === 'unknown' || verdict.type === 'agrees' || isExcused,
       `the state of ${id} is correct, but its verdict is ${verdict.type}`,
     );
-    if (own === undefined) return;
+  }
+
+  #checkHash(id: NodeId, own: OwnCheckpoint): void {
     const first = this.#firstByIndex.get(own.index);
     if (first === undefined) this.#firstByIndex.set(own.index, { ...own, id });
     if (first === undefined || first.hash === own.hash) return;

@@ -70,7 +70,9 @@ test('the simulator fails if hashes differ without a planted fault', async t => 
   const cluster = await SimulatedCluster.start(shape);
   await cluster.run(300);
   plant(cluster.get('n3'), 'auth.users');
-  await t.throwsAsync(cluster.run(rehashTimeoutMs), { message: /state hashes .* differ .* auth\.users/ });
+  await t.throwsAsync(cluster.run(rehashTimeoutMs), {
+    message: /state hashes .* differ .* auth\.users/,
+  });
 });
 
 test('every member of a replication tree is compared under load', async t => {
