@@ -15,6 +15,8 @@ import { readCpuTimeUs } from './queue-targets.ts';
 
 const burst = { clients: 64, count: 5000 };
 const value = 'v'.repeat(100);
+/** The history is part of the state, so a small state keeps less than the default. */
+const countRevisions = (keyCount: number): number => Math.min(keyCount, 100_000);
 
 const { values } = parseArgs({
   options: {
@@ -65,8 +67,10 @@ async function measure(cluster: TestCluster, keyCount: number): Promise<string[]
     cpuMs: cluster.ids.map(id => readCpuTimeUs([cluster.process(id)]) / 1000),
     atMs: performance.now(),
   });
-  // The period follows from the last two hashes, so both must be of the full state.
-  await writeUntilCompared(cluster, 250 * seconds);
+  await sendAll(buildRequests({ type: 'write' }, cluster.url), {
+    ...burst,
+    count: Math.max(burst.count, countRevisions(keyCount)),
+  });
   await writeUntilCompared(cluster, 0);
   const before = await sample();
   const writeCount = await writeUntilCompared(cluster, 1000 * seconds);
@@ -95,7 +99,8 @@ console.log(
 for (const keyCount of keyCounts) {
   const scope = new TeardownScope();
   try {
-    const cluster = await TestCluster.start(scope, { timing: 'default' });
+    const limits = { historyMaxRevisions: countRevisions(keyCount) };
+    const cluster = await TestCluster.start(scope, { timing: 'default', limits });
     console.log(`| ${(await measure(cluster, keyCount)).join(' | ')} |`);
   } finally {
     await scope.end();

@@ -59,6 +59,6 @@ export const hashMutants: readonly Mutant[] = [
   ),
   mutant(
     'state hash: the period ignores the cost of a hash',
-    inIntegrity('checkpoint-period', 'periodPerCost = 100', 'periodPerCost = 1'),
+    inIntegrity('checkpoint-period', 'periodPerCost = 200', 'periodPerCost = 1'),
   ),
 ];

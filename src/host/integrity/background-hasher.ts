@@ -5,13 +5,15 @@ import { hashState, type OwnCheckpoint } from './hash-state.ts';
 
 /** How long hashing runs before it lets the server handle messages. */
 const sliceMs = 2;
+/** If a hash takes more than this many times the previous one, the process was probably paused. */
+const costGrowthMax = 3;
 
 type Options = Pick<HostContext, 'clock' | 'timers'> &
   Pick<Hashing, 'createHash'> & { readonly onHashed: (checkpoint: OwnCheckpoint) => void };
 
 /** Hashes one state at a time in short slices, and measures how long that takes. */
 export class BackgroundHasher {
-  /** The time spent on the faster of the last two hashes. A pause may have inflated the other. */
+  /** The time that one hash takes, or 0 until it has been measured twice. */
   costMs = 0;
   /** The time spent hashing since startup. */
   totalMs = 0;
@@ -61,7 +63,7 @@ export class BackgroundHasher {
       return;
     }
     this.#cancelTimer = undefined;
-    this.costMs = Math.min(this.#lastCostMs, this.#runningCostMs);
+    this.costMs = Math.min(costGrowthMax * this.#lastCostMs, this.#runningCostMs);
     this.#lastCostMs = this.#runningCostMs;
     this.finishedAtMs = clock.monotonicNow();
     onHashed(step.value);

@@ -7,8 +7,8 @@ import { periodExponentMax } from './hash-report.ts';
  * that briefly use different periods still share the checkpoints of the longer one.
  */
 
-/** The period is at least this many times the cost of a hash, which limits it to 1% of a core. */
-const periodPerCost = 100;
+/** The period is at least this many times the cost of a hash, which limits it to 0.5% of a core. */
+const periodPerCost = 200;
 /** The same factor while a server waits for its first comparison. */
 const hurriedPeriodPerCost = 4;
 /** Gossip takes longer in a large cluster, so the period grows in proportion beyond this size. */

@@ -133,13 +133,13 @@ export const verifierCases: readonly Case[] = [
     },
   },
   {
-    title: 'the period between checkpoints keeps hashing at or below 1% of the time',
+    title: 'the period between checkpoints keeps hashing at or below 0.5% of the time',
     run() {
       const cluster = createSlowCluster();
       const { digestCount } = cluster;
-      cluster.runLoad(100_000);
-      const share = ((cluster.digestCount - digestCount) * cluster.digestMs) / 3 / 100_000;
-      assert.ok(share > 0.002 && share <= 0.01, `the share is ${share}`);
+      cluster.runLoad(200_000);
+      const share = ((cluster.digestCount - digestCount) * cluster.digestMs) / 3 / 200_000;
+      assert.ok(share > 0.001 && share <= 0.005, `the share is ${share}`);
     },
   },
   {
