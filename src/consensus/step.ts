@@ -24,6 +24,7 @@ import {
   servePullers,
 } from './replication/serve-entries.ts';
 import { chooseSource, dropIdleSource, mayPull } from './replication/sync-source.ts';
+import { pauseTimestamps } from './replication/timestamps.ts';
 import {
   onUpdatePosition,
   onUpdatePositionReply,
@@ -72,8 +73,9 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
       onChangeMembers(replica, context, event);
       break;
     case 'clockJumped':
-      invalidateLease(replica);
-      invalidateFreshnessBound(replica, context.now);
+    case 'pauseTimestamps':
+    case 'wallClock':
+      onClockEvent(replica, context, event);
       break;
     case 'applied':
       replica.appliedIndex = event.index;
@@ -146,6 +148,24 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
       break;
     default:
       unreachable(event);
+  }
+}
+
+function onClockEvent(
+  replica: Replica,
+  context: StepContext,
+  event: Extract<Event, { type: 'clockJumped' | 'pauseTimestamps' | 'wallClock' }>,
+): void {
+  switch (event.type) {
+    case 'clockJumped':
+      invalidateLease(replica);
+      invalidateFreshnessBound(replica, context.now);
+      break;
+    case 'pauseTimestamps':
+      pauseTimestamps(replica, event.durationMs);
+      break;
+    case 'wallClock':
+      replica.ownFact.wallOffsetMs = event.wallMs - context.now;
   }
 }
 

@@ -87,10 +87,13 @@ export type View = {
   leaseReadRemainingMs(read: LeaseRead, now: MonotonicMs): number;
   /**
    * Returns the timestamp an entry would get now, or undefined before this leader's first proposal.
+   * With `appliedIndex`, a step of the timestamps in a later entry is left out.
    */
-  stamp(now: MonotonicMs): WallMs | undefined;
+  stamp(now: MonotonicMs, appliedIndex?: number): WallMs | undefined;
   /** The version number of the state that this server last gossiped. */
   readonly ownSequence: number;
+  /** Returns the wall-clock time in each member's latest gossip, and the age of that gossip. */
+  memberClocks(now: MonotonicMs): readonly { id: NodeId; wallMs: number; ageMs: number }[];
   /** Returns the latest gossiped state of each member that has been heard from. */
   memberFacts(): readonly Fact[];
   /** Returns the servers whose lack of disk space rules out an ordinary write of this size. */
@@ -254,8 +257,18 @@ class ReplicaView implements View {
     return leaseReadRemainingMs(this.#replica, read, now);
   }
 
-  stamp(now: MonotonicMs): WallMs | undefined {
-    return peekTimestamp(this.#replica, now);
+  stamp(now: MonotonicMs, appliedIndex?: number): WallMs | undefined {
+    return peekTimestamp(this.#replica, now, appliedIndex);
+  }
+
+  memberClocks(now: MonotonicMs): readonly { id: NodeId; wallMs: number; ageMs: number }[] {
+    const { config, facts } = this.#replica;
+    return (config?.members ?? []).flatMap(({ id }) => {
+      const { fact, writtenAt = now } = facts.get(id) ?? {};
+      return fact?.wallMs === undefined
+        ? []
+        : [{ id, wallMs: fact.wallMs, ageMs: now - writtenAt }];
+    });
   }
 
   membersBelow(commandLevel: number, { isBeginning = false } = {}): readonly NodeId[] {

@@ -41,6 +41,8 @@ import { LeaseManager } from './leases/lease-manager.ts';
 import { QueryExecutor } from './queries.ts';
 import { NodeLease } from './services/node-lease.ts';
 import { NodeMonitor } from './services/node-monitor.ts';
+import { SkewMonitor } from './time/skew-monitor.ts';
+import { Timekeeper } from './time/timekeeper.ts';
 
 /** The injected environment of a host, and the state loaded from disk at startup. */
 export type HostOptions = {
@@ -166,7 +168,8 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
   const leaseManager = new LeaseManager(context);
   const expiryTicker = new ExpiryTicker(context, options.limits);
   const dispatcher = new JobDispatcher(context);
-  const scheduler = new Scheduler(context, options.calendar);
+  const timekeeper = new Timekeeper(context);
+  const scheduler = new Scheduler(context, options.calendar, timekeeper);
   const nodeLease = new NodeLease(context);
   const nodeMonitor = new NodeMonitor(context);
   const customMachines = new CustomMachineManager(context, {
@@ -176,6 +179,8 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
   const verifier = new StateVerifier(context, options.hashing);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
   const backgroundTasks = [
+    timekeeper,
+    new SkewMonitor(context, timekeeper),
     leaseManager,
     ...settingsTasks,
     dispatcher,

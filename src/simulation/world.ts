@@ -15,6 +15,7 @@ import { getInitialLevel, isListedAsNonVoter, type SimulationOptions } from './c
 import { mixSeed, Random } from './core/random.ts';
 import { FaultInjector } from './faults/fault-injector.ts';
 import type { Fault } from './faults/fault-plan.ts';
+import { assertDatesFollowClock } from './faults/final-clock-step.ts';
 import { ForeignCluster } from './faults/foreign-cluster.ts';
 import { findLatestLeader, SimulatedOperator } from './faults/operator.ts';
 import { SimulatedClient } from './workloads/client.ts';
@@ -62,6 +63,7 @@ export class World {
   /** Writes a trace line with the virtual time. Undefined when tracing is off. */
   readonly trace: Environment['trace'];
   readonly #options: SimulationOptions;
+  readonly #env: Environment;
   readonly #queue = new EventQueue();
   readonly #checker: InvariantChecker;
   readonly #coverage = new Coverage();
@@ -119,6 +121,7 @@ export class World {
       trace: this.trace,
       applied: extension?.applied,
     };
+    this.#env = env;
     const initialMembers = serverIds.slice(0, serverCount);
     this.#servers = serverIds.map((_, index) => {
       // Spare servers list all servers in their configuration and must not bootstrap a second
@@ -340,6 +343,9 @@ export class World {
     for (const workload of this.#jobWorkloads) {
       await workload.drain((endMs, isDone) => this.#runUntil(endMs, isDone));
     }
+    await assertDatesFollowClock(this.#servers, this.#env, (endMs, isDone) =>
+      this.#runUntil(endMs, isDone),
+    );
     await this.#assertWatchersCatchUp();
     await this.#assertForeignClusterHealthy();
     await this.#assertHashesAgree();

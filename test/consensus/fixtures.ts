@@ -196,6 +196,7 @@ export function fact(
     machines: undefined,
     machineNote: undefined,
     hashNote: undefined,
+    wallMs: undefined,
     membersHash: undefined,
     ...fields,
     term,

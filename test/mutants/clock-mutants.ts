@@ -1,6 +1,9 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
 const timestamps = 'consensus/replication/timestamps.ts';
+const timekeeper = 'host/time/timekeeper.ts';
+const scheduleSteps = 'machines/schedules/clock-step.ts';
+const stallExtensions = 'host/leases/stall-extensions.ts';
 const expiry = 'host/expiry.ts';
 const idempotency = 'machines/runtime/idempotency-keys.ts';
 
@@ -30,6 +33,66 @@ export const clockMutants: readonly Mutant[] = [
   machineMutant(
     'the log clock compares timestamps from different leaders',
     inFile('machines/runtime/log-clock.ts', 'term === clock.term ?', 'clock.term > 0 ?'),
+  ),
+  mutant(
+    'dates ignore a step of the leader’s wall clock',
+    inFile(
+      timekeeper,
+      'if (this.#isProposalInFlight || !this.isStepPending) return;',
+      'if (this.#isEnabled) return;',
+    ),
+  ),
+  mutant(
+    'a step of the wall clock counts as log time',
+    inFile(
+      'machines/runtime/replicated-state.ts',
+      'advanceClock(state.clock, entry, stepMs)',
+      'advanceClock(state.clock, entry)',
+    ),
+  ),
+  mutant(
+    'the leader’s log time includes a clock step that is not applied yet',
+    inFile('host/core/log-time.ts', 'stamp(host.now(), appliedIndex)', 'stamp(host.now())'),
+  ),
+  mutant(
+    'a cron schedule fires again after a step back of the clock',
+    inFile(scheduleSteps, 'Math.max(wallMs, ...runs.map(({ slotMs }) => slotMs))', 'wallMs'),
+  ),
+  mutant(
+    'a cron schedule fires in a burst after a step forward of the clock',
+    inFile('host/jobs/scheduler.ts', 'this.#mergeSteppedOver(runTimesMs)', 'runTimesMs'),
+  ),
+  mutant(
+    'a schedule fires before a step of the clock is in the log',
+    inFile('host/jobs/scheduler.ts', 'if (this.#clockSteps.isStepPending)', 'if (nowMs < 0)'),
+  ),
+  mutant(
+    'every stall restarts the leases',
+    inFile(
+      stallExtensions,
+      'Math.min(shiftedMs, recoveredAtMs(stall), stall.endMs + ttlMs)',
+      'stall.endMs + ttlMs',
+    ),
+  ),
+  mutant(
+    'every stall grants a lease the renewal grace again',
+    inFile(stallExtensions, 'lease.hasUsedGrace ? 0 : stall.endMs', 'stall.endMs'),
+  ),
+  mutant(
+    'job leases and node leases run out during a stall',
+    inFile(timekeeper, "this.#context.host.dispatch({ type: 'pauseTimestamps', durationMs });", ''),
+  ),
+  mutant(
+    'a job renewal that waited behind a stall expires its own lease',
+    inFile(timekeeper, 'requests.onProposing(() => this.#stalls.check()),', ''),
+  ),
+  mutant(
+    'every long stall restarts the node leases',
+    inFile(
+      'host/services/node-monitor.ts',
+      'clockStepLevel && instances.size > 0',
+      'clockStepLevel && instances.size < 0',
+    ),
   ),
   mutant(
     'log time does not advance without client writes',

@@ -12,12 +12,11 @@ const upgrading = 'host/core/upgrading.ts';
 export const leaderMutants: readonly Mutant[] = [
   mutant(
     'leases expire immediately after an event-loop stall',
-    inFile(leaseManager, 'if (this.#hasStalled()) this.#resetAfterStall();\n', ''),
-    inFile(leaseManager, 'this.#hasStalled() || !host.checkClock()', '!host.checkClock()'),
+    inFile(leaseManager, 'this.#extensions.record(stall, this.#deadlines.first?.atMs);', ''),
   ),
   mutant(
     'leases expire immediately after a system suspend',
-    inFile(leaseManager, 'this.#hasStalled() || !host.checkClock()', 'this.#hasStalled()'),
+    inFile(leaseManager, 'if (!host.checkClock())', 'if (host.now() < 0)'),
   ),
   mutant(
     'a lease renewed through the log keeps its old deadline',
@@ -246,6 +245,10 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: holders get no time to renew after a stall',
-    inFile(leaseManager, 'this.#graceMs = stallGraceMs;', ''),
+    inFile(
+      'host/leases/stall-extensions.ts',
+      'lease.deadlineMs + stall.endMs - stall.startMs',
+      '0',
+    ),
   ),
 ];

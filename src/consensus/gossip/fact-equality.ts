@@ -3,8 +3,8 @@ import type { Fact } from '../state/types.ts';
 
 /**
  * Whether two versions of a server's gossiped state have the same content. Ignores `sequence`,
- * `seenAgeMs` and `olderLeaseMs`, which change even on an idle server. Compares each field
- * explicitly for speed, because it runs before every send.
+ * `seenAgeMs`, `olderLeaseMs` and `wallMs`, which change even on an idle server. Compares each
+ * field explicitly for speed, because it runs before every send.
  */
 export const hasSameContent = (a: Fact, b: Fact): boolean =>
   // Compare the most frequently changing fields first.

@@ -115,6 +115,7 @@ export function buildOwnFact(
   sequence = replica.ownFact.sequence,
 ): Fact {
   const { identity, log } = replica;
+  const { wallOffsetMs } = replica.ownFact;
   const pullStream = replica.pulling.stream;
   const isWaitingToJoin = replica.role === 'fresh';
   return {
@@ -154,6 +155,7 @@ export function buildOwnFact(
     isTransferee: replica.role === 'candidate' && replica.leases.isOlderReleased,
     note: replica.ownFact.note,
     machines: replica.ownFact.machines?.loaded,
+    wallMs: wallOffsetMs === undefined ? undefined : Math.max(0, Math.round(now + wallOffsetMs)),
     machineNote: replica.ownFact.machines?.note,
     hashNote: replica.ownFact.hashNote,
     sponsor: isWaitingToJoin ? replica.newcomer.sponsor : undefined,

@@ -3,7 +3,7 @@ import type { Replica } from '../state/replica.ts';
 import { respond, type StepContext } from '../state/step-context.ts';
 import type { Event, Proposal, RefusalReason } from '../state/types.ts';
 import { appendAsLeader } from './append.ts';
-import { assignTimestamp } from './timestamps.ts';
+import { assignTimestamp, stepTimestamps } from './timestamps.ts';
 
 type ProposeEvent = Extract<Event, { type: 'propose' }>;
 
@@ -14,7 +14,7 @@ type ProposeEvent = Extract<Event, { type: 'propose' }>;
 export function onPropose(
   replica: Replica,
   step: StepContext,
-  { proposals, wallMs }: ProposeEvent,
+  { proposals, wallMs, stepMs }: ProposeEvent,
 ): void {
   const refusalReason = checkProposals(replica, proposals);
   if (refusalReason !== undefined) {
@@ -25,6 +25,7 @@ export function onPropose(
   }
   const firstIndex = replica.log.lastIndex + 1;
   const entryContents = proposals.map(({ payload }) => ({ kind: 'command' as const, payload }));
+  if (stepMs !== undefined) stepTimestamps(replica, { index: firstIndex, stepMs });
   appendAsLeader(replica, step, entryContents, assignTimestamp(replica, step.now, wallMs));
   proposals.forEach(({ id }, offset) => {
     const position = positionAt(replica.log, firstIndex + offset);

@@ -15,7 +15,11 @@ export type Event =
       readonly type: 'propose';
       readonly proposals: readonly Proposal[];
       readonly wallMs: WallMs;
+      /** Moves the timestamps of these and all later entries by this much, unless refused. */
+      readonly stepMs?: number | undefined;
     }
+  /** Leaves a period that has just ended out of the leader's later timestamps. */
+  | { readonly type: 'pauseTimestamps'; readonly durationMs: number }
   /** Requests a ReadIndex: the index to apply before serving a linearizable read. */
   | { readonly type: 'read'; readonly id: number }
   /** Transfers leadership to the voter `to`, or to the most up-to-date voter if it is undefined. */
@@ -27,6 +31,8 @@ export type Event =
     }
   /** The machine was suspended or its clock jumped, so running time measurements are unreliable. */
   | { readonly type: 'clockJumped' }
+  /** A reading of the wall clock, which the server then includes in its gossip. */
+  | { readonly type: 'wallClock'; readonly wallMs: WallMs }
   /** The log is on disk up to `index`. `logGeneration` reveals whether it was truncated since. */
   | { readonly type: 'persisted'; readonly logGeneration: number; readonly index: LogIndex }
   /**

@@ -169,7 +169,7 @@ export type LeaderState = {
   /** The commit index at the last heartbeat. A member that reaches it counts as caught up. */
   catchUpIndex: LogIndex;
   /** The clock readings at the term's first proposal, from which entry timestamps are computed. */
-  timestampOrigin: { readonly wallMs: WallMs; readonly now: MonotonicMs } | undefined;
+  timestampOrigin: TimestampOrigin | undefined;
   /** The sum of the other live voters' durable indexes. A change indicates replication progress. */
   durableIndexSum: number;
   progressAt: MonotonicMs;
@@ -179,6 +179,14 @@ export type LeaderState = {
     | undefined;
   /** The earliest time at which a leader that is being removed may attempt another transfer. */
   nextTransferAt: MonotonicMs;
+};
+
+/** One instant on the monotonic clock, and its timestamp. */
+export type TimestampOrigin = {
+  readonly wallMs: WallMs;
+  readonly now: MonotonicMs;
+  /** The latest step that `wallMs` includes, and the first entry whose timestamp has it. */
+  readonly lastStep?: { readonly index: number; readonly stepMs: number };
 };
 
 /** A pending membership request. `configId` is set once a configuration includes its changes. */
@@ -315,6 +323,8 @@ export type OwnGossipState = {
   /** Like `note`, for the hashes of this server's replicated state. */
   hashNote?: string;
   diskRoom?: Fact['diskRoom'];
+  /** The wall clock minus the monotonic clock, as of the host's latest reading. */
+  wallOffsetMs?: number;
   /** The host's latest report about its custom state machines, if it has any. */
   machines?: {
     readonly loaded: string;

@@ -56,9 +56,7 @@ export class Host {
     return this.#clock.monotonicNow();
   }
 
-  /**
-   * Wall-clock time, used for a leader's first timestamp. It may jump: never use it for durations.
-   */
+  /** Wall-clock time, for dates. It may jump: never use it for durations. */
   wallNow(): WallMs {
     return this.#clock.wallNow();
   }

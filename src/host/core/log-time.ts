@@ -8,8 +8,8 @@ type Context = Pick<HostContext, 'host' | 'applyLoop'>;
  * follower, returns the time of the last applied command.
  */
 export function logClockNow({ host, applyLoop }: Context): Pick<LogClock, 'nowMs' | 'wallMs'> {
-  const { clock } = applyLoop.state;
-  const wallMs = host.view().stamp(host.now());
+  const { clock, appliedIndex } = applyLoop.state;
+  const wallMs = host.view().stamp(host.now(), appliedIndex);
   if (wallMs === undefined) return clock;
   return { nowMs: logTimeAt(clock, { term: host.view().term, wallMs }), wallMs };
 }

@@ -44,6 +44,7 @@ export class PendingRequests {
   #lastRequestId = 0;
   readonly #requestsById = new Map<number, PendingRequest>();
   readonly #advanceListeners = new Set<() => void>();
+  readonly #proposingListeners = new Set<() => void>();
   readonly #electedListeners = new Set<() => void>();
   readonly #deposedListeners = new Set<(leader: NodeId | undefined) => void>();
   readonly #appliedWaiters = new Set<AppliedWaiter>();
@@ -58,10 +59,18 @@ export class PendingRequests {
     this.#timers = timers;
   }
 
-  /** Proposes commands as one batch. The callback runs synchronously for each command, in order. */
-  propose(payloads: readonly Uint8Array[], callback: (result: RequestResult) => void): void {
+  /**
+   * Proposes commands as one batch. The callback runs synchronously for each command, in order.
+   * `stepMs` moves the leader's timestamps, and belongs with a `setClock` command.
+   */
+  propose(
+    payloads: readonly Uint8Array[],
+    callback: (result: RequestResult) => void,
+    stepMs?: number,
+  ): void {
+    for (const run of this.#proposingListeners) run();
     const proposals = payloads.map(payload => ({ id: this.#register(callback), payload }));
-    this.#host.dispatch({ type: 'propose', proposals, wallMs: this.#host.wallNow() });
+    this.#host.dispatch({ type: 'propose', proposals, wallMs: this.#host.wallNow(), stepMs });
   }
 
   /** Calls back with true once the entry is applied, or false if it was or may be overwritten. */
@@ -165,6 +174,12 @@ export class PendingRequests {
   onAdvance(run: () => void): () => void {
     this.#advanceListeners.add(run);
     return () => this.#advanceListeners.delete(run);
+  }
+
+  /** Calls `run` before each proposal. Returns an unsubscribe function. */
+  onProposing(run: () => void): () => void {
+    this.#proposingListeners.add(run);
+    return () => this.#proposingListeners.delete(run);
   }
 
   /** Calls `run` whenever this server becomes leader. Returns an unsubscribe function. */

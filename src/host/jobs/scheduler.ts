@@ -1,5 +1,6 @@
 import type { Calendar } from '../../common/platform/calendar.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
+import type { ClockStep } from '../../machines/runtime/log-clock.ts';
 import {
   occurrencesPerFireMax,
   type SchedulesState,
@@ -9,16 +10,19 @@ import {
 import { nextOccurrence, occurrencesBetween } from '../../machines/schedules/occurrences.ts';
 import type { ScheduleRecord } from '../../machines/schedules/schedule.ts';
 import type { HostContext } from '../core/host-context.ts';
+import type { Timekeeper } from '../time/timekeeper.ts';
 
 /**
  * A scheduled run that is overdue by more than this counts as missed, as after an outage or a clock
- * jump.
+ * step.
  */
 const missedAfterMs = 10_000;
 /** Delay before retrying when the proposal is rejected or the queue is full. */
 const retryDelayMs = 1000;
 /** Maximum timer delay, so that changes of the wall clock are noticed. */
 const timerDelayMaxMs = 60_000;
+
+type ClockSteps = Pick<Timekeeper, 'isStepPending' | 'lastStep'>;
 
 /**
  * On the leader, proposes a schedule's job when it is due by the leader's wall clock. The time of
@@ -27,6 +31,8 @@ const timerDelayMaxMs = 60_000;
 export class Scheduler {
   readonly #context: HostContext;
   readonly #calendar: Calendar;
+  readonly #clockSteps: ClockSteps;
+  #lastScannedStep: ClockStep | undefined;
   /**
    * Caches the next due time of each schedule. Changing a schedule replaces its record, which
    * invalidates the cached time.
@@ -40,9 +46,10 @@ export class Scheduler {
   #cancelTimer: (() => void) | undefined;
   #unsubscribe = (): void => undefined;
 
-  constructor(context: HostContext, calendar: Calendar) {
+  constructor(context: HostContext, calendar: Calendar, clockSteps: ClockSteps) {
     this.#context = context;
     this.#calendar = calendar;
+    this.#clockSteps = clockSteps;
   }
 
   start(): void {
@@ -65,7 +72,16 @@ export class Scheduler {
       return;
     }
     const nowMs = host.wallNow();
-    if (allSchedules === this.#lastScannedSchedules && nowMs < this.#nextScanAtMs) return;
+    const { lastStep } = this.#clockSteps;
+    const isUnchanged =
+      allSchedules === this.#lastScannedSchedules && lastStep === this.#lastScannedStep;
+    if (isUnchanged && nowMs < this.#nextScanAtMs) return;
+    // The schedules are still dated by the old clock, so the step would look like an outage.
+    if (this.#clockSteps.isStepPending) {
+      this.#setTimer(retryDelayMs);
+      return;
+    }
+    this.#lastScannedStep = lastStep;
     this.#lastScannedSchedules = allSchedules;
     // A schedule adds jobs, so it waits for disk space as clients do. It then applies `missed`.
     if (host.view().listFullDisks(0, host.now()).length > 0) {
@@ -111,9 +127,16 @@ export class Scheduler {
     this.#propose({
       op: 'schedules.fire',
       id,
-      slotsMs: isSkipped ? [] : runTimesMs,
+      slotsMs: isSkipped ? [] : this.#mergeSteppedOver(runTimesMs),
       throughMs: lastRunAtMs,
     });
+  }
+
+  /** Of the times that the last step of the clock jumped over, keeps only the latest. */
+  #mergeSteppedOver(timesMs: readonly number[]): readonly number[] {
+    const { fromMs = 0, toMs = 0 } = this.#clockSteps.lastStep ?? {};
+    const latestMs = timesMs.findLast(atMs => atMs <= toMs) ?? 0;
+    return timesMs.filter(atMs => atMs <= fromMs || atMs >= latestMs);
   }
 
   #propose(operation: {

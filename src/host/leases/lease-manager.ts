@@ -11,23 +11,23 @@ import {
 } from '../../machines/leases/lease-table.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
+import { type Stall, StallMonitor } from '../time/stall-monitor.ts';
 import { adjustExpiryBatchSize, leasesPerExpiryMin } from './expiry-batch-size.ts';
 import { LeaseCheckpointer } from './lease-checkpointer.ts';
+import { type LeaseDeadline, StallExtensions } from './stall-extensions.ts';
 
 /** Delay before retrying a rejected proposal. */
 const retryDelayMs = 100;
 /** Node.js timers overflow after about 24 days, so longer waits are split into days. */
 const timerDelayMaxMs = 24 * 60 * 60 * 1000;
-/** A timer that fires this late indicates an event-loop stall: keep-alives may be unread. */
-const stallThresholdMs = 100;
+/**
+ * Stalls are measured to within this fraction of the time until the next deadline, so that distant
+ * deadlines need few wake-ups.
+ */
+const stallResolution = 0.1;
+const stallResolutionMinMs = 50;
 /** After a leader change, holders have at least this long (at most their TTL) to renew. */
 const electionGraceMs = 1000;
-/**
- * After an event-loop stall on the leader, lease holders have at least this long (at most their
- * TTL) to renew. It exceeds `electionGraceMs` because the replicated clock runs during stalls but
- * not during elections.
- */
-const stallGraceMs = 60_000;
 
 /** The heap is rebuilt when its stale deadlines outnumber the live ones by more than this. */
 const staleDeadlinesMax = 1000;
@@ -35,9 +35,8 @@ const staleDeadlinesMax = 1000;
 /** Maximum number of deadlines, including stale ones, that one update takes from the heap. */
 export const deadlinesPerUpdateMax = 5000;
 
-type TrackedLease = {
+type TrackedLease = LeaseDeadline & {
   readonly lease: Lease;
-  deadlineMs: number;
   /** The deadline under which the lease is in the heap, or undefined if it is not in the heap. */
   queuedAtMs: number | undefined;
 };
@@ -49,22 +48,22 @@ export type KeepAliveResult = { readonly lease: number; readonly ttlMs: number }
  * only when that entry is applied.
  *
  * A lease never expires early. It has its full TTL when a grant or renewal is applied. After an
- * election or a stall it continues from its replicated deadline (see LeaseCheckpointer), or
- * restarts if it has none. A keep-alive counts from its arrival, and is confirmed only if this
- * server was still the leader after that, so any later leader starts counting later.
+ * election it continues from its replicated deadline (see LeaseCheckpointer), or restarts if it has
+ * none. A stall may extend it (see StallExtensions). A keep-alive counts from its arrival, and is
+ * confirmed only if this server was still the leader after that, so any later leader starts
+ * counting later.
  */
 export class LeaseManager {
   readonly #context: HostContext;
   readonly #trackedLeases = new Map<number, TrackedLease>();
   readonly #deadlines = new DeadlineHeap();
   readonly #checkpointer: LeaseCheckpointer;
-  #graceMs = electionGraceMs;
+  readonly #stalls: StallMonitor;
+  readonly #extensions = new StallExtensions();
   #grantedLeases: PersistentMap<Lease> | undefined;
   /** The term in which this server is tracking deadlines, or undefined if it is not the leader. */
   #leaderTerm: number | undefined;
-  #timer:
-    | { readonly atMs: number; readonly wakesAtMs: number; readonly cancel: () => void }
-    | undefined;
+  #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
   /** Log index of the proposed expiry, by lease. Keep-alives for these leases are too late. */
   readonly #expiringLeases = new Map<number, LogIndex | undefined>();
   #expiryBatchSize = leasesPerExpiryMin;
@@ -73,6 +72,11 @@ export class LeaseManager {
   constructor(context: HostContext) {
     this.#context = context;
     this.#checkpointer = new LeaseCheckpointer(context);
+    this.#stalls = new StallMonitor(
+      context,
+      stall => this.#recordStall(stall),
+      () => this.#watchForStalls(),
+    );
   }
 
   start(): void {
@@ -83,6 +87,7 @@ export class LeaseManager {
 
   stop(): void {
     this.#unsubscribe();
+    this.#stalls.stop();
     this.#checkpointer.reset();
     this.#cancelTimer();
   }
@@ -90,7 +95,8 @@ export class LeaseManager {
   /** Returns the time left on a lease, or undefined on a follower or for an unknown lease. */
   remainingMs(lease: number): number | undefined {
     this.#syncWithState();
-    const trackedLease = this.#trackedLeases.get(lease);
+    this.#stalls.check();
+    const trackedLease = this.#getExtended(lease);
     return (
       trackedLease && Math.max(0, Math.floor(trackedLease.deadlineMs - this.#context.host.now()))
     );
@@ -123,6 +129,8 @@ export class LeaseManager {
       const { ttlMs } = trackedLease.lease;
       // The heap keeps the old deadline. The lease is requeued when that deadline is popped.
       trackedLease.deadlineMs = Math.max(trackedLease.deadlineMs, fromMs + ttlMs);
+      trackedLease.countedUntilMs = Math.max(trackedLease.countedUntilMs, fromMs);
+      trackedLease.hasUsedGrace = false;
       return { lease, ttlMs };
     });
   }
@@ -133,17 +141,30 @@ export class LeaseManager {
   }
 
   #update(): void {
-    if (this.#hasStalled()) this.#resetAfterStall();
+    this.#stalls.check();
     this.#syncWithState();
     if (this.#leaderTerm === undefined) return;
     this.#expireDueLeases();
+    this.#watchForStalls();
     this.#checkpointer.schedule(this.#deadlines.first?.atMs);
   }
 
-  /** True if the timer is overdue, which means that the event loop has stalled. */
-  #hasStalled(): boolean {
-    const { wakesAtMs = Number.POSITIVE_INFINITY } = this.#timer ?? {};
-    return this.#context.host.now() - wakesAtMs > stallThresholdMs;
+  #watchForStalls(): void {
+    const firstDeadlineMs = this.#deadlines.first?.atMs;
+    if (firstDeadlineMs === undefined) return;
+    const intervalMs = stallResolution * (firstDeadlineMs - this.#context.host.now());
+    this.#stalls.watch(Math.min(timerDelayMaxMs, Math.max(stallResolutionMinMs, intervalMs)));
+  }
+
+  /** Returns a lease whose deadline includes all stalls so far. */
+  #getExtended(lease: number): TrackedLease | undefined {
+    const trackedLease = this.#trackedLeases.get(lease);
+    if (trackedLease !== undefined) this.#extensions.extend(trackedLease, trackedLease.lease.ttlMs);
+    return trackedLease;
+  }
+
+  #recordStall(stall: Stall): void {
+    this.#extensions.record(stall, this.#deadlines.first?.atMs);
   }
 
   /**
@@ -192,14 +213,20 @@ export class LeaseManager {
     const { states, clock } = this.#context.applyLoop.state;
     const deadlineMs = readDeadlineMs(states[leasesSlot.name] as LeasesState, lease);
     if (deadlineMs === undefined) return 0;
-    return Math.max(0, ttlMs - Math.max(this.#graceMs, deadlineMs - clock.nowMs));
+    return Math.max(0, ttlMs - Math.max(electionGraceMs, deadlineMs - clock.nowMs));
   }
 
   /** Starts a lease's TTL at `now`. An earlier heap deadline stays, and is requeued when popped. */
   #trackLease(lease: number, leaseRecord: Lease, now: number): void {
     const deadlineMs = now + leaseRecord.ttlMs;
     const { queuedAtMs } = this.#trackedLeases.get(lease) ?? {};
-    const trackedLease = { lease: leaseRecord, deadlineMs, queuedAtMs };
+    const trackedLease = {
+      lease: leaseRecord,
+      deadlineMs,
+      queuedAtMs,
+      countedUntilMs: this.#context.host.now(),
+      hasUsedGrace: false,
+    };
     this.#trackedLeases.set(lease, trackedLease);
     if (queuedAtMs === undefined || queuedAtMs > deadlineMs)
       this.#queueDeadline(lease, trackedLease);
@@ -222,7 +249,7 @@ export class LeaseManager {
 
   #reset(): void {
     this.#checkpointer.reset();
-    this.#graceMs = electionGraceMs;
+    this.#stalls.stop();
     this.#leaderTerm = undefined;
     this.#grantedLeases = undefined;
     this.#trackedLeases.clear();
@@ -248,7 +275,7 @@ export class LeaseManager {
       const nextDeadline = this.#deadlines.first;
       if (nextDeadline === undefined) break;
       const { lease, atMs } = nextDeadline;
-      const trackedLease = this.#trackedLeases.get(lease);
+      const trackedLease = this.#getExtended(lease);
       const isCurrentDeadline = trackedLease?.queuedAtMs === atMs;
       const isExpired = isCurrentDeadline && trackedLease.deadlineMs <= atMs;
       if (isExpired && (atMs > now || expiredLeases.length >= this.#expiryBatchSize)) break;
@@ -302,19 +329,12 @@ export class LeaseManager {
     const { timers, host } = this.#context;
     const delayMs = Math.min(timerDelayMaxMs, Math.max(0, atMs - host.now()));
     const cancel = timers.after(delayMs, () => {
-      if (this.#hasStalled() || !host.checkClock()) this.#resetAfterStall();
+      // The monotonic clock stops during a suspend, which thus looks like a stall of no length.
+      if (!host.checkClock()) this.#recordStall({ startMs: host.now(), endMs: host.now() });
       this.#timer = undefined;
       this.#update();
     });
-    this.#timer = { atMs, wakesAtMs: host.now() + delayMs, cancel };
-  }
-
-  /** Discards all deadlines after a stall, during which keep-alives may have gone unread. */
-  #resetAfterStall(): void {
-    this.#graceMs = stallGraceMs;
-    this.#grantedLeases = undefined;
-    this.#trackedLeases.clear();
-    this.#deadlines.clear();
+    this.#timer = { atMs, cancel };
   }
 
   #cancelTimer(): void {

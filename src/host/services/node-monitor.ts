@@ -1,6 +1,7 @@
 import { loadLevelMax } from '../../common/types.ts';
 import type { Fact, NodeId } from '../../consensus/state/types.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
+import { clockStepLevel } from '../../machines/runtime/log-clock.ts';
 import { services } from '../../machines/services/machine.ts';
 import type { NodeStatus } from '../../machines/services/node.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
@@ -83,11 +84,15 @@ export class NodeMonitor {
   }
 
   /**
-   * Whether the leader's event loop has stalled since the last poll. If so, messages from healthy
-   * nodes may still be unread.
+   * Whether the leader has stalled since the last poll, and log time includes the stall. Messages
+   * from healthy nodes may still be unread then, so every node lease restarts.
    */
   get #hasStalled(): boolean {
-    return this.#context.host.now() - this.#polledAtMs > stallThresholdMs;
+    const { host, applyLoop } = this.#context;
+    const { instances } = applyLoop.state.states[servicesSlot.name] as ServicesState;
+    // `Timekeeper` extends these leases instead. Recurring restarts would never end a dead node's.
+    if (applyLoop.state.level >= clockStepLevel && instances.size > 0) return false;
+    return host.now() - this.#polledAtMs > stallThresholdMs;
   }
 
   #proposeRenewal(isAfterStall: boolean, onDone: () => void): void {

@@ -29,6 +29,8 @@ export function formatCommand(
       return [`LEVEL ${command.level}`];
     case 'setQuota':
       return [`QUOTA ${command.quotaBytes}`];
+    case 'setClock':
+      return [`CLOCK ${command.fromMs} ${command.toMs}`];
     case 'transact':
       return command.items.map(({ transaction }, offset) =>
         formatTransaction(transaction, results[offset]),

@@ -4,6 +4,7 @@ import { type Codec, decode, encode } from '../../common/codec/codec.ts';
 import { count, fields, list, oneOf, optional, text } from '../../common/codec/codecs.ts';
 import type { Principal } from '../auth/principal.ts';
 import { isAttributed, readAttribution } from './attribution.ts';
+import type { ClockStep } from './log-clock.ts';
 import type { Operation } from './registry.ts';
 import {
   operationCodec,
@@ -48,6 +49,11 @@ export type Command =
   | { readonly type: 'raiseLevel'; readonly level: number }
   /** Sets the memory quota for all later entries. Requires feature level 4. */
   | { readonly type: 'setQuota'; readonly quotaBytes: number }
+  /**
+   * Records that the leader's timestamps jump with this entry, to follow its wall clock. Log time
+   * does not jump. Requires feature level 9.
+   */
+  | ({ readonly type: 'setClock' } & ClockStep)
   /** A batch of transactions. Each is atomic and has its own result. */
   | {
       readonly type: 'transact';
@@ -89,6 +95,7 @@ const commandCodec = oneOf<Command>('type', {
   },
   raiseLevel: { code: 3, shape: fields({ level: count({ min: 1 }) }) },
   setQuota: { code: 5, shape: fields({ quotaBytes: count({ min: 1 }) }) },
+  setClock: { code: 17, shape: fields({ fromMs: count(), toMs: count() }) },
   transact: {
     code: transactCode,
     shape: fields({

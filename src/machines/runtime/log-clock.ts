@@ -18,12 +18,22 @@ export type LogClock = {
 
 export const initialClock: LogClock = { nowMs: 0, term: 0, wallMs: 0 };
 
-/** Returns the clock advanced to a command's term and timestamp. */
+/** The feature level that introduces `setClock`. */
+export const clockStepLevel = 9;
+
+/** A step of the leader's timestamps: one instant, as dated before and after the step. */
+export type ClockStep = { readonly fromMs: number; readonly toMs: number };
+
+/**
+ * Returns the clock advanced to a command's term and timestamp. `stepMs` is the part of the change
+ * in timestamps that is not elapsed time.
+ */
 export function advanceClock(
   clock: LogClock,
   { term, wallMs }: { readonly term: number; readonly wallMs: number },
+  stepMs = 0,
 ): LogClock {
-  return { nowMs: logTimeAt(clock, { term, wallMs }), term, wallMs };
+  return { nowMs: logTimeAt(clock, { term, wallMs: wallMs - stepMs }), term, wallMs };
 }
 
 /** Returns the log time at a timestamp. A timestamp from another term does not advance it. */

@@ -33,6 +33,7 @@ const ignoredCommands = new Set([
   'TICK',
   'LEVEL',
   'QUOTA',
+  'CLOCK',
   'AUTH',
   'MALFORMED',
   'REPEATED',

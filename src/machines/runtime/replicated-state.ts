@@ -9,6 +9,7 @@ import {
   Draft,
   type States,
 } from '../contract/draft.ts';
+import { followClockStep } from '../schedules/clock-step.ts';
 import { type AccessHooks, leaderHooks, recheckAccess, unattributedHooks } from './access-hooks.ts';
 import {
   type CallLimits,
@@ -16,6 +17,7 @@ import {
   createCallRecords,
   expireCallRecords,
 } from './call-records.ts';
+import { measureClockStep } from './clock-step.ts';
 import { type Command, type CommandItem, decodeCommand } from './command.ts';
 import {
   checkIdempotency,
@@ -169,7 +171,7 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
   }
   state.appliedIndex = entry.index;
   if (state.legacy !== undefined) return applyBeforeUpgrade(state, state.legacy, entry, command);
-  advanceTime(state, entry);
+  advanceTime(state, entry, measureClockStep(state, entry, command));
   switch (command.type) {
     case 'openSession':
       if (state.level >= operationsLevel) makeRoomForSession(state.sessions);
@@ -183,6 +185,8 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
       return [];
     case 'setQuota':
       state.quotaBytes = command.quotaBytes;
+      return [];
+    case 'setClock':
       return [];
     case 'transact':
       return applyTransactions(state, entry, command);
@@ -286,10 +290,15 @@ function commitDraft(state: ReplicatedState, draft: Draft): void {
 }
 
 /** Advances log time and fires due timers, before the entry's command runs. */
-function advanceTime(state: ReplicatedState, entry: AppliedEntry): void {
+function advanceTime(state: ReplicatedState, entry: AppliedEntry, stepMs: number): void {
   const sinceMs = state.clock.nowMs;
-  state.clock = advanceClock(state.clock, entry);
+  state.clock = advanceClock(state.clock, entry, stepMs);
   expireCallRecords(state.calls, sinceMs, state.clock.nowMs);
+  if (stepMs !== 0) {
+    const draft = createDraft(state, toApplyPoint(state, entry, 0));
+    followClockStep(draft, stepMs);
+    commitDraft(state, draft);
+  }
   let timerBudget = state.limits.duePerEntryMax;
   for (const { slot, timerRule } of machines) {
     const nextMs = timerRule.nextMs(state.states[slot.name] ?? {}, state.clock);

@@ -12,6 +12,7 @@ import { getLeases } from '../models/leases-model.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import { ModelLog, type ModelStep, serializeResults } from '../models/model-log.ts';
 import { runModelQuery } from '../models/model-transaction.ts';
+import { ClockChecker } from './clock-checker.ts';
 import { JobChecker } from './job-checker.ts';
 import { findJobTableMismatch } from './job-table-checker.ts';
 import { LeaseChecker } from './lease-checker.ts';
@@ -73,11 +74,13 @@ export class StateChecker {
   /** All journal entries, in order. */
   readonly #journal: string[] = [];
   readonly #leaseChecker: LeaseChecker;
+  readonly #clockChecker: ClockChecker;
   readonly jobs: JobChecker;
 
   constructor(clockDrift: number, machines?: readonly MachineDefinition[]) {
     this.#modelLog = new ModelLog(machines);
     this.#leaseChecker = new LeaseChecker(clockDrift);
+    this.#clockChecker = new ClockChecker(clockDrift);
     this.jobs = new JobChecker(clockDrift);
   }
 
@@ -100,6 +103,8 @@ export class StateChecker {
     const { applied, steps } = this.#modelLog.apply(entry);
     this.#expectedResults[entry.index] = serializeResults(applied);
     this.#committedAtMs[entry.index] = committedAtMs;
+    if (entry.kind === 'command')
+      this.#clockChecker.checkCommand(this.latest.at.nowMs, appendedAtMs);
     for (const step of steps) {
       this.#recordChanges(step);
       this.#leaseChecker.checkTransaction(step, appendedAtMs);

@@ -305,8 +305,8 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     this.#clock.suspend(this.#env.now());
   }
 
-  setWallClock(): void {
-    this.#clock.set();
+  setWallClock(stepMs?: number): void {
+    this.#clock.set(stepMs);
   }
 
   receive(message: Message): void {

@@ -42,9 +42,10 @@ export class SimulatedClock {
     return durationMs / this.#rate;
   }
 
-  /** Makes the wall clock jump to a random time. */
-  set(): void {
-    this.#wallOffsetMs = this.#randomWallOffset();
+  /** Makes the wall clock jump by `stepMs`, or else to a random time. */
+  set(stepMs?: number): void {
+    this.#wallOffsetMs =
+      stepMs === undefined ? this.#randomWallOffset() : this.#wallOffsetMs + stepMs;
   }
 
   /** Starts a system suspend, during which the monotonic clock does not advance. */

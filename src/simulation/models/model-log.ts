@@ -3,6 +3,7 @@ import { encode } from '../../common/codec/codec.ts';
 import { operationsLevel } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
+import { measureClockStep } from '../../machines/runtime/clock-step.ts';
 import { type Command, type CommandItem, decodeCommand } from '../../machines/runtime/command.ts';
 import { isJobReport, mayUseReserve } from '../../machines/runtime/idempotency-room.ts';
 import { bytesPerRecord } from '../../machines/runtime/idempotency-table.ts';
@@ -21,6 +22,7 @@ import {
   runModelTransaction,
 } from './model-transaction.ts';
 import { models } from './models.ts';
+import { shiftSchedules } from './schedules-model.ts';
 
 /** The expected result of one request in a log entry. */
 export type ModelItem = {
@@ -99,7 +101,13 @@ export class ModelLog {
 
   #applyCommand(entry: Entry): ModelEntry {
     const command = decodeCommand(entry.payload);
-    this.#clock = advanceClock(this.#clock, entry);
+    const stepMs = measureClockStep({ clock: this.#clock, level: this.level }, entry, command);
+    this.#clock = advanceClock(this.#clock, entry, stepMs);
+    if (stepMs !== 0) {
+      const draft = this.#createDraft(entry);
+      shiftSchedules(draft, stepMs);
+      this.#currentStates = { states: draft.states, token: draft.token };
+    }
     const timerSteps = this.#runDueTimers(entry);
     const { applied, steps } = this.#runCommand(entry, command);
     return { applied, steps: [...timerSteps, ...steps] };
@@ -125,6 +133,8 @@ export class ModelLog {
         return emptyResult;
       case 'raiseLevel':
         this.level = Math.max(this.level, command.level);
+        return emptyResult;
+      case 'setClock':
         return emptyResult;
       case 'setQuota':
         throw new Error('the reference models do not estimate memory');

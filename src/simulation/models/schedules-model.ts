@@ -38,6 +38,18 @@ function fireSchedule(draft: ModelDraft, id: string, slotMs: number): void {
   storeSchedule(draft, id, { ...existingSchedule, fires: history });
 }
 
+/** Models a step of the clock: intervals keep their pace, and cron times that never fired reopen. */
+export function shiftSchedules(draft: ModelDraft, stepMs: number): void {
+  for (const schedule of listSchedules(draft)) {
+    const closedTimesMs = [draft.at.wallMs, ...schedule.fires.map(({ slotMs }) => slotMs)];
+    const throughMs =
+      schedule.timing.type === 'every'
+        ? Math.max(0, schedule.throughMs + stepMs)
+        : Math.min(schedule.throughMs, Math.max(...closedTimesMs));
+    storeSchedule(draft, schedule.id, { ...schedule, throughMs });
+  }
+}
+
 const scheduleIds = ['hourly', 'daily'] as const;
 const randomId = ({ value }: GeneratorContext): string => scheduleIds[value.length % 2] ?? 'hourly';
 

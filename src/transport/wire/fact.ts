@@ -44,6 +44,7 @@ export function writeFact(fact: Fact): Buffer {
   writer.latin1(50, fact.hashNote);
   writer.count(55, fact.divergedAt ?? 0);
   if (fact.diskRoom) writer.counts(65, fact.diskRoom.roomBytes, Number(fact.diskRoom.isReserveLow));
+  writer.count(85, fact.wallMs ?? 0);
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -146,6 +147,7 @@ const createBlankFact = (): PartialFact => ({
   isTransferee: false,
   seenLeaseMs: 0,
   timing: undefined,
+  wallMs: undefined,
   note: undefined,
   machines: undefined,
   machineNote: undefined,
@@ -330,6 +332,9 @@ const factReaders: FieldReaders<PartialFact> = {
   },
   [makeTag(35, 'bytes')]: (reader, fact) => {
     fact.machineNote = readOpaque(reader, 'fact.machineNote', noteMaxBytes);
+  },
+  [makeTag(85, 'count')]: (reader, fact) => {
+    fact.wallMs = requireCount(reader.count(), 'fact.wallMs');
   },
   [makeTag(36, 'bytes')]: (reader, fact) => {
     fact.cutoffPuller = readName(reader, 'fact.cutoffPuller');

@@ -91,7 +91,7 @@ function mutateValue(value: unknown): unknown {
 
 test('hasSameContent compares two gossiped server states on every field except the sequence number and time-dependent fields', t => {
   const value = fact('n0', { term: 2 });
-  const ignoredFields = ['sequence', 'seenAgeMs', 'olderLeaseMs'];
+  const ignoredFields = ['sequence', 'seenAgeMs', 'olderLeaseMs', 'wallMs'];
   for (const [field, original] of Object.entries(value)) {
     const changedFact = { ...value, [field]: mutateValue(original) } as Fact;
     t.is(hasSameContent(value, changedFact), ignoredFields.includes(field), field);

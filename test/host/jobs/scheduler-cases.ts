@@ -43,7 +43,10 @@ function createLeader() {
     },
   };
   const calendar = { next: (_: string, __: string, afterMs: number) => afterMs + secondMs };
-  const scheduler = new Scheduler(context as never, calendar);
+  const scheduler = new Scheduler(context as never, calendar, {
+    isStepPending: false,
+    lastStep: undefined,
+  });
   scheduler.start();
   log.wallMs = world.nowMs;
   log.open();

@@ -164,20 +164,24 @@ export const leaseManagerCases: readonly Case[] = [
     },
   },
   {
-    title: 'lease TTLs restart after an event-loop stall',
+    title: 'an event-loop stall extends a lease by at most its length, and never beyond its TTL',
     run: () => {
       const { write, advanceTo, stallUntil, ended: endedLeases } = createLeader();
       write(grant(500));
       stallUntil(1700);
       assert.deepEqual(endedLeases, []);
-      advanceTo(2199);
+      advanceTo(2149);
       assert.deepEqual(endedLeases, []);
       advanceTo(2200);
       assert.deepEqual(endedLeases, [1]);
+      write(grant(100));
+      stallUntil(5000);
+      advanceTo(5100);
+      assert.deepEqual(endedLeases, [1, 2]);
     },
   },
   {
-    title: 'lease TTLs restart after a suspend that the monotonic clock did not count',
+    title: 'lease holders get time to renew after a suspend that the monotonic clock did not count',
     run: () => {
       const { write, advanceTo, world, ended: endedLeases } = createLeader();
       write(grant(500));
@@ -185,7 +189,26 @@ export const leaseManagerCases: readonly Case[] = [
       advanceTo(1500);
       assert.deepEqual(endedLeases, []);
       world.hasSlept = false;
-      advanceTo(2000);
+      advanceTo(1750);
+      assert.deepEqual(endedLeases, [1]);
+    },
+  },
+  {
+    title: 'a stall does not extend a lease whose holder has enough time left to renew',
+    run: () => {
+      const { write, advanceTo, stallUntil, manager } = createLeader();
+      write(grant(500), grant(10_000));
+      advanceTo(1400);
+      stallUntil(1900);
+      assert.equal(manager.remainingMs(2), 9100);
+    },
+  },
+  {
+    title: 'a lease expires although one stall follows another without a break',
+    run: () => {
+      const { write, stallUntil, world, ended: endedLeases } = createLeader();
+      write(grant(500));
+      for (let count = 0; count < 15; count += 1) stallUntil(world.nowMs + 300);
       assert.deepEqual(endedLeases, [1]);
     },
   },

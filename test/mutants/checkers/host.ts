@@ -12,6 +12,8 @@ import { jobDispatcherCases } from '../../host/jobs/dispatcher-cases.ts';
 import { schedulerCases } from '../../host/jobs/scheduler-cases.ts';
 import { leaseCheckpointCases } from '../../host/leases/lease-checkpointer-cases.ts';
 import { leaseManagerCases } from '../../host/leases/lease-manager-cases.ts';
+import { clockStepCases } from '../../host/time/clock-step-cases.ts';
+import { stallCases } from '../../host/time/stall-cases.ts';
 import { agentCases } from '../../orchestrator/agent/agent-cases.ts';
 import { watchdogCases } from '../../orchestrator/watchdog/watchdog-cases.ts';
 import type { Checker } from '../checker.ts';
@@ -28,6 +30,11 @@ export const checkers: readonly Checker[] = [
     name: 'lease checkpoints',
     modules: ['host', 'machines'],
     cases: () => leaseCheckpointCases,
+  },
+  {
+    name: 'clock steps and stalls',
+    modules: ['host', 'machines', 'consensus'],
+    cases: () => [...clockStepCases, ...stallCases],
   },
   { name: 'watchdog', modules: ['orchestrator'], cases: () => watchdogCases },
   { name: 'agents', modules: ['orchestrator'], cases: () => agentCases },

@@ -128,6 +128,7 @@ const anyFact = fc.record({
       .map(([roomBytes, isReserveLow]) => ({ roomBytes, isReserveLow })),
     { nil: undefined },
   ),
+  wallMs: fc.option(fc.integer({ min: 1, max: counterMax }), { nil: undefined }),
   cutoffPuller: fc.option(name, { nil: undefined }),
   membersHash: fc.option(name, { nil: undefined }),
 }) as unknown as fc.Arbitrary<Fact>;
