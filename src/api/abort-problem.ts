@@ -162,6 +162,11 @@ const problemBuildersByReason: Readonly<Record<string, (detail: string) => Probl
     const more = reason === '-' ? {} : { reason };
     return ['machineFailed', message.join(' '), 'Nothing was changed.', more];
   },
+  futureEntry: nextSeq => [
+    'badParameter',
+    `cannot trim entries that do not exist yet: the next entry will be ${nextSeq}`,
+    `Nothing was trimmed. To trim every entry, pass ${nextSeq}.`,
+  ],
   nowhereToGo: reasons => [
     'cannotMove',
     `the instance cannot be moved: ${reasons}`,

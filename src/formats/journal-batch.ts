@@ -1,3 +1,5 @@
+import { joinJsonArray, readStoredBatch } from '../common/codec/stored-json.ts';
+
 const batchHeaderBytes = 40;
 
 /** Journal entries that were appended together. `data` holds them as a JSON array. */
@@ -30,3 +32,21 @@ export const decodeBatch = (frame: Buffer): ArchivedBatch => ({
   count: frame.readDoubleLE(32),
   data: frame.subarray(batchHeaderBytes),
 });
+
+/** Removes the entries before `seq` from a batch that contains `seq` or starts after it. */
+export function sliceBatch(batch: ArchivedBatch, seq: number): ArchivedBatch {
+  const droppedCount = seq - batch.firstSeq;
+  if (droppedCount <= 0) return batch;
+  const data = Buffer.from(joinJsonArray(readStoredBatch(batch.data).slice(droppedCount)));
+  return { ...batch, firstSeq: seq, count: batch.count - droppedCount, data };
+}
+
+/** Yields the batches without the entries before `seq`. */
+export async function* skipEntriesBefore(
+  batches: AsyncIterable<ArchivedBatch>,
+  seq: number,
+): AsyncGenerator<ArchivedBatch> {
+  for await (const batch of batches) {
+    if (batch.firstSeq + batch.count > seq) yield sliceBatch(batch, seq);
+  }
+}

@@ -22,6 +22,7 @@ export { jobWorkRoutes } from './jobs/worker-routes.ts';
 export { entriesRoutes } from './journal/entry-routes.ts';
 export { putRoutes } from './journal/put-routes.ts';
 export { tailRoutes } from './journal/tail-routes.ts';
+export { trimRoutes } from './journal/trim-routes.ts';
 export { keyRoutes } from './kv/key-routes.ts';
 export { leaseRoutes } from './kv/lease-routes.ts';
 export { lockQueryRoutes } from './kv/lock-query-routes.ts';

@@ -4,19 +4,15 @@ import type { Replica } from '../consensus/state/replica.ts';
 import type { Effect, LogIndex, Position } from '../consensus/state/types.ts';
 import type { MachineDefinition } from '../machines/contract/definition.ts';
 import type { ReplicatedState } from '../machines/runtime/replicated-state.ts';
-import type { Retention } from '../storage/archive/journal-archive.ts';
 import type { MetadataStore } from '../storage/log-store.ts';
 import { ApplyLoop } from './core/apply-loop.ts';
 import { Compactor } from './core/compactor.ts';
 import { createCounters } from './core/counters.ts';
 import { createEffectRunner } from './core/effect-runner.ts';
 import type {
-  Archive,
   Clock,
-  CompactableLog,
   Hashing,
   HostListener,
-  Observer,
   Outbox,
   SnapshotStore,
   Timers,
@@ -39,13 +35,15 @@ import { JobMeter } from './jobs/metrics.ts';
 import { Scheduler } from './jobs/scheduler.ts';
 import { LeaseManager } from './leases/lease-manager.ts';
 import { QueryExecutor } from './queries.ts';
+import { createRetention, type RetentionOptions } from './retention/create-retention.ts';
+import type { JournalRetention } from './retention/journal-retention.ts';
 import { NodeLease } from './services/node-lease.ts';
 import { NodeMonitor } from './services/node-monitor.ts';
 import { SkewMonitor } from './time/skew-monitor.ts';
 import { Timekeeper } from './time/timekeeper.ts';
 
 /** The injected environment of a host, and the state loaded from disk at startup. */
-export type HostOptions = {
+export type HostOptions = RetentionOptions & {
   readonly replica: Replica;
   readonly state: ReplicatedState;
   /** The snapshot from which `state` was loaded. */
@@ -54,17 +52,13 @@ export type HostOptions = {
   readonly timers: Timers;
   readonly calendar: Calendar;
   readonly hashing: Hashing;
-  readonly log: CompactableLog;
   readonly metadata: MetadataStore;
-  readonly archive: Archive;
   readonly snapshotStore: SnapshotStore;
   readonly outbox: Outbox;
-  readonly observer: Observer;
   readonly listener: HostListener;
   readonly limits: {
     readonly snapshotIntervalBytes: number;
   } & LeaderSettings;
-  readonly retention: Retention;
   /** The custom state machines that this server can run. Default: none. */
   readonly machines?: readonly MachineDefinition[] | undefined;
 };
@@ -73,6 +67,7 @@ export type CreatedHost = HostContext & {
   readonly queries: QueryExecutor;
   readonly dispatcher: JobDispatcher;
   readonly meter: JobMeter;
+  readonly retention: JournalRetention;
   readonly customMachines: CustomMachineManager;
   readonly verifier: StateVerifier;
   readonly repair: StateRepair;
@@ -116,13 +111,12 @@ function runAllEffects(effects: readonly Effect[], runEffect: (effect: Effect) =
 }
 
 const createCompactor = (
-  { state, log, archive, timers, clock, retention, snapshot }: HostOptions,
+  { state, log, archive, timers, retention, snapshot }: HostOptions,
   host: Host,
 ): Compactor =>
   new Compactor({
     sources: { state, log, archive, timers },
-    clock,
-    retention,
+    archiveMaxBytes: retention.maxBytes,
     snapshotIndex: snapshot.position.index,
     compacted: baseIndex => host.dispatch({ type: 'compacted', baseIndex }),
   });
@@ -162,7 +156,12 @@ const createInstaller = (
   });
 
 /** Creates the background tasks, and the query executor that reads from them. */
-function createTasks(context: HostContext, options: HostOptions, meter: JobMeter) {
+function createTasks(
+  context: HostContext,
+  options: HostOptions,
+  meter: JobMeter,
+  compactor: Compactor,
+) {
   const { archive, observer, listener } = options;
   watchRetryTables(context);
   const leaseManager = new LeaseManager(context);
@@ -177,6 +176,7 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
     halt: reason => listener.onHalt(reason),
   });
   const verifier = new StateVerifier(context, options.hashing);
+  const retention = createRetention(context, options, compactor);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];
   const backgroundTasks = [
     timekeeper,
@@ -188,16 +188,17 @@ function createTasks(context: HostContext, options: HostOptions, meter: JobMeter
     nodeMonitor,
     customMachines,
     verifier,
+    retention,
   ];
   const sources = { archive, leases: leaseManager, nodeLease, nodeMonitor, customMachines };
-  const queries = new QueryExecutor({ ...context, ...sources, dispatcher, meter });
+  const queries = new QueryExecutor({ ...context, ...sources, dispatcher, meter, retention });
   const repair = new StateRepair(context, {
     verifier,
     store: options.snapshotStore,
     emit: event => observer.onEvent(event),
   });
   const services = { queries, dispatcher, nodeLease, customMachines, verifier, repair };
-  return { backgroundTasks: [...backgroundTasks, repair], ...services };
+  return { backgroundTasks: [...backgroundTasks, repair], ...services, retention };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */
@@ -217,6 +218,7 @@ export function createHost(options: HostOptions): CreatedHost {
       if (customMachines.onStateChanged()) snapshotter.requestSnapshot();
       snapshotter.onApplied(state, entry);
       services.verifier.onApplied(entry);
+      services.retention.onApplied(entry.wallMs);
       observer.applied(entry, items);
       requests.applied(entry, items);
       jobMeter.applied(entry, items);
@@ -250,7 +252,12 @@ export function createHost(options: HostOptions): CreatedHost {
   };
   const { metadata, outbox } = options;
   const runEffect = createEffectRunner({ context, metadata, outbox, observer, listener });
-  const { backgroundTasks, nodeLease, ...services } = createTasks(context, options, jobMeter);
+  const { backgroundTasks, nodeLease, ...services } = createTasks(
+    context,
+    options,
+    jobMeter,
+    compactor,
+  );
   const { customMachines } = services;
   return {
     ...context,

@@ -23,6 +23,8 @@ import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
 import type { CustomMachineManager } from './custom/custom-machines.ts';
 import { describeActivity, listWorkers, type OverviewSources } from './jobs/overview.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
+import { JournalAges } from './retention/journal-ages.ts';
+import type { JournalRetention } from './retention/journal-retention.ts';
 import type { NodeLease } from './services/node-lease.ts';
 import type { NodeMonitor } from './services/node-monitor.ts';
 
@@ -55,6 +57,7 @@ class UndecidedError extends Error {
 type QueryServices = HostContext &
   OverviewSources & {
     readonly archive: Archive;
+    readonly retention: JournalRetention;
     readonly leases: LeaseManager;
     readonly nodeLease: NodeLease;
     readonly nodeMonitor: NodeMonitor;
@@ -147,6 +150,9 @@ export class QueryExecutor {
     }
     if (name === 'journal.entries') {
       return this.#readJournal(query as QueryFields<'journal.entries'>);
+    }
+    if (name === 'journal.firstWithin') {
+      return this.#findFirstWithin(query as QueryFields<'journal.firstWithin'>);
     }
     if (name === 'services.duties') {
       const assignments = this.#readAssignments(query as QueryFields<'services.duties'>);
@@ -251,15 +257,22 @@ export class QueryExecutor {
    * entries are immutable.
    */
   #readJournal({ from, limit }: QueryFields<'journal.entries'>) {
-    const { applyLoop, log, archive, timers } = this.#context;
+    const { applyLoop, log, archive, timers, retention } = this.#context;
     const { state } = applyLoop;
     const { lastSeq } = getJournal(state);
     const range = { from, limit, throughSeq: lastSeq };
-    return async (): Promise<QueryResult<'journal.entries'>> => ({
-      entries: await readJournal({ state, log, archive, timers }, range),
-      lastSeq,
-      firstKept: firstRetainedSeq({ archive }),
-    });
+    return async (): Promise<QueryResult<'journal.entries'>> => {
+      await retention.expire();
+      const entries = await readJournal({ state, log, archive, timers }, range);
+      return { entries, lastSeq, firstKept: firstRetainedSeq({ state, archive }) };
+    };
+  }
+
+  #findFirstWithin({ ageMs }: QueryFields<'journal.firstWithin'>) {
+    const { applyLoop, log, archive, timers } = this.#context;
+    const cutoffWallMs = logClockNow(this.#context).wallMs - ageMs;
+    const ages = new JournalAges({ state: applyLoop.state, log, archive, timers });
+    return async () => ({ seq: await ages.findFirstAfter(cutoffWallMs) });
   }
 }
 

@@ -305,7 +305,7 @@ function assembleComponents(
     outbox: transport,
     observer: createObserver(raftView, eventLog, textMirror, { ...monitors, serviceReporter }),
     listener: createHostListener(options, onConfig, fatal, eventLog),
-    ...toHostLimits(configuration),
+    ...toHostLimits(configuration, storage.space),
     machines: options.machines,
   });
   onConfig();

@@ -72,6 +72,11 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     row('put entries.json', /^stored 1 entry/),
     read('log', new RegExp(`^1\t{"n":${bigNumber}}\n$`)),
     row('log --follow', /^1\t.*\n$/, { runsForever: true }),
+    read('trim --older-than 1h', /^trimmed 0 entries; the journal now starts at entry 1 /),
+    fails('trim --before 3', /the next entry will be 2/),
+    fails('trim', /pass --before SEQ or --older-than/),
+    row('trim --before 2', /^trimmed 1 entry; the journal is empty/),
+    row('log', /^$/),
   ],
   jobs: [
     row(`job add q ${bigNumber} --id a:1 --delay 600 --attempts 2`, /^a:1\n$/),

@@ -190,8 +190,8 @@ export const storageMutants: readonly Mutant[] = [
     'archive files are deleted before the manifest is updated',
     inFile(
       archive,
-      '    this.#saveManifest({ ...this.#manifest, firstSeq });\n    await this.#removeBefore(firstSeq);\n',
-      '    await this.#removeBefore(firstSeq);\n    this.#saveManifest({ ...this.#manifest, firstSeq });\n',
+      '    const lastSeq = Math.max(this.lastSeq, firstSeq - 1);\n',
+      '    const lastSeq = Math.max(this.lastSeq, firstSeq - 1);\n    await this.#removeBefore(firstSeq);\n',
     ),
   ),
   mutant(
@@ -208,7 +208,7 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'an interrupted archive transfer leaks its partial file',
-    inFile(archive, '      await this.#abortWrite().catch(() => undefined);\n', ''),
+    inFile(archive, '      await this.#writer.abort().catch(() => undefined);\n', ''),
   ),
   mutant(
     'an archive file deleted by retention during a read is reported as corrupt',

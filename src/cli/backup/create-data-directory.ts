@@ -4,6 +4,7 @@ import type { LogIndex, Position } from '../../common/types.ts';
 import { counterMax } from '../../common/types.ts';
 import type { Config, DirectoryId } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { getJournal } from '../../host/core/journal-reader.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { createRestoredState, restoreBaseIndex } from '../../machines/runtime/restored-state.ts';
 import { captureState } from '../../machines/runtime/snapshot-records.ts';
@@ -117,6 +118,9 @@ async function writeState(
   try {
     const archive = await JournalArchive.open(nodeFileSystem, path, dataDirectory.metadata);
     await archive.add(batches(), position.index);
+    // If every entry was trimmed or has expired, record that they are not lost.
+    if (archive.lastSeq === 0) archive.expireBefore(getJournal(state).lastSeq + 1);
+    await archive.drop();
     const { clusterName } = owner;
     const config = createConfig?.(dataDirectory.metadata.directoryId);
     const restoredState = createRestoredState(state, position.index);

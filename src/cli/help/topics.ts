@@ -5,7 +5,7 @@ import { examples } from './examples.ts';
 export const topics: Readonly<Record<string, readonly string[]>> = {
   'Run a cluster': ['dev', 'server', 'client', 'init', 'config'],
   'Check and operate': ['status', 'doctor', 'member', 'join', 'leader', 'loganalyze'],
-  'Keys and journal': ['kv', 'lock', 'lease', 'put', 'log'],
+  'Keys and journal': ['kv', 'lock', 'lease', 'put', 'log', 'trim'],
   Jobs: ['job', 'queue', 'schedule', 'worker'],
   Services: ['deploy', 'service', 'node'],
   Security: ['security', 'tls', 'user', 'role', 'token', 'whoami', 'audit'],

@@ -1,7 +1,8 @@
 import { type Command, Option } from 'commander';
+import { parseTtlMs } from '../auth/arguments.ts';
 import { configOption, integerParser } from '../support/options.ts';
 
-/** Registers `put` and `log`. */
+/** Registers `put`, `log` and `trim`. */
 export function addJournalCommands(program: Command): void {
   program
     .command('put')
@@ -28,4 +29,15 @@ export function addJournalCommands(program: Command): void {
     .option('-f, --follow', 'keep printing new entries, also across failovers')
     .addOption(configOption())
     .action(async options => (await import('./log.ts')).printLog(options));
+  program
+    .command('trim')
+    .description('delete the oldest journal entries on every server')
+    .option('--before <seq>', 'delete the entries before this sequence number', integerParser(1))
+    .addOption(
+      new Option('--older-than <duration>', 'delete the entries of at least this age, such as 30d')
+        .argParser(parseTtlMs)
+        .conflicts('before'),
+    )
+    .addOption(configOption())
+    .action(async options => (await import('./trim.ts')).trimJournal(options));
 }

@@ -1,3 +1,4 @@
+import type { TrimBody } from '../../api/journal-trim.ts';
 import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
@@ -21,6 +22,16 @@ export const createGatewayJournal = (gateway: Gateway): Journal => ({
     const { first_kept: firstKept, last } = JSON.parse(text);
     const entries = splitJsonArray(findJsonMember(Buffer.from(text), 'entries') ?? Buffer.of());
     return { entries: entries.map(parseEntry), firstKept, last };
+  },
+  async trim(request) {
+    const body = JSON.stringify(request);
+    const { trimmed, first_kept, last } = await gateway.write<TrimBody>({
+      method: 'POST',
+      path: '/v1/entries/trim',
+      body,
+      expects: 'trimmed',
+    });
+    return { trimmed, first_kept, last };
   },
   follow(after) {
     let cursor = after;

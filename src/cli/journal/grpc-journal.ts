@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { prepareTrim, toTrimBody } from '../../api/journal-trim.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { JournalPage } from '../../client/read/journal-page.ts';
 import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
@@ -30,6 +31,10 @@ export const createGrpcJournal = (
   async read(from, limit) {
     const page = await client.readEntries({ from, limit }, commandTimeoutMs);
     return { entries: page.entries.map(toEntry), firstKept: page.firstKept, last: page.lastSeq };
+  },
+  async trim(request) {
+    const operation = await prepareTrim(client, request, commandTimeoutMs);
+    return toTrimBody(await runOperation(client, operation));
   },
   async *follow(after) {
     const subject = { machine: 'journal', filter: {}, after } as const;

@@ -1,3 +1,5 @@
+import type { TrimBody, TrimRequest } from '../../api/journal-trim.ts';
+
 /** `data` is the JSON text as it was stored. It is never parsed, so numbers keep their precision. */
 export type Entry = { readonly seq: number; readonly term: number; readonly data: string };
 
@@ -16,6 +18,7 @@ export type Journal = {
     from: number,
     limit: number,
   ): Promise<{ readonly entries: Entry[]; readonly firstKept: number; readonly last: number }>;
+  trim(request: TrimRequest): Promise<TrimBody>;
   /** Yields each entry after a sequence number once. Reconnects for as long as it takes. */
   follow(after: number): AsyncIterable<readonly Entry[]>;
 };

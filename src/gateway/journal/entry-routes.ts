@@ -38,7 +38,7 @@ function serializePage(page: JournalPage, from: number, isLocal: boolean): strin
   const entries = page.entries.map(
     ({ seq, term, data }) => `{"seq":${seq},"term":${term},"data":${decodeUtf8Bytes(data)}}`,
   );
-  const lastPageSeq = page.entries.at(-1)?.seq ?? from - 1;
+  const lastPageSeq = page.entries.at(-1)?.seq ?? Math.max(from, page.firstKept) - 1;
   const nextSeq = lastPageSeq < page.lastSeq ? lastPageSeq + 1 : null;
   const viewField = isLocal
     ? `,"view":${JSON.stringify({

@@ -1,17 +1,19 @@
 import type { LogIndex, Position } from '../../consensus/state/types.ts';
-import type { Retention } from '../../storage/archive/journal-archive.ts';
-import type { Clock, CompactableLog } from './environment.ts';
+import type { CompactableLog } from './environment.ts';
 import {
   findJournalGap,
+  firstUntrimmedSeq,
   getJournal,
   type JournalSources,
   readUnarchivedBatches,
 } from './journal-reader.ts';
 
 export type CompactorOptions = {
-  readonly sources: JournalSources & { readonly log: Pick<CompactableLog, 'compact'> };
-  readonly clock: Clock;
-  readonly retention: Retention;
+  readonly sources: JournalSources & {
+    readonly log: Pick<CompactableLog, 'compact' | 'dropThrough'>;
+  };
+  /** Size limit of the journal archive. Undefined means unlimited. */
+  readonly archiveMaxBytes: number | undefined;
   /** Index of the snapshot loaded at startup. */
   readonly snapshotIndex: number;
   readonly compacted: (baseIndex: LogIndex) => void;
@@ -34,13 +36,16 @@ export class Compactor {
   }
 
   async snapshotSaved({ index }: Position): Promise<void> {
-    const { sources, clock, retention } = this.#options;
+    const { sources, archiveMaxBytes } = this.#options;
     const { archive, state } = sources;
+    // Drop first, so that trimmed and expired entries are not copied to the archive.
+    archive.expireBefore(firstUntrimmedSeq(state));
+    await archive.drop(archiveMaxBytes);
     // Skip lost journal entries, which would block compaction forever. Peers may still have them.
     const journalGap = findJournalGap(sources);
     if (journalGap !== undefined) await archive.skip(journalGap);
     await archive.add(readUnarchivedBatches(sources, index), index);
-    await archive.drop(retention, clock.wallNow());
+    await archive.drop(archiveMaxBytes);
     getJournal(state).places.dropThrough(archive.throughIndex);
     const previousIndex = this.#snapshotIndex as LogIndex;
     this.#snapshotIndex = index;
@@ -52,16 +57,29 @@ export class Compactor {
    * unless both the snapshot and the archive cover that index.
    */
   async dropBefore(index: LogIndex): Promise<boolean> {
-    const coveredIndex = Math.min(this.#snapshotIndex, this.#options.sources.archive.throughIndex);
+    const coveredIndex = this.#coveredIndex;
     if (index > coveredIndex) return false;
     await this.#compactBefore(index);
     return true;
   }
 
+  /** Compacts the log up to the newest snapshot, keeping nothing for lagging followers. */
+  dropCoveredLog(): Promise<void> {
+    return this.#enqueue(() => this.#options.sources.log.dropThrough(this.#coveredIndex));
+  }
+
+  get #coveredIndex(): LogIndex {
+    return Math.min(this.#snapshotIndex, this.#options.sources.archive.throughIndex) as LogIndex;
+  }
+
   #compactBefore(index: LogIndex): Promise<void> {
-    const { sources, compacted } = this.#options;
+    return this.#enqueue(() => this.#options.sources.log.compact(index));
+  }
+
+  #enqueue(compact: () => Promise<LogIndex | undefined>): Promise<void> {
+    const { compacted } = this.#options;
     const compaction = this.#compactionQueue.then(async () => {
-      const baseIndex = await sources.log.compact(index);
+      const baseIndex = await compact();
       if (baseIndex !== undefined) compacted(baseIndex);
     });
     this.#compactionQueue = compaction.catch(() => undefined);

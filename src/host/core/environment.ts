@@ -11,7 +11,6 @@ import type {
 } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import type { Retention } from '../../storage/archive/journal-archive.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 
 /*
@@ -54,6 +53,10 @@ export type CompactableLog = LogStore & {
    * index of the log, or to undefined if nothing could be discarded.
    */
   compact(throughIndex: LogIndex): Promise<LogIndex | undefined>;
+  /** Ends the current segment after the entries appended so far, so that they can be discarded. */
+  seal(): void;
+  /** Like `compact`, but also discards a segment that ends exactly at `index`. */
+  dropThrough(index: LogIndex): Promise<LogIndex | undefined>;
 };
 
 /** Stores the journal entries that were compacted out of the log. */
@@ -63,7 +66,17 @@ export type Archive = {
   /** The archive covers the log up to this index. */
   readonly throughIndex: number;
   add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void>;
-  drop(retention: Retention, nowMs: number): Promise<void>;
+  /** The range and the newest timestamp of each readable file, in sequence order. */
+  readonly files: readonly { firstSeq: number; lastSeq: number; wallMs: number }[];
+  /** Entries before this one must not be served or restored, although files may still hold them. */
+  readonly expiredBefore: number;
+  /** Whether a file holds an entry before `seq`. */
+  holdsEntriesBefore(seq: number): boolean;
+  expireBefore(seq: number): void;
+  /** Drops the expired entries and the files beyond `maxBytes`. It deletes only whole files. */
+  drop(maxBytes?: number): Promise<void>;
+  /** Deletes dropped entries from a file that also holds retained ones. */
+  rewriteOldestFile(): Promise<void>;
   /** Keeps journal entries from `fromSeq` on from being dropped. Returns the release function. */
   hold(fromSeq: number): () => void;
   /** Records that the journal entries following the archive are lost, so compaction can proceed. */
@@ -117,6 +130,8 @@ export type Observer = {
   snapshotSaved(position: Position, saved: SavedSnapshot, durationMs: number): void;
   /** Called when saving a snapshot, or the compaction after it, fails. */
   snapshotFailed(error: Error): void;
+  /** Called when trimmed or expired journal entries could not be deleted from the files. */
+  retentionFailed(error: Error): void;
 };
 
 /** Callbacks for events that stop the server or change its peers. */

@@ -1,7 +1,7 @@
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, sliceBatch } from '../../formats/journal-batch.ts';
 import { type JournalState, journalSlot } from '../../machines/journal/machine.ts';
 import type { JournalPosition } from '../../machines/journal/position-table.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
@@ -56,9 +56,16 @@ export const getJournal = ({
 }: ReplicatedState): Pick<JournalState, 'lastSeq' | 'places'> =>
   legacy?.journal ?? (states[journalSlot.name] as JournalState);
 
-/** Returns the sequence number of the oldest retained journal entry. */
-export const firstRetainedSeq = ({ archive }: Pick<JournalSources, 'archive'>): number =>
-  archive.firstSeq ?? 1;
+/** Returns the sequence number before which the cluster has trimmed the journal. */
+export const firstUntrimmedSeq = ({ states }: ReplicatedState): number =>
+  (states[journalSlot.name] as JournalState).firstSeq;
+
+/** Returns the sequence number of the oldest journal entry that is neither trimmed nor expired. */
+export const firstRetainedSeq = ({
+  state,
+  archive,
+}: Pick<JournalSources, 'state' | 'archive'>): number =>
+  Math.max(firstUntrimmedSeq(state), archive.expiredBefore, archive.firstSeq ?? 1);
 
 /**
  * Reads up to `limit` retained journal entries with sequence numbers from `from` to `throughSeq`.
@@ -91,13 +98,15 @@ export async function* readBatches(
   throughSeq = getJournal(sources.state).lastSeq,
 ): AsyncGenerator<ArchivedBatch> {
   const releaseHold = sources.archive.hold(from);
+  const firstVisibleSeq = Math.min(from, firstRetainedSeq(sources));
   try {
     let nextSeq = from;
     while (nextSeq <= throughSeq) {
       const previousSeq = nextSeq;
       for await (const batch of readArchiveOrLog(sources, nextSeq)) {
         requireContiguous(batch, nextSeq, { from, throughSeq });
-        yield batch;
+        // A trim can end within a batch.
+        yield sliceBatch(batch, firstVisibleSeq);
         nextSeq = batch.firstSeq + batch.count;
         if (nextSeq > throughSeq) return;
       }
@@ -142,7 +151,9 @@ async function* readArchiveOrLog(
     }
   } catch (error) {
     if (error instanceof UnreadableJournalError) throw error;
-    if (!(error instanceof LogCompactedError))
+    // An archive file disappears when it is replaced by a copy without its dropped entries.
+    const wasReplaced = (error as NodeJS.ErrnoException).code === 'ENOENT';
+    if (!(error instanceof LogCompactedError) && !wasReplaced)
       throw new UnreadableJournalError(cursorSeq, (error as Error).message);
     yield* readArchiveOrLog(sources, cursorSeq);
   }
@@ -169,7 +180,7 @@ export function findJournalGap(
   sources: Pick<JournalSources, 'state' | 'log' | 'archive'>,
 ): { firstSeq: number; lastSeq: number; throughIndex: number } | undefined {
   const { state, log, archive } = sources;
-  const firstSeq = archive.lastSeq + 1;
+  const firstSeq = Math.max(archive.lastSeq + 1, firstRetainedSeq(sources));
   const { places: locations, lastSeq } = getJournal(state);
   const [firstLocation] = locations.fromSeq(firstSeq);
   if (

@@ -1,3 +1,4 @@
+import type { JournalRetention } from '../retention/journal-retention.ts';
 import {
   firstRetainedSeq,
   getJournal,
@@ -10,13 +11,15 @@ import { defaultWatchLimits, type Watcher } from './machine-watch.ts';
 
 const messageMaxEntries = 10_000;
 
+type WatchSources = JournalSources & { readonly retention: Pick<JournalRetention, 'expire'> };
+
 /**
  * Streams journal entries to one watcher, like a MachineWatch. Entries are not part of the state,
  * so it reads them from the log and the archive. It stores only a cursor.
  */
 export class JournalWatch {
   readonly #watcher: Watcher<JournalEntry>;
-  readonly #sources: JournalSources;
+  readonly #sources: WatchSources;
   readonly #onFailure: (error: unknown) => void;
   /** All entries up to this sequence number have been sent. */
   #cursor: number;
@@ -25,7 +28,7 @@ export class JournalWatch {
   /** If `after` is undefined, the watch starts at the end of the journal. */
   constructor(
     watcher: Watcher<JournalEntry>,
-    sources: JournalSources,
+    sources: WatchSources,
     watch: { readonly after: number | undefined; readonly onFailure: (error: unknown) => void },
   ) {
     this.#watcher = watcher;
@@ -57,6 +60,7 @@ export class JournalWatch {
 
   async #sendEntries(): Promise<void> {
     while (this.#canSend()) {
+      await this.#sources.retention.expire();
       const from = this.#cursor + 1;
       const throughSeq = getJournal(this.#sources.state).lastSeq;
       const range = { from, throughSeq, limit: messageMaxEntries };

@@ -64,7 +64,7 @@ export class Snapshotter {
       this.#isStopped
     )
       return;
-    this.#startSave(state, { term: entry.term, index: entry.index });
+    void this.#startSave(state, { term: entry.term, index: entry.index });
   }
 
   /** Records that a peer's snapshot has become the newest one. */
@@ -84,9 +84,20 @@ export class Snapshotter {
     while (this.#activeSave !== undefined) await this.#activeSave;
     if (this.#lastIndex >= index) return;
     if (state.legacy === undefined && !this.#isPaused && !this.#isStopped)
-      this.#startSave(state, positionAt(state.appliedIndex as LogIndex));
+      void this.#startSave(state, positionAt(state.appliedIndex as LogIndex));
     await this.#activeSave;
     if (this.#lastIndex < index) throw new Error('this server could not save a snapshot');
+  }
+
+  /** Takes a snapshot of `state` now, even if the newest one is as recent. Rejects if that fails. */
+  async takeSnapshot(
+    state: ReplicatedState,
+    positionAt: (index: LogIndex) => Position,
+  ): Promise<void> {
+    while (this.#activeSave !== undefined) await this.#activeSave;
+    if (this.#isPaused) throw new Error('this server is being repaired');
+    if (!this.#isStopped) await this.#startSave(state, positionAt(state.appliedIndex as LogIndex));
+    if (this.#isStopped) throw new Error('the server is shutting down');
   }
 
   /** Waits for the snapshot in progress, then runs `task` and starts no snapshot until it ends. */
@@ -106,14 +117,14 @@ export class Snapshotter {
     await this.#activeSave;
   }
 
-  #startSave(state: ReplicatedState, position: Position): void {
+  #startSave(state: ReplicatedState, position: Position): Promise<void> {
     this.#bytesSinceSnapshot = 0;
     this.#isSnapshotForced = false;
-    this.#activeSave = this.#save(state, position)
-      .catch(this.#options.onFailure)
-      .finally(() => {
-        this.#activeSave = undefined;
-      });
+    const save = this.#save(state, position);
+    this.#activeSave = save.catch(this.#options.onFailure).finally(() => {
+      this.#activeSave = undefined;
+    });
+    return save;
   }
 
   async #save(state: ReplicatedState, position: Position): Promise<void> {

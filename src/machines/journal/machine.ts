@@ -10,6 +10,7 @@ import {
 } from '../../common/codec/codecs.ts';
 import { storedBatchText } from '../../common/codec/stored-json.ts';
 import { quoteToken } from '../../common/tokenize.ts';
+import { operationsLevel } from '../../common/types.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import {
   changeFeed,
@@ -32,6 +33,8 @@ import { PositionTable } from './position-table.ts';
  * they are archived, and an index of recent batches by ID.
  */
 export type JournalState = {
+  /** The entries before this sequence number have been trimmed. */
+  readonly firstSeq: number;
   readonly lastSeq: number;
   /** The log position of each retained batch. */
   readonly places: PositionTable;
@@ -49,6 +52,7 @@ const pageMaxEntries = 10_000;
 export const journalSlot: Slot<JournalState, 'journal'> = {
   name: 'journal',
   create: () => ({
+    firstSeq: 1,
     lastSeq: 0,
     places: new PositionTable(),
     byBatchId: new BatchTable(indexedBatchesMax),
@@ -64,9 +68,9 @@ const appendOperation = operation({
   output: { batchId, first: count(), last: count() },
   permission: needs.writeJournal,
   apply: (draft, { batchId, count }) => {
-    const { lastSeq, places: positions, byBatchId } = draft.get(journalSlot);
+    const { firstSeq, lastSeq, places: positions, byBatchId } = draft.get(journalSlot);
     const batch = { batchId, first: lastSeq + 1, last: lastSeq + count };
-    draft.set(journalSlot, { lastSeq: batch.last, places: positions, byBatchId });
+    draft.set(journalSlot, { firstSeq, lastSeq: batch.last, places: positions, byBatchId });
     draft.onCommit(() => indexBatch(draft, batch));
     return batch;
   },
@@ -83,6 +87,25 @@ function indexBatch(
   positions.add({ first, index, item, isOfFailure: !succeeded });
   byBatchId.set(batchId, { first, last, term, index });
 }
+
+/** Drops the entries before a sequence number. Each server then deletes them from its files. */
+const trimOperation = operation({
+  code: 2,
+  since: operationsLevel,
+  input: { before: count({ min: 1 }) },
+  output: { trimmedCount: count(), firstKept: count(), lastSeq: count() },
+  permission: needs.admin,
+  isAudited: true,
+  apply: (draft, { before }) => {
+    const state = draft.get(journalSlot);
+    const { firstSeq, lastSeq } = state;
+    draft.require(before <= lastSeq + 1, `futureEntry ${lastSeq + 1}`);
+    const firstKept = Math.max(firstSeq, before);
+    draft.set(journalSlot, { ...state, firstSeq: firstKept });
+    return { trimmedCount: firstKept - firstSeq, firstKept, lastSeq };
+  },
+  text: ({ before }) => `TRIM ${before}`,
+});
 
 const positionCodec = fields({
   first: count(),
@@ -121,6 +144,16 @@ const entriesQuery = query({
   permission: needs.readJournal,
 });
 
+/**
+ * Finds the oldest retained entry that is younger than `ageMs`, or else the next sequence number.
+ * The server reads the timestamps from its files, so the query has no `execute`.
+ */
+const firstWithinQuery = query({
+  input: { ageMs: count() },
+  output: { seq: count() },
+  permission: needs.admin,
+});
+
 /** The feed of new entries, which the host serves too. The cursor is a sequence number. */
 const changes = changeFeed({
   input: {},
@@ -149,13 +182,19 @@ const hashCodec: Codec<BatchIdHash> = {
 export const journal = machine(journalSlot, {
   code: 1,
   since: 1,
-  operations: { append: appendOperation },
+  operations: { append: appendOperation, trim: trimOperation },
   conditions: {},
-  queries: { batch, entries: entriesQuery },
+  queries: { batch, entries: entriesQuery, firstWithin: firstWithinQuery },
   timerRule: noTimers,
   leasesEnded: noLeases,
   parts: {
     lastSeq: persistedValue(count(), 0),
+    // The section is empty until the first trim, so servers below level 9 can read the snapshot.
+    firstSeq: persisted({
+      row: count({ min: 1 }),
+      capture: (firstSeq: number) => (firstSeq === 1 ? [] : [firstSeq]),
+      restore: rows => rows.at(-1) ?? 1,
+    }),
     places: persisted({
       row: positionCodec,
       // Each server drops the positions of the entries that it has archived.

@@ -173,6 +173,8 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
       return toDeleteOperation(fromUtf8(firstArgument), fromUtf8(secondArgument));
     case 'DEL_RANGE_RAW':
       return toDeleteOperation(fromBase64(firstArgument), fromBase64(secondArgument));
+    case 'TRIM':
+      return { op: 'journal.trim', before: Number(firstArgument) };
     case 'INCR':
       return { op: 'keys.add', key: fromUtf8(firstArgument), by: Number(secondArgument) };
     case 'INCR_RAW':

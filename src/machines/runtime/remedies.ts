@@ -23,6 +23,7 @@ const remedies: ReadonlySet<Operation['op']> = new Set([
   'jobs.settle',
   'jobs.steer',
   'jobs.steerMany',
+  'journal.trim',
   'keys.compact',
   'keys.delete',
   'keys.guard',

@@ -50,6 +50,8 @@ export const createObserver = (
   },
   snapshotFailed: ({ message }) =>
     eventLog.log('warn', `log compaction failed: ${message}; retrying at the next snapshot`),
+  retentionFailed: ({ message }) =>
+    eventLog.log('warn', `cannot delete old journal entries yet: ${message}; retrying`),
 });
 
 /** Creates the listener that turns transport callbacks into consensus events. */

@@ -1,16 +1,20 @@
 import { hourMs } from '../../common/units.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import type { Retention } from '../../storage/archive/journal-archive.ts';
+import type { Retention } from '../../host/retention/journal-retention.ts';
 
 /** Converts the configured limits and retention to options of `createHost`. */
-export const toHostLimits = (configuration: LoadedConfiguration) => {
+export const toHostLimits = (configuration: LoadedConfiguration, space: { readonly isFull: boolean }) => {
   const { limits } = configuration;
   const historyLimits = {
     setsMax: limits.historyMaxRevisions,
     bytesMax: limits.historyMaxBytes,
     ageMs: (limits.historyMaxHours ?? 0) * hourMs,
   };
-  return { limits: { ...limits, history: historyLimits }, retention: toRetention(configuration) };
+  return {
+    limits: { ...limits, history: historyLimits },
+    retention: toRetention(configuration),
+    isDiskFull: () => space.isFull,
+  };
 };
 
 const toRetention = ({ retention }: LoadedConfiguration): Retention => ({

@@ -87,11 +87,12 @@ function validateRange({ fromSeq, throughSeq, appliedIndex }: BackupRange): stri
 async function sendFullBackup(context: ServerContext, call: Call): Promise<void> {
   const { applyLoop, host, archive, timers } = context;
   const { state } = applyLoop;
+  await context.retention.expire();
   // Read the state and its log position synchronously, so that the backup is consistent. Archived
   // journal entries are protected from deletion until they have been sent.
   const position = host.view().positionAt(state.appliedIndex as LogIndex);
   const { lastSeq } = getJournal(state);
-  const firstSeq = firstRetainedSeq({ archive });
+  const firstSeq = firstRetainedSeq({ state, archive });
   const keyCount = (state.states[keysSlot.name] as KeysState).keys.size;
   const records = captureBackup(state);
   const releaseArchiveHold = archive.hold(firstSeq);

@@ -121,7 +121,7 @@ function streamChanges<Name extends WatchName>(
 }
 
 function createWatch<Name extends WatchName>(
-  { applyLoop: { state }, queries, log, archive, timers }: ServerContext,
+  { applyLoop: { state }, queries, log, archive, timers, retention }: ServerContext,
   watcher: Watcher<WatchChange<Name>>,
   watch: {
     readonly name: Name;
@@ -131,7 +131,11 @@ function createWatch<Name extends WatchName>(
   },
 ): Pick<MachineWatch<Name>, 'ping' | 'advance'> {
   return watch.name === 'journal'
-    ? new JournalWatch(watcher as Watcher<JournalEntry>, { state, log, archive, timers }, watch)
+    ? new JournalWatch(
+        watcher as Watcher<JournalEntry>,
+        { state, log, archive, timers, retention },
+        watch,
+      )
     : new MachineWatch(watcher, { state, view: () => queries.view() }, watch);
 }
 

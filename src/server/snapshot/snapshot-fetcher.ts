@@ -4,6 +4,7 @@ import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClusterId, Envelope, NodeId, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { FetchedSnapshot } from '../../host/core/environment.ts';
+import { getJournal } from '../../host/core/journal-reader.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
@@ -173,8 +174,13 @@ export class SnapshotFetcher {
     // Verify first: journal entries that come with a corrupt or foreign snapshot must not be
     // stored.
     const state = await this.#verify(path, ownClusterId);
-    const batches = receiveBatches(firstJournalReply, replies);
+    const { lastSeq } = getJournal(state);
+    const batches = receiveBatches(firstJournalReply, replies, ({ firstKeptSeq }) => {
+      // If the source has dropped every entry that we lack, no batch shows that they are not lost.
+      if (firstKeptSeq > lastSeq && archive.lastSeq < lastSeq) archive.expireBefore(lastSeq + 1);
+    });
     await archive.add(batches, position.index, { replacesAll: minIndex > 0 });
+    await archive.drop();
     await installFetchedSnapshot(nodeFileSystem, directory, path, position);
     this.#partialSnapshot = undefined;
     return { position, state };
@@ -255,16 +261,15 @@ async function copyToFile(
 async function* receiveBatches(
   firstJournalReply: Reply,
   replies: AsyncGenerator<Reply>,
+  onComplete?: (lastReply: Reply) => void,
 ): AsyncGenerator<ArchivedBatch> {
   const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
-  for (
-    let reply = firstJournalReply;
-    reply.part !== 'isComplete';
-    reply = await nextReply(replies)
-  ) {
+  let reply = firstJournalReply;
+  for (; reply.part !== 'isComplete'; reply = await nextReply(replies)) {
     const batch = readTransferredBatch(reply, assembler);
     if (batch !== undefined) yield batch;
   }
+  onComplete?.(reply);
 }
 
 async function nextReply(replies: AsyncGenerator<Reply>): Promise<Reply> {

@@ -86,7 +86,7 @@ export class SnapshotSource {
       await sendBatch(call, batch, request);
     }
     assertAgrees();
-    await writeWithBackpressure(call, { isComplete: true });
+    await writeWithBackpressure(call, { isComplete: true, firstKeptSeq: fromSeq });
   }
 
   async #prepareSnapshot(call: Call, minIndex: number): Promise<void> {

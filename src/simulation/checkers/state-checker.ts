@@ -295,8 +295,17 @@ export class StateChecker {
     return undefined;
   }
 
-  /** Checks that journal entries have consecutive sequence numbers and the expected content. */
-  checkJournalEntries(from: number, entries: readonly JournalEntry[]): void {
+  /**
+   * Checks that journal entries read at an applied index have consecutive sequence numbers and the
+   * expected content, and that the read skipped trimmed entries only.
+   */
+  checkJournalEntries(requestedSeq: number, entries: readonly JournalEntry[], index: number): void {
+    const firstKeptAt = (draft = this.latest): number =>
+      Math.max(requestedSeq, getJournalData(draft).firstSeq);
+    const earliestSeq = firstKeptAt(this.#modelLog.at(index));
+    const from = entries[0]?.seq ?? earliestSeq;
+    assertInvariant(from >= earliestSeq, `journal entry ${from} was served after it was trimmed`);
+    assertInvariant(from <= firstKeptAt(), `got journal entry ${from}, expected ${firstKeptAt()}`);
     for (const [offset, { seq, data }] of entries.entries()) {
       const text = Buffer.from(data).toString();
       const expected = this.#journal[seq - 1];

@@ -1,18 +1,24 @@
-import type { ArchivedBatch } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, sliceBatch } from '../../formats/journal-batch.ts';
 import type { Archive } from '../../host/core/environment.ts';
 
-/** An in-memory journal archive with atomic appends and unlimited retention. */
+const endOf = ({ firstSeq, count }: ArchivedBatch): number => firstSeq + count;
+
+/** An in-memory journal archive with atomic appends and no size limit. */
 export class SimulatedArchive implements Archive {
+  readonly files = [];
+  expiredBefore = 1;
   #batches: readonly ArchivedBatch[] = [];
+  #droppedBefore = 1;
   #throughIndex = 0;
+  readonly #holds = new Set<{ readonly fromSeq: number }>();
 
   get firstSeq(): number | undefined {
-    return this.#batches[0]?.firstSeq;
+    return this.lastSeq === 0 ? undefined : this.#droppedBefore;
   }
 
   get lastSeq(): number {
     const lastBatch = this.#batches.at(-1);
-    return lastBatch === undefined ? 0 : lastBatch.firstSeq + lastBatch.count - 1;
+    return (lastBatch === undefined ? this.#droppedBefore : endOf(lastBatch)) - 1;
   }
 
   get throughIndex(): number {
@@ -25,8 +31,23 @@ export class SimulatedArchive implements Archive {
     this.#append(addedBatches, throughIndex);
   }
 
+  expireBefore(seq: number): void {
+    this.expiredBefore = Math.max(this.expiredBefore, seq);
+  }
+
   drop(): Promise<void> {
+    const heldSeqs = [...this.#holds].map(({ fromSeq }) => fromSeq);
+    this.#dropBefore(Math.min(this.expiredBefore, ...heldSeqs));
     return Promise.resolve();
+  }
+
+  /** Does nothing, because `drop` leaves no dropped entries behind. */
+  rewriteOldestFile(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  holdsEntriesBefore(seq: number): boolean {
+    return (this.#batches[0]?.firstSeq ?? seq) < seq;
   }
 
   /** Always throws, because simulated faults must never lose unarchived entries. */
@@ -34,37 +55,52 @@ export class SimulatedArchive implements Archive {
     throw new Error('the simulated log lost entries that were not yet archived');
   }
 
-  /** Does nothing, because this archive never deletes batches. */
-  hold(): () => void {
-    return () => undefined;
+  hold(fromSeq: number): () => void {
+    const hold = { fromSeq };
+    this.#holds.add(hold);
+    return () => this.#holds.delete(hold);
   }
 
   async *read(from: number): AsyncGenerator<ArchivedBatch> {
-    for (const batch of this.#batches) if (batch.firstSeq + batch.count > from) yield batch;
+    for (const batch of this.#batches) if (endOf(batch) > from) yield batch;
   }
 
   clear(): void {
     this.#batches = [];
+    this.#droppedBefore = 1;
+    this.expiredBefore = 1;
     this.#throughIndex = 0;
   }
 
   /** Returns an independent copy of the current contents. */
   copy(): SimulatedArchive {
     const copy = new SimulatedArchive();
-    copy.#append(this.#batches, this.#throughIndex);
+    copy.copyFrom(this, this.#throughIndex);
+    copy.#dropBefore(this.#droppedBefore);
     return copy;
   }
 
   /** Copies the missing batches from another server's archive, up to `throughIndex`. */
   copyFrom(other: SimulatedArchive, throughIndex: number): void {
-    const isMissing = ({ index, firstSeq }: ArchivedBatch): boolean =>
-      firstSeq > this.lastSeq && index <= throughIndex;
-    this.#append(other.#batches.filter(isMissing), throughIndex);
+    if (other.#droppedBefore > this.lastSeq + 1) this.#dropBefore(other.#droppedBefore);
+    this.#append(
+      other.#batches.filter(({ index }) => index <= throughIndex),
+      throughIndex,
+    );
+  }
+
+  #dropBefore(seq: number): void {
+    if (seq <= this.#droppedBefore) return;
+    this.#droppedBefore = seq;
+    this.#batches = selectFrom(this.#batches, seq);
   }
 
   #append(addedBatches: readonly ArchivedBatch[], throughIndex: number): void {
     if (throughIndex <= this.#throughIndex) return;
-    this.#batches = [...this.#batches, ...addedBatches];
+    this.#batches = [...this.#batches, ...selectFrom(addedBatches, this.lastSeq + 1)];
     this.#throughIndex = throughIndex;
   }
 }
+
+const selectFrom = (batches: readonly ArchivedBatch[], seq: number): ArchivedBatch[] =>
+  batches.filter(batch => endOf(batch) > seq).map(batch => sliceBatch(batch, seq));

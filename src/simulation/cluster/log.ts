@@ -62,8 +62,14 @@ export class SimulatedLog implements CompactableLog {
    * Compacts the log but may keep a few entries, as the real log deletes only complete segments.
    */
   compact(throughIndex: LogIndex): Promise<LogIndex | undefined> {
+    return this.#compactThrough(throughIndex, this.#options.env.options.compactionKeeps);
+  }
+
+  #compactThrough(
+    throughIndex: LogIndex,
+    entriesKept: number | undefined,
+  ): Promise<LogIndex | undefined> {
     const { lifetime, env } = this.#options;
-    const { compactionKeeps: entriesKept } = env.options;
     if (lifetime.hasExited) return neverSettles;
     if (entriesKept === undefined) return Promise.resolve(undefined);
     const baseIndex = (throughIndex - entriesKept) as LogIndex;
@@ -73,6 +79,15 @@ export class SimulatedLog implements CompactableLog {
     this.#store.compact(baseIndex);
     env.coverage.increment('log compacted');
     return Promise.resolve(baseIndex);
+  }
+
+  seal(): void {
+    // This log has no segments.
+  }
+
+  dropThrough(index: LogIndex): Promise<LogIndex | undefined> {
+    const isCompacting = this.#options.env.options.compactionKeeps !== undefined;
+    return this.#compactThrough(index, isCompacting ? 0 : undefined);
   }
 
   close(): Promise<void> {

@@ -281,6 +281,7 @@ export class SimulatedProcess implements ProcessLifetime {
         skippedTo: () => owner.planted.onSnapshotInstalled(this.host.applyLoop.state),
         onEvent: event => this.#recordEvent(event),
         snapshotSaved: () => env.coverage.increment('snapshot saved'),
+        retentionFailed: () => env.coverage.increment('journal purge postponed'),
         snapshotFailed: error => this.#onSnapshotFailed(error),
       },
       listener: {

@@ -233,7 +233,7 @@ export class ServerEndpoint {
   readJournal(
     from: number,
     limit: number,
-    respond: (entries: readonly JournalEntry[]) => void,
+    respond: (entries: readonly JournalEntry[], appliedIndex: number) => void,
   ): void {
     this.#runIfAlive(process => {
       const { applyLoop, log, timers } = process.host;
@@ -241,8 +241,9 @@ export class ServerEndpoint {
       const sources = { state: applyLoop.state, log, archive, timers };
       this.#env.flushPromises();
       const range = { from, limit, throughSeq: getJournal(applyLoop.state).lastSeq };
+      const { appliedIndex } = applyLoop.state;
       readJournal(sources, range)
-        .then(respond)
+        .then(entries => respond(entries, appliedIndex))
         .catch((error: Error) => {
           if (!process.hasExited) this.#env.fail(`${this.#server.id}: ${error.message}`);
         });

@@ -1,4 +1,6 @@
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
+import { operationsLevel } from '../../common/types.ts';
+import { Aborted } from '../../machines/contract/draft.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 
@@ -10,6 +12,8 @@ type BatchData = {
   readonly index: number;
 };
 type JournalData = {
+  /** The entries before this one have been trimmed. */
+  readonly firstSeq: number;
   readonly lastSeq: number;
   /**
    * Journal batches by ID. All versions of the state share this map, so readers must ignore batches
@@ -23,6 +27,8 @@ type JournalData = {
   }[];
 };
 
+const appendsPerTrim = 20;
+
 export const getJournalData = (draft: ModelDraft): JournalData => draft.get('journal');
 
 function findBatch(draft: ModelDraft, batchId: string): Omit<BatchData, 'batchId'> | undefined {
@@ -35,7 +41,7 @@ const emptyRange = { first: 0, last: 0, term: 0, index: 0 };
 /** The reference model of the journal. Batches are contiguous and follow log order. */
 export const journalModel: MachineModel<'journal'> = {
   name: 'journal',
-  create: (): JournalData => ({ lastSeq: 0, batches: new Map(), appendedBatches: [] }),
+  create: (): JournalData => ({ firstSeq: 1, lastSeq: 0, batches: new Map(), appendedBatches: [] }),
   operations: {
     'journal.append': (draft, { batchId, data }) => {
       const { lastSeq, appendedBatches } = getJournalData(draft);
@@ -47,6 +53,13 @@ export const journalModel: MachineModel<'journal'> = {
         appendedBatches: [...appendedBatches, { batch: { ...range, term, index }, objects }],
       });
       return range;
+    },
+    'journal.trim': (draft, { before }) => {
+      const { firstSeq, lastSeq } = getJournalData(draft);
+      if (before > lastSeq + 1) throw new Aborted(`futureEntry ${lastSeq + 1}`);
+      if (before <= firstSeq) return { trimmedCount: 0, firstKept: firstSeq, lastSeq };
+      draft.change<JournalData>('journal', { firstSeq: before });
+      return { trimmedCount: before - firstSeq, firstKept: before, lastSeq };
     },
   },
   conditions: {},
@@ -63,8 +76,14 @@ export const journalModel: MachineModel<'journal'> = {
     for (const { batch } of appendedBatches) batches.set(batch.batchId, batch);
     draft.change<JournalData>('journal', { appendedBatches: [] });
   },
-  operation: (random, { value }) => {
-    const batchId = `${value}.${random.below(1e6)}`;
+  operation: (random, { value, draft, level = 0 }) => {
+    const nonce = random.below(1e6);
+    if (level >= operationsLevel && nonce % appendsPerTrim === 0) {
+      // Include trims of every entry, and of one that does not exist yet.
+      const before = Math.max(1, getJournalData(draft).lastSeq + 2 - random.below(12));
+      return { op: 'journal.trim', before };
+    }
+    const batchId = `${value}.${nonce}`;
     const count = 1 + random.below(2);
     const objects = Array.from({ length: count }, (_, index) => `"${batchId}.${index}"`);
     return { op: 'journal.append', batchId, count, data: Buffer.from(`[${objects.join()}]`) };

@@ -37,6 +37,7 @@ export function randomTransaction(
     Array.from({ length: random.below(max + 1) }, (_, index) =>
       randomModel(random, context, level).operation(random, {
         ...context,
+        level,
         value: `${context.value}.${index}`,
       }),
     );

@@ -29,9 +29,10 @@ export class SimulatedReader {
   #readJournal(server: SimulatedServer): void {
     const { checker, coverage } = this.#env;
     const firstSeq = 1 + this.#extraRandom.below(checker.lastAckedSeq + 2);
-    server.endpoint.readJournal(firstSeq, 1 + this.#extraRandom.below(20), entries => {
+    server.endpoint.readJournal(firstSeq, 1 + this.#extraRandom.below(20), (entries, index) => {
       coverage.increment('journal entries read', entries.length);
-      checker.stateChecker.checkJournalEntries(firstSeq, entries);
+      if ((entries[0]?.seq ?? 0) > firstSeq) coverage.increment('trimmed journal entries skipped');
+      checker.stateChecker.checkJournalEntries(firstSeq, entries, index);
     });
   }
 

@@ -1,3 +1,4 @@
+import { join } from 'node:path';
 import { type ArchivedBatch, decodeBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError, FrameReader } from '../fs/frames.ts';
@@ -15,6 +16,31 @@ export type ArchiveFile = {
   readonly wallMs: number;
   readonly sizeBytes: number;
 };
+
+const archiveNamePattern = /^entries-(\d+)-(\d+)-(\d+)-(\d+)\.jrn$/;
+export const isArchiveName = (name: string): boolean => archiveNamePattern.test(name);
+
+/** Returns the log index, first and last sequence number, and timestamp in a file's name. */
+export const parseFileName = (name: string): number[] | undefined =>
+  archiveNamePattern.exec(name)?.slice(1).map(Number);
+
+/** Lists a directory's archive files in sequence order. */
+export async function listArchiveFiles(
+  fileSystem: FileSystem,
+  directory: string,
+): Promise<ArchiveFile[]> {
+  const files: ArchiveFile[] = [];
+  for (const name of fileSystem.list(directory)) {
+    const [throughIndex, firstSeq, lastSeq, wallMs] = parseFileName(name) ?? [];
+    if (throughIndex === undefined || firstSeq === undefined) continue;
+    if (lastSeq === undefined || wallMs === undefined) continue;
+    const path = join(directory, name);
+    const file = await fileSystem.openToRead(path);
+    const sizeBytes = await file.sizeBytes().finally(() => file.close());
+    files.push({ path, throughIndex, firstSeq, lastSeq, wallMs, sizeBytes });
+  }
+  return files.sort((a, b) => a.firstSeq - b.firstSeq);
+}
 
 /** Yields a file's batches. Throws a CorruptFileError unless they cover the range in its name. */
 export async function* readArchiveFile(

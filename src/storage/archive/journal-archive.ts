@@ -1,11 +1,17 @@
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { mebibyte } from '../../common/types.ts';
-import { type ArchivedBatch, encodeBatchHeader } from '../../formats/journal-batch.ts';
-import type { FileSystem, LogFile } from '../fs/file-system.ts';
-import { CorruptFileError, FrameWriter } from '../fs/frames.ts';
+import { type ArchivedBatch, skipEntriesBefore } from '../../formats/journal-batch.ts';
+import { isOutOfSpace } from '../fs/disk-space.ts';
+import type { FileSystem } from '../fs/file-system.ts';
+import { CorruptFileError } from '../fs/frames.ts';
 import type { ArchiveManifest } from '../metadata/metadata-document.ts';
-import { type ArchiveFile, archiveMagic, readArchiveFile } from './archive-file.ts';
+import {
+  type ArchiveFile,
+  listArchiveFiles,
+  parseFileName,
+  readArchiveFile,
+} from './archive-file.ts';
 import {
   type ArchiveManifestStore,
   computeManifest,
@@ -13,23 +19,15 @@ import {
   findGaps,
   type SeqRange,
 } from './archive-manifest.ts';
+import { ArchiveWriter, type PendingFile, temporaryName } from './archive-writer.ts';
 
 /*
  * Journal batches are copied to archive files before the log is compacted. A file gets its final
  * name once it is durable and is immutable from then on. The name encodes the range it contains.
  */
-const flushThresholdBytes = mebibyte;
-const temporaryName = 'entries.new';
-const archiveNamePattern = /^entries-(\d+)-(\d+)-(\d+)-(\d+)\.jrn$/;
-export const isArchiveName = (name: string): boolean => archiveNamePattern.test(name);
+
 /** A new file is started once the current one exceeds this size. */
 const fileMaxBytes = 16 * mebibyte;
-
-/** Retention limits. Undefined means unlimited. */
-export type Retention = {
-  readonly maxBytes: number | undefined;
-  readonly maxAgeMs: number | undefined;
-};
 
 /**
  * Stores journal entries compacted out of the log. A manifest records the expected range, so a lost
@@ -53,8 +51,8 @@ export class JournalArchive {
   readonly #retentionHolds = new Set<{ readonly fromSeq: number }>();
   /** Serializes writes, so that only one file is written at a time. */
   #writeQueue: Promise<void> = Promise.resolve();
-  /** The temporary file currently being written. */
-  #pendingFile: PendingFile | undefined;
+  readonly #writer: ArchiveWriter;
+  #expiredBefore = 1;
 
   private constructor(
     fileSystem: FileSystem,
@@ -64,6 +62,7 @@ export class JournalArchive {
   ) {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
+    this.#writer = new ArchiveWriter(fileSystem, directory);
     this.#files = files;
     this.#manifestStore = store;
     this.#manifest = computeManifest(files, store.archiveFloor);
@@ -75,17 +74,10 @@ export class JournalArchive {
     store: ArchiveManifestStore = createMemoryManifestStore(),
   ): Promise<JournalArchive> {
     fileSystem.remove(join(directory, temporaryName));
-    const files: ArchiveFile[] = [];
-    for (const name of fileSystem.list(directory)) {
-      const [throughIndex, firstSeq, lastSeq, wallMs] = parseFileName(name) ?? [];
-      if (throughIndex === undefined || firstSeq === undefined) continue;
-      if (lastSeq === undefined || wallMs === undefined) continue;
-      const path = join(directory, name);
-      const file = await fileSystem.openToRead(path);
-      const sizeBytes = await file.sizeBytes().finally(() => file.close());
-      files.push({ path, throughIndex, firstSeq, lastSeq, wallMs, sizeBytes });
-    }
-    files.sort((a, b) => a.firstSeq - b.firstSeq);
+    const foundFiles = await listArchiveFiles(fileSystem, directory);
+    // A crash during `rewriteOldestFile` leaves a file next to its shorter replacement.
+    const files = foundFiles.filter(({ lastSeq }, at) => lastSeq !== foundFiles[at + 1]?.lastSeq);
+    for (const file of foundFiles) if (!files.includes(file)) fileSystem.remove(file.path);
     const archive = new JournalArchive(fileSystem, directory, files, store);
     if (files.length > 0) archive.#saveManifest(archive.#manifest);
     // Finish any removal that a crash interrupted.
@@ -117,7 +109,22 @@ export class JournalArchive {
 
   /** Ranges that the archive should contain but that are not in any readable file. */
   get missing(): readonly SeqRange[] {
-    return this.lastSeq === 0 ? [] : findGaps(this.#manifest, this.#files);
+    const firstSeq = Math.max(this.#manifest.firstSeq, this.#expiredBefore);
+    return findGaps({ firstSeq, lastSeq: this.lastSeq }, this.#files);
+  }
+
+  /** Entries before this one must not be served or restored, although files may still hold them. */
+  get expiredBefore(): number {
+    return this.#expiredBefore;
+  }
+
+  /** Whether a file holds an entry before `seq`. */
+  holdsEntriesBefore(seq: number): boolean {
+    const paths = [
+      ...this.#files.slice(0, 1).map(({ path }) => path),
+      ...this.#corruptFiles.keys(),
+    ];
+    return paths.some(path => parseRange(path).firstSeq < seq);
   }
 
   get files(): readonly ArchiveFile[] {
@@ -161,17 +168,22 @@ export class JournalArchive {
     this.#corruptFiles.clear();
     await this.#removeBefore(Number.POSITIVE_INFINITY);
     this.#throughIndex = 0;
+    this.#expiredBefore = 1;
     this.#saveManifest(computeManifest([], undefined));
   }
 
   #enqueue(run: () => Promise<void>): Promise<void> {
-    const task = this.#writeQueue
-      .then(() => this.#flushManifest())
-      .then(run)
-      .catch(async (error: unknown) => {
-        await this.#abortWrite().catch(() => undefined);
-        throw error;
-      });
+    return this.#serialize(() => {
+      this.#flushManifest();
+      return run();
+    });
+  }
+
+  #serialize(run: () => Promise<void>): Promise<void> {
+    const task = this.#writeQueue.then(run).catch(async (error: unknown) => {
+      await this.#writer.abort().catch(() => undefined);
+      throw error;
+    });
     this.#writeQueue = task.catch(() => undefined);
     return task;
   }
@@ -181,24 +193,13 @@ export class JournalArchive {
    * one archive file that is missing from the manifest; with two, it would discard the older file.
    */
   #flushManifest(): void {
-    if (this.#files.length > 0) this.#saveManifest(this.#manifest);
-  }
-
-  /** Closes and deletes the temporary file after a failed write or an interrupted source. */
-  async #abortWrite(): Promise<void> {
-    const pendingFile = this.#pendingFile;
-    if (pendingFile === undefined) return;
-    this.#pendingFile = undefined;
-    await pendingFile.file.close();
-    await this.#fileSystem.inBackground.remove(pendingFile.path);
+    if (this.lastSeq > 0) this.#saveManifest(this.#manifest);
   }
 
   async #add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
     let pendingFile: PendingFile | undefined;
     let lastBatch: ArchivedBatch | undefined;
-    const { lastSeq } = this;
-    for await (const batch of batches) {
-      if (batch.firstSeq <= lastSeq) continue;
+    for await (const batch of skipEntriesBefore(batches, this.lastSeq + 1)) {
       if (lastBatch !== undefined) assertContiguous(batch, lastBatch);
       const isFull = pendingFile !== undefined && pendingFile.frames.sizeBytes > fileMaxBytes;
       // Start a new file only between Raft log entries. A file's name promises that all batches up
@@ -212,9 +213,8 @@ export class JournalArchive {
         await this.#commitAppendedFile(pendingFile, lastBatch, lastBatch.index);
         pendingFile = undefined;
       }
-      pendingFile ??= await this.#beginFile(batch.firstSeq);
-      pendingFile.frames.add(encodeBatchHeader(batch), batch.data);
-      if (pendingFile.frames.bufferedBytes >= flushThresholdBytes) await pendingFile.frames.flush();
+      pendingFile ??= await this.#writer.begin(batch.firstSeq);
+      await this.#writer.append(pendingFile, batch);
       lastBatch = batch;
     }
     if (pendingFile !== undefined && lastBatch !== undefined) {
@@ -246,7 +246,7 @@ export class JournalArchive {
     throughIndex: number,
   ): Promise<void> {
     const { firstSeq, lastSeq } = this.#manifest;
-    const newFile = await this.#finishFile(pendingFile, lastBatch, throughIndex);
+    const newFile = await this.#writer.finish(pendingFile, lastBatch, throughIndex);
     this.#files.push(newFile);
     // A gap means that the peer we fetched from has deleted all older entries, so delete ours too.
     const followsGap = newFile.firstSeq > lastSeq + 1;
@@ -282,12 +282,11 @@ export class JournalArchive {
     batches: AsyncIterable<ArchivedBatch>,
     throughIndex?: number,
   ): Promise<ArchiveFile> {
-    const pendingFile = await this.#beginFile(gap.firstSeq);
+    const pendingFile = await this.#writer.begin(gap.firstSeq);
     let lastBatch: ArchivedBatch | undefined;
-    for await (const batch of batches) {
+    for await (const batch of skipEntriesBefore(batches, gap.firstSeq)) {
       assertContiguous(batch, lastBatch ?? { ...batch, firstSeq: gap.firstSeq, count: 0 });
-      pendingFile.frames.add(encodeBatchHeader(batch), batch.data);
-      if (pendingFile.frames.bufferedBytes >= flushThresholdBytes) await pendingFile.frames.flush();
+      await this.#writer.append(pendingFile, batch);
       lastBatch = batch;
     }
     if (lastBatch === undefined || lastBatch.firstSeq + lastBatch.count - 1 !== gap.lastSeq) {
@@ -295,15 +294,17 @@ export class JournalArchive {
         `journal entries ${gap.firstSeq} to ${gap.lastSeq} were not received completely`,
       );
     }
-    return this.#finishFile(pendingFile, lastBatch, throughIndex ?? lastBatch.index);
+    return this.#writer.finish(pendingFile, lastBatch, throughIndex ?? lastBatch.index);
   }
 
   async #fillGap(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
+    if (gap.firstSeq < this.#manifest.firstSeq)
+      throw new Error(`journal entry ${gap.firstSeq} was dropped during its download`);
     const newFile = await this.#writeRangeFile(gap, batches);
     this.#files = [...this.#files, newFile].sort((a, b) => a.firstSeq - b.firstSeq);
     for (const path of this.#corruptFiles.keys()) {
-      const [, firstSeq = 0, lastSeq = 0] = parseFileName(basename(path)) ?? [];
-      if (firstSeq < gap.firstSeq || lastSeq > gap.lastSeq) continue;
+      const { lastSeq } = parseRange(path);
+      if (lastSeq < gap.firstSeq || lastSeq > gap.lastSeq) continue;
       this.#corruptFiles.delete(path);
       if (path !== newFile.path) await this.#fileSystem.inBackground.remove(path);
     }
@@ -344,32 +345,65 @@ export class JournalArchive {
     }
   }
 
-  /** Applies the retention limits by removing the oldest files. */
-  async drop({ maxBytes, maxAgeMs }: Retention, nowMs: number): Promise<void> {
-    const lowestHeldSeq = Math.min(...[...this.#retentionHolds].map(({ fromSeq }) => fromSeq));
-    let retainedBytes = this.sizeBytes;
-    let firstSeq: number | undefined;
-    // Measure file ages from the newest file's timestamp if it is behind our clock. Entry
-    // timestamps lag after the leader's machine is suspended, which would expire files too early.
-    const asOfMs = Math.min(nowMs, this.#files.at(-1)?.wallMs ?? nowMs);
-    // Always keep the newest file, whose name records where the archive ends.
-    for (const [index, oldestFile] of this.#files.slice(0, -1).entries()) {
-      const isTooLarge = maxBytes !== undefined && retainedBytes > maxBytes;
-      const isTooOld = maxAgeMs !== undefined && asOfMs - oldestFile.wallMs > maxAgeMs;
-      // A file held by a reader can wait: retention runs again after the next snapshot.
-      if ((!isTooLarge && !isTooOld) || oldestFile.lastSeq >= lowestHeldSeq) break;
-      retainedBytes -= oldestFile.sizeBytes;
-      firstSeq = this.#files[index + 1]?.firstSeq;
+  /** Marks the entries before `seq` as expired. `drop` deletes them. */
+  expireBefore(seq: number): void {
+    this.#expiredBefore = Math.max(this.#expiredBefore, seq);
+  }
+
+  /**
+   * Records that the expired entries are gone, even those that were never archived, and deletes the
+   * files that hold no others. Also deletes the oldest files beyond `maxBytes`, except the newest
+   * file. Entries that a reader holds wait for a later call. Needs no free disk space.
+   */
+  drop(maxBytes = Number.POSITIVE_INFINITY): Promise<void> {
+    return this.#serialize(async () => {
+      const lowestHeldSeq = Math.min(...[...this.#retentionHolds].map(({ fromSeq }) => fromSeq));
+      let firstSeq = Math.min(this.#expiredBefore, lowestHeldSeq);
+      let retainedBytes = this.sizeBytes;
+      for (const [index, oldestFile] of this.#files.slice(0, -1).entries()) {
+        if (retainedBytes <= maxBytes || oldestFile.lastSeq >= lowestHeldSeq) break;
+        retainedBytes -= oldestFile.sizeBytes;
+        firstSeq = Math.max(firstSeq, this.#files[index + 1]?.firstSeq ?? 0);
+      }
+      if (firstSeq > this.#manifest.firstSeq) await this.#dropBefore(firstSeq);
+      this.#flushManifest();
+    });
+  }
+
+  async #dropBefore(firstSeq: number): Promise<void> {
+    const lastSeq = Math.max(this.lastSeq, firstSeq - 1);
+    try {
+      // Update the manifest first, so that a crash during removal does not look like data loss.
+      this.#saveManifest({ ...this.#manifest, firstSeq, lastSeq });
+    } catch (error) {
+      // The removal frees the space that the manifest needs.
+      if (!isOutOfSpace(error)) throw error;
     }
-    if (firstSeq === undefined) return;
-    // Update the manifest first, so that a crash during removal does not look like data loss.
-    this.#saveManifest({ ...this.#manifest, firstSeq });
     await this.#removeBefore(firstSeq);
+  }
+
+  /** If the oldest file starts with dropped entries, replaces it with a copy that lacks them. */
+  rewriteOldestFile(): Promise<void> {
+    return this.#enqueue(async () => {
+      const [file] = this.#files;
+      const { firstSeq } = this.#manifest;
+      if (file === undefined || file.firstSeq >= firstSeq) return;
+      const range = { firstSeq, lastSeq: file.lastSeq };
+      const copy = await this.#writeRangeFile(range, this.readFile(file), file.throughIndex);
+      this.#files = [copy, ...this.#files.filter(other => other !== file)];
+      await this.#fileSystem.inBackground.remove(file.path);
+      await this.#fileSystem.inBackground.syncDirectory(this.#directory);
+    });
   }
 
   /** Removes files oldest first, so that a crash leaves no gap. */
   async #removeBefore(firstSeq: number): Promise<void> {
     const { remove, syncDirectory } = this.#fileSystem.inBackground;
+    for (const path of this.#corruptFiles.keys()) {
+      if (parseRange(path).lastSeq >= firstSeq) continue;
+      this.#corruptFiles.delete(path);
+      await remove(path);
+    }
     for (let oldestFile = this.#files[0]; oldestFile !== undefined; oldestFile = this.#files[0]) {
       if (oldestFile.lastSeq >= firstSeq) return;
       this.#files.shift();
@@ -377,42 +411,7 @@ export class JournalArchive {
       await syncDirectory(this.#directory);
     }
   }
-
-  async #beginFile(firstSeq: number): Promise<PendingFile> {
-    const path = join(this.#directory, temporaryName);
-    this.#fileSystem.remove(path);
-    const file = await this.#fileSystem.openLogFile(path);
-    this.#pendingFile = { path, file, firstSeq, frames: new FrameWriter(file, archiveMagic) };
-    return this.#pendingFile;
-  }
-
-  async #finishFile(
-    pendingFile: PendingFile,
-    lastBatch: ArchivedBatch,
-    throughIndex: number,
-  ): Promise<ArchiveFile> {
-    const { file, frames, firstSeq } = pendingFile;
-    await frames.flush();
-    await file.datasync();
-    await file.close();
-    const { wallMs } = lastBatch;
-    const lastSeq = lastBatch.firstSeq + lastBatch.count - 1;
-    const name = `entries-${throughIndex}-${firstSeq}-${lastSeq}-${wallMs}.jrn`;
-    const path = join(this.#directory, name);
-    await this.#fileSystem.inBackground.rename(pendingFile.path, path);
-    this.#pendingFile = undefined;
-    await this.#fileSystem.inBackground.syncDirectory(this.#directory);
-    const { sizeBytes } = frames;
-    return { path, throughIndex, firstSeq, lastSeq, wallMs, sizeBytes };
-  }
 }
-
-type PendingFile = {
-  readonly path: string;
-  readonly file: LogFile;
-  readonly firstSeq: number;
-  readonly frames: FrameWriter;
-};
 
 function assertContiguous({ firstSeq }: ArchivedBatch, lastBatch: ArchivedBatch): void {
   const nextSeq = lastBatch.firstSeq + lastBatch.count;
@@ -420,5 +419,7 @@ function assertContiguous({ firstSeq }: ArchivedBatch, lastBatch: ArchivedBatch)
     throw new Error(`expected journal entry ${nextSeq}, but found ${firstSeq}`);
 }
 
-const parseFileName = (name: string): number[] | undefined =>
-  archiveNamePattern.exec(name)?.slice(1).map(Number);
+function parseRange(path: string): SeqRange {
+  const [, firstSeq = 0, lastSeq = 0] = parseFileName(basename(path)) ?? [];
+  return { firstSeq, lastSeq };
+}

@@ -1,6 +1,6 @@
 import { link, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isArchiveName } from '../archive/journal-archive.ts';
+import { isArchiveName } from '../archive/archive-file.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { parseSegmentName } from '../log/segment.ts';
 import { isSnapshotName, type SnapshotHeader, writeSnapshot } from '../snapshot/snapshot-file.ts';

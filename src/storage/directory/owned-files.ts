@@ -1,4 +1,4 @@
-import { isArchiveName } from '../archive/journal-archive.ts';
+import { isArchiveName } from '../archive/archive-file.ts';
 import { parseSegmentName } from '../log/segment.ts';
 import { isSnapshotName } from '../snapshot/snapshot-file.ts';
 

@@ -39,6 +39,7 @@ export type OpenedLog = Omit<OpenedFiles, 'segments' | 'tail'> & {
 
 type DiskTask =
   | { readonly type: 'write'; readonly entries: Entry[]; readonly logGeneration: number }
+  | { readonly type: 'seal' }
   | { readonly type: 'truncate'; readonly fromIndex: number; readonly logGeneration: number }
   | { readonly type: 'reset'; readonly baseIndex: number; readonly logGeneration: number };
 
@@ -194,6 +195,18 @@ export class WriteAheadLog implements LogStore {
     return baseIndex === this.#resetIndex ? this.firstIndex : undefined;
   }
 
+  /** Starts a new segment after the entries appended so far, unless the disk is full. */
+  seal(): void {
+    this.#diskTasks.push({ type: 'seal' });
+    this.#startDrain();
+  }
+
+  /** Like `compact`, but also removes a segment that ends at `index`. Returns the new base index. */
+  async dropThrough(index: LogIndex): Promise<LogIndex | undefined> {
+    const firstIndex = await this.compact((index + 1) as LogIndex);
+    return firstIndex === undefined ? undefined : (Math.min(firstIndex, index) as LogIndex);
+  }
+
   /** Closes a segment once in-flight reads have finished. */
   #retireSegment(segment: Segment): void {
     this.#activeReads = this.#activeReads.then(() => segment.file.close()).catch(() => undefined);
@@ -278,13 +291,14 @@ export class WriteAheadLog implements LogStore {
     for (let task = this.#diskTasks.shift(); task !== undefined; task = this.#diskTasks.shift()) {
       if (this.#hasFailed) return;
       if (task.type === 'write') await this.#write(task.entries);
+      else if (task.type === 'seal') await this.#seal();
       else await this.#remove(task);
       this.#reportDurable();
     }
   }
 
   get #hasOnlyWrites(): boolean {
-    return this.#diskTasks.every(({ type }) => type === 'write');
+    return this.#diskTasks.every(({ type }) => type === 'write' || type === 'seal');
   }
 
   /** Reports the durable index, unless a queued truncation or reset has made it stale. */
@@ -339,12 +353,21 @@ export class WriteAheadLog implements LogStore {
     const currentSegment = this.#segments.at(-1);
     if (currentSegment !== undefined && currentSegment.endOffset < this.#options.segmentMaxBytes)
       return currentSegment;
-    const { fileSystem, directory, directoryId, segmentMaxBytes } = this.#options;
-    const segment = await createSegment(fileSystem, directory, {
-      firstIndex: index,
-      directoryId,
-      preallocateBytes: Math.min(preallocateBytes, segmentMaxBytes),
+    return await this.#addSegment(index, Math.min(preallocateBytes, this.#options.segmentMaxBytes));
+  }
+
+  async #seal(): Promise<void> {
+    const firstIndex = this.#durableIndex + 1;
+    if (this.#segments.at(-1)?.firstIndex === firstIndex) return;
+    await this.#addSegment(firstIndex, 0).catch((error: unknown) => {
+      if (!isOutOfSpace(error)) throw error;
     });
+  }
+
+  async #addSegment(firstIndex: number, preallocateBytes: number): Promise<Segment> {
+    const { fileSystem, directory, directoryId } = this.#options;
+    const options = { firstIndex, directoryId, preallocateBytes };
+    const segment = await createSegment(fileSystem, directory, options);
     try {
       this.#watermark.afterRollover([...this.#segments, segment]);
     } catch (error) {
@@ -356,7 +379,7 @@ export class WriteAheadLog implements LogStore {
     return segment;
   }
 
-  async #remove(task: Exclude<DiskTask, { type: 'write' }>): Promise<void> {
+  async #remove(task: Exclude<DiskTask, { type: 'write' | 'seal' }>): Promise<void> {
     this.#removalVersion += 1;
     if (task.type === 'truncate') await this.#truncateFiles(task.fromIndex);
     else await this.#clear(task.baseIndex);
@@ -397,6 +420,8 @@ export class WriteAheadLog implements LogStore {
       lastSegment = this.#segments.at(-1)
     ) {
       if (lastSegment.firstIndex < fromIndex) break;
+      // Without its only segment, the log would no longer reach the snapshot and would look lost.
+      if (lastSegment.firstIndex === fromIndex && this.#segments.length === 1) break;
       this.#segments.pop();
       await this.#activeReads;
       await lastSegment.file.close();

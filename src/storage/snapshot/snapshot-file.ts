@@ -135,7 +135,11 @@ async function installSnapshotFile(
     await fileSystem.inBackground.remove(temporaryPath);
     return newerPath;
   }
-  const path = snapshotPath(directory, index, suffix);
+  // The log may end before a fetched snapshot, so a local one at the same index keeps that mark.
+  const fetchedPath = snapshotPath(directory, index, '-fetched');
+  const path = existingPaths.includes(fetchedPath)
+    ? fetchedPath
+    : snapshotPath(directory, index, suffix);
   const { rename, remove, syncDirectory } = fileSystem.inBackground;
   // Sync before renaming, so that a file with a snapshot name always survives a power failure.
   await syncFile(fileSystem, temporaryPath);

@@ -95,6 +95,7 @@ export const routeTable: readonly Row[] = [
   [writers, 'PUT /v1/schedules/:id', { cron: '0 8 * * *', payload: 1 }],
   [writers, 'DELETE /v1/schedules/:id'],
   [admins, 'POST /v1/kv/compact', { revision: 1 }],
+  [admins, 'POST /v1/entries/trim', { olderThanMs: 86_400_000 }],
   [
     admins,
     'POST /v1/deployments',

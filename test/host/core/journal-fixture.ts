@@ -1,11 +1,5 @@
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import type {
-  Entry,
-  LogIndex,
-  MonotonicMs,
-  Term,
-  WallMs,
-} from '../../../src/consensus/state/types.ts';
+import type { Entry, LogIndex, Term, WallMs } from '../../../src/consensus/state/types.ts';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
 import { Compactor } from '../../../src/host/core/compactor.ts';
 import {
@@ -54,6 +48,8 @@ export class JournalFixture {
   readonly posted: string[] = [];
   readonly #snapshots: { readonly records: readonly Uint8Array[]; readonly index: number }[] = [];
   #sequence = 0;
+  /** The timestamp of new log entries. */
+  wallMs = 1;
 
   private constructor(archive: JournalArchive, disk: SimulatedDisk) {
     this.archive = archive;
@@ -104,6 +100,11 @@ export class JournalFixture {
     }
   }
 
+  trim(before: number): void {
+    this.#sequence += 1;
+    this.#append(this.#transact([{ op: 'journal.trim', before }]));
+  }
+
   setKey(): void {
     this.#sequence += 1;
     const range = { start: encodeUtf8('k'), end: encodeUtf8('l') };
@@ -150,9 +151,11 @@ export class JournalFixture {
     };
     const { firstIndex } = log;
     return new Compactor({
-      sources: { ...this.sources, log: { firstIndex, read: range => log.read(range), compact } },
-      clock: { monotonicNow: () => 0 as MonotonicMs, wallNow: () => 0 as WallMs },
-      retention: { maxBytes: undefined, maxAgeMs: undefined },
+      sources: {
+        ...this.sources,
+        log: { firstIndex, read: range => log.read(range), compact, dropThrough: compact },
+      },
+      archiveMaxBytes: undefined,
       snapshotIndex: this.#snapshots.at(-1)?.index ?? 0,
       compacted: () => undefined,
     });
@@ -232,7 +235,7 @@ export class JournalFixture {
     const entry: Entry = {
       index: (this.log.lastIndex + 1) as LogIndex,
       term: 1 as Term,
-      wallMs: 1 as WallMs,
+      wallMs: this.wallMs as WallMs,
       kind: 'command',
       payload: encodeCommand(command),
     };

@@ -15,7 +15,11 @@ export function checkGap(): string | undefined {
   places.add({ first: 3, index: 9, ...location });
   (state.states[journalSlot.name] as { lastSeq: number }).lastSeq = 4;
   const gapFrom = (firstIndex: number) =>
-    findJournalGap({ state, log: { firstIndex }, archive: { lastSeq: 0 } } as never);
+    findJournalGap({
+      state,
+      log: { firstIndex },
+      archive: { lastSeq: 0, expiredBefore: 1 },
+    } as never);
   const actual = [5, 6, 9, 10].map(firstIndex => JSON.stringify(gapFrom(firstIndex)));
   const expected = [
     undefined,

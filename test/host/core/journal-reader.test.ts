@@ -61,14 +61,13 @@ test('the retention limit deletes no journal archive files while a journal read 
     for (let count = 0; count < 10; count += 1) server.post(1);
     await server.save();
   }
-  const retention = { maxBytes: 1, maxAgeMs: undefined };
   let last = 0;
   for await (const batch of readBatches(server.sources, 1)) {
-    await server.archive.drop(retention, 0);
+    await server.archive.drop(1);
     last = batch.firstSeq;
   }
   t.is(last, 30);
-  await server.archive.drop(retention, 0);
+  await server.archive.drop(1);
   t.is(server.archive.firstSeq, 21);
 });
 

@@ -20,7 +20,8 @@ function startWatch(server: JournalFixture, after: number | undefined) {
       watcher.ending = rejection;
     },
   };
-  const watch = new JournalWatch(watcher, server.sources, { after, onFailure: assert.ifError });
+  const sources = { ...server.sources, retention: { expire: () => Promise.resolve() } };
+  const watch = new JournalWatch(watcher, sources, { after, onFailure: assert.ifError });
   watch.advance();
   return { watch, watcher, received };
 }
@@ -60,7 +61,7 @@ export const journalWatchCases: readonly Case[] = [
     title: 'a journal watch ends with "forgotten" if retention has dropped its next entry',
     async run() {
       const server = await createArchivedServer();
-      await server.archive.drop({ maxBytes: 1, maxAgeMs: undefined }, 0);
+      await server.archive.drop(1);
       server.post(1);
       const oldest = server.archive.firstSeq ?? 0;
       assert.ok(oldest > 1);

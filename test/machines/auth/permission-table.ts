@@ -105,7 +105,7 @@ export const permissionTable = {
     row('services.restart services.rollBack services.move services.moveEmpty', admins, [
       'services:deploy',
     ]),
-    row('keys.compact services.configure', admins, ['cluster:admin']),
+    row('keys.compact journal.trim services.configure', admins, ['cluster:admin']),
     row('services.mark', `${admins} server`, ['cluster:admin']),
     row('keys.limit jobs.limit leases.expire leases.checkpoint schedules.fire', servers),
     row('services.renew services.report services.begin services.leave', servers),
@@ -135,6 +135,7 @@ export const permissionTable = {
     row('leases.keepAlive', writers),
     row('journal.entries', readers, ['journal:read']),
     row('journal.batch', readers),
+    row('journal.firstWithin', admins, ['cluster:admin']),
     row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),
     row('schedules.get', readers, ['queues:read:app/']),
     row('jobs.list schedules.list', readers, ['queues:read'], allQueues),

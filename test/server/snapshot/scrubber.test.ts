@@ -118,7 +118,7 @@ test('verifyFiles does not report an archive file deleted during the scan as cor
   const read = archive.readFile.bind(archive);
   const maxBytes = archive.sizeBytes - 1;
   archive.readFile = async function* (...args) {
-    await archive.drop({ maxBytes, maxAgeMs: undefined }, 0);
+    await archive.drop(maxBytes);
     yield* read(...args);
   };
   const { findings } = await runScrub(server);

@@ -144,7 +144,7 @@ async function addAndDrop(disk: SimulatedDisk, added: number[]): Promise<void> {
     await archive.add(toAsync(batches(first, 4)), first + 20);
     added.push(archive.lastSeq);
   }
-  await archive.drop({ maxBytes: 1, maxAgeMs: undefined }, 0);
+  await archive.drop(1);
   // These batches follow a gap, as if from a server that has dropped more entries.
   await archive.add(toAsync(batches(41, 4)), 90);
   added.push(archive.lastSeq);
@@ -212,7 +212,7 @@ export async function checkDropped(): Promise<string | undefined> {
   const archive = await filledArchive(disk);
   const [oldestFile] = archive.files;
   if (oldestFile === undefined) return 'there are no files';
-  await archive.drop({ maxBytes: 1, maxAgeMs: undefined }, 0);
+  await archive.drop(1);
   await archive
     .readFile(oldestFile)
     .next()

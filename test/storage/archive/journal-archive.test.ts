@@ -23,7 +23,6 @@ async function readFrom(archive: JournalArchive, seq: number): Promise<ArchivedB
   for await (const batch of archive.read(seq)) result.push(batch);
   return result;
 }
-const noRetentionLimits = { maxBytes: undefined, maxAgeMs: undefined };
 
 test('JournalArchive reads entries from any sequence number, across file boundaries and after being reopened', async t => {
   const disk = new SimulatedDisk();
@@ -46,16 +45,14 @@ test('the journal archive starts a new file at the size limit, and retention del
   await archive.add(toAsync(batches(1, 6, 9_000_000)), 100);
   const names = disk.paths().filter(path => path.endsWith('.jrn'));
   t.is(names.length, 3);
-  await archive.drop(noRetentionLimits, 1e9);
+  await archive.drop();
   t.is(archive.firstSeq, 1);
-  await archive.drop({ ...noRetentionLimits, maxBytes: 40_000_000 }, 1e9);
+  await archive.drop(40_000_000);
   t.is(archive.firstSeq, 5);
-  const [middleMs = 0, newestMs = 0] = archive.files.map(({ wallMs }) => wallMs);
-  await archive.drop({ ...noRetentionLimits, maxAgeMs: newestMs - middleMs }, newestMs + 1e6);
-  t.is(archive.firstSeq, 5, 'a file exactly at the age limit is kept');
-  await archive.drop({ ...noRetentionLimits, maxAgeMs: newestMs - middleMs - 1 }, newestMs + 1e6);
+  archive.expireBefore(9);
+  await archive.drop();
   t.is(archive.firstSeq, 9);
-  await archive.drop({ maxBytes: 1, maxAgeMs: 1 }, 1e9);
+  await archive.drop(1);
   t.is(archive.firstSeq, 9, 'the newest file is always kept');
 });
 
@@ -107,7 +104,7 @@ test('JournalArchive reports the same first sequence number after its oldest fil
     await archive.add(toAsync(batches(first, 10)), 20 * (index + 1));
   }
   const files = (): string[] => disk.paths().filter(path => path.endsWith('.jrn'));
-  await archive.drop({ maxBytes: 1700, maxAgeMs: undefined }, 0);
+  await archive.drop(1700);
   t.is(archive.firstSeq, 21);
   const [oldestFile = ''] = files();
   disk.remove(oldestFile);
@@ -118,7 +115,6 @@ test('JournalArchive reports the same first sequence number after its oldest fil
 });
 
 test('a power loss while old journal archive files are being deleted leaves no gap in the remaining entries', async t => {
-  const retention = { maxBytes: 1, maxAgeMs: undefined };
   const createFilled = async (): Promise<{ disk: SimulatedDisk; archive: JournalArchive }> => {
     const disk = new SimulatedDisk();
     const archive = await openArchive(disk);
@@ -129,12 +125,12 @@ test('a power loss while old journal archive files are being deleted leaves no g
   };
   const baseline = await createFilled();
   const operationsBefore = baseline.disk.operationCount;
-  await baseline.archive.drop(retention, 0);
+  await baseline.archive.drop(1);
   for (let point = operationsBefore; point <= baseline.disk.operationCount; point += 1) {
     for (let survival = 0; survival < 10; survival += 1) {
       const { disk, archive } = await createFilled();
       disk.failsAfter = point;
-      await archive.drop(retention, 0).catch((error: Error) => {
+      await archive.drop(1).catch((error: Error) => {
         if (!(error instanceof PowerLoss)) throw error;
       });
       const rebootedDisk = disk.afterPowerLoss(new Random(100 * point + survival));
@@ -153,21 +149,12 @@ test('a power loss while journal archive files are added or deleted loses no ent
   t.deepEqual(await checkArchiveCrashes(10), []);
 });
 
-test('the journal archive’s age limit counts back from the newest entry’s timestamp when the server clock is far ahead of it', async t => {
-  const disk = new SimulatedDisk();
-  const archive = await filledArchive(disk);
-  const newestMs = archive.files.at(-1)?.wallMs ?? 0;
-  // The leader was suspended for two days, which its entry timestamps do not reflect.
-  const asleepMs = 48 * 60 * 60 * 1000;
-  await archive.drop({ maxBytes: undefined, maxAgeMs: newestMs }, newestMs + asleepMs);
-  t.is(archive.firstSeq, 1);
-});
-
 test('JournalArchive reports the entries of a lost file as missing, but not those of a file deleted by the retention limit', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   t.deepEqual(archive.missing, []);
-  await archive.drop({ maxBytes: undefined, maxAgeMs: 15_000 }, 30_000);
+  archive.expireBefore(9);
+  await archive.drop();
   t.is(archive.firstSeq, 9);
   t.deepEqual(archive.missing, []);
   const [, second = ''] = archive.files.map(({ path }) => path);
@@ -212,9 +199,9 @@ test('JournalArchive.hold(n) prevents deletion of the files with entry n or late
   for (let first = 1; first <= 31; first += 10)
     await archive.add(toAsync(batches(first, 5)), first);
   const release = archive.hold(15);
-  await archive.drop({ ...noRetentionLimits, maxBytes: 1 }, 1e9);
+  await archive.drop(1);
   t.is(archive.firstSeq, 11);
   release();
-  await archive.drop({ ...noRetentionLimits, maxBytes: 1 }, 1e9);
+  await archive.drop(1);
   t.is(archive.firstSeq, 31);
 });

@@ -65,6 +65,22 @@ export const journal: OperationGroup = {
       inputs: { from: 'The first sequence number. By default, only new entries are sent.' },
       responses: { 200: eventStream({ entry }) },
     },
+    'POST /v1/entries/trim': {
+      id: 'trimEntries',
+      summary: 'Delete the oldest entries on every server',
+      inputs: {
+        before: 'Trim the entries before this sequence number.',
+        olderThanMs: 'Instead of `before`: trim the entries of at least this age.',
+      },
+      responses: {
+        200: z.object({
+          trimmed: integer.describe('The number of entries that no earlier trim had covered.'),
+          first_kept: integer.describe('The oldest sequence number that is not trimmed.'),
+          last: integer.describe('The newest sequence number.'),
+          leader,
+        }),
+      },
+    },
     'GET /v1/batches/{uuid}': {
       id: 'getBatch',
       summary: 'Check whether a batch committed',

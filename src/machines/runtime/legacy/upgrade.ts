@@ -55,6 +55,7 @@ export function upgradeLegacyState(legacyState: LegacyState, index: number): Upg
     token,
     states: {
       [journalSlot.name]: {
+        firstSeq: 1,
         lastSeq,
         places: journalPositions,
         byBatchId: migrateBatches(legacyState),

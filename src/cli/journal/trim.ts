@@ -1,0 +1,33 @@
+import type { TrimRequest } from '../../api/journal-trim.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { printResult } from '../support/print.ts';
+import { withJournal } from './with-journal.ts';
+
+type TrimOptions = ClientOptions & { readonly before?: number; readonly olderThan?: number };
+
+/** `gossip-raft trim`: deletes the oldest journal entries on every server. */
+export function trimJournal(options: TrimOptions): Promise<void> {
+  const request = toTrimRequest(options);
+  return withJournal(options, async journal => {
+    const result = await journal.trim(request);
+    const { trimmed, first_kept: firstKept, last } = result;
+    const remainder =
+      firstKept > last
+        ? `the journal is empty, and the next entry will be ${firstKept}`
+        : `the journal now starts at entry ${firstKept} and ends at ${last}`;
+    printResult(
+      options,
+      result,
+      `trimmed ${trimmed} ${trimmed === 1 ? 'entry' : 'entries'}; ${remainder}`,
+    );
+  });
+}
+
+function toTrimRequest({ before, olderThan }: TrimOptions): TrimRequest {
+  if (before !== undefined) return { before };
+  if (olderThan !== undefined) return { olderThanMs: olderThan };
+  throw new StartupError(
+    'pass --before SEQ or --older-than DURATION to choose the entries to trim',
+  );
+}

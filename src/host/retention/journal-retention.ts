@@ -1,0 +1,185 @@
+import type { Clock } from '../core/environment.ts';
+import {
+  firstRetainedSeq,
+  firstUntrimmedSeq,
+  type JournalSources,
+} from '../core/journal-reader.ts';
+import { JournalAges } from './journal-ages.ts';
+import { findFirstSeqWithin, logHoldsDroppedEntries } from './log-contents.ts';
+import type { LogPurger } from './log-purger.ts';
+
+/** Interval at which dropped entries are recorded and whole archive files are deleted. */
+const passIntervalMs = 2000;
+/**
+ * Minimum interval between two purges, which rewrite an archive file and may take a snapshot. A
+ * full disk cannot wait that long.
+ */
+const purgeIntervalMs = 60_000;
+const fullDiskPurgeIntervalMs = 5000;
+
+/** This server's limits on the journal. Undefined means unlimited. */
+export type Retention = {
+  readonly maxBytes: number | undefined;
+  readonly maxAgeMs: number | undefined;
+};
+
+export type JournalRetentionOptions = {
+  readonly limits: Retention;
+  readonly sources: JournalSources;
+  readonly clock: Clock;
+  readonly purger: Pick<LogPurger, 'purge' | 'stop'>;
+  readonly isDiskFull: () => boolean;
+  readonly onFailure: (error: Error) => void;
+};
+
+/**
+ * Deletes trimmed and expired journal entries from this server's archive and log. It needs no new
+ * writes, and derives its work from the state and the files, so it continues after a restart.
+ */
+export class JournalRetention {
+  readonly #options: JournalRetentionOptions;
+  readonly #ages: JournalAges;
+  /** The highest difference seen between an applied entry's timestamp and the monotonic clock. */
+  #stampOffsetMs: number;
+  /** No file holds an entry before this one. */
+  #purgedBefore = 1;
+  #purgedAtMs = Number.NEGATIVE_INFINITY;
+  #lastFailure: string | undefined;
+  #tasks: Promise<unknown> = Promise.resolve();
+  #cancelTimer: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(options: JournalRetentionOptions) {
+    this.#options = options;
+    this.#ages = new JournalAges(options.sources);
+    this.#stampOffsetMs = options.sources.state.clock.wallMs - options.clock.monotonicNow();
+  }
+
+  start(): void {
+    this.onTrimmed();
+    this.#schedulePass(0);
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancelTimer?.();
+    this.#options.purger.stop();
+    await this.#tasks;
+  }
+
+  /** Records the timestamp of an applied log entry. */
+  onApplied(wallMs: number): void {
+    const { limits, clock } = this.#options;
+    if (limits.maxAgeMs === undefined) return;
+    this.#stampOffsetMs = Math.max(this.#stampOffsetMs, wallMs - clock.monotonicNow());
+  }
+
+  /** Takes over the cluster's trim. Call it whenever the state has advanced. */
+  onTrimmed(): void {
+    const { state, archive } = this.#options.sources;
+    if (firstUntrimmedSeq(state) <= archive.expiredBefore) return;
+    archive.expireBefore(firstUntrimmedSeq(state));
+    this.#schedulePass(0);
+  }
+
+  /** Hides the entries beyond the age limit. Call it before serving entries. */
+  async expire(): Promise<void> {
+    const { limits, clock, sources } = this.#options;
+    if (limits.maxAgeMs === undefined) return;
+    // Trust our wall clock only as far as the log's timestamps confirm it. A clock that jumps
+    // ahead, or a suspended leader whose timestamps lag, would otherwise expire entries early.
+    const nowMs = Math.min(clock.wallNow(), clock.monotonicNow() + this.#stampOffsetMs);
+    sources.archive.expireBefore(await this.#ages.findFirstAfter(nowMs - limits.maxAgeMs));
+  }
+
+  /**
+   * Takes a snapshot, and deletes the log behind it and all dropped entries in the archive. Rejects
+   * if any of them remain.
+   */
+  purgeAll(): Promise<void> {
+    return this.#enqueue(async () => {
+      await this.#dropFiles();
+      const firstSeq = firstRetainedSeq(this.#options.sources);
+      await this.#options.purger.purge();
+      await this.#purgeArchive(firstSeq);
+      this.#purgedBefore = firstSeq;
+    });
+  }
+
+  #enqueue(run: () => Promise<void>): Promise<void> {
+    const task = this.#tasks.then(() => {
+      if (this.#isStopped) throw new Error('the server is shutting down');
+      return run();
+    });
+    this.#tasks = task.catch(() => undefined);
+    return task;
+  }
+
+  #schedulePass(delayMs: number): void {
+    const { limits, sources } = this.#options;
+    const hasLimit = limits.maxAgeMs !== undefined || limits.maxBytes !== undefined;
+    const hasWork = hasLimit || this.#needsPurge;
+    if (!hasWork || this.#isStopped || this.#cancelTimer !== undefined) return;
+    this.#cancelTimer = sources.timers.after(delayMs, () => {
+      this.#enqueue(() => this.#runPass())
+        .catch((error: Error) => this.#reportFailure(error))
+        .finally(() => {
+          this.#cancelTimer = undefined;
+          this.#schedulePass(passIntervalMs);
+        });
+    });
+  }
+
+  get #needsPurge(): boolean {
+    const { archive } = this.#options.sources;
+    const { expiredBefore } = archive;
+    return expiredBefore > this.#purgedBefore || archive.holdsEntriesBefore(expiredBefore);
+  }
+
+  #reportFailure(error: Error): void {
+    if (this.#isStopped || error.message === this.#lastFailure) return;
+    this.#lastFailure = error.message;
+    this.#options.onFailure(error);
+  }
+
+  async #runPass(): Promise<void> {
+    const { clock, isDiskFull, limits, sources, purger } = this.#options;
+    await this.#dropFiles();
+    const intervalMs = isDiskFull() ? fullDiskPurgeIntervalMs : purgeIntervalMs;
+    if (clock.monotonicNow() - this.#purgedAtMs < intervalMs) return;
+    if (isDiskFull() && limits.maxBytes !== undefined) {
+      // A full disk cannot archive, so the size limit must apply to the entries in the log.
+      sources.archive.expireBefore(await findFirstSeqWithin(sources, limits.maxBytes));
+      await this.#dropFiles();
+    }
+    if (!this.#needsPurge) return;
+    const { expiredBefore } = sources.archive;
+    this.#purgedAtMs = clock.monotonicNow();
+    // If the check cannot read the files, assume the worst.
+    const isInLog = await logHoldsDroppedEntries(sources).catch(() => true);
+    if (isInLog) await purger.purge();
+    await this.#purgeArchive(expiredBefore);
+    this.#purgedBefore = expiredBefore;
+    this.#lastFailure = undefined;
+  }
+
+  async #dropFiles(): Promise<void> {
+    const { limits, sources } = this.#options;
+    // Free space first, because finding the age of entries can take a while.
+    await sources.archive.drop(limits.maxBytes);
+    await this.expire();
+    await sources.archive.drop(limits.maxBytes);
+  }
+
+  /** Deletes the entries before `seq` from the archive. */
+  async #purgeArchive(seq: number): Promise<void> {
+    const { archive } = this.#options.sources;
+    await archive.drop();
+    await archive.rewriteOldestFile();
+    if (!archive.holdsEntriesBefore(seq)) return;
+    throw new Error(
+      `journal entries before ${seq} are still in the archive, because a backup or a peer is ` +
+        'reading them or their file is corrupt',
+    );
+  }
+}
