@@ -1,0 +1,91 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { setTimeout as wait } from 'node:timers/promises';
+import { Random } from '../../../src/simulation/core/random.ts';
+import { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { until } from '../../fixtures/until.ts';
+import { type FaultContext, faults } from './faults.ts';
+import { Recorder } from './recorder.ts';
+import { ResourceTracker } from './resources.ts';
+import { members, SoakCluster } from './soak-cluster.ts';
+import { workloads } from './workloads.ts';
+
+/*
+ * `npm run soak -- mixed [MINUTES] [SEED] [PATTERN]`: runs all workloads on a secured cluster while
+ * faults follow each other in an order that the seed chooses. PATTERN selects faults by name. It
+ * needs root, to mount a small disk for each server.
+ */
+
+const [minutes = 45, seed = 1] = process.argv.slice(3, 5).map(Number);
+const faultPattern = new RegExp(process.argv[5] ?? '');
+/** In a shorter run, caches and tables are still filling when the measurement starts. */
+const flatnessMinutesMin = 30;
+const recoveryMaxMs = 120_000;
+const quietSeconds = 10;
+const logDirectory = 'results/soak';
+
+async function awaitGreen({ cluster }: SoakCluster): Promise<void> {
+  let reason = '';
+  const isGreen = async (): Promise<boolean> => {
+    const view = await cluster.view();
+    reason = view.reason ?? JSON.stringify(view);
+    return view.health === 'GREEN' || wait(500, false);
+  };
+  await until('GREEN', isGreen, recoveryMaxMs).catch(() => {
+    throw new Error(`health did not return to GREEN: ${reason}`);
+  });
+}
+
+async function injectFaults(context: FaultContext, resources: ResourceTracker): Promise<void> {
+  const { soak, random, recorder } = context;
+  const endsAtMs = performance.now() + minutes * 60_000;
+  const selected = Object.entries(faults).filter(([name]) => faultPattern.test(name));
+  let deck: typeof selected = [];
+  while (performance.now() < endsAtMs) {
+    if (deck.length === 0) deck = [...selected];
+    const [drawn] = deck.splice(random.below(deck.length), 1);
+    if (drawn === undefined) throw new Error(`no fault matches ${faultPattern}`);
+    const [name, inject] = drawn;
+    recorder.log(name);
+    recorder.count(`fault: ${name}`);
+    await inject(context).catch(error => recorder.check(false, `${name}: ${error.message}`));
+    await awaitGreen(soak);
+    for (let second = 0; second < quietSeconds; second += 1) {
+      resources.sample();
+      await wait(1000);
+    }
+    recorder.log(`GREEN; MiB: ${resources.formatLatest()}`);
+  }
+}
+
+async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void> {
+  const client = soak.createClient();
+  const stopper = new AbortController();
+  const running = workloads.map(run =>
+    run({ soak, client, recorder, signal: stopper.signal }).catch(error =>
+      recorder.check(false, `${run.name} stopped: ${error.stack}`),
+    ),
+  );
+  const resources = new ResourceTracker(soak);
+  await wait(quietSeconds * 1000);
+  await injectFaults({ soak, random: new Random(seed), recorder }, resources);
+  stopper.abort();
+  await Promise.all(running);
+  await client.close();
+  resources.report(recorder, minutes >= flatnessMinutesMin);
+}
+
+const scope = new TeardownScope();
+const recorder = new Recorder();
+const soak = await SoakCluster.start(scope);
+await runCampaign(soak, recorder).catch(error => recorder.check(false, error.stack));
+mkdirSync(logDirectory, { recursive: true });
+for (const id of [...members, 'client']) {
+  writeFileSync(`${logDirectory}/${id}.log`, soak.cluster.output(id));
+}
+await scope.end();
+for (const name of Object.keys(recorder.counts).sort((a, b) => a.localeCompare(b))) {
+  recorder.log(`${name}: ${recorder.counts[name]}`);
+}
+recorder.log(`${recorder.violations.length} violations; the logs are in ${logDirectory}`);
+// After a failure, workloads may still be retrying.
+process.exit(recorder.violations.length === 0 ? 0 : 1);

@@ -1,0 +1,88 @@
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { mebibyte } from '../../../src/common/types.ts';
+import { type Client, createClient } from '../../../src/sdk/client.ts';
+import { SteppedClock } from '../../fixtures/clock-step.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
+import { mountSmallDisk } from '../../fixtures/small-disk.ts';
+import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { TestCluster } from '../../fixtures/test-cluster.ts';
+
+/** A voter, a non-voter and the standalone gateway are never restarted, so that leaks add up. */
+export const longLived = ['n0', 'n4', 'client'];
+export const restartable = ['n1', 'n2', 'n3'];
+export const voters = ['n0', 'n1', 'n2'];
+export const members = [...voters, 'n3', 'n4'];
+
+const diskMiB = 192;
+const machineFile = resolve('dist/test/compatibility/ledger-machine.js');
+
+/** A secured cluster of three voters and two non-voters, each with its own disk and clock. */
+export class SoakCluster {
+  readonly cluster: TestCluster;
+  readonly disks = new Map<string, string>();
+  readonly clocks = new Map<string, SteppedClock>();
+  /** The port of the gateway inside n3, which clients use until a fault makes them fail over. */
+  readonly #embeddedPort: number;
+
+  private constructor(cluster: TestCluster, embeddedPort: number) {
+    this.cluster = cluster;
+    this.#embeddedPort = embeddedPort;
+  }
+
+  static async start(scope: TeardownScope): Promise<SoakCluster> {
+    const disks = members.map(() => mountSmallDisk(scope, diskMiB));
+    const cluster = await TestCluster.create(scope, {
+      count: members.length,
+      nonVoters: members.length - voters.length,
+      security: 'require',
+      // Small limits make every bounded structure reach its size in the first third of the run.
+      limits: {
+        snapshotIntervalBytes: 2 * mebibyte,
+        tailMaxBytes: mebibyte,
+        historyMaxRevisions: 5000,
+      },
+      retention: { entriesMaxBytes: 2 * mebibyte },
+    });
+    const [embeddedPort = 0] = await freePorts(1);
+    const soak = new SoakCluster(cluster, embeddedPort);
+    mkdirSync(join(cluster.folder, 'data'));
+    for (const [index, id] of members.entries()) {
+      const disk = disks[index] ?? '';
+      symlinkSync(disk, soak.directoryOf(id));
+      soak.disks.set(id, disk);
+      soak.clocks.set(id, new SteppedClock(join(cluster.folder, 'clocks', id)));
+      soak.startServer(id);
+    }
+    cluster.startGateway();
+    await cluster.waitForHealth('GREEN');
+    return soak;
+  }
+
+  directoryOf(id: string): string {
+    return join(this.cluster.folder, 'data', id);
+  }
+
+  startServer(id: string): void {
+    const gatewayFlags = id === 'n3' ? ['--http', String(this.#embeddedPort)] : [];
+    this.cluster.extraFlags.set(id, ['--machine', machineFile, ...gatewayFlags]);
+    this.cluster.startServer(id, this.clocks.get(id)?.execArgv);
+  }
+
+  createClient(): Client {
+    const { url, security } = this.cluster;
+    return createClient({
+      endpoints: [`https://127.0.0.1:${this.#embeddedPort}`, url],
+      token: security.adminToken,
+      ca: security.ca,
+      timeoutMs: 120_000,
+    });
+  }
+
+  /** Sends a request to the standalone gateway, and returns the body of a successful response. */
+  async call<Body>(method: string, path: string, body?: object): Promise<Body> {
+    const response = await this.cluster.send(method, path, body && JSON.stringify(body));
+    if (response.status >= 300) throw new Error(`${method} ${path}: ${response.body}`);
+    return JSON.parse(response.body);
+  }
+}
