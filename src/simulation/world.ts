@@ -2,7 +2,7 @@ import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import type { ByteString } from '../common/codec/byte-string.ts';
 import { isMember, isMembershipStable } from '../consensus/state/quorum.ts';
 import type { Message, NodeId } from '../consensus/state/types.ts';
-import { hasVerified } from './checkers/hash-checker.ts';
+import { assertHashesAgree, assertRepaired } from './checkers/final-hashes.ts';
 import { InvariantChecker } from './checkers/invariant-checker.ts';
 import { describeServer } from './cluster/describe-server.ts';
 import type { Environment } from './cluster/environment.ts';
@@ -332,7 +332,8 @@ export class World {
       ...this.#jobWorkloads,
     ];
     for (const writer of [...writers, ...this.#extraClients]) writer.stop();
-    await this.#assertRepaired();
+    const runUntil = this.#runUntil.bind(this);
+    await assertRepaired(this.#servers, this.#env, runUntil);
     await this.#assertConvergence();
     this.#servers.find(({ isLeader }) => isLeader)?.crash(true);
     this.#faultInjector.repairAll();
@@ -341,35 +342,12 @@ export class World {
     await this.#assertLeasesExpire();
     await this.#assertLevelRises();
     for (const workload of this.#jobWorkloads) {
-      await workload.drain((endMs, isDone) => this.#runUntil(endMs, isDone));
+      await workload.drain(runUntil);
     }
-    await assertDatesFollowClock(this.#servers, this.#env, (endMs, isDone) =>
-      this.#runUntil(endMs, isDone),
-    );
+    await assertDatesFollowClock(this.#servers, this.#env, runUntil);
     await this.#assertWatchersCatchUp();
     await this.#assertForeignClusterHealthy();
-    await this.#assertHashesAgree();
-  }
-
-  /** Checks that every member finds its final state equal to the majority's. */
-  async #assertHashesAgree(): Promise<void> {
-    const { config } = findLatestLeader(this.#servers) ?? {};
-    const members = this.#servers.filter(server => isMember(config, server));
-    if (members.length < 2) return;
-    const index = this.#checker.committedCount;
-    const areVerified = (): boolean =>
-      members.every(({ process }) => hasVerified(process?.host.verifier, index));
-    const timeoutMs = 20 * this.#options.timings.electionTimeoutMs;
-    const isDone = await this.#runUntil(this.#nowMs + timeoutMs, areVerified);
-    assertInvariant(isDone, 'liveness: a member did not compare its final state hash');
-    this.#coverage.increment('final state hashes agreed');
-  }
-
-  async #assertRepaired(): Promise<void> {
-    const timeoutMs = 200 * this.#options.timings.electionTimeoutMs;
-    const isRepaired = (): boolean => this.#servers.every(({ isDiverged }) => !isDiverged);
-    const isDone = await this.#runUntil(this.#nowMs + timeoutMs, isRepaired);
-    assertInvariant(isDone, 'liveness: a diverged server was not repaired');
+    await assertHashesAgree(this.#servers, this.#env, runUntil);
   }
 
   async #assertReadable(): Promise<void> {

@@ -3,7 +3,10 @@ import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { Retention } from '../../host/retention/journal-retention.ts';
 
 /** Converts the configured limits and retention to options of `createHost`. */
-export const toHostLimits = (configuration: LoadedConfiguration, space: { readonly isFull: boolean }) => {
+export const toHostLimits = (
+  configuration: LoadedConfiguration,
+  space: { readonly isFull: boolean },
+) => {
   const { limits } = configuration;
   const historyLimits = {
     setsMax: limits.historyMaxRevisions,

@@ -2,8 +2,7 @@ import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { mebibyte } from '../../common/types.ts';
 import { type ArchivedBatch, skipEntriesBefore } from '../../formats/journal-batch.ts';
-import { isOutOfSpace } from '../fs/disk-space.ts';
-import type { FileSystem } from '../fs/file-system.ts';
+import { type FileSystem, isOutOfSpace } from '../fs/file-system.ts';
 import { CorruptFileError } from '../fs/frames.ts';
 import type { ArchiveManifest } from '../metadata/metadata-document.ts';
 import {

@@ -1,0 +1,36 @@
+import { isMember } from '../../consensus/state/quorum.ts';
+import type { Environment } from '../cluster/environment.ts';
+import type { SimulatedServer } from '../cluster/server.ts';
+import { assertInvariant } from '../core/failure.ts';
+import { findLatestLeader } from '../faults/operator.ts';
+import { hasVerified } from './hash-checker.ts';
+
+type RunUntil = (endMs: number, isDone: () => boolean) => Promise<boolean>;
+
+/** Checks that every member finds its final state equal to the majority's. */
+export async function assertHashesAgree(
+  servers: readonly SimulatedServer[],
+  { queue, options, checker, coverage }: Environment,
+  runUntil: RunUntil,
+): Promise<void> {
+  const { config } = findLatestLeader(servers) ?? {};
+  const members = servers.filter(server => isMember(config, server));
+  if (members.length < 2) return;
+  const index = checker.committedCount;
+  const areVerified = (): boolean =>
+    members.every(({ process }) => hasVerified(process?.host.verifier, index));
+  const isDone = await runUntil(queue.nowMs + 20 * options.timings.electionTimeoutMs, areVerified);
+  assertInvariant(isDone, 'liveness: a member did not compare its final state hash');
+  coverage.increment('final state hashes agreed');
+}
+
+/** Checks that every diverged server repairs itself. */
+export async function assertRepaired(
+  servers: readonly SimulatedServer[],
+  { queue, options }: Environment,
+  runUntil: RunUntil,
+): Promise<void> {
+  const isRepaired = (): boolean => servers.every(({ isDiverged }) => !isDiverged);
+  const isDone = await runUntil(queue.nowMs + 200 * options.timings.electionTimeoutMs, isRepaired);
+  assertInvariant(isDone, 'liveness: a diverged server was not repaired');
+}
