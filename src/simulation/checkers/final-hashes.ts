@@ -10,7 +10,7 @@ type RunUntil = (endMs: number, isDone: () => boolean) => Promise<boolean>;
 /** Checks that every member finds its final state equal to the majority's. */
 export async function assertHashesAgree(
   servers: readonly SimulatedServer[],
-  { queue, options, checker, coverage }: Environment,
+  { now, options, checker, coverage }: Environment,
   runUntil: RunUntil,
 ): Promise<void> {
   const { config } = findLatestLeader(servers) ?? {};
@@ -19,7 +19,7 @@ export async function assertHashesAgree(
   const index = checker.committedCount;
   const areVerified = (): boolean =>
     members.every(({ process }) => hasVerified(process?.host.verifier, index));
-  const isDone = await runUntil(queue.nowMs + 20 * options.timings.electionTimeoutMs, areVerified);
+  const isDone = await runUntil(now() + 20 * options.timings.electionTimeoutMs, areVerified);
   assertInvariant(isDone, 'liveness: a member did not compare its final state hash');
   coverage.increment('final state hashes agreed');
 }
@@ -27,10 +27,10 @@ export async function assertHashesAgree(
 /** Checks that every diverged server repairs itself. */
 export async function assertRepaired(
   servers: readonly SimulatedServer[],
-  { queue, options }: Environment,
+  { now, options }: Environment,
   runUntil: RunUntil,
 ): Promise<void> {
   const isRepaired = (): boolean => servers.every(({ isDiverged }) => !isDiverged);
-  const isDone = await runUntil(queue.nowMs + 200 * options.timings.electionTimeoutMs, isRepaired);
+  const isDone = await runUntil(now() + 200 * options.timings.electionTimeoutMs, isRepaired);
   assertInvariant(isDone, 'liveness: a diverged server was not repaired');
 }
