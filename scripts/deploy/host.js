@@ -212,6 +212,8 @@ WorkingDirectory=${this.#prefix}
 ExecStart="${process.execPath}" ${args.join(' ')}
 # A server that was removed from the cluster exits with code 0 and stays down.
 Restart=on-failure
+# Until Node.js has loaded the server, SIGHUP ends it, which systemd counts as a clean exit.
+RestartForceExitStatus=SIGHUP
 RestartSec=2
 # Only the server gets SIGTERM. It stops its agent and services in order.
 KillMode=mixed

@@ -1,6 +1,9 @@
 #!/usr/bin/env node
+import { disableDebuggerSignal } from '../common/platform/signals.ts';
 import { existsSync } from 'node:fs';
 import { runCachedBundle } from './startup/cached-bundle.ts';
+
+disableDebuggerSignal();
 
 const bundle = new URL('cli.cjs', import.meta.url);
 

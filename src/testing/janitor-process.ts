@@ -1,3 +1,4 @@
+import { disableDebuggerSignal, surviveHangUp } from '../common/platform/signals.ts';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 
@@ -6,6 +7,9 @@ import { createInterface } from 'node:readline';
  * array of the running servers' process IDs. Stdin ends when the test process stops the cluster or
  * dies, even by SIGKILL.
  */
+
+disableDebuggerSignal();
+surviveHangUp();
 
 const [directory = ''] = process.argv.slice(2);
 let running: readonly number[] = [];

@@ -56,9 +56,9 @@ export async function createBackup(file: string, options: ClientOptions): Promis
   }
 }
 
-/** Deletes the partial backup file and exits on SIGINT or SIGTERM. */
+/** Deletes the partial backup file and exits on SIGINT, SIGTERM or SIGHUP. */
 function cleanUpOnSignal(path: string): void {
-  for (const signal of ['SIGINT', 'SIGTERM'] as const) {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {
       rmSync(partialBackupPath(path), { force: true });
       process.stderr.write('stopped; no backup was made\n');

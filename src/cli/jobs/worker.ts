@@ -1,3 +1,4 @@
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { msPerSecond } from '../../common/units.ts';
@@ -22,6 +23,7 @@ export async function runWorker(
     readonly grace: number;
   },
 ): Promise<void> {
+  surviveHangUp();
   // An empty command, as from an unset shell variable, succeeds at once and would complete every
   // job in the queue without doing any work.
   if (options.exec.trim() === '') {

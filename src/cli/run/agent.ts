@@ -1,3 +1,4 @@
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -42,6 +43,7 @@ const queryTimeoutMs = 10_000;
  * sends its configuration over IPC.
  */
 export async function runAgent(name: string): Promise<void> {
+  surviveHangUp();
   if (process.send === undefined) {
     throw new StartupError(
       'the agent cannot be run directly; start its server with: gossip-raft server NAME',

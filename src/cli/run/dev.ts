@@ -1,3 +1,4 @@
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
@@ -47,6 +48,7 @@ type DevOptions = {
 
 /** `gossip-raft dev`: runs each server in a child process and the gateway in this process. */
 export async function runLocalCluster(options: DevOptions): Promise<void> {
+  surviveHangUp();
   const startedAt = Date.now();
   const log = new EventLog({ name: 'client', format: options.logFormat });
   // Report a faulty file once, and not from every server.

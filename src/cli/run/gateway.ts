@@ -1,3 +1,4 @@
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { resolve } from 'node:path';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
@@ -12,6 +13,7 @@ export async function serveGateway(
     readonly logFormat: LogFormat;
   },
 ): Promise<void> {
+  surviveHangUp();
   const configuration = loadConfiguration(resolve(options.config));
   const log = new EventLog({ name: 'client', format: options.logFormat });
   for (const warning of configuration.warnings) log.log('warn', warning);

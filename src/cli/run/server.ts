@@ -1,3 +1,4 @@
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { resolve } from 'node:path';
 import { type Endpoint, isWildcard } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -62,6 +63,7 @@ function resolveAddresses(
 
 /** `gossip-raft server NAME`: runs one server until a signal stops it. */
 export async function serveRaftServer(options: ServeOptions): Promise<void> {
+  surviveHangUp();
   disablePretenuring();
   const configuration = loadConfiguration(resolve(options.config));
   const settings = readServerSettings(configuration.path, process.env);

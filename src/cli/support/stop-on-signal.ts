@@ -1,7 +1,7 @@
 import { exitWithError } from './fail.ts';
 
 /**
- * Runs `stop` and exits on SIGTERM, SIGINT or SIGHUP. Does the same when the parent's IPC channel
+ * Runs `stop` and exits on SIGTERM or SIGINT. Does the same when the parent's IPC channel
  * closes, unless `outlivesParent` is set.
  */
 export function stopOnSignal(stop: () => Promise<void>, { outlivesParent = false } = {}): void {
@@ -10,11 +10,9 @@ export function stopOnSignal(stop: () => Promise<void>, { outlivesParent = false
   };
   process.once('SIGTERM', shutDown);
   process.once('SIGINT', shutDown);
-  // SIGHUP means the terminal closed. The no-op handlers below keep a repeated signal from
-  // interrupting the shutdown.
-  process.once('SIGHUP', shutDown);
   if (!outlivesParent) process.once('disconnect', shutDown);
-  for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) {
+  // Keep a repeated signal from interrupting the shutdown.
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => undefined);
   }
 }

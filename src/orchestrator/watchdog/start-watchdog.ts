@@ -14,6 +14,7 @@ const scriptPath = fileURLToPath(new URL('./watchdog-process.js', import.meta.ur
  * nor the product, so it survives a command that kills all their processes by name.
  */
 const shellLoop =
+  'trap "" HUP USR1; ' +
   'while "$WATCHDOG_PROGRAM" "$WATCHDOG_SCRIPT"; s=$?; [ $s = 137 ] || [ $s = 143 ]; do :; done';
 
 /** Keeps a watchdog running, in its own session, from the moment that the agent has an instance. */

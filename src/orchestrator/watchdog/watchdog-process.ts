@@ -1,3 +1,4 @@
+import { disableDebuggerSignal, surviveHangUp } from '../../common/platform/signals.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isAgentAlive, loadAgentState, monotonicNowMs } from '../daemon/state-files.ts';
@@ -11,6 +12,9 @@ import type { WatchdogSettings } from './start-watchdog.ts';
 import { type FenceTarget, Watchdog } from './watchdog.ts';
 
 /* The entry point of the watchdog process. `start-watchdog.ts` spawns it. */
+
+disableDebuggerSignal();
+surviveHangUp();
 
 const checkIntervalMs = 200;
 const notice = "gossip-raft: killed by the watchdog, because the server's lease has expired";
