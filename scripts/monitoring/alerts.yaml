@@ -77,6 +77,14 @@ groups:
           summary: The server {{ $labels.server }} is more than a minute behind
           description: Check its disk, its CPU and the link to its sync source.
 
+      - alert: GossipRaftBackupOverdue
+        expr: max by (job) (gossip_raft_condition{code="backupOverdue"}) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The last backup is older than its limit
+          description: Check the job that makes backups. "gossip-raft backup --max-age" sets the limit.
+
       - alert: GossipRaftSlowDisk
         expr: |
           histogram_quantile(0.99,
@@ -250,6 +258,14 @@ groups:
         annotations:
           summary: A server cannot repair its diverged state and serves no reads{{ with $labels.server }} ({{ . }}){{ end }}
           description: Start all voters and check their disk space and logs. If the state keeps diverging, check that custom state machines are deterministic and equal on all servers, or replace the server's hardware.
+      - alert: GossipRaftClockSkew
+        expr: max by (job, server) (gossip_raft_condition{code="clockSkew"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A wall clock is more than 1 s from the median of the servers{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Synchronize the clocks with NTP. Schedules and the expiry of tokens and certificates depend on them.
       - alert: GossipRaftDiskLow
         expr: max by (job, server) (gossip_raft_condition{code="diskLow"}) == 1
         for: 5m

@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-import { disableDebuggerSignal } from '../common/platform/signals.ts';
 import { existsSync } from 'node:fs';
+import { disableDebuggerSignal } from '../common/platform/signals.ts';
 import { runCachedBundle } from './startup/cached-bundle.ts';
 
 disableDebuggerSignal();

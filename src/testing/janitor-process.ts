@@ -1,6 +1,6 @@
-import { disableDebuggerSignal, surviveHangUp } from '../common/platform/signals.ts';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import { disableDebuggerSignal, surviveHangUp } from '../common/platform/signals.ts';
 
 /*
  * Entry point of the process that cleans up after a test cluster. Each line on stdin is a JSON

@@ -95,6 +95,10 @@ const scenarios: Readonly<
     { 'server_index{server="n1",kind="applied"}': growing(50_000) },
     { ReplicationLag: [{ server: 'n1' }] },
   ],
+  'an overdue backup': [
+    { 'condition{code="backupOverdue",server="",severity="warning"}': constant(1) },
+    { BackupOverdue: [{}] },
+  ],
   'a slow disk': [
     histogram('server_disk_sync_seconds', 0.25, 0.5),
     { SlowDisk: [{ server: 'n0' }] },

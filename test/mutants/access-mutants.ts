@@ -5,6 +5,34 @@ const accessMutant = withFocus('access');
 /** Each of these removes one access check from the server or the client. */
 export const accessMutants: readonly Mutant[] = [
   accessMutant(
+    'backup grant: it is accepted below feature level 9',
+    inFile('machines/auth/grant.ts', 'return operationsLevel;', 'return 0;'),
+  ),
+  accessMutant(
+    'backup grant: it counts as admin',
+    inFile(
+      'machines/auth/rights.ts',
+      "action === 'admin'",
+      "action === 'admin' || action === 'backup'",
+    ),
+  ),
+  accessMutant(
+    'backup grant: the monitor grant allows backups',
+    inFile(
+      'machines/contract/permission.ts',
+      "needsGrant('cluster', 'backup', '')",
+      "needsGrant('cluster', 'monitor', '')",
+    ),
+  ),
+  accessMutant(
+    'backup grant: any token resets the backup age',
+    inFile(
+      'server/rpc/permissions.ts',
+      'RecordBackup: () => backupRule',
+      'RecordBackup: () => authenticatedRule',
+    ),
+  ),
+  accessMutant(
     'RPC access: an isolated server keeps serving data',
     inFile('server/access/access-control.ts', '!this.#isIsolated', 'true'),
   ),

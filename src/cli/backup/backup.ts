@@ -12,11 +12,16 @@ import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { partialBackupPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
-import { printResult } from '../support/print.ts';
+import { printNotice, printResult } from '../support/print.ts';
 import { openClient } from '../support/with-client.ts';
 
+type BackupOptions = ClientOptions & {
+  /** The age in milliseconds at which the backup is overdue, or 0 for never. */
+  readonly maxAge?: number;
+};
+
 /** `gossip-raft backup FILE`: writes a point-in-time backup of the cluster to one file. */
-export async function createBackup(file: string, options: ClientOptions): Promise<void> {
+export async function createBackup(file: string, options: BackupOptions): Promise<void> {
   const path = resolve(file);
   if (existsSync(path)) throw new StartupError(`${path} already exists; choose another file name`);
   const { client } = await openClient(options);
@@ -27,13 +32,10 @@ export async function createBackup(file: string, options: ClientOptions): Promis
     { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
     Presets.shades_classic,
   );
-  cleanUpOnSignal(path);
+  const stopCleaningUp = cleanUpOnSignal(path);
   try {
-    const stream = await openBackup(
-      new ServerCalls(serverDirectory),
-      serverDirectory,
-      commandTimeoutMs,
-    );
+    const calls = new ServerCalls(serverDirectory);
+    const stream = await openBackup(calls, serverDirectory, commandTimeoutMs);
     const { position, keys, firstSeq, lastSeq } = stream.header;
     progressBar.start(keys + lastSeq - firstSeq + 1, 0);
     const madeAt = new Date().toISOString();
@@ -41,6 +43,10 @@ export async function createBackup(file: string, options: ClientOptions): Promis
     const parts = withProgress(stream.parts, count => progressBar.increment(count));
     const sizeBytes = await writeBackup(nodeFileSystem, path, header, parts);
     progressBar.stop();
+    stopCleaningUp();
+    if (stream.canRecord) await recordCompletion(calls, options.maxAge);
+    else if (options.maxAge !== undefined)
+      printNotice('--max-age has no effect below feature level 9; upgrade all servers');
     const formattedSize = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
     const entries = Math.max(0, lastSeq - firstSeq + 1);
     printResult(
@@ -56,15 +62,32 @@ export async function createBackup(file: string, options: ClientOptions): Promis
   }
 }
 
-/** Deletes the partial backup file and exits on SIGINT, SIGTERM or SIGHUP. */
-function cleanUpOnSignal(path: string): void {
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
-    process.once(signal, () => {
-      rmSync(partialBackupPath(path), { force: true });
-      process.stderr.write('stopped; no backup was made\n');
-      process.exit(1);
-    });
+/** Resets the cluster's backup age. A failure is only reported, because the file is complete. */
+async function recordCompletion(calls: ServerCalls, maxAgeMs: number | undefined): Promise<void> {
+  try {
+    await calls.callLeader(commandTimeoutMs, (leader, attemptMs) =>
+      leader.recordBackup(maxAgeMs, attemptMs),
+    );
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    printNotice(
+      `the backup is complete, but the cluster may not have recorded it: ${error.message}`,
+    );
   }
+}
+
+/** Deletes the partial backup file and exits on a signal, until the returned function is called. */
+function cleanUpOnSignal(path: string): () => void {
+  const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
+  const cleanUp = (): void => {
+    rmSync(partialBackupPath(path), { force: true });
+    process.stderr.write('stopped; no backup was made\n');
+    process.exit(1);
+  };
+  for (const signal of signals) process.once(signal, cleanUp);
+  return () => {
+    for (const signal of signals) process.off(signal, cleanUp);
+  };
 }
 
 async function* withProgress(

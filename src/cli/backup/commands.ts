@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { parseTtlMs } from '../auth/arguments.ts';
 import { configOption, dataDirOption, machineOption } from '../support/options.ts';
 
 /** Registers `backup`, `restore`, `recover` and `export`. */
@@ -8,6 +9,11 @@ export function addBackupCommands(program: Command): void {
     .command('backup')
     .description('write a backup of a running cluster to a file')
     .argument('<file>', 'backup file to create; must not exist')
+    .option(
+      '--max-age <duration>',
+      'report the backup as overdue at this age, such as 2h or 8d, or "off" (default: the last setting, at first 26h)',
+      text => (text === 'off' ? 0 : parseTtlMs(text)),
+    )
     .addOption(configOption())
     .action(async (file: string, options) => {
       const { createBackup: backup } = await import('./backup.ts');

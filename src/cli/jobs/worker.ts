@@ -1,6 +1,6 @@
-import { surviveHangUp } from '../../common/platform/signals.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { msPerSecond } from '../../common/units.ts';
 import type { Client } from '../../sdk/client/client.ts';
 import { Worker } from '../../sdk/jobs/worker/worker.ts';

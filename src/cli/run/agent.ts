@@ -1,4 +1,3 @@
-import { surviveHangUp } from '../../common/platform/signals.ts';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,6 +6,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { createClusterClient } from '../../client/create-client.ts';
 import { assert } from '../../common/assert.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { LoadSampler } from '../../common/platform/system-load.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { Agent } from '../../orchestrator/agent/agent.ts';

@@ -1,10 +1,10 @@
-import { surviveHangUp } from '../../common/platform/signals.ts';
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import pc from 'picocolors';
 import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import { formatHealth } from '../../client/cluster/health.ts';
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 import type { FaultInjector } from '../../gateway/console/fault-injector.ts';

@@ -1,5 +1,5 @@
-import { surviveHangUp } from '../../common/platform/signals.ts';
 import { resolve } from 'node:path';
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';

@@ -1,7 +1,7 @@
-import { surviveHangUp } from '../../common/platform/signals.ts';
 import { resolve } from 'node:path';
 import { type Endpoint, isWildcard } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { surviveHangUp } from '../../common/platform/signals.ts';
 import { readServerSettings, type ServerSettings, withOwnHost } from '../../config/environment.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { notifyParent, onClusterShutdown, trackCutPeers } from '../../launcher/parent-ipc.ts';

@@ -33,6 +33,8 @@ export type BackupStreamHeader = {
 /** A point-in-time backup of the cluster. */
 export type BackupStream = {
   readonly header: BackupStreamHeader;
+  /** Whether the cluster records completed backups, which needs feature level 9. */
+  readonly canRecord: boolean;
   /** Iteration rejects with a ClusterError if the backup is incomplete. */
   readonly parts: AsyncIterable<BackupItem>;
 };
@@ -70,7 +72,8 @@ export async function openBackup(
     firstSeq,
     lastSeq,
   };
-  return { header: metadata, parts: streamParts(metadata, replies, leader, directory) };
+  const parts = streamParts(metadata, replies, leader, directory);
+  return { header: metadata, canRecord: header.canRecord, parts };
 }
 
 function iterateReplies(stream: ClientReadableStream<Reply>): ReplyIterator {

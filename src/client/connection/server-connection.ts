@@ -19,6 +19,7 @@ import type { OpenSessionReply__Output as SessionReply } from '../../transport/g
 import type { PutEntriesReply__Output as PutReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { PutEntriesRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
+import type { RecordBackupReply__Output as RecordBackupReply } from '../../transport/generated/gossipraft/RecordBackupReply.ts';
 import type { TransferLeadershipReply__Output as TransferReply } from '../../transport/generated/gossipraft/TransferLeadershipReply.ts';
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
@@ -201,6 +202,13 @@ export class ServerConnection {
   backup(range?: BackupRange): ClientReadableStream<BackupReply> {
     return this.#pool.openLongStream(client =>
       client.backup({ ...this.#getCluster(), range: range ?? null }, this.#createMetadata()),
+    );
+  }
+
+  recordBackup(maxAgeMs: number | undefined, timeoutMs: number): Promise<RecordBackupReply> {
+    const request = { ...this.#getCluster(), ...(maxAgeMs === undefined ? {} : { maxAgeMs }) };
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.recordBackup(request, this.#createMetadata(), options, done),
     );
   }
 

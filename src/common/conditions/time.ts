@@ -10,4 +10,14 @@ export const timeConditions = {
       'Synchronize the clocks with NTP. Schedules and the expiry of tokens and certificates ' +
       'depend on them.',
   },
+  backupOverdue: {
+    check: 'backups',
+    severity: 'warning',
+    summary: 'The last backup is older than its limit',
+    remedy:
+      'Check the job that makes backups, and run "gossip-raft backup FILE". Add --max-age to ' +
+      'change the limit, or "--max-age off" if backups are not scheduled.',
+    isAdvisory: true,
+    alert: 'GossipRaftBackupOverdue',
+  },
 } as const satisfies ConditionDefinitions;

@@ -1,5 +1,6 @@
 import type { Codec } from '../../common/codec/codec.ts';
 import { enumeration, fields, text } from '../../common/codec/codecs.ts';
+import { operationsLevel } from '../../common/types.ts';
 import { type Action, actionsByResource, type Resource } from '../contract/permission.ts';
 import { customLevel } from '../custom/limits.ts';
 
@@ -15,7 +16,17 @@ export const prefixMaxBytes = 256;
 
 export const grantCodec: Codec<Grant> = fields({
   resource: enumeration('keys', 'locks', 'journal', 'queues', 'services', 'cluster', 'machines'),
-  action: enumeration('read', 'write', 'submit', 'work', 'manage', 'deploy', 'monitor', 'admin'),
+  action: enumeration(
+    'read',
+    'write',
+    'submit',
+    'work',
+    'manage',
+    'deploy',
+    'monitor',
+    'admin',
+    'backup',
+  ),
   prefix: text({ max: prefixMaxBytes }),
 });
 
@@ -23,8 +34,10 @@ export const supportsPrefix = (resource: string): boolean =>
   resource === 'keys' || resource === 'locks' || resource === 'queues' || resource === 'machines';
 
 /** Returns the feature level that a server needs to decode the grants. */
-export const getGrantsLevel = (grants: readonly Grant[]): number =>
-  grants.some(({ resource }) => resource === 'machines') ? customLevel : 0;
+export function getGrantsLevel(grants: readonly Grant[]): number {
+  if (grants.some(({ action }) => action === 'backup')) return operationsLevel;
+  return grants.some(({ resource }) => resource === 'machines') ? customLevel : 0;
+}
 
 /** Formats a grant as `RESOURCE:ACTION[:PREFIX]`. */
 export const formatGrant = ({ resource, action, prefix }: Grant): string =>

@@ -6,6 +6,7 @@ import { leaseKey } from '../leases/lease-table.ts';
 import { auditKey, recordAuditAction } from './audit.ts';
 import { registerCertificate, revokeCertificate } from './certificates.ts';
 import { createInvitation, invitationExpiry, removeInvitation } from './invitations.ts';
+import { recordBackup } from './last-backup.ts';
 import { authMemoryBytes } from './memory.ts';
 import { authQueries } from './queries.ts';
 import { changeRole, putRole, removeRole } from './roles.ts';
@@ -16,6 +17,7 @@ import {
   authSlot,
   certificateCodec,
   invitationCodec,
+  lastBackupCodec,
   leaseOwnerCodec,
   listValues,
   roleCodec,
@@ -54,6 +56,7 @@ export const auth = machine(authSlot, {
     removeInvitation,
     record: recordAuditAction,
     recordTokenUse,
+    recordBackup,
   },
   conditions: {},
   queries: authQueries,
@@ -77,6 +80,11 @@ export const auth = machine(authSlot, {
       row: flag,
       capture: (isBootstrapped: boolean) => (isBootstrapped ? [true] : []),
       restore: rows => rows.includes(true),
+    }),
+    lastBackup: persisted({
+      row: lastBackupCodec,
+      capture: (lastBackup: AuthState['lastBackup']) => (lastBackup ? [lastBackup] : []),
+      restore: rows => rows[0],
     }),
   },
   /** Watchers receive only the new revision number, and then query the state they need. */

@@ -73,6 +73,9 @@ export type TokenRecord = ValueOf<typeof tokenCodec>;
 /** The wall-clock time of a token's last recorded use. */
 export const tokenUseCodec = fields({ id: tokenIdCodec, atMs: count() });
 
+/** The wall-clock time of the last backup, and the age at which it is overdue (0 for never). */
+export const lastBackupCodec = fields({ atMs: count(), maxAgeMs: count() });
+
 export const certificateFields = {
   /** The certificate's serial number, in lower-case hexadecimal. */
   serial: text({ min: 1, max: 64 }),
@@ -136,6 +139,8 @@ export type AuthState = {
   readonly revision: number;
   /** Whether the admin token from the configuration has been installed. */
   readonly isBootstrapped: boolean;
+  /** Undefined below feature level 9. */
+  readonly lastBackup: ValueOf<typeof lastBackupCodec> | undefined;
 };
 
 export const authSlot: Slot<AuthState, 'auth'> = {
@@ -151,6 +156,7 @@ export const authSlot: Slot<AuthState, 'auth'> = {
     audit: PersistentMap.empty(),
     revision: 0,
     isBootstrapped: false,
+    lastBackup: undefined,
   }),
 };
 

@@ -7,7 +7,7 @@ export const actionsByResource = {
   journal: ['read', 'write'],
   queues: ['read', 'submit', 'work', 'manage'],
   services: ['read', 'deploy'],
-  cluster: ['monitor', 'admin'],
+  cluster: ['monitor', 'backup', 'admin'],
   machines: ['read', 'write'],
 } as const;
 
@@ -71,6 +71,7 @@ export const needs = {
   identified: (permission: Permission): Permission => ({ type: 'identified', permission }),
   ownToken: (id: string): Permission => ({ type: 'ownToken', id }),
   monitor: (): Permission => needsGrant('cluster', 'monitor', ''),
+  backup: (): Permission => needsGrant('cluster', 'backup', ''),
   readJournal: (): Permission => needsGrant('journal', 'read', ''),
   writeJournal: (): Permission => needsGrant('journal', 'write', ''),
   readServices: (): Permission => needsGrant('services', 'read', ''),

@@ -1,6 +1,6 @@
-import { disableDebuggerSignal, surviveHangUp } from '../../common/platform/signals.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { disableDebuggerSignal, surviveHangUp } from '../../common/platform/signals.ts';
 import { isAgentAlive, loadAgentState, monotonicNowMs } from '../daemon/state-files.ts';
 import { readRecordedBackend } from '../drivers/container/recorded-backend.ts';
 import { overwriteInPlace } from '../drivers/overwrite.ts';

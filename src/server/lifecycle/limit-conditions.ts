@@ -2,10 +2,14 @@ import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
 import { reportDescriptors, reportUsage } from '../../common/resource-usage.ts';
 import { listTableConditions } from '../../host/core/table-conditions.ts';
 import { waitingClaimsMax } from '../../host/jobs/dispatcher.ts';
+import { listBackupConditions } from '../../host/time/backup-age.ts';
 import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
-/** Reports the server's connections, file descriptors and waiting claims, and the cluster's tables. */
+/**
+ * Reports the server's connections, file descriptors and waiting claims, and the cluster's tables
+ * and backup age.
+ */
 export function reportServerLimits(context: ServerContext, grpc: GrpcServer): void {
   const { conditions, nodeId: owner, dispatcher, applyLoop, host } = context;
   conditions.addSource(() => [
@@ -27,5 +31,6 @@ export function reportServerLimits(context: ServerContext, grpc: GrpcServer): vo
       },
     ),
     ...listTableConditions(applyLoop.state.states, host.wallNow()),
+    ...listBackupConditions(context),
   ]);
 }

@@ -1,4 +1,5 @@
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
+import { operationsLevel } from '../../common/types.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
 import { BackupCounter, type BackupItem, splitIntoChunks } from '../../formats/backup-items.ts';
 import {
@@ -21,7 +22,7 @@ import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { RequestAuditor } from './audit.ts';
 import { denyStream, endStreamWith } from './end-stream.ts';
-import { adminRule } from './permissions.ts';
+import { backupRule } from './permissions.ts';
 import { createRefusal, hostRejectionToRefusal, notLeaderRefusal } from './rejections.ts';
 
 type Call = ServerWritableStream<BackupRequest, BackupReply>;
@@ -36,7 +37,7 @@ export const createBackupHandler =
   (call: Call) => {
     const { requests, applyLoop, host, access } = context;
     const caller = new RpcCaller(call);
-    const stopMonitoring = access.monitor(caller, adminRule, refusal => denyStream(call, refusal));
+    const stopMonitoring = access.monitor(caller, backupRule, refusal => denyStream(call, refusal));
     for (const event of ['cancelled', 'close']) call.on(event, stopMonitoring);
     const serve = (send: () => Promise<void>): void => {
       send().then(
@@ -99,7 +100,14 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
   try {
     const { clusterId } = context.cluster();
     await writeWithBackpressure(call, {
-      header: { position, keys: keyCount, firstSeq, lastSeq, ...(clusterId && { clusterId }) },
+      header: {
+        position,
+        keys: keyCount,
+        firstSeq,
+        lastSeq,
+        canRecord: state.level >= operationsLevel,
+        ...(clusterId && { clusterId }),
+      },
     });
     const sender = new BackupItemSender(context, call);
     for (const record of records) {

@@ -25,6 +25,7 @@ import { rulesByPermissionName } from './permissions.ts';
 import { putEntries } from './put-entries.ts';
 import { createQueriesHandler } from './queries.ts';
 import { query } from './query.ts';
+import { recordBackup } from './record-backup.ts';
 import { recordTokenUse } from './record-token-use.ts';
 import {
   coreRejectionToRefusal,
@@ -76,6 +77,7 @@ export function createClientHandlers(
     TransferLeadership: wrapUnary(guard, transferLeadership(context, new RequestAuditor(context))),
     ChangeMembers: wrapUnary(guard, changeMembers(context)),
     Backup: wrapServerStream(guard, createBackupHandler(context), refused => ({ refused })),
+    RecordBackup: wrapUnary(guard, recordBackup(context)),
     Authorize: wrapUnary(guard, confirmPermission),
     RecordTokenUse: wrapUnary(guard, recordTokenUse(context)),
     DescribeServer: wrapUnary(guard, describeServer(context)),

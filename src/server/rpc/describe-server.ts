@@ -3,6 +3,7 @@ import { getIdempotencyMetrics } from '../../host/core/admission.ts';
 import { findLevelHold } from '../../host/core/level-hold.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
 import { describeUpgrade } from '../../host/core/upgrading.ts';
+import { listBackupFigures } from '../../host/time/backup-age.ts';
 import { collectMachineMetrics, collectMemoryMetrics } from '../../machines/runtime/metrics.ts';
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { DescribeServerRequest__Output as DescribeServerRequest } from '../../transport/generated/gossipraft/DescribeServerRequest.ts';
@@ -113,6 +114,7 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
       ...collectMachineMetrics(context.applyLoop.state),
       { machine: 'custom', name: 'diverged', value: context.customMachines.divergedCount },
       ...context.verifier.figures,
+      ...listBackupFigures(context),
       ...collectMemoryMetrics(context.applyLoop.state),
     ],
     machineProblems: context.customMachines.listProblems(),

@@ -13,7 +13,8 @@ export type RpcPermissions = Readonly<Record<string, RpcPermission>>;
 
 const authenticatedRule = toAccessRule(needs.authenticated());
 const adminOrServerRule = toAccessRule(needs.adminOrServer());
-export const adminRule = toAccessRule(needs.admin());
+const adminRule = toAccessRule(needs.admin());
+export const backupRule = toAccessRule(needs.backup());
 
 /**
  * Allows callers with the monitor permission, and also gateways, which read the server status to
@@ -60,7 +61,8 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   Work: authorizePerItem,
   TransferLeadership: () => adminOrServerRule,
   ChangeMembers: () => adminOrServerRule,
-  Backup: () => adminRule,
+  Backup: () => backupRule,
+  RecordBackup: () => backupRule,
   RecordTokenUse: () => toAccessRule(needs.identified(needs.server())),
   // Any authenticated client may request the brief status, which it needs to find the leader.
   DescribeServer: ({ isBrief }: { isBrief: boolean }) =>

@@ -1,10 +1,7 @@
 import type { PeerAddress } from '../../common/addresses.ts';
 import { operationsLevel } from '../../common/types.ts';
-import {
-  proposeTokenUses,
-  type TokenUse,
-  type TokenUseContext,
-} from '../../host/auth/record-token-use.ts';
+import type { RecordContext } from '../../host/auth/propose-record.ts';
+import { proposeTokenUses, type TokenUse } from '../../host/auth/record-token-use.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { prepareChannel } from '../../transport/grpc/dialer.ts';
@@ -17,7 +14,7 @@ const ageMaxMs = 2 ** 32 - 1;
 
 /** Stores token uses through the leader, which may be this server. Resolves with whether it did. */
 export async function reportTokenUses(
-  context: TokenUseContext & Pick<HostContext, 'host'>,
+  context: RecordContext & Pick<HostContext, 'host'>,
   security: PeerSecurity,
   peers: readonly PeerAddress[],
   uses: readonly TokenUse[],

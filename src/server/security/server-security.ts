@@ -7,7 +7,7 @@ import {
 } from '../../common/addresses.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import type { TokenUseContext } from '../../host/auth/record-token-use.ts';
+import type { RecordContext } from '../../host/auth/propose-record.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { Denial } from '../../machines/auth/principal.ts';
@@ -36,7 +36,7 @@ type SecurityOptions = {
   readonly nodeId: string;
 };
 
-type SecurityContext = HostContext & TokenUseContext & { readonly callers: Iterable<Caller> };
+type SecurityContext = HostContext & RecordContext & { readonly callers: Iterable<Caller> };
 
 const pollIntervalMs = 1000;
 

@@ -106,7 +106,7 @@ const revokeToken = (draft: ModelDraft, id: string) =>
 
 /**
  * The reference model of the auth state machine. It predicts error codes but not messages, and does
- * not model limits, input validation or the audit trail.
+ * not model limits, input validation, the audit trail or the last backup.
  */
 export const authModel: MachineModel<'auth'> = {
   name: 'auth',
@@ -187,6 +187,7 @@ export const authModel: MachineModel<'auth'> = {
       return { existed };
     },
     'auth.record': () => ({}),
+    'auth.recordBackup': () => ({}),
     'auth.recordTokenUse': (draft, { uses }) => {
       const { wallMs } = draft.at;
       for (const { id, ageMs } of uses.filter(use => getTable(draft, 'tokens').has(use.id))) {

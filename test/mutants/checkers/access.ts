@@ -1,6 +1,7 @@
 import { findFailingCase } from '../../fixtures/cases.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { accessControlCases } from '../../server/access/access-control-cases.ts';
+import { backupGrantCases } from '../../server/access/backup-grant-cases.ts';
 import type { ServerCase } from '../../server/access/secured-servers.ts';
 import type { Checker } from '../checker.ts';
 
@@ -23,6 +24,7 @@ async function runOnServer(cases: readonly ServerCase[]): Promise<string | undef
 /** Checkers for the access control of RPCs. */
 export const checkers: readonly Checker[] = [
   { name: 'access control', focus: 'access', cases: () => accessControlCases },
+  { name: 'backup grant', focus: 'access', cases: () => backupGrantCases },
   {
     name: 'RPC table',
     focus: 'access',

@@ -32,7 +32,7 @@ import {
   timeoutMs,
 } from './secured-servers.ts';
 
-const users = ['admin', 'writer', 'reader', 'monitor'];
+const users = ['admin', 'writer', 'reader', 'monitor', 'backup'];
 /** `embedded` is a gateway that uses the certificate of its server. */
 const authenticatedCallers = [...users, 'gateway', 'embedded', 'server'];
 const everyone = [...authenticatedCallers, 'none'];
@@ -77,8 +77,9 @@ const listRows = (ownSession: number, writersSession: number): readonly Row[] =>
   ['Work', writers, { want }, { settle: 'c' }],
   ['TransferLeadership', ['admin', 'server'], {}],
   ['ChangeMembers', ['admin', 'server'], { changes: [{ id: 'n9', remove: true }] }],
-  ['Backup', ['admin'], {}],
-  ['Backup', ['admin'], { range: { fromSeq: 1 } }],
+  ['Backup', ['admin', 'backup'], {}],
+  ['Backup', ['admin', 'backup'], { range: { fromSeq: 1 } }],
+  ['RecordBackup', ['admin', 'backup'], {}],
   ['DescribeServer', authenticatedCallers, { isBrief: true }],
   ['DescribeServer', ['admin', 'monitor', 'gateway', 'embedded', 'server'], {}],
   ['Authorize', authenticatedCallers, { permission: 'authenticated' }],
@@ -152,6 +153,7 @@ async function listCallers(servers: SecuredServers): Promise<Record<string, Clie
     writer: await servers.addUser('writer'),
     reader: await servers.addUser('reader'),
     monitor: await servers.addUser('monitor'),
+    backup: await servers.addUser('backup', ['cluster:backup']),
     admin: { token: adminToken },
     gateway: { identity: { kind: 'gateway' } },
     embedded: { identity, isGateway: true },
@@ -213,6 +215,7 @@ export const rpcTableCases: readonly ServerCase[] = [
       assert.deepEqual(
         requests.map(({ author, action }) => `${author.split(' (')[0]}: ${action}`),
         [
+          'user backup: REQUEST BACKUP',
           'user admin: REQUEST TRANSFER LEADERSHIP TO any voter',
           'user admin: REQUEST MEMBERS remove n9',
           'user admin: REQUEST BACKUP',

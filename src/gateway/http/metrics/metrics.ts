@@ -8,6 +8,7 @@ import type { LockWaiters } from '../../../client/kv/lock-waiters.ts';
 import type { WatchHub } from '../../watch/watch-hub.ts';
 import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
 import type { SlowRequestLog } from '../slow-requests.ts';
+import { BackupMetrics } from './backup-metrics.ts';
 import { CertificateMetrics } from './certificate-metrics.ts';
 import { ConditionMetrics } from './condition-metrics.ts';
 import { DenialMetrics } from './denial-metrics.ts';
@@ -50,6 +51,7 @@ export class GatewayMetrics {
   readonly #perServerMetrics: (Gauge | Counter)[] = [];
   readonly #jobMetrics: JobMetrics;
   readonly #conditionMetrics = new ConditionMetrics(this.#registry);
+  readonly #backupMetrics = new BackupMetrics(this.#registry);
   readonly #diskMetrics = new DiskMetrics(this.#registry);
   readonly certificates = new CertificateMetrics(this.#registry);
   readonly #denialMetrics = new DenialMetrics(this.#registry);
@@ -183,6 +185,7 @@ export class GatewayMetrics {
     const { health, survives, term, leader, members } = view;
     this.#jobMetrics.observe(view);
     this.#conditionMetrics.observe(view);
+    this.#backupMetrics.observe(members);
     this.#diskMetrics.observe(members);
     this.certificates.observe(view);
     this.#denialMetrics.observe(members);

@@ -1,0 +1,27 @@
+import { operationsLevel } from '../../common/types.ts';
+import { encodeCommand } from '../../machines/runtime/command.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import type { HostContext } from '../core/host-context.ts';
+
+export type RecordContext = Pick<HostContext, 'applyLoop' | 'requests'> & {
+  readonly diskStatus: () => { readonly level: string };
+};
+
+/** Proposes a bookkeeping operation on the leader. Resolves with whether it was applied. */
+export function proposeRecord(
+  { applyLoop, requests, diskStatus }: RecordContext,
+  operation: Extract<Operation, { op: 'auth.recordTokenUse' | 'auth.recordBackup' }>,
+): Promise<boolean> {
+  // A member below this level would stop at the entry.
+  if (applyLoop.state.level < operationsLevel) return Promise.resolve(false);
+  // The space that is left on a full disk is reserved for remedies.
+  if (diskStatus().level === 'full') return Promise.resolve(false);
+  const operations = [operation];
+  const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
+  return new Promise(resolve => {
+    requests.propose([command], result => {
+      if (result.type === 'appended') requests.appliedAt(result.position, resolve);
+      else resolve(false);
+    });
+  });
+}

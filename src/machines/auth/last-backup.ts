@@ -1,0 +1,28 @@
+import { count, optional } from '../../common/codec/codecs.ts';
+import { operationsLevel } from '../../common/types.ts';
+import { hourMs } from '../../common/units.ts';
+import { operation } from '../contract/machine.ts';
+import { needsServer } from './permissions.ts';
+import { authSlot, updateAuth } from './state.ts';
+
+/** One day, and two hours for a slow or delayed run. Changing it requires a new feature level. */
+export const defaultBackupMaxAgeMs = 26 * hourMs;
+
+/** Records that a backup is complete. */
+export const recordBackup = operation({
+  code: 18,
+  since: operationsLevel,
+  input: {
+    /** The age at which the backup is overdue, or 0 for never. If omitted, the last limit stays. */
+    maxAgeMs: optional(count()),
+  },
+  output: {},
+  permission: needsServer,
+  apply: (draft, input) => {
+    const { lastBackup } = draft.get(authSlot);
+    const maxAgeMs = input.maxAgeMs ?? lastBackup?.maxAgeMs ?? defaultBackupMaxAgeMs;
+    updateAuth(draft, { lastBackup: { atMs: draft.at.wallMs, maxAgeMs } });
+    return {};
+  },
+  text: ({ maxAgeMs }) => `AUTH BACKUP${maxAgeMs === undefined ? '' : ` MAX_AGE ${maxAgeMs}`}`,
+});
