@@ -18,6 +18,10 @@ export const hashMutants: readonly Mutant[] = [
     inFile('machines/journal/machine.ts', 'isLocal: true,', ''),
   ),
   mutant(
+    'state hash: the contents of journal entries are left out',
+    inFile('machines/journal/machine.ts', 'extendChecksum(state.checksum, data)', 'state.checksum'),
+  ),
+  mutant(
     'state hash: the encoding of a job depends on object identity',
     inFile(
       'machines/jobs/snapshot.ts',

@@ -24,6 +24,7 @@ import {
 } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { type BatchIdHash, BatchTable } from './batch-table.ts';
+import { extendChecksum, initialChecksum } from './checksum.ts';
 import { PositionTable } from './position-table.ts';
 
 /**
@@ -36,6 +37,8 @@ export type JournalState = {
   /** The entries before this sequence number have been trimmed. */
   readonly firstSeq: number;
   readonly lastSeq: number;
+  /** Covers the entries appended from feature level 9 on, so that the state hash does too. */
+  readonly checksum: number;
   /** The log position of each retained batch. */
   readonly places: PositionTable;
   readonly byBatchId: BatchTable;
@@ -54,6 +57,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
   create: () => ({
     firstSeq: 1,
     lastSeq: 0,
+    checksum: initialChecksum,
     places: new PositionTable(),
     byBatchId: new BatchTable(indexedBatchesMax),
   }),
@@ -67,10 +71,12 @@ const appendOperation = operation({
   input: { batchId, count: count({ min: 1 }), data: bytes() },
   output: { batchId, first: count(), last: count() },
   permission: needs.writeJournal,
-  apply: (draft, { batchId, count }) => {
-    const { firstSeq, lastSeq, places: positions, byBatchId } = draft.get(journalSlot);
-    const batch = { batchId, first: lastSeq + 1, last: lastSeq + count };
-    draft.set(journalSlot, { firstSeq, lastSeq: batch.last, places: positions, byBatchId });
+  apply: (draft, { batchId, count, data }) => {
+    const state = draft.get(journalSlot);
+    const batch = { batchId, first: state.lastSeq + 1, last: state.lastSeq + count };
+    const checksum =
+      draft.level < operationsLevel ? state.checksum : extendChecksum(state.checksum, data);
+    draft.set(journalSlot, { ...state, lastSeq: batch.last, checksum });
     draft.onCommit(() => indexBatch(draft, batch));
     return batch;
   },
@@ -189,11 +195,16 @@ export const journal = machine(journalSlot, {
   leasesEnded: noLeases,
   parts: {
     lastSeq: persistedValue(count(), 0),
-    // The section is empty until the first trim, so servers below level 9 can read the snapshot.
+    // The next two sections are empty below level 9, so that older servers can read the snapshot.
     firstSeq: persisted({
       row: count({ min: 1 }),
       capture: (firstSeq: number) => (firstSeq === 1 ? [] : [firstSeq]),
       restore: rows => rows.at(-1) ?? 1,
+    }),
+    checksum: persisted({
+      row: uint32Codec,
+      capture: (checksum: number) => (checksum === initialChecksum ? [] : [checksum]),
+      restore: rows => rows.at(-1) ?? initialChecksum,
     }),
     places: persisted({
       row: positionCodec,

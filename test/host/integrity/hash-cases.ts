@@ -43,6 +43,19 @@ export const hashCases: readonly Case[] = [
     },
   },
   {
+    title: 'the state hash covers the contents of journal entries from feature level 9 on',
+    run() {
+      const hashAfter = (level: number, json: string): string => {
+        const log = createLog({ ...createReplicatedState(), level });
+        log.do({ op: 'journal.append', batchId: 'a', count: 1, data: Buffer.from(json) });
+        log.do(append('b'));
+        return computeHash(log.state);
+      };
+      assert.notEqual(hashAfter(9, '[{"n":1}]'), hashAfter(9, '[{"n":2}]'));
+      assert.equal(hashAfter(8, '[{"n":1}]'), hashAfter(8, '[{"n":2}]'));
+    },
+  },
+  {
     title: 'the state hash is the same after journal entries are archived',
     run() {
       const log = createCurrentLog();

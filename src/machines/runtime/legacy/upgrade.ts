@@ -3,6 +3,7 @@ import { encode } from '../../../common/codec/codec.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 import type { States } from '../../contract/draft.ts';
 import { BatchTable } from '../../journal/batch-table.ts';
+import { initialChecksum } from '../../journal/checksum.ts';
 import { batchIdMaxBytes, indexedBatchesMax, journalSlot } from '../../journal/machine.ts';
 import { internContentType } from '../../kv/item.ts';
 import { buildLeaseIndex } from '../../kv/lease-index.ts';
@@ -56,6 +57,7 @@ export function upgradeLegacyState(legacyState: LegacyState, index: number): Upg
     states: {
       [journalSlot.name]: {
         firstSeq: 1,
+        checksum: initialChecksum,
         lastSeq,
         places: journalPositions,
         byBatchId: migrateBatches(legacyState),
