@@ -125,12 +125,14 @@ groups:
           description: Renew the certificate, or rotate the CA.
 
       - alert: GossipRaftStateDiverged
-        expr: max by (job, server) (gossip_raft_server_machine{machine="custom", figure="diverged"}) > 0
+        expr: |
+          max by (job, server) (gossip_raft_condition{code="stateDiverged"}) == 1
+          or max by (job, server) (gossip_raft_server_machine{machine="custom", figure="diverged"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: A custom state machine on {{ $labels.server }} differs from other servers
-          description: Its code is not deterministic. The server's log names the machine.
+          summary: The state of {{ $labels.server }} differs from that of other servers
+          description: Its log names what differs. Check its memory and disk, and that custom state machines are deterministic.
 
       - alert: GossipRaftWritesRejected
         expr: rate(gossip_raft_writes_refused_total[2m]) > 0
@@ -226,14 +228,6 @@ groups:
         annotations:
           summary: A custom state machine cannot start, cannot migrate or has diverged{{ with $labels.server }} ({{ . }}){{ end }}
           description: Read the server's log, correct the state machine and restart the server with it.
-      - alert: GossipRaftStateDiverged
-        expr: max by (job, server) (gossip_raft_condition{code="stateDiverged"}) == 1
-        for: 2m
-        labels:
-          severity: critical
-        annotations:
-          summary: A server's replicated state differs from that of a majority of the voters{{ with $labels.server }} ({{ . }}){{ end }}
-          description: "The server repairs itself from the majority. Find the cause: check its memory and disk, and that custom state machines are deterministic."
       - alert: GossipRaftStateDisputed
         expr: max by (job, server) (gossip_raft_condition{code="stateDisputed"}) == 1
         for: 2m

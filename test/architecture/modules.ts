@@ -19,7 +19,7 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
   security: { values: ['config'] },
   storage: { values: ['consensus', 'formats'] },
   transport: { values: ['consensus', 'security'] },
-  host: { values: ['consensus', 'machines'], types: ['storage', 'formats'] },
+  host: { values: ['consensus', 'machines', 'formats'], types: ['storage'] },
   client: { values: ['transport', 'formats', 'machines', 'consensus', 'config', 'security'] },
   server: {
     values: [

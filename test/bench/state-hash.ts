@@ -1,4 +1,5 @@
 import { parseArgs } from 'node:util';
+import { readHashFigure } from '../fixtures/hash-figures.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { fillInBatches, keyName } from './filled-clusters.ts';
@@ -28,15 +29,6 @@ const [keyCounts, seconds] = [values.keys.split(',').map(Number), Number(values.
 if (!(seconds > 0 && keyCounts.every(count => Number.isInteger(count) && count > 0)))
   throw new Error('--seconds must be a positive number and --keys a list of positive integers');
 
-/** Returns one figure of the machine `hash` for each server. */
-async function readFigure(cluster: TestCluster, figure: string): Promise<number[]> {
-  const { body } = await cluster.send('GET', '/metrics');
-  return cluster.ids.map(id => {
-    const labels = `server="${id}",machine="hash",figure="${figure}"`;
-    return Number(new RegExp(`\\{${labels}\\} (\\S+)`).exec(body)?.[1]);
-  });
-}
-
 /** Writes for `minMs` and then until every server has made a new comparison. Counts the writes. */
 async function writeUntilCompared(cluster: TestCluster, minMs: number): Promise<number> {
   const requests = buildRequests({ type: 'write' }, cluster.url);
@@ -45,9 +37,9 @@ async function writeUntilCompared(cluster: TestCluster, minMs: number): Promise<
     writeCount += (await sendAll(requests, burst)).microseconds.length;
   };
   for (const endsAtMs = performance.now() + minMs; performance.now() < endsAtMs; ) await write();
-  const lastIndex = Math.max(...(await readFigure(cluster, 'verified_index')));
+  const lastIndex = Math.max(...(await readHashFigure(cluster, 'verified_index')));
   do await write();
-  while (!(await readFigure(cluster, 'verified_index')).every(index => index > lastIndex));
+  while (!(await readHashFigure(cluster, 'verified_index')).every(index => index > lastIndex));
   return writeCount;
 }
 
@@ -63,7 +55,7 @@ async function measure(cluster: TestCluster, keyCount: number): Promise<string[]
     if (!response.ok) throw new Error(`cannot store the keys: ${text}`);
   });
   const sample = async () => ({
-    hashMs: await readFigure(cluster, 'busy_ms'),
+    hashMs: await readHashFigure(cluster, 'busy_ms'),
     cpuMs: cluster.ids.map(id => readCpuTimeUs([cluster.process(id)]) / 1000),
     atMs: performance.now(),
   });
@@ -88,8 +80,8 @@ async function measure(cluster: TestCluster, keyCount: number): Promise<string[]
       0,
     ),
     toRange(shares, 1),
-    (Math.max(...(await readFigure(cluster, 'period_ms'))) / 1000).toFixed(0),
-    String(Math.max(...(await readFigure(cluster, 'longest_slice_ms')))),
+    (Math.max(...(await readHashFigure(cluster, 'period_ms'))) / 1000).toFixed(0),
+    String(Math.max(...(await readHashFigure(cluster, 'longest_slice_ms')))),
   ];
 }
 

@@ -83,7 +83,7 @@ async function finishWorkOnFullDisks(fixture: Fixture): Promise<void> {
     { type: 'a', payload: 1 },
     { type: 'b', payload: 1 },
   ]);
-  const { id: lease } = await call<{ id: number }>('POST', '/v1/leases', { ttlMs: 600_000 });
+  const { lease } = await call<{ lease: number }>('POST', '/v1/leases', { ttlMs: 600_000 });
   const lock = { holder: 'h', ttl: 600 };
   const { token } = await call<{ token: number }>('POST', '/v1/locks/l/acquire', lock);
   await fixture.fill(ids);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { status } from '@grpc/grpc-js';
+import { ConditionMonitor } from '../../src/common/conditions/monitor.ts';
 import type { AckSubscriber } from '../../src/host/core/pending-requests.ts';
 import type { ClaimListener } from '../../src/host/jobs/dispatcher.ts';
 import { decodeCommand } from '../../src/machines/runtime/command.ts';
@@ -31,6 +32,7 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
     cluster: () => cluster,
     host: { view: () => ({ role: 'leader', peers: [], timings: { heartbeatIntervalMs: 1000 } }) },
     callers: new Set(),
+    conditions: new ConditionMonitor(undefined),
     access: createOpenAccess(),
     onRequestError: (error: unknown) => logged.push(error),
     ...parts,

@@ -5,6 +5,7 @@ export const stateConditions = {
   stateDiverged: {
     check: 'state',
     severity: 'error',
+    alert: 'GossipRaftStateDiverged',
     summary: "A server's replicated state differs from that of a majority of the voters",
     remedy:
       'The server repairs itself from the majority. Find the cause: check its memory and disk, and that custom state machines are deterministic.',

@@ -1,4 +1,3 @@
-import type { JournalRetention } from '../retention/journal-retention.ts';
 import {
   firstRetainedSeq,
   getJournal,
@@ -11,7 +10,7 @@ import { defaultWatchLimits, type Watcher } from './machine-watch.ts';
 
 const messageMaxEntries = 10_000;
 
-type WatchSources = JournalSources & { readonly retention: Pick<JournalRetention, 'expire'> };
+type WatchSources = JournalSources & { readonly retention: { expire(): Promise<void> } };
 
 /**
  * Streams journal entries to one watcher, like a MachineWatch. Entries are not part of the state,

@@ -1,8 +1,8 @@
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { operationsLevel } from '../../common/types.ts';
-import { Aborted } from '../../machines/contract/draft.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
+import { ModelAborted } from './model-draft.ts';
 
 type BatchData = {
   readonly batchId: string;
@@ -56,7 +56,7 @@ export const journalModel: MachineModel<'journal'> = {
     },
     'journal.trim': (draft, { before }) => {
       const { firstSeq, lastSeq } = getJournalData(draft);
-      if (before > lastSeq + 1) throw new Aborted(`futureEntry ${lastSeq + 1}`);
+      if (before > lastSeq + 1) throw new ModelAborted(`futureEntry ${lastSeq + 1}`);
       if (before <= firstSeq) return { trimmedCount: 0, firstKept: firstSeq, lastSeq };
       draft.change<JournalData>('journal', { firstSeq: before });
       return { trimmedCount: before - firstSeq, firstKept: before, lastSeq };

@@ -90,7 +90,7 @@ function mutateValue(value: unknown): unknown {
 }
 
 test('hasSameContent compares two gossiped server states on every field except the sequence number and time-dependent fields', t => {
-  const value = fact('n0', { term: 2 });
+  const value = fact('n0', { term: 2, diskRoom: { roomBytes: 1, isReserveLow: false } });
   const ignoredFields = ['sequence', 'seenAgeMs', 'olderLeaseMs', 'wallMs'];
   for (const [field, original] of Object.entries(value)) {
     const changedFact = { ...value, [field]: mutateValue(original) } as Fact;

@@ -19,6 +19,7 @@ function stuckFollower() {
       clockTrustedSince: Number.NEGATIVE_INFINITY,
     },
     commit: { term: 1, index: 50 },
+    recovery: {},
     term: 1,
   };
   const after: Timers['after'] = (delayMs, run) => {

@@ -12,12 +12,12 @@ test("a worker that cannot reach the cluster to renew a job's lease treats the j
   const never = new Promise<never>(() => undefined);
   const backend = { settle: () => never, standings: () => never } as unknown as JobBackend;
   const leaseMs = 2500;
+  const beganAt = performance.now();
   const lost = new Promise<LeaseLoss>(resolve => {
     const renewer = new LeaseRenewer(backend, resolve);
     t.teardown(() => renewer.close());
     renewer.handle({ type: 'begin', jobs: [{ id: 'job-1', token: 7, leaseMs }] });
   });
-  const beganAt = performance.now();
   t.deepEqual(await lost, { token: 7, standing: 'lost' });
   t.true(performance.now() - beganAt >= 0.8 * leaseMs - 1);
 });

@@ -33,6 +33,8 @@ function createContext(id: string, server: JournalFixture): ServerContext {
     host: { view: () => ({ leader: 'n0', positionAt: (index: number) => ({ term: 1, index }) }) },
     applyLoop: { state: server.state },
     requests,
+    repair: { createGuard: () => () => undefined },
+    retention: { expire: () => Promise.resolve() },
   };
   return context as never;
 }

@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
+import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
 import { createClientHandlers } from '../../../src/server/rpc/client-service.ts';
 import type { Refused } from '../../../src/transport/generated/gossipraft/Refused.ts';
 import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
@@ -7,10 +8,13 @@ import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts
 type Reply = { readonly refused?: Refused; readonly ended?: Refused };
 
 /**
- * A server context with only the cluster identity. A handler throws if it uses anything else before
+ * A server context with only the cluster identity and the conditions. A handler throws if it uses anything else before
  * rejecting the request.
  */
-const context = { cluster: () => ({ clusterId: 'an-id', clusterName: 'test' }) };
+const context = {
+  conditions: new ConditionMonitor(undefined),
+  cluster: () => ({ clusterId: 'an-id', clusterName: 'test' }),
+};
 const foreign = { clusterId: 'another-id', clusterName: 'test' };
 
 /** The batched reply of the Queries RPC. */

@@ -1,5 +1,6 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
+import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
 import { createClientHandlers } from '../../../src/server/rpc/client-service.ts';
 import { putEntries } from '../../../src/server/rpc/put-entries.ts';
 import type { PutEntriesReply } from '../../../src/transport/generated/gossipraft/PutEntriesReply.ts';
@@ -11,7 +12,11 @@ const chunksPerRequest = reassembledMaxBytes / chunkMaxBytes;
 /** Returns a function that opens PutEntries streams to one leader and records their replies. */
 function createStreamFactory() {
   const cluster = { clusterId: 'an-id', clusterName: 'test' };
-  const context = { cluster: () => cluster, host: { view: () => ({ role: 'leader' }) } };
+  const context = {
+    conditions: new ConditionMonitor(undefined),
+    cluster: () => cluster,
+    host: { view: () => ({ role: 'leader' }) },
+  };
   const handlers = createClientHandlers(context as never);
   return () => {
     const replies: PutEntriesReply[] = [];
@@ -52,7 +57,10 @@ test('PutEntries rejects chunks as overloaded while the buffer for reassembling 
 });
 
 test('the PutEntries RPC closes the stream after a timeout when the client sends only the first chunk of a multi-chunk request', async t => {
-  const context = { host: { view: () => ({ role: 'leader' }) } };
+  const context = {
+    conditions: new ConditionMonitor(undefined),
+    host: { view: () => ({ role: 'leader' }) },
+  };
   const call = Object.assign(new EventEmitter(), { sendMetadata: () => undefined });
   const ended = new Promise<void>(resolve => Object.assign(call, { end: resolve }));
   const { handle } = putEntries(context as never, 10)(call as never);

@@ -1,6 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Random } from '../../../src/simulation/core/random.ts';
+import { readHashFigure } from '../../fixtures/hash-figures.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
 import { type FaultContext, faults } from './faults.ts';
@@ -57,6 +58,21 @@ async function injectFaults(context: FaultContext, resources: ResourceTracker): 
   }
 }
 
+/** Checks that every member's state equals the majority's after the last write. */
+async function checkHashes({ cluster }: SoakCluster, recorder: Recorder): Promise<void> {
+  const { members: views = [] } = await cluster.view();
+  const lastIndex = Math.max(...views.map(member => member.applied_index ?? 0));
+  const haveAgreed = async (): Promise<boolean> =>
+    (await readHashFigure(cluster, 'verified_index')).every(index => index >= lastIndex);
+  await until('equal state hashes', haveAgreed, recoveryMaxMs);
+  recorder.log(`the state hashes are equal at or after index ${lastIndex}`);
+  const repairCount = members
+    .map(id => cluster.output(id).split('repair finished').length - 1)
+    .reduce((sum, count) => sum + count);
+  const plantedCount = recorder.counts['fault: plant a divergence'] ?? 0;
+  recorder.check(repairCount === plantedCount, `${repairCount} repairs, ${plantedCount} planted`);
+}
+
 async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void> {
   const client = soak.createClient();
   const stopper = new AbortController();
@@ -71,6 +87,7 @@ async function runCampaign(soak: SoakCluster, recorder: Recorder): Promise<void>
   stopper.abort();
   await Promise.all(running);
   await client.close();
+  await checkHashes(soak, recorder);
   resources.report(recorder, minutes >= flatnessMinutesMin);
 }
 

@@ -1,7 +1,9 @@
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Random } from '../../../src/simulation/core/random.ts';
+import { plantDivergence } from '../../fixtures/plant-divergence.ts';
 import { fillDisk } from '../../fixtures/small-disk.ts';
 import { until } from '../../fixtures/until.ts';
 import type { Recorder } from './recorder.ts';
@@ -92,6 +94,29 @@ async function stepLeaderClock(context: FaultContext, offsetMs: number): Promise
   }
 }
 
+/** Changes a value in the files of a server. It must notice that, and repair itself. */
+async function plantWrongValue({ soak, recorder }: FaultContext, id: string): Promise<void> {
+  const { cluster } = soak;
+  const mark = randomUUID();
+  const [from, to] = [`right ${mark}`, `wrong ${mark}`];
+  const hasRightValue = async (): Promise<boolean> =>
+    (await cluster.send('GET', `/v1/kv/planted?consistency=local&server=${id}`)).body === from;
+  await cluster.send('PUT', '/v1/kv/planted', from);
+  await until(`${id} to have the value`, hasRightValue);
+  await cluster.kill(id);
+  const planting = plantDivergence(soak.directoryOf(id), { from, to });
+  await planting.finally(() => soak.startServer(id));
+  const countRepairs = (): number => cluster.output(id).split('repair finished').length;
+  const repairCount = countRepairs();
+  await until(`${id} to repair itself`, () => countRepairs() > repairCount, waitMaxMs);
+  await until(`${id} to serve the right value`, hasRightValue);
+  recorder.count('repairs');
+  // An operator deletes the evidence after examining it.
+  const evidence = readdirSync(soak.directoryOf(id)).filter(name => name.startsWith('diverged-'));
+  recorder.check(evidence.length === 1, `${id} kept ${evidence.length} evidence directories`);
+  for (const name of evidence) rmSync(join(soak.directoryOf(id), name), { recursive: true });
+}
+
 let addedCount = 0;
 
 export const faults: Readonly<Record<string, Fault>> = {
@@ -143,7 +168,7 @@ export const faults: Readonly<Record<string, Fault>> = {
     const nodes = { n4: { ...configuration.nodes.n4, voter: true } };
     writeFileSync(path, JSON.stringify({ ...configuration, nodes }));
     try {
-      await expectCondition(context, 'HELD');
+      await expectCondition(context, 'configurationEditHeld');
       await wait(5000);
     } finally {
       cluster.writeConfigFiles('n4');
@@ -151,6 +176,7 @@ export const faults: Readonly<Record<string, Fault>> = {
   },
   "step the leader's clock forward": context => stepLeaderClock(context, 2 * hourMs),
   "step the leader's clock back": context => stepLeaderClock(context, -2 * hourMs),
+  'plant a divergence': context => plantWrongValue(context, pick(context, restartable)),
   'fill one disk': context => fillDisks(context, [pick(context, voters)]),
   'fill all disks': context => fillDisks(context, members),
 };
