@@ -125,6 +125,7 @@ function checkWatch(): void {
   const parts = {
     applyLoop: log,
     requests: { onAdvance },
+    repair: { onDiverged: () => () => undefined },
     queries: { view: () => ({ leaseRemainingMs: () => -1 }) },
   };
   const { replies, close } = invoke<WatchReply>('Watch', parts, { machine: 'keys', filter });

@@ -135,8 +135,16 @@ test('the Watch RPC stops sending while the client does not read, and delivers e
     },
   };
   const host = { view: () => ({ leader: undefined }) };
+  const repair = { onDiverged: () => () => undefined };
   const queries = { view: () => ({ nowMs: 0, leaseRemainingMs: () => undefined }) };
-  const context = { access: createOpenAccess(), requests, applyLoop: { state }, host, queries };
+  const context = {
+    access: createOpenAccess(),
+    requests,
+    applyLoop: { state },
+    host,
+    queries,
+    repair,
+  };
   watch(context as never)(call as never);
   setKeys(state, 30);
   notifyAdvanced();
