@@ -52,19 +52,19 @@ test.serial(
       );
       t.is(status, 201);
     };
-    await putWithLease('lock', 4000);
-    let count = 0;
-    await until('the lease to end', async () => {
+    await putWithLease('lock', 6000);
+    const isHeld = async () => (await cluster.send('GET', '/v1/kv/lock')).status !== 404;
+    // The leader runs for at least a second between stalls, so six rounds use up the lease.
+    for (let round = 0; round < 9 && (await isHeld()); round += 1) {
       // Short leases keep a timer due, by which the leader notices each stall.
-      for (let round = 0; round < 20; round += 1) {
-        count += 1;
-        await putWithLease(`session-${count}`, 2000);
+      for (let index = 0; index < 20; index += 1) {
+        await putWithLease(`session-${round}-${index}`, 2000);
         await wait(50);
       }
       cluster.signal('n0', 'SIGSTOP');
       await wait(300);
       cluster.signal('n0', 'SIGCONT');
-      return (await cluster.send('GET', '/v1/kv/lock')).status === 404;
-    });
+    }
+    t.false(await isHeld());
   },
 );
