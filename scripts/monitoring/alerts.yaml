@@ -420,6 +420,14 @@ groups:
         annotations:
           summary: A member presents a revoked certificate{{ with $labels.server }} ({{ . }}){{ end }}
           description: Run "gossip-raft tls issue server NAME" and copy the new files to that server.
+      - alert: GossipRaftCertificateUntrusted
+        expr: max by (job, server) (gossip_raft_condition{code="certificateUntrusted"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Some servers do not trust the CA of a member's certificate{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Copy the current ca.pem to every server.
       - alert: GossipRaftSecurityFilesInvalid
         expr: max by (job, server) (gossip_raft_condition{code="securityFilesInvalid"}) == 1
         for: 5m

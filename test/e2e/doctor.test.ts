@@ -138,6 +138,12 @@ test('doctor names edited and invalid configuration files', async t => {
   editConfiguration('n2', { retention: { entriesMaxHours: 24 } });
   cluster.writeInvalidConfig('n1');
   await expectFindings(t, byUrl(), ['restartPending n2', 'configurationInvalid n1']);
+  await until('the metric of the invalid file', async () =>
+    /^gossip_raft_condition\{code="configurationInvalid",server="n1"/m.test(
+      (await cluster.send('GET', '/metrics')).body,
+    ),
+  );
+  t.is((await cluster.view()).health, 'YELLOW');
 });
 
 test('doctor names a wrong clock, a slow and nearly full disk, and a differing setting', async t => {
@@ -153,7 +159,7 @@ test('doctor names a wrong clock, a slow and nearly full disk, and a differing s
   rmSync(directory, { recursive: true });
   symlinkSync(disk, directory);
   const { bavail, bsize } = statfsSync(disk);
-  writeFileSync(join(disk, 'ballast'), Buffer.alloc(bavail * bsize - 11 * mebibyte));
+  writeFileSync(join(disk, 'ballast'), Buffer.alloc(bavail * bsize - 20 * mebibyte));
   cluster.startServer('n2', [clockAheadFlag, slowSyncFlag]);
   const codes = ['clockSkew', 'diskSlow', 'diskLow', 'settingsDiffer'];
   const report = await expectFindings(

@@ -3,6 +3,7 @@ import { spawn } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { conditionRegistry } from '../../src/common/conditions/registry.ts';
 import { stopChild } from '../../src/launcher/stop-child.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
@@ -106,7 +107,13 @@ testWithPrometheus('every selector in the alert rules matches real series', asyn
     ({ expr }) => expr.match(/\b(gossip_raft_\w+|up)(\{.*?\})?/g) ?? [],
   );
   t.true(selectors.length >= alertRules.length);
-  t.deepEqual(await findEmptyQueries(selectors), []);
+  // The series of a condition exists only while it holds. The next test makes one hold.
+  const toCode = (selector: string) => /^gossip_raft_condition\{code="(\w+)"/.exec(selector)?.[1];
+  const unknownCodes = selectors
+    .flatMap(selector => toCode(selector) ?? [])
+    .filter(code => !(code in conditionRegistry));
+  t.deepEqual(unknownCodes, []);
+  t.deepEqual(await findEmptyQueries(selectors.filter(selector => !toCode(selector))), []);
   const quiet =
     'Unavailable|NoMetrics|QueueBacklog|IdempotencyWindowShort|CertificateExpiring|StateDiverged';
   await until(
@@ -120,6 +127,7 @@ testWithPrometheus('killing a server makes the alerts about it pending', async t
   const alerts = [
     'ALERTS{alertname="GossipRaftServerDown", server="n1"}',
     'ALERTS{alertname="GossipRaftNoFaultTolerance"}',
+    'gossip_raft_condition{code="serverUnreachable", server="n1"}',
   ];
   for (const alert of alerts) await until(alert, async () => (await query(alert)).length === 1);
   t.deepEqual(await query('gossip_raft_server_up{server="n1"}'), [0]);

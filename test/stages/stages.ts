@@ -73,6 +73,8 @@ const gate: Readonly<Record<string, readonly string[]>> = {
   startScripts: ['e2e/scripts.', 'e2e/start.'],
   membership: ['e2e/configuration-reload.', 'e2e/non-voters.'],
   storage: ['e2e/corrupt-files.'],
+  divergence: ['e2e/diverged-replica.'],
+  signals: ['e2e/signals.'],
   backup: ['e2e/backup.'],
   monitoring: ['e2e/health.', 'e2e/observability.'],
   httpApi: ['e2e/curl-examples.'],

@@ -85,6 +85,7 @@ export class ConfigReloader {
   readonly #stopWatching: () => void;
   readonly #guard: EditGuard;
   #heldEdit: ConditionReport | undefined;
+  #invalidFile: ConditionReport | undefined;
   /** The server list at startup or at the last accepted proposal. */
   #acceptedServers: ServerList;
   #desiredServers: ServerList;
@@ -105,6 +106,8 @@ export class ConfigReloader {
     this.#stopWatching = watchConfiguration(configuration.path, {
       changed: changed => this.#onChange(changed),
       invalid: message => {
+        const cause = `the configuration file of ${ownHost.id} is no longer valid: ${message}`;
+        this.#invalidFile = { code: 'configurationInvalid', cause };
         this.#logOnce(
           'invalid',
           'warn',
@@ -116,7 +119,7 @@ export class ConfigReloader {
   }
 
   listConditions(): ConditionReport[] {
-    return this.#heldEdit === undefined ? [] : [this.#heldEdit];
+    return [this.#heldEdit, this.#invalidFile].filter(report => report !== undefined);
   }
 
   stop(): void {
@@ -126,6 +129,7 @@ export class ConfigReloader {
   }
 
   #onChange(newConfiguration: LoadedConfiguration): void {
+    this.#invalidFile = undefined;
     this.#lastMessageByTopic.delete('invalid');
     this.#logOnce(
       'ignored',

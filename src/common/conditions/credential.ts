@@ -23,6 +23,26 @@ export const credentialConditions = {
     summary: 'A member presents a revoked certificate',
     remedy: 'Run "gossip-raft tls issue server NAME" and copy the new files to that server.',
   },
+  certificateUntrusted: {
+    check: 'certificates',
+    severity: 'error',
+    summary: "Some servers do not trust the CA of a member's certificate",
+    remedy: 'Copy the current ca.pem to every server.',
+  },
+  securityModeMismatch: {
+    check: 'certificates',
+    severity: 'warning',
+    summary: 'The security modes of the servers differ',
+    remedy: 'Finish securing the cluster; "gossip-raft security status" shows the next step.',
+    isAdvisory: true,
+  },
+  securityIncomplete: {
+    check: 'certificates',
+    severity: 'warning',
+    summary: 'The security mode still admits callers without a token',
+    remedy: 'Finish securing the cluster; "gossip-raft security status" shows the next step.',
+    isAdvisory: true,
+  },
   securityFilesInvalid: {
     check: 'certificates',
     severity: 'warning',

@@ -44,13 +44,15 @@ async function makeLeader({ soak }: FaultContext, id: string): Promise<void> {
 }
 
 /** Waits until `doctor` reports a condition, and checks that health shows it. */
-async function expectCondition({ soak, recorder }: FaultContext, code: string): Promise<void> {
-  type Report = { health: string; findings?: { code: string }[] };
-  const { health } = await until(`the condition ${code}`, async () => {
+async function expectCondition({ soak }: FaultContext, code: string): Promise<void> {
+  type Report = { findings?: { code: string }[] };
+  await until(`the condition ${code}`, async () => {
     const { body } = await soak.cluster.get<Report>('/v1/diagnostics');
-    return body.findings?.some(finding => finding.code === code) === true && body;
+    return body.findings?.some(finding => finding.code === code) === true;
   });
-  recorder.check(health !== 'GREEN', `health was GREEN with the condition ${code}`);
+  // The probes of `doctor` can find a condition before the servers report it.
+  const isDegraded = async (): Promise<boolean> => (await soak.cluster.view()).health !== 'GREEN';
+  await until(`health to show the condition ${code}`, isDegraded, 10_000);
 }
 
 /** Rewrites all configuration files, and waits until the server has the standing or is gone. */

@@ -56,8 +56,14 @@ export function diagnose(view: ClusterView, evidence: Evidence): Diagnosis {
 /** Runs a check and adds the reported conditions, which replace its findings about the same. */
 function runCheck(check: CheckName, view: ClusterView, evidence: Evidence): CheckResult {
   const result = checks[check](view, evidence);
+  // A finding that groups several servers, such as those that share a file, is the shorter form.
+  const isGrouped = ({ code, servers: [server = '', ...others] }: Finding): boolean =>
+    others.length === 0 &&
+    result.findings.some(
+      group => group.code === code && group.servers.length > 1 && group.servers.includes(server),
+    );
   const reported = (view.conditions ?? [])
-    .filter(condition => condition.check === check)
+    .filter(condition => condition.check === check && !isGrouped(condition))
     .map(({ code, severity, servers, cause, remedy }) => ({
       code,
       severity,

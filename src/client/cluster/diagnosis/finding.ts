@@ -1,3 +1,4 @@
+import type { ConditionCode } from '../../../common/conditions/registry.ts';
 import type { ClusterView } from '../cluster-view.ts';
 import type { Evidence } from './collect-evidence.ts';
 
@@ -25,7 +26,7 @@ export type Check = (view: ClusterView, evidence: Evidence) => CheckResult;
 
 const createFinding =
   (severity: Finding['severity']) =>
-  (code: string, servers: readonly string[], cause: string, remedy: string): Finding => ({
+  (code: ConditionCode, servers: readonly string[], cause: string, remedy: string): Finding => ({
     code,
     severity,
     servers,
