@@ -300,6 +300,14 @@ groups:
         annotations:
           summary: A server has corrupt files{{ with $labels.server }} ({{ . }}){{ end }}
           description: Check the disk. Archives and metadata are repaired from peers; for a log file, restart the server.
+      - alert: GossipRaftRetentionFailing
+        expr: max by (job, server) (gossip_raft_condition{code="retentionFailing"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A server cannot delete trimmed or expired journal entries from its files{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Free disk space for a snapshot, let running backups finish, and check that the cluster has a leader. The server keeps retrying.
       - alert: GossipRaftQuotaLow
         expr: max by (job, server) (gossip_raft_condition{code="quotaLow"}) == 1
         for: 5m

@@ -58,7 +58,7 @@ export function createProgram(): Command {
 const clientCommands = [
   ...['kv', 'lock', 'lease', 'job', 'queue', 'schedule', 'worker', 'deploy', 'service', 'node'],
   ...['status', 'doctor', 'put', 'log', 'leader', 'member', 'backup', 'restore', 'import'],
-  ...['trim'],
+  ...['trim', 'snapshot'],
 ];
 
 /** Reformats a commander error as one line, like all other CLI errors. */

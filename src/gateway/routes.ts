@@ -9,6 +9,7 @@ export { diagnosticsRoutes } from './cluster/diagnostics-routes.ts';
 export { endpointRoutes } from './cluster/endpoint-routes.ts';
 export { healthRoutes } from './cluster/health-routes.ts';
 export { memberRoutes } from './cluster/member-routes.ts';
+export { snapshotRoutes } from './cluster/snapshot-routes.ts';
 export { clusterRoutes } from './cluster/status-routes.ts';
 export { machineRoutes } from './custom/routes.ts';
 export { jobRoutes } from './jobs/job-routes.ts';

@@ -41,7 +41,7 @@ import { markNonVoters, resolvePeerAddresses } from './lifecycle/peer-addresses.
 import { createSnapshotStore, openTransport } from './lifecycle/peer-io.ts';
 import { handOverLeadership, stopConsensus } from './lifecycle/shutdown.ts';
 import { prepareUpgrade } from './lifecycle/upgrade-events.ts';
-import { SqliteMirror } from './mirrors/sqlite-mirror.ts';
+import { DatabaseFile } from './mirrors/database-file.ts';
 import { createClientServices } from './rpc/client-service.ts';
 import { protectService } from './rpc/protect-service.ts';
 import { serveClient } from './rpc/serve-client.ts';
@@ -50,6 +50,7 @@ import { ServiceReporter } from './services/service-reporter.ts';
 import { type LoadedState, loadState } from './snapshot/load-state.ts';
 import { Scrubber } from './snapshot/scrubber.ts';
 import type { SnapshotFetcher } from './snapshot/snapshot-fetcher.ts';
+import { createSnapshotOnRequest } from './snapshot/snapshot-on-request.ts';
 import { Telemetry } from './telemetry/telemetry.ts';
 
 /** Handle of a server started by `runServer`. */
@@ -124,13 +125,14 @@ async function start(
     load: directory => loadState(directory, text => eventLog.log('warn', text)),
   });
   const addresses = new ListenAddresses(nodeId as NodeId, eventLog, options.settings.bind);
+  const database = new DatabaseFile(options, eventLog);
   const closeStorage = (): Promise<void> => storage.close();
   const logWhenUpgraded = await closeOnFailure(
     () => prepareStorage(storage, eventLog),
     closeStorage,
   );
   const components = await closeOnFailure(
-    () => assembleComponents(options, storage, { eventLog, fatal, addresses, security }),
+    () => assembleComponents(options, storage, { eventLog, fatal, addresses, security, database }),
     closeStorage,
   );
   server = components;
@@ -158,15 +160,12 @@ async function start(
   const stopAll = startConditionLog(context, eventLog, () =>
     stop(components, grpc, storage, eventLog),
   );
-  const sqliteMirror = await closeOnFailure(
-    () => openSqlite(options, components, eventLog),
-    stopAll,
-  );
+  await closeOnFailure(() => database.open(context), stopAll);
   return withServerContext(context, {
     ...createHandle(context, endpoint, eventLog),
     stop: once(async () => {
       await handOverLeadership(context);
-      await sqliteMirror?.close();
+      await database.close();
       await stopAll();
     }),
   });
@@ -213,25 +212,6 @@ const createHandle = (
   silence: () => stopConsensus(context),
 });
 
-/** Opens the SQLite mirror if enabled. It reads the log, so close it before the storage. */
-async function openSqlite(
-  { hasDatabase, dataRoot, nodeId }: ServerOptions,
-  { context: { applyLoop, log, repair, diskStatus }, raftView }: Components,
-  eventLog: EventLog,
-): Promise<SqliteMirror | undefined> {
-  if (hasDatabase !== true) return undefined;
-  const onFailure = (problem: string): void =>
-    eventLog.log('warn', `stopped writing raft.db: ${problem}`);
-  const path = join(dataRoot, nodeId, 'raft.db');
-  const sources = { applyLoop, log, repair, view: raftView };
-  return SqliteMirror.open({ path, sources, onFailure }).catch((error: Error) => {
-    // The server must start on a full disk, or it could not help to free space.
-    if (diskStatus().level !== 'full') throw error;
-    onFailure(error.message);
-    return undefined;
-  });
-}
-
 async function prepareStorage(
   storage: Storage,
   eventLog: EventLog,
@@ -268,14 +248,14 @@ type Dependencies = {
   readonly fatal: (message: string) => void;
   readonly addresses: ListenAddresses;
   readonly security: ServerSecurity;
+  readonly database: DatabaseFile;
 };
 
 function assembleComponents(
   options: ServerOptions,
   storage: Storage,
-  { eventLog, fatal, addresses, security }: Dependencies,
+  { eventLog, fatal, addresses, security, database }: Dependencies,
 ): Components {
-  const { configuration } = options;
   const { log, archive, loaded } = storage;
   const nodeId = options.nodeId as NodeId;
   assertCodeIsLoaded(loaded, options);
@@ -305,7 +285,7 @@ function assembleComponents(
     outbox: transport,
     observer: createObserver(raftView, eventLog, textMirror, { ...monitors, serviceReporter }),
     listener: createHostListener(options, onConfig, fatal, eventLog),
-    ...toHostLimits(configuration, storage.space),
+    ...toHostLimits(options.configuration, storage.space),
     machines: options.machines,
   });
   onConfig();
@@ -329,6 +309,7 @@ function assembleComponents(
     callers: new Set(),
     openChanges: [],
     ...createDiskStatus(storage, scrubber),
+    snapshotOnRequest: createSnapshotOnRequest(options, { host, textMirror, database, eventLog }),
     probe: createServerProbe(options, host.host),
   };
   return {

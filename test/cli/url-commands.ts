@@ -77,6 +77,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     fails('trim', /pass --before SEQ or --older-than/),
     row('trim --before 2', /^trimmed 1 entry; the journal is empty/),
     row('log', /^$/),
+    row('snapshot --erase', /^n0 took a snapshot and erased deleted data in \d+ ms$/m),
   ],
   jobs: [
     row(`job add q ${bigNumber} --id a:1 --delay 600 --attempts 2`, /^a:1\n$/),

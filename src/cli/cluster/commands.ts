@@ -2,8 +2,9 @@ import { type Command, Option } from 'commander';
 import { addInvitationCommands } from '../security/invitation-commands.ts';
 import { configOption, integerParser } from '../support/options.ts';
 
-/** Registers `leader`, `member` and `config`. */
+/** Registers `snapshot`, `leader`, `member` and `config`. */
 export function addClusterCommands(program: Command): void {
+  addSnapshotCommand(program);
   program
     .command('leader')
     .description('manage cluster leadership')
@@ -113,3 +114,12 @@ const timeoutOption = (): Option =>
   new Option('--timeout <seconds>', 'stop waiting after this many seconds without progress')
     .argParser(integerParser(1, 86_400))
     .default(60);
+
+function addSnapshotCommand(program: Command): void {
+  program
+    .command('snapshot')
+    .description('take a snapshot on every server and delete the log behind it')
+    .option('--erase', 'also delete the key history and every other copy of deleted data')
+    .addOption(configOption())
+    .action(async options => (await import('./snapshot.ts')).runSnapshot(options));
+}

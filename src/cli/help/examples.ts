@@ -37,6 +37,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
     'gossip-raft put orders.ndjson --skip 41000',
   ],
   log: ['gossip-raft log --tail 10 --follow', 'gossip-raft log --from 500 --limit 100 --json'],
+  snapshot: ['gossip-raft snapshot', 'gossip-raft snapshot --erase'],
   trim: ['gossip-raft trim --before 5000', 'gossip-raft trim --older-than 30d'],
   job: [`gossip-raft job add emails '{"to":"a@example.com"}'`, 'gossip-raft job list --state dead'],
   queue: ['gossip-raft queue list', `gossip-raft queue set emails '{"concurrency":10}'`],

@@ -4,7 +4,7 @@ import { examples } from './examples.ts';
 /** The sections of the main help, with their commands in order. */
 export const topics: Readonly<Record<string, readonly string[]>> = {
   'Run a cluster': ['dev', 'server', 'client', 'init', 'config'],
-  'Check and operate': ['status', 'doctor', 'member', 'join', 'leader', 'loganalyze'],
+  'Check and operate': ['status', 'doctor', 'member', 'join', 'leader', 'snapshot', 'loganalyze'],
   'Keys and journal': ['kv', 'lock', 'lease', 'put', 'log', 'trim'],
   Jobs: ['job', 'queue', 'schedule', 'worker'],
   Services: ['deploy', 'service', 'node'],

@@ -19,9 +19,14 @@ import { withQuery } from './url-path.ts';
 /** Twice the gateway's default request deadline, so that its own error message arrives first. */
 const singleAttemptTimeoutMs = 10_000;
 
+const postHeaders = { 'content-type': 'application/json', 'x-gossip-raft': '1' };
+
 type ProbeOptions = {
   /** Rejects a redirect to another origin instead of following it. */
   readonly isSameOriginOnly?: boolean;
+  /** JSON to send with a POST. Without it, the request is a GET. */
+  readonly body?: string;
+  readonly timeoutMs?: number;
 };
 
 /**
@@ -154,14 +159,15 @@ export class Gateway {
   }
 
   /** Makes one attempt, and returns the body. Throws a ClusterError or a RequestProblem. */
-  async request(path: string, { isSameOriginOnly = false }: ProbeOptions = {}): Promise<string> {
+  async request(path: string, probeOptions: ProbeOptions = {}): Promise<string> {
+    const { isSameOriginOnly = false, body, timeoutMs = singleAttemptTimeoutMs } = probeOptions;
     try {
       const { status, text } = await exchange(this.url, {
-        method: 'GET',
+        method: body === undefined ? 'GET' : 'POST',
         path,
-        headers: {},
-        body: null,
-        timeoutMs: singleAttemptTimeoutMs,
+        headers: body === undefined ? {} : postHeaders,
+        body: body ?? null,
+        timeoutMs,
         signal: undefined,
         send: (url, options) => this.#fetch(url, { ...options, isSameOriginOnly }),
       });

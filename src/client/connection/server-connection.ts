@@ -16,10 +16,12 @@ import type { ClientToServerClient } from '../../transport/generated/gossipraft/
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { OpenSessionReply__Output as SessionReply } from '../../transport/generated/gossipraft/OpenSessionReply.ts';
+import type { PrepareSnapshotReply__Output as PrepareSnapshotReply } from '../../transport/generated/gossipraft/PrepareSnapshotReply.ts';
 import type { PutEntriesReply__Output as PutReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { PutEntriesRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import type { RecordBackupReply__Output as RecordBackupReply } from '../../transport/generated/gossipraft/RecordBackupReply.ts';
+import type { TakeSnapshotReply__Output as TakeSnapshotReply } from '../../transport/generated/gossipraft/TakeSnapshotReply.ts';
 import type { TransferLeadershipReply__Output as TransferReply } from '../../transport/generated/gossipraft/TransferLeadershipReply.ts';
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
@@ -136,6 +138,23 @@ export class ServerConnection {
     };
     return this.#callUnary(timeoutMs, (options, done) =>
       this.#client.changeMembers(request, this.#createMetadata(), options, done),
+    );
+  }
+
+  prepareSnapshot(erase: boolean, timeoutMs: number): Promise<PrepareSnapshotReply> {
+    const request = { ...this.#getCluster(), erase };
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.prepareSnapshot(request, this.#createMetadata(), options, done),
+    );
+  }
+
+  takeSnapshot(
+    fields: { readonly index: number; readonly erase: boolean },
+    timeoutMs: number,
+  ): Promise<TakeSnapshotReply> {
+    const request = { ...this.#getCluster(), ...fields };
+    return this.#callUnary(timeoutMs, (options, done) =>
+      this.#client.takeSnapshot(request, this.#createMetadata(), options, done),
     );
   }
 

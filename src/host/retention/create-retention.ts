@@ -29,5 +29,6 @@ export function createRetention(
     onFailure: error => observer.retentionFailed(error),
   });
   context.requests.onAdvance(() => retention.onTrimmed());
+  context.conditions.addSource(() => retention.listConditions(context.host.view().identity.id));
   return retention;
 }

@@ -1,3 +1,4 @@
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { Clock } from '../core/environment.ts';
 import {
   firstRetainedSeq,
@@ -16,6 +17,8 @@ const passIntervalMs = 2000;
  */
 const purgeIntervalMs = 60_000;
 const fullDiskPurgeIntervalMs = 5000;
+/** A failure becomes a condition after this time, because a short backup can cause one. */
+const failureGraceMs = 150_000;
 
 /** This server's limits on the journal. Undefined means unlimited. */
 export type Retention = {
@@ -44,7 +47,7 @@ export class JournalRetention {
   /** No file holds an entry before this one. */
   #purgedBefore = 1;
   #purgedAtMs = Number.NEGATIVE_INFINITY;
-  #lastFailure: string | undefined;
+  #failure: { readonly message: string; readonly sinceMs: number } | undefined;
   #tasks: Promise<unknown> = Promise.resolve();
   #cancelTimer: (() => void) | undefined;
   #isStopped = false;
@@ -106,6 +109,13 @@ export class JournalRetention {
     });
   }
 
+  listConditions(self: string): ConditionReport[] {
+    if (this.#failure === undefined) return [];
+    const { message, sinceMs } = this.#failure;
+    if (this.#options.clock.monotonicNow() - sinceMs < failureGraceMs) return [];
+    return [{ code: 'retentionFailing', cause: `${self} cannot delete old entries: ${message}` }];
+  }
+
   #enqueue(run: () => Promise<void>): Promise<void> {
     const task = this.#tasks.then(() => {
       if (this.#isStopped) throw new Error('the server is shutting down');
@@ -137,14 +147,17 @@ export class JournalRetention {
   }
 
   #reportFailure(error: Error): void {
-    if (this.#isStopped || error.message === this.#lastFailure) return;
-    this.#lastFailure = error.message;
+    const { message } = error;
+    if (this.#isStopped || message === this.#failure?.message) return;
+    const sinceMs = this.#failure?.sinceMs ?? this.#options.clock.monotonicNow();
+    this.#failure = { message, sinceMs };
     this.#options.onFailure(error);
   }
 
   async #runPass(): Promise<void> {
     const { clock, isDiskFull, limits, sources, purger } = this.#options;
     await this.#dropFiles();
+    if (!this.#needsPurge) this.#failure = undefined;
     const intervalMs = isDiskFull() ? fullDiskPurgeIntervalMs : purgeIntervalMs;
     if (clock.monotonicNow() - this.#purgedAtMs < intervalMs) return;
     if (isDiskFull() && limits.maxBytes !== undefined) {
@@ -160,7 +173,7 @@ export class JournalRetention {
     if (isInLog) await purger.purge();
     await this.#purgeArchive(expiredBefore);
     this.#purgedBefore = expiredBefore;
-    this.#lastFailure = undefined;
+    this.#failure = undefined;
   }
 
   async #dropFiles(): Promise<void> {

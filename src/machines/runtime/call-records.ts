@@ -22,7 +22,7 @@ export type CallRecord = CallKey & {
   readonly term: number;
   readonly index: number;
   readonly atMs: number;
-  /** The encoded result. Undefined if it was dropped for lack of space. */
+  /** The encoded result. Undefined if it was dropped for lack of space, or erased. */
   readonly result: ByteString | undefined;
 };
 
@@ -149,8 +149,25 @@ export function expireCallRecords(calls: CallRecords, sinceMs: number, nowMs: nu
   }
 }
 
+/** Drops the selected results. Their slots stay, so that the writes never run again. */
+export function dropCallResults(
+  calls: CallRecords,
+  isSelected: (result: ByteString) => boolean,
+): void {
+  for (const account of calls.accounts.values()) {
+    for (const record of account.records.values()) {
+      if (record.result !== undefined && isSelected(record.result))
+        dropResult(calls, account, record);
+    }
+  }
+}
+
 function dropLargeResult(calls: CallRecords, account: CallAccount, record: CallRecord): void {
   if ((record.result?.length ?? 0) <= smallResultMaxBytes) return;
+  dropResult(calls, account, record);
+}
+
+function dropResult(calls: CallRecords, account: CallAccount, record: CallRecord): void {
   const bareRecord = { ...record, result: undefined };
   countRecord(calls, account, record, -1);
   account.records.set(record.slot, bareRecord);

@@ -31,6 +31,8 @@ export function formatCommand(
       return [`QUOTA ${command.quotaBytes}`];
     case 'setClock':
       return [`CLOCK ${command.fromMs} ${command.toMs}`];
+    case 'erase':
+      return ['ERASE'];
     case 'transact':
       return command.items.map(({ transaction }, offset) =>
         formatTransaction(transaction, results[offset]),

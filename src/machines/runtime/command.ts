@@ -54,6 +54,8 @@ export type Command =
    * does not jump. Requires feature level 9.
    */
   | ({ readonly type: 'setClock' } & ClockStep)
+  /** Removes the key history and cached results, which can hold deleted data. Requires level 9. */
+  | { readonly type: 'erase' }
   /** A batch of transactions. Each is atomic and has its own result. */
   | {
       readonly type: 'transact';
@@ -95,6 +97,7 @@ const commandCodec = oneOf<Command>('type', {
   },
   raiseLevel: { code: 3, shape: fields({ level: count({ min: 1 }) }) },
   setQuota: { code: 5, shape: fields({ quotaBytes: count({ min: 1 }) }) },
+  erase: { code: 15, shape: fields({}) },
   setClock: { code: 17, shape: fields({ fromMs: count(), toMs: count() }) },
   transact: {
     code: transactCode,

@@ -63,7 +63,7 @@ export function checkIdempotency(
   if (idempotency === undefined) return noRecord;
   const { idempotency: keys, clock } = state;
   // An SDK write is looked up here too: its first attempt may have run before the level was raised.
-  const replay = findReplay(keys, idempotency, owner, clock.nowMs);
+  const replay = findReplay(keys, idempotency, owner, clock);
   if (replay !== undefined) return replay;
   evictIdempotencyRecords(keys, clock.nowMs);
   const call = state.level < operationsLevel ? undefined : parseCallKey(idempotency.key);
@@ -116,7 +116,7 @@ function findReplay(
   keys: IdempotencyKeys,
   idempotency: Idempotency,
   owner: string | undefined,
-  nowMs: number,
+  { nowMs, wallMs }: LogClock,
 ): Answer | undefined {
   if (keys.table.size === 0) return undefined;
   const { key, fingerprint } = scopeIdempotency(idempotency, owner);
@@ -124,6 +124,11 @@ function findReplay(
   if (record === undefined) return undefined;
   if (!record.isSame) return answer({ type: 'keyReused' });
   const { term, index, encodedResult } = record;
+  if (encodedResult.length === 0) {
+    // Clients report this reason as an unknown outcome.
+    const reason = `its result was erased: ${formatCallExpiry({ stampMs: wallMs, windowMs: 0 })}`;
+    return answer({ type: 'aborted', place: undefined, reason });
+  }
   const replayFields = { term, index, isReplay: true, windowMs: dedupWindowMs(keys, nowMs) };
   const result = decodeOwnedResult(encodedResult, owner);
   if (result === undefined) return answer({ type: 'keyReused' });

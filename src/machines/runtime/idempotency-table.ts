@@ -57,6 +57,7 @@ export type IdempotencyRecord = {
   readonly term: number;
   readonly index: number;
   readonly atMs: number;
+  /** Empty if the result was erased. */
   readonly encodedResult: Uint8Array;
 };
 export type IdempotencyMatch = IdempotencyRecord & {
@@ -145,6 +146,30 @@ export class IdempotencyTable {
     if (page.from < page.count) return;
     this.#pages.shift();
     this.#firstPageNumber += 1;
+  }
+
+  /**
+   * Empties the selected results, and removes those of evicted records. The pages get new arrays,
+   * because a snapshot in progress may still be reading the old ones.
+   */
+  eraseResults(isSelected: (encodedResult: Uint8Array) => boolean): void {
+    this.#resultsBytes = 0;
+    for (const page of this.#pages) {
+      const { answers } = page;
+      page.records = page.records.slice().fill(0, 0, page.from * recordLayout.size);
+      page.answers = new Uint8Array(resultBufferMinBytes);
+      page.answersBytes = 0;
+      for (let offset = page.from; offset < page.count; offset += 1) {
+        const start = readWord(page, offset, recordLayout.answer);
+        const end = start + readWord(page, offset, recordLayout.resultBytes);
+        const isKept = end > start && !isSelected(answers.subarray(start, end));
+        const result = answers.subarray(start, isKept ? end : start);
+        page.records[offset * recordLayout.size + recordLayout.answer] = page.answersBytes;
+        page.records[offset * recordLayout.size + recordLayout.resultBytes] = result.length;
+        appendResult(page, result);
+      }
+      this.#resultsBytes += page.answersBytes;
+    }
   }
 
   /** Returns a point-in-time view of the pages. */

@@ -34,6 +34,7 @@ const ignoredCommands = new Set([
   'LEVEL',
   'QUOTA',
   'CLOCK',
+  'ERASE',
   'AUTH',
   'MALFORMED',
   'REPEATED',

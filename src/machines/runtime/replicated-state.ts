@@ -25,6 +25,7 @@ import {
   type RecordPlan,
   recordResult,
 } from './deduplication.ts';
+import { eraseCopies } from './erase.ts';
 import {
   createIdempotencyKeys,
   type IdempotencyKeys,
@@ -187,6 +188,9 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
       state.quotaBytes = command.quotaBytes;
       return [];
     case 'setClock':
+      return [];
+    case 'erase':
+      eraseCopies(state);
       return [];
     case 'transact':
       return applyTransactions(state, entry, command);

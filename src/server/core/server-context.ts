@@ -49,6 +49,8 @@ export type ServerContext = CreatedHost & {
   /** Returns the names of corrupt files, and name patterns for missing journal files. */
   readonly damagedFiles: () => readonly string[];
   readonly diskStatus: () => DiskStatus;
+  /** Takes a snapshot, optionally erases, and resolves with the names of deleted directories. */
+  readonly snapshotOnRequest: (erases: boolean) => Promise<readonly string[]>;
   /** Probes the disk, the peer links and the configuration file. */
   readonly probe: (scope?: 'settings') => Promise<Diagnostics>;
 };

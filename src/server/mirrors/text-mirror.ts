@@ -23,6 +23,7 @@ import { formatCommand } from '../../machines/runtime/command-text.ts';
 import { continuationMarker } from '../../machines/runtime/parse-command-text.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
 import { formatEntry } from './format-entry.ts';
+import { deleteTextRecords, mirrorDirectoryName } from './text-files.ts';
 import { measureLogPrefix } from './text-log-prefix.ts';
 
 const flushIntervalMs = 50;
@@ -48,20 +49,6 @@ export type MirroredMetadata = {
   readonly commitIndex: LogIndex;
   readonly vote: NodeId | undefined;
 };
-
-/**
- * Returns the name of a server's `logs_node_N` directory. N is the digits in the server's ID, or
- * the full ID if a server listed earlier has the same digits.
- */
-function mirrorDirectoryName(options: {
-  readonly self: string;
-  readonly servers?: readonly string[];
-}) {
-  const { self, servers = [] } = options;
-  const firstWithSameNumber =
-    servers.find(server => getNodeNumber(server) === getNodeNumber(self)) ?? self;
-  return `logs_node_${firstWithSameNumber === self ? getNodeNumber(self) : self}`;
-}
 
 /**
  * Writes human-readable copies of the applied log (logs.txt), the term and vote (metadata.txt) and
@@ -152,6 +139,17 @@ export class TextMirror {
       renameSync(this.#resolvePath('logs.txt'), this.#resolvePath('logs.diverged.txt'));
       rmSync(this.#resolvePath('logs.1.txt'), { force: true });
       this.#startNewLog(this.#lastPosition);
+    });
+    this.flush();
+  }
+
+  /** Deletes all records up to the last applied entry, at `position`. Throws if any remain. */
+  erase(position: { readonly index: number; readonly term: number }): void {
+    this.flush();
+    deleteTextRecords(this.#directory);
+    this.#defer(() => {
+      this.#startNewLog(position);
+      this.#append('dump.txt', []);
     });
     this.flush();
   }

@@ -33,6 +33,7 @@ import {
   notLeaderRefusal,
   refuseIfWrongCluster,
 } from './rejections.ts';
+import { prepareSnapshot, takeSnapshot } from './take-snapshot.ts';
 import { watch } from './watch.ts';
 import { createWorkHandler } from './work.ts';
 
@@ -78,6 +79,8 @@ export function createClientHandlers(
     ChangeMembers: wrapUnary(guard, changeMembers(context)),
     Backup: wrapServerStream(guard, createBackupHandler(context), refused => ({ refused })),
     RecordBackup: wrapUnary(guard, recordBackup(context)),
+    PrepareSnapshot: wrapUnary(guard, prepareSnapshot(context)),
+    TakeSnapshot: wrapUnary(guard, takeSnapshot(context)),
     Authorize: wrapUnary(guard, confirmPermission),
     RecordTokenUse: wrapUnary(guard, recordTokenUse(context)),
     DescribeServer: wrapUnary(guard, describeServer(context)),

@@ -63,6 +63,8 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   ChangeMembers: () => adminOrServerRule,
   Backup: () => backupRule,
   RecordBackup: () => backupRule,
+  PrepareSnapshot: () => adminRule,
+  TakeSnapshot: () => adminRule,
   RecordTokenUse: () => toAccessRule(needs.identified(needs.server())),
   // Any authenticated client may request the brief status, which it needs to find the leader.
   DescribeServer: ({ isBrief }: { isBrief: boolean }) =>

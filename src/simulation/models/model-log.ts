@@ -138,6 +138,8 @@ export class ModelLog {
         return emptyResult;
       case 'setQuota':
         throw new Error('the reference models do not estimate memory');
+      case 'erase':
+        throw new Error('the reference models do not erase');
       case 'tick': {
         this.#idempotencyMaxBytes = command.idempotencyMaxBytes ?? this.#idempotencyMaxBytes;
         const transaction = { compare: [], success: command.operations, failure: [] };

@@ -78,6 +78,10 @@ export async function finishInstall(
   return backupDirectory;
 }
 
+/** Whether the directory holds the files that a recovery has replaced. */
+export const isBeforeRecoveryName = (name: string): boolean =>
+  /^before-recovery-\d{4}-[\dT.-]+Z$/.test(name);
+
 function moveOldState(
   fileSystem: FileSystem,
   directory: string,

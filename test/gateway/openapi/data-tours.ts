@@ -14,6 +14,7 @@ export async function tourJournal(api: CheckedGateway): Promise<void> {
   await api.call('GET /v1/entries', { query: 'server=n1' });
   await api.watch('GET /v1/entries/tail', { query: 'from=1' }, 'entry');
   await api.call('POST /v1/entries/trim', { body: { before: 2 } });
+  await api.call('POST /v1/snapshots', { body: { erase: false } });
 }
 
 export async function tourKeys(api: CheckedGateway): Promise<void> {

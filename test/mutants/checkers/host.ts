@@ -12,6 +12,7 @@ import { jobDispatcherCases } from '../../host/jobs/dispatcher-cases.ts';
 import { schedulerCases } from '../../host/jobs/scheduler-cases.ts';
 import { leaseCheckpointCases } from '../../host/leases/lease-checkpointer-cases.ts';
 import { leaseManagerCases } from '../../host/leases/lease-manager-cases.ts';
+import { retentionCases } from '../../host/retention/retention-cases.ts';
 import { clockStepCases } from '../../host/time/clock-step-cases.ts';
 import { stallCases } from '../../host/time/stall-cases.ts';
 import { agentCases } from '../../orchestrator/agent/agent-cases.ts';
@@ -25,6 +26,7 @@ export const checkers: readonly Checker[] = [
   { name: 'machine rollout', modules: ['host'], cases: () => managerCases },
   { name: 'state hashes', modules: ['host', 'machines'], cases: () => hashCases },
   { name: 'state comparison', modules: ['host'], cases: () => verifierCases },
+  { name: 'journal retention', modules: ['host'], cases: () => retentionCases },
   { name: 'lease reads', modules: ['host'], cases: () => leaseReadCases },
   {
     name: 'lease checkpoints',

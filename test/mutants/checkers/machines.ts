@@ -19,6 +19,7 @@ import { checkCounts, checkKeysBelowFirst } from '../../machines/kv/range-count-
 import { checkHistoryRetention } from '../../machines/kv/retention-check.ts';
 import { checkBatchExpiry } from '../../machines/leases/batch-expiry-check.ts';
 import { leaseCases } from '../../machines/leases/lease-cases.ts';
+import { eraseCases } from '../../machines/runtime/erase-cases.ts';
 import { checkIdempotencyTable } from '../../machines/runtime/idempotency-table-check.ts';
 import { legacyCases } from '../../machines/runtime/legacy/upgrade-cases.ts';
 import { checkLogTime } from '../../machines/runtime/log-time.ts';
@@ -64,6 +65,7 @@ export const checkers: readonly Checker[] = [
     cases: () => administrationCases,
   },
   { name: 'memory quota', focus: 'machines', cases: () => quotaCases },
+  { name: 'erasure', focus: 'machines', cases: () => eraseCases },
   { name: 'retry records', focus: 'machines', cases: () => retryCases },
   { name: 'custom machines', focus: 'machines', cases: () => customCases },
   { name: 'custom machine drafts', focus: 'machines', run: () => checkDrafts(10) },

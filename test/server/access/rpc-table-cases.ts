@@ -80,6 +80,8 @@ const listRows = (ownSession: number, writersSession: number): readonly Row[] =>
   ['Backup', ['admin', 'backup'], {}],
   ['Backup', ['admin', 'backup'], { range: { fromSeq: 1 } }],
   ['RecordBackup', ['admin', 'backup'], {}],
+  ['PrepareSnapshot', ['admin'], {}],
+  ['TakeSnapshot', ['admin'], { index: 2 ** 60 }],
   ['DescribeServer', authenticatedCallers, { isBrief: true }],
   ['DescribeServer', ['admin', 'monitor', 'gateway', 'embedded', 'server'], {}],
   ['Authorize', authenticatedCallers, { permission: 'authenticated' }],

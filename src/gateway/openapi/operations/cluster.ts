@@ -54,6 +54,21 @@ export const cluster: OperationGroup = {
       responses: { 200: z.object({ leader: text, took_ms: integer }) },
       errors: ['unknownServer', 'cannotTransfer'],
     },
+    'POST /v1/snapshots': {
+      id: 'takeSnapshots',
+      summary: 'Take a snapshot on every server, and optionally erase deleted data',
+      inputs: { erase: 'Also remove the key history and every other copy of deleted data.' },
+      responses: {
+        200: z.object({
+          index: integer.describe('Every snapshot includes the log up to this index.'),
+          erased: z.boolean(),
+          servers: z.array(
+            z.object({ id: text, took_ms: integer, deleted_directories: z.array(text) }),
+          ),
+        }),
+      },
+      errors: ['outcomeUnknown', 'level'],
+    },
     'PUT /v1/members/{id}': {
       id: 'putMember',
       summary: 'Add a member, change its address, or promote or demote it',

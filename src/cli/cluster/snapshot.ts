@@ -1,0 +1,33 @@
+import {
+  type SnapshotsBody,
+  snapshotTimeoutMs,
+  takeSnapshots,
+} from '../../client/cluster/take-snapshots.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { printResult } from '../support/print.ts';
+import { type Backends, withBackend } from '../support/with-backend.ts';
+
+/** Leaves the gateway time to report a server that has timed out. */
+const gatewayTimeoutMs = snapshotTimeoutMs + 60_000;
+
+const backends: Backends<(erase: boolean) => Promise<SnapshotsBody>> = {
+  grpc: client => erase => takeSnapshots(client, erase),
+  gateway: gateway => erase =>
+    gateway.probe<SnapshotsBody>('/v1/snapshots', 'erased', {
+      body: JSON.stringify({ erase }),
+      timeoutMs: gatewayTimeoutMs,
+    }),
+};
+
+/** `gossip-raft snapshot`: takes a snapshot on every server, and optionally erases deleted data. */
+export async function runSnapshot(
+  options: ClientOptions & { readonly erase?: boolean },
+): Promise<void> {
+  const result = await withBackend(options, backends, run => run(options.erase === true));
+  const action = result.erased ? 'took a snapshot and erased deleted data' : 'took a snapshot';
+  const lines = result.servers.map(({ id, took_ms: tookMs, deleted_directories: names }) => {
+    const deleted = names.length === 0 ? '' : `; deleted ${names.join(', ')}`;
+    return `${id} ${action} in ${tookMs} ms${deleted}`;
+  });
+  printResult(options, result, [...lines, `done on every server, as of log entry ${result.index}`]);
+}

@@ -1,0 +1,112 @@
+import assert from 'node:assert/strict';
+import type { Clock } from '../../../src/host/core/environment.ts';
+import { firstRetainedSeq } from '../../../src/host/core/journal-reader.ts';
+import { JournalRetention } from '../../../src/host/retention/journal-retention.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { until } from '../../fixtures/until.ts';
+import { JournalFixture } from '../core/journal-fixture.ts';
+
+const hourMs = 3_600_000;
+
+/** Retention of one hour on a journal with two entries, with a manual clock and timer. */
+async function createRetention(prepare: (server: JournalFixture) => Promise<void> | void) {
+  const server = await JournalFixture.create();
+  server.post(2);
+  await prepare(server);
+  const time = { wallMs: server.wallMs, monotonicMs: 0 };
+  const purges = { count: 0, failure: undefined as string | undefined };
+  let pendingPass: (() => void) | undefined;
+  const after = (_: number, run: () => void) => {
+    pendingPass = run;
+    return () => undefined;
+  };
+  const retention = new JournalRetention({
+    limits: { maxAgeMs: hourMs, maxBytes: undefined },
+    sources: { ...server.sources, timers: { ...server.sources.timers, after } },
+    clock: { wallNow: () => time.wallMs, monotonicNow: () => time.monotonicMs } as Clock,
+    purger: {
+      purge() {
+        purges.count += 1;
+        return purges.failure ? Promise.reject(new Error(purges.failure)) : Promise.resolve();
+      },
+      stop: () => undefined,
+    },
+    isDiskFull: () => false,
+    onFailure: () => undefined,
+  });
+  retention.start();
+  const passAfter = async (elapsedMs: number): Promise<void> => {
+    time.wallMs += elapsedMs;
+    time.monotonicMs += elapsedMs;
+    const run = pendingPass;
+    pendingPass = undefined;
+    run?.();
+    await until('the next pass to be scheduled', () => pendingPass !== undefined);
+  };
+  return { server, retention, time, purges, passAfter };
+}
+
+const readFiles = (server: JournalFixture): string =>
+  server.archiveFiles.map(path => server.disk.content(path).toString('latin1')).join();
+
+export const retentionCases: readonly Case[] = [
+  {
+    title: 'retention purges the log when an entry expires, without any write',
+    async run() {
+      const { server, purges, passAfter } = await createRetention(() => undefined);
+      await passAfter(hourMs - 1000);
+      assert.deepEqual([firstRetainedSeq(server.sources), purges.count], [1, 0]);
+      await passAfter(2000);
+      assert.deepEqual([firstRetainedSeq(server.sources), purges.count], [3, 1]);
+    },
+  },
+  {
+    title: 'a wall clock that jumps ahead expires no entry',
+    async run() {
+      const { server, time, passAfter } = await createRetention(() => undefined);
+      time.wallMs += 100 * hourMs;
+      await passAfter(1000);
+      assert.equal(firstRetainedSeq(server.sources), 1);
+    },
+  },
+  {
+    title: 'a trim within an archived batch removes exactly the trimmed entries from the file',
+    async run() {
+      const { server, passAfter } = await createRetention(async server => {
+        await server.save();
+        server.trim(2);
+      });
+      await passAfter(0);
+      assert.ok(!readFiles(server).includes('{"a":1}'));
+      assert.ok(readFiles(server).includes('{"a":2}'));
+    },
+  },
+  {
+    title: 'purgeAll fails while a reader keeps trimmed entries in the archive',
+    async run() {
+      const { server, retention } = await createRetention(server => server.save());
+      const release = server.archive.hold(1);
+      server.trim(3);
+      retention.onTrimmed();
+      await assert.rejects(retention.purgeAll(), /still in the archive/);
+      release();
+      await retention.purgeAll();
+      assert.equal(readFiles(server), '');
+    },
+  },
+  {
+    title: 'a lasting failure of retention is a condition until a purge succeeds',
+    async run() {
+      const { retention, purges, passAfter } = await createRetention(server => server.trim(2));
+      const listCodes = () => retention.listConditions('n0').map(({ code }) => code);
+      purges.failure = 'no space left';
+      await passAfter(0);
+      assert.deepEqual(listCodes(), []);
+      await passAfter(180_000);
+      assert.deepEqual(listCodes(), ['retentionFailing']);
+      purges.failure = undefined;
+      await passAfter(60_000);
+      assert.deepEqual(listCodes(), []);
+    },
+  },
+];

@@ -1,0 +1,53 @@
+import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
+
+const erase = 'machines/runtime/erase.ts';
+const table = 'machines/runtime/idempotency-table.ts';
+const retention = 'host/retention/journal-retention.ts';
+
+/** Mutants of journal retention and of the erasure of deleted data. */
+export const eraseMutants: readonly Mutant[] = [
+  machineMutant(
+    'erasure keeps the key history',
+    inFile(erase, 'compactToRevision(keys, newestRevision(keys))', 'keys'),
+  ),
+  machineMutant(
+    'erasure keeps the results of sessions',
+    inFile(erase, 'dropResult(sessions, session, sequence);', ';'),
+  ),
+  machineMutant(
+    'erasure keeps the results of idempotency keys',
+    inFile(erase, 'eraseResults(mayHoldData)', 'eraseResults(() => false)'),
+  ),
+  machineMutant(
+    'erasure keeps the results of SDK calls',
+    inFile(erase, 'mayHoldData(toBuffer(result))', 'false'),
+  ),
+  machineMutant(
+    'erasure changes the records of a snapshot in progress',
+    inFile(table, 'page.records.slice().fill(', 'page.records.fill('),
+  ),
+  machineMutant(
+    'erasure lets a retry run again',
+    inFile(
+      'machines/runtime/deduplication.ts',
+      'if (encodedResult.length === 0) {',
+      'if (encodedResult.length === 0) {\n    return undefined;',
+    ),
+  ),
+  mutant(
+    'retention trusts a wall clock that jumped ahead',
+    inFile(
+      retention,
+      'Math.min(clock.wallNow(), clock.monotonicNow() + this.#stampOffsetMs)',
+      'clock.wallNow()',
+    ),
+  ),
+  mutant(
+    'retention leaves dropped entries in the log',
+    inFile(retention, 'if (isInLog) await purger.purge();', ''),
+  ),
+  mutant(
+    'retention reports success while dropped entries remain in the archive',
+    inFile(retention, 'if (!archive.holdsEntriesBefore(seq)) return;', 'return;'),
+  ),
+];
