@@ -1,5 +1,6 @@
 import { findChecks } from './checker.ts';
 import { type Suite, suites } from './checkers.ts';
+import { printResult } from './child-result.ts';
 
 /*
  * Runs as a child process inside an unmutated build. Of the checks named in its arguments, it runs
@@ -12,4 +13,4 @@ const verdicts: [name: string, failure: string | null][] = [];
 for (const { name, run } of await findChecks(checkers, names)) {
   verdicts.push([name, (await (async () => run())().catch(String)) ?? null]);
 }
-process.stdout.write(JSON.stringify(verdicts));
+printResult(verdicts);

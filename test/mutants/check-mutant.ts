@@ -1,5 +1,6 @@
 import { type Check, findChecks, listChecks } from './checker.ts';
 import { hasDedicatedCheckers, loadCheckers } from './checkers.ts';
+import { printResult } from './child-result.ts';
 import { runCheck } from './run-check.ts';
 import type { CheckResult, Kill } from './run-mutants.ts';
 
@@ -67,4 +68,4 @@ async function findFailure(check: Check['run']): Promise<string | undefined> {
 }
 
 const result: CheckResult = { kill: await findKill(), crash };
-process.stdout.write(JSON.stringify(result));
+printResult(result);

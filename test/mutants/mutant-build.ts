@@ -3,6 +3,7 @@ import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import ts from 'typescript';
+import { parseResult } from './child-result.ts';
 import type { Mutant } from './mutant.ts';
 
 /** Copy these directories entirely, because a list of files would go out of date. */
@@ -41,7 +42,7 @@ export class MutantBuild {
     // Node.js 22 and later cache bytecode there, and compile a changed file again.
     const env = { ...process.env, NODE_COMPILE_CACHE: join(this.folder, 'compile-cache') };
     const { stdout } = await promisify(execFile)(process.execPath, [path, ...args], { env });
-    return JSON.parse(stdout);
+    return parseResult(stdout);
   }
 
   remove(): void {
