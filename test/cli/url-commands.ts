@@ -147,7 +147,7 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     fails('token list nobody', /there is no user nobody/),
     row('user remove ada@example.org', /^removed user/),
     row('role remove app', /^removed role app\n$/),
-    row('tls revoke 0A:BC', /^revoked the certificate 0abc of an unknown holder\n$/),
+    row('tls revoke 0A:BC', /^revoked the certificate 0abc of an unknown holder\n.*no record/),
     fails('tls revoke none.pem', /there is no file none.pem/),
     row('tls status', /^n0\tserver\t\w+\tvalid until .*\n[\s\S]*\t0abc\trevoked\n$/),
     read('audit', /ada@example.org/),

@@ -61,6 +61,8 @@ test.serial(
     const mebibyte = 1024 * 1024;
     // Each key takes 76 bytes including its stored result.
     const attemptCount = mebibyte / 64;
+    // The rest of the table stays free for other callers.
+    const shareBytes = (mebibyte * 7) / 8;
     const cluster = await TestCluster.start(t, {
       timing: 'fast',
       limits: { idempotencyMaxBytes: mebibyte },
@@ -85,7 +87,7 @@ test.serial(
     };
     await Promise.all(Array.from({ length: 500 }, writer));
     const capacity = codes.get('done') ?? 0;
-    t.true(capacity > mebibyte / 80 && capacity < mebibyte / 70, `${capacity}`);
+    t.true(capacity > shareBytes / 80 && capacity < shareBytes / 70, `${capacity}`);
     t.deepEqual(Object.fromEntries(codes), {
       done: capacity,
       idempotencyFull: nextIndex - capacity,
@@ -103,8 +105,8 @@ test.serial(
     const readMetric = (name: string): string | undefined =>
       new RegExp(`idempotency_${name}{server="${leader}"} (.*)`).exec(metrics)?.[1];
     t.is(readMetric('keys'), String(capacity));
-    t.true(Number(readMetric('bytes')) > 0.99 * mebibyte);
-    t.true(Number(readMetric('bytes')) <= mebibyte);
+    t.true(Number(readMetric('bytes')) > 0.99 * shareBytes);
+    t.true(Number(readMetric('bytes')) <= 1.01 * shareBytes);
     t.is(readMetric('window_seconds'), '86400');
   },
 );

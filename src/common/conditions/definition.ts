@@ -24,7 +24,7 @@ export type ConditionDefinition = {
   readonly summary: string;
   /** What to do, in full sentences. */
   readonly remedy: string;
-  /** Set if no request is at risk, so that health stays GREEN and no alert fires. */
+  /** Set if no request is at risk, so that health stays GREEN and no alert rule is generated. */
   readonly isAdvisory?: boolean;
   /** The hand-written alert rule that covers it. Without one, a rule is generated. */
   readonly alert?: string;
