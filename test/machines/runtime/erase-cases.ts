@@ -29,8 +29,8 @@ function createLogWithSecret(): LogHarness {
 const holdsSecret = (records: Iterable<Uint8Array>): boolean =>
   Buffer.concat([...records]).includes(secret);
 
-function deleteAndErase(log: LogHarness): void {
-  log.transact(txn(deleteKey('customer')));
+function deleteAndErase(log: LogHarness, deletion = txn(deleteKey('customer'))): void {
+  log.transact(deletion);
   assert.ok(holdsSecret(captureState(log.state)));
   log.run({ type: 'erase' });
   assert.ok(!holdsSecret(captureState(log.state)), 'the snapshot must not hold the value');
@@ -44,8 +44,8 @@ export const eraseCases: readonly Case[] = [
     title: 'erase removes a deleted value from the key history and the results of sessions',
     run: () => {
       const log = createLogWithSecret();
-      log.transact(readAndCount);
-      deleteAndErase(log);
+      // The session keeps the result of its last write until it is acknowledged.
+      deleteAndErase(log, txn(...readAndCount.success, deleteKey('customer')));
       assert.equal(log.value('runs'), '1');
     },
   },
