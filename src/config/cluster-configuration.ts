@@ -205,7 +205,7 @@ const retentionSchema = z.strictObject(
      * Unlimited by default.
      */
     entriesMaxBytes: positiveInteger('bytes').optional(),
-    /** Age in hours after which journal entries are dropped. Unlimited by default. */
+    /** Age in whole hours after which journal entries are dropped. Unlimited by default. */
     entriesMaxHours: positiveInteger('hours').optional(),
   },
   { error: formatObjectError },

@@ -98,7 +98,8 @@ const normalize = ({ code, stdout, stderr }: CliResult): string =>
     .replace(/(localhost|127\.0\.0\.1):\d+/g, 'ADDRESS')
     .replace(/\b[a-z]+-[a-z]+-\d+\b/g, 'INSTANCE')
     .replace(/\S+ lists no server/, 'SOURCE lists no server')
-    .replace(/[\d.]+ s left|load \d+|\(n0 \d+\)/g, 'MEASURED')
+    .replace(/[\d.]+ s left|load \d+|\(n0 \d+\)|in \d+ ms|log entry \d+/g, 'MEASURED')
+    .replace(/\b[0-9a-f]{30,}\b|test CA \w+/g, 'CERTIFICATE')
     .replace(/"(remaining_ms|due_in_ms|level|score|cpu|memory|token|epoch)":[\d.]+/g, '"$1":0');
 
 /** Their output describes the processes and their timing. */

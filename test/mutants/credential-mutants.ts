@@ -30,6 +30,10 @@ export const credentialMutants: readonly Mutant[] = [
     inFile('api/auth/plan-revocation.ts', 'if (force) return;', 'if (true) return;'),
   ),
   mutant(
+    'revocation: a mistyped serial number needs no force',
+    inFile('api/auth/plan-revocation.ts', '&& !request.force', '&& false'),
+  ),
+  mutant(
     'revocation: force can cost the quorum',
     inFile('api/auth/plan-revocation.ts', '2 * remainingCount <= voters.length', 'false'),
   ),

@@ -10,14 +10,14 @@ export type RevocationRequest = {
   /** The holder and expiry, if the caller has the certificate. */
   readonly name?: string | undefined;
   readonly expiresAtMs?: number | undefined;
-  /** Allows revoking the certificate that a member uses. */
+  /** Allows revoking the certificate that a member uses, or an unknown serial number. */
   readonly force: boolean;
 };
 
 type RevokeOperation = Extract<Operation, { readonly op: 'auth.revokeCertificate' }>;
 
 /** The name of a certificate that neither the cluster nor the caller could identify. */
-export const unknownHolder = 'an unknown holder';
+const unknownHolder = 'an unknown holder';
 const fingerprintLength = 64;
 
 /** Returns the operation that revokes a certificate. Throws a RequestProblem if that is unsafe. */
@@ -45,6 +45,11 @@ function identify({ view, records }: KnownCertificates, request: RevocationReque
   if (match === undefined && id.length === fingerprintLength) {
     const detail = `no server or gateway uses a certificate with the fingerprint ${id}`;
     throw new RequestProblem('badParameter', detail, 'Pass its serial number or the certificate.');
+  }
+  if (match === undefined && request.name === undefined && !request.force) {
+    const detail = `the cluster has no record of the serial number ${id}`;
+    const hint = 'Check the number, and then pass the certificate, --force or {"force":true}.';
+    throw new RequestProblem('badParameter', detail, hint);
   }
   return {
     serial: match?.serial ?? id,

@@ -50,3 +50,9 @@ export function parseTtlMs(text: string): number {
     `Expected a duration from 1s to ${authLimits.tokenTtlMs / dayMs}d, such as 12h.`,
   );
 }
+
+/** Like `parseTtlMs`, but requires the unit, because `30` for `30d` could delete data. */
+export function parseAgeMs(text: string): number {
+  if (!/^\d+$/.test(text)) return parseTtlMs(text);
+  throw new InvalidArgumentError(`Add the unit s, m, h or d, as in ${text}d.`);
+}

@@ -24,7 +24,7 @@ export const createUserToken = (
   }: IssueOptions & { readonly label?: string; readonly ttl?: number },
 ): Promise<void> =>
   withAuth(options, backend =>
-    issueToken(user, options, () => backend.createToken({ user, label, ttlMs })),
+    issueToken(user, { ...options, ttlMs }, () => backend.createToken({ user, label, ttlMs })),
   );
 
 /**
@@ -97,7 +97,7 @@ function formatTokenStatus(expiresAt: string | null, revokedAt: string | null): 
  */
 async function issueToken(
   user: string,
-  options: IssueOptions,
+  options: IssueOptions & { readonly ttlMs?: number | undefined },
   create: () => Promise<NewToken>,
 ): Promise<void> {
   const { out: file } = options;
@@ -113,6 +113,8 @@ async function issueToken(
   }
   const locationSuffix = file === undefined ? '; it cannot be shown again' : ` in ${file}`;
   printNotice(`created token ${id} for ${user}${locationSuffix}`);
+  if (options.ttlMs !== undefined)
+    printNotice(`it expires at about ${new Date(Date.now() + options.ttlMs).toISOString()}`);
 }
 
 /** Writes an empty line, which the token overwrites, so that a full disk is noticed now. */

@@ -46,7 +46,9 @@ export async function createBackup(file: string, options: BackupOptions): Promis
     stopCleaningUp();
     if (stream.canRecord) await recordCompletion(calls, options.maxAge);
     else if (options.maxAge !== undefined)
-      printNotice('--max-age has no effect below feature level 9; upgrade all servers');
+      printNotice(
+        '--max-age has no effect below feature level 9; upgrade all servers, and lift any hold on the level',
+      );
     const formattedSize = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
     const entries = Math.max(0, lastSeq - firstSeq + 1);
     printResult(

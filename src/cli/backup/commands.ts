@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { parseTtlMs } from '../auth/arguments.ts';
+import { parseAgeMs } from '../auth/arguments.ts';
 import { configOption, dataDirOption, machineOption } from '../support/options.ts';
 
 /** Registers `backup`, `restore`, `recover` and `export`. */
@@ -12,7 +12,7 @@ export function addBackupCommands(program: Command): void {
     .option(
       '--max-age <duration>',
       'report the backup as overdue at this age, such as 2h or 8d, or "off" (default: the last setting, at first 26h)',
-      text => (text === 'off' ? 0 : parseTtlMs(text)),
+      text => (text === 'off' ? 0 : parseAgeMs(text)),
     )
     .addOption(configOption())
     .action(async (file: string, options) => {

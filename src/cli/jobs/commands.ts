@@ -104,6 +104,7 @@ const jobActionDescriptions = {
   cancel: 'cancel jobs and notify their workers',
   retry: 'requeue jobs that ended without success',
   promote: 'make delayed jobs ready now',
+  remove: 'delete jobs with their payloads and results',
 };
 
 function addQueueCommands(queue: Command): void {

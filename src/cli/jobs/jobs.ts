@@ -4,7 +4,8 @@ import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
-import { Queue } from '../../sdk/jobs/queue/queue.ts';
+import { assertJobId } from '../../sdk/jobs/argument-schemas.ts';
+import { createBackend } from '../../sdk/jobs/backend/create-backend.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { formatRow, parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
@@ -108,17 +109,19 @@ export const listJobs = ({
     }
   });
 
-/** `gossip-raft job cancel|retry|promote ID...`: applies the action to each job in order. */
+/** `gossip-raft job cancel|retry|promote|remove ID...`: applies the action to each job in order. */
 export const applyJobAction = (
-  action: 'cancel' | 'retry' | 'promote',
+  action: 'cancel' | 'retry' | 'promote' | 'remove',
   ids: readonly string[],
   options: ClientOptions,
 ): Promise<void> =>
   withJobs(options, async backend => {
-    const queue = new Queue(backend.cluster, 'any', { requestTimeoutMs: commandTimeoutMs });
+    const call = `job ${action}`;
+    const jobs = createBackend(call, backend.cluster, { requestTimeoutMs: commandTimeoutMs });
     for (const id of ids) {
-      await queue[action](id);
+      assertJobId(call, id);
+      await (action === 'remove' ? jobs.admin.remove(id) : jobs.applyAction(id, action));
       printResult(options, { id, action });
     }
-    queue.close();
+    jobs.close();
   });

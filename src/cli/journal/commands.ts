@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { parseTtlMs } from '../auth/arguments.ts';
+import { parseAgeMs } from '../auth/arguments.ts';
 import { configOption, integerParser } from '../support/options.ts';
 
 /** Registers `put`, `log` and `trim`. */
@@ -35,7 +35,7 @@ export function addJournalCommands(program: Command): void {
     .option('--before <seq>', 'delete the entries before this sequence number', integerParser(1))
     .addOption(
       new Option('--older-than <duration>', 'delete the entries of at least this age, such as 30d')
-        .argParser(parseTtlMs)
+        .argParser(parseAgeMs)
         .conflicts('before'),
     )
     .addOption(configOption())

@@ -86,7 +86,10 @@ function addTlsCommands(program: Command): void {
   addClusterOptions(tlsCommand.command('revoke'))
     .description('revoke a certificate and close its connections')
     .argument('<certificate>', 'certificate file, serial number or SHA-256 fingerprint')
-    .option('--force', 'revoke it although a member uses it, unless that would cost the quorum')
+    .option(
+      '--force',
+      'revoke it although it is unknown or a member uses it, unless that costs the quorum',
+    )
     .addOption(configOption())
     .action(async (certificate: string, options) =>
       (await import('./revoke.ts')).revokeCertificate(certificate, options),

@@ -1,7 +1,6 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { type CertificateStatus, unknownExpiryMs } from '../../api/auth/certificate-status.ts';
-import { unknownHolder } from '../../api/auth/plan-revocation.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { loadSecuritySettings } from '../../config/load-configuration.ts';
@@ -38,10 +37,6 @@ export async function revokeCertificate(
       { serial, name, revoked: true },
       `revoked the certificate ${serial} of ${name}`,
     );
-    if (name === unknownHolder)
-      printNotice(
-        'the cluster has no record of this serial number; check that it is the right one',
-      );
     if (directory !== undefined) saveRevocations(directory, await backend.listCertificates());
   });
 }
@@ -74,7 +69,7 @@ function findTlsDirectory({ url, config }: ClientOptions): string | undefined {
 /** Returns the certificate in PEM format if it is on this machine, and otherwise its ID. */
 function readArgument(argument: string, directory: string | undefined): string {
   // Parsing drops any private key in the file, which must not be sent.
-  if (existsSync(argument))
+  if (existsSync(argument) && !statSync(argument).isDirectory())
     return formatCertificates(parseCertificates(readPem(argument), argument));
   const id = parseCertificateId(argument);
   if (id === undefined) {

@@ -117,7 +117,7 @@ export const routeTable: readonly Row[] = [
   [admins, 'POST /v1/members/:id/replace'],
   [admins, 'GET /v1/auth/audit'],
   [admins, 'GET /v1/auth/certificates'],
-  [admins, 'POST /v1/auth/certificates/revoke', { certificate: 'ab' }],
+  [admins, 'POST /v1/auth/certificates/revoke', { certificate: 'ab', force: true }],
   [admins, 'GET /v1/auth/users'],
   [admins, 'POST /v1/auth/users', { name: 'other' }],
   [admins, 'PATCH /v1/auth/users/:name', { add: ['reader'] }],

@@ -14,7 +14,7 @@ export async function tourAccess(api: CheckedGateway): Promise<void> {
   const body = { user: 'ada', ttlMs: 600_000 };
   const { id } = await api.call<{ id: string }>('POST /v1/auth/tokens', { body });
   await api.call('DELETE /v1/auth/tokens/{id}', { path: [id] });
-  await api.call('POST /v1/auth/certificates/revoke', { body: { certificate: 'ab' } });
+  await api.call('POST /v1/auth/certificates/revoke', { body: { certificate: 'ab', force: true } });
   for (const name of ['whoami', 'users', 'roles', 'tokens', 'certificates', 'audit'])
     await api.call(`GET /v1/auth/${name}`);
   await api.call('DELETE /v1/auth/users/{name}', { path });

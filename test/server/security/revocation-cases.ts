@@ -70,6 +70,8 @@ export const revocationCases: readonly Case[] = [
         assert.equal(parseCertificateId(text), undefined);
       for (const id of ['ca', 'ff'.repeat(32)])
         assert.equal(tryRevoke(describeCluster([]), id, true), 'badParameter');
+      assert.equal(tryRevoke(describeCluster([]), '0abc'), 'badParameter');
+      assert.equal(tryRevoke(describeCluster([]), '0abc', true), '0abc');
     },
   },
   {

@@ -130,7 +130,8 @@ export const access: OperationGroup = {
       summary: 'Revoke a certificate',
       inputs: {
         certificate: 'The certificate in PEM format, its serial number or its SHA-256 fingerprint.',
-        force: 'Revoke it although a member uses it, unless that would cost the quorum.',
+        force:
+          'Revoke it although it is unknown or a member uses it, unless that costs the quorum.',
       },
       responses: { 200: z.object({ serial: text, name: text, revoked: flag, leader }) },
       errors: ['certificateInUse', 'authLimit'],
