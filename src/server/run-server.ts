@@ -25,6 +25,7 @@ import { startConditionLog } from './diagnostics/server-condition-log.ts';
 import { createServerProbe } from './diagnostics/server-probe.ts';
 import { bootReplica } from './lifecycle/boot-replica.ts';
 import { createTextMirror } from './lifecycle/create-text-mirror.ts';
+import { DatabaseFile } from './lifecycle/database-file.ts';
 import { formatDiskError } from './lifecycle/disk-error-message.ts';
 import { createDiskStatus, logRecovery, monitorDiskSpace } from './lifecycle/disk-events.ts';
 import { publishDiskStatus } from './lifecycle/disk-monitor.ts';
@@ -41,7 +42,6 @@ import { markNonVoters, resolvePeerAddresses } from './lifecycle/peer-addresses.
 import { createSnapshotStore, openTransport } from './lifecycle/peer-io.ts';
 import { handOverLeadership, stopConsensus } from './lifecycle/shutdown.ts';
 import { prepareUpgrade } from './lifecycle/upgrade-events.ts';
-import { DatabaseFile } from './mirrors/database-file.ts';
 import { createClientServices } from './rpc/client-service.ts';
 import { protectService } from './rpc/protect-service.ts';
 import { serveClient } from './rpc/serve-client.ts';

@@ -7,14 +7,13 @@ import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { ServerOptions } from '../core/server-options.ts';
-import type { DatabaseFile } from '../mirrors/database-file.ts';
 import { deleteTextRecords, mirrorDirectoryName } from '../mirrors/text-files.ts';
 import type { TextMirror } from '../mirrors/text-mirror.ts';
 
 type Sources = {
   readonly host: CreatedHost;
   readonly textMirror: TextMirror | undefined;
-  readonly database: DatabaseFile;
+  readonly database: { erase(): Promise<void> };
   readonly eventLog: EventLog;
 };
 

@@ -4,7 +4,7 @@ import type { EventLog } from '../../logging/event-log.ts';
 import { isDatabaseFile } from '../../storage/directory/owned-files.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { ServerOptions } from '../core/server-options.ts';
-import { SqliteMirror } from './sqlite-mirror.ts';
+import { SqliteMirror } from '../mirrors/sqlite-mirror.ts';
 
 /** Owns `raft.db`: runs the SQLite mirror if it is enabled, and replaces the file for an erasure. */
 export class DatabaseFile {
