@@ -7,7 +7,7 @@ import type { Case } from '../../fixtures/cases.ts';
 const leaseMs = 500;
 
 /** Runs a lease read on a partitioned leader. Returns its consistency or the rejection reason. */
-function runLeaseRead(durationMs: number): string | undefined {
+function runLeaseRead(durationMs: number, appliedIndex = 1): string | undefined {
   let nowMs = 0;
   let outcome: string | undefined;
   const view = {
@@ -17,11 +17,12 @@ function runLeaseRead(durationMs: number): string | undefined {
   const context = {
     host: { view: () => view, now: () => nowMs, checkClock: () => true },
     requests: {
-      whenApplied: (_index: number, _applied: number, run: (is: boolean) => void) => run(true),
+      whenApplied: (index: number, applied: number, run: (isApplied: boolean) => void) =>
+        run(applied >= index),
       confirmLeadership: (callback: (answer: object) => void) => callback({ type: 'refused' }),
     },
     counters: createCounters(),
-    applyLoop: { state: { appliedIndex: 1 } },
+    applyLoop: { state: { appliedIndex } },
   };
   const read = (): void => {
     nowMs += durationMs;
@@ -34,8 +35,8 @@ function runLeaseRead(durationMs: number): string | undefined {
 }
 
 /**
- * Cases in which the leader lease expires during a read. A linearizability checker cannot cover
- * them, because the result was valid when the read started.
+ * Cases that a linearizability checker misses: a read that outlasts its lease was valid when it
+ * started, and a simulated leader is rarely slow to apply an entry.
  */
 export const leaseReadCases: readonly Case[] = [
   {
@@ -44,5 +45,9 @@ export const leaseReadCases: readonly Case[] = [
       assert.equal(runLeaseRead(leaseMs - 1), 'lease');
       assert.equal(runLeaseRead(leaseMs), 'notLeader');
     },
+  },
+  {
+    title: 'a lease read is not served before its read index is applied',
+    run: () => assert.equal(runLeaseRead(0, 0), 'overloaded'),
   },
 ];
