@@ -117,7 +117,7 @@ export const storageMutants: readonly Mutant[] = [
     inFile(
       log,
       '    const segment = await createSegment(',
-      '    this.#watermark.afterRollover([...this.#segments, { firstIndex: index }]);\n    const segment = await createSegment(',
+      '    this.#watermark.afterRollover([...this.#segments, { firstIndex }]);\n    const segment = await createSegment(',
     ),
   ),
   mutant(
