@@ -1,4 +1,5 @@
-import { statfsSync } from 'node:fs';
+import { readdirSync, statfsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { mebibyte } from '../../../src/common/types.ts';
 import { median } from '../../bench/measure.ts';
 import { processMemoryMiB } from '../../bench/processes.ts';
@@ -7,7 +8,18 @@ import { longLived, type SoakCluster } from './soak-cluster.ts';
 
 const growthMax = 1.1;
 
-/** Tracks the memory of the processes that are never restarted, and the use of every disk. */
+/** Returns the disk space of a server's log segments. */
+const measureLogBytes = (directory: string): number =>
+  readdirSync(directory)
+    .filter(name => name.endsWith('.wal'))
+    .map(name => statSync(join(directory, name), { throwIfNoEntry: false })?.blocks ?? 0)
+    .reduce((sum, blocks) => sum + blocks * 512, 0);
+
+/**
+ * Tracks the memory of the processes that are never restarted, and the use of every disk. A log is
+ * deleted in whole segments, so its size depends on where that server's snapshots fall, and drifts
+ * by a segment or two over many minutes. The largest log is therefore a series of its own.
+ */
 export class ResourceTracker {
   readonly #soak: SoakCluster;
   readonly #samplesMiB = new Map<string, number[]>();
@@ -19,10 +31,14 @@ export class ResourceTracker {
   sample(): void {
     const { cluster, disks } = this.#soak;
     for (const id of longLived) this.#add(`memory of ${id}`, processMemoryMiB(cluster, id));
+    let largestLogBytes = 0;
     for (const [id, disk] of disks) {
       const { blocks, bfree, bsize } = statfsSync(disk);
-      this.#add(`disk of ${id}`, ((blocks - bfree) * bsize) / mebibyte);
+      const logBytes = measureLogBytes(disk);
+      largestLogBytes = Math.max(largestLogBytes, logBytes);
+      this.#add(`disk of ${id} without its log`, ((blocks - bfree) * bsize - logBytes) / mebibyte);
     }
+    this.#add('largest log', largestLogBytes / mebibyte);
   }
 
   formatLatest(): string {
