@@ -49,6 +49,7 @@ const regressionSeeds = [
   3288, // Pre-vote livelocked when four of seven servers were connected in a chain.
   1064, // Slow workers kept losing their leases, so a job missed the liveness deadline.
   9205, // A settle request was retried during the check that idle workers write nothing.
+  1400, // An entry appended after a stall within one callback was dated before the stall.
   10_130, // A leader replaying its log raised the feature level as if the cluster were new.
   19_769, // A second log truncation made a server forget the first one and assume log loss.
   20_706, // The leader released a delivered job because the worker's ack was lost.

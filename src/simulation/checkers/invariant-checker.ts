@@ -39,6 +39,8 @@ export type ObservedServer = DurableState & {
   readonly startCount: number;
   readonly directoryId: DirectoryId;
   readonly isRecovering: boolean;
+  /** The global time, or the end of a stall within the server's current callback. */
+  readonly nowMs: number;
   entryAt(index: number): Entry | undefined;
 };
 
@@ -242,7 +244,7 @@ export class InvariantChecker {
       const previousTerm = termAt(replica.log, entry.index - 1) ?? 0;
       const firstAppend = this.#firstAppends.get(key);
       if (firstAppend === undefined) {
-        this.#firstAppends.set(key, { entry, previousTerm, atMs: this.#now() });
+        this.#firstAppends.set(key, { entry, previousTerm, atMs: server.nowMs });
         continue;
       }
       const isSame =

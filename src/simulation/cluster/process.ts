@@ -224,17 +224,18 @@ export class SimulatedProcess implements ProcessLifetime {
 
   /** Simulates an event-loop stall: the clock advances, but the process handles no events. */
   stall(durationMs: number): void {
-    this.#busyUntilMs = this.#now() + durationMs;
+    this.#busyUntilMs = this.now() + durationMs;
   }
 
   /** Runs the callback when the current stall ends, or immediately if there is none. */
   afterStall(run: () => void): void {
-    const delayMs = this.#now() - this.#options.env.now();
+    const delayMs = this.now() - this.#options.env.now();
     if (delayMs > 0) this.after(delayMs, run);
     else run();
   }
 
-  #now(): number {
+  /** The global time, or the end of the current stall. */
+  now(): number {
     return Math.max(this.#options.env.now(), this.#busyUntilMs);
   }
 
@@ -268,7 +269,7 @@ export class SimulatedProcess implements ProcessLifetime {
       outbox: {
         send: message => {
           owner.onSend(message);
-          env.network.send(this.#now(), message);
+          env.network.send(this.now(), message);
         },
       },
       observer: {
@@ -342,8 +343,8 @@ export class SimulatedProcess implements ProcessLifetime {
   #createClock(): Clock {
     const { clock } = this.#options;
     return {
-      monotonicNow: () => clock.at(this.#now()),
-      wallNow: () => clock.wallAt(this.#now()),
+      monotonicNow: () => clock.at(this.now()),
+      wallNow: () => clock.wallAt(this.now()),
     };
   }
 

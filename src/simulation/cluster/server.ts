@@ -112,6 +112,10 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     return this.#process;
   }
 
+  get nowMs(): number {
+    return this.#process?.now() ?? this.#env.now();
+  }
+
   get isPaused(): boolean {
     return this.#process?.isPaused === true;
   }

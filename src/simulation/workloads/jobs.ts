@@ -280,7 +280,10 @@ export class JobWorkload {
     // Responses may be lost several times in a row, and each retry appends an entry.
     await runUntil(
       now() + timeoutMs,
-      () => !this.#settleClient.isWriting && !this.#producer.isWriting,
+      () =>
+        this.#pendingSettles.length === 0 &&
+        !this.#settleClient.isWriting &&
+        !this.#producer.isWriting,
     );
     const { committedCount } = checker;
     const term = currentTerm();

@@ -18,6 +18,7 @@ const observe = (id: string, state: Replica): ObservedServer => ({
   startCount: 1,
   directoryId: directoryIdFor(id),
   isRecovering: false,
+  nowMs: 0,
   durableVote: { term: state.term, vote: state.vote },
   holdsDurably: () => true,
   entryAt: () => undefined,
