@@ -33,8 +33,8 @@ const readEntries = (cluster: TestCluster) =>
 test('a server deletes an entry that expired while it was down, without any write', async t => {
   const cluster = await TestCluster.create(t, { count: 1, retention: { entriesMaxHours: 1 } });
   await startWithOldEntry(cluster, 3 * hourMs);
-  t.deepEqual(await readEntries(cluster), []);
   await until('the entry to leave the disk', () => findSecret(cluster).length === 0);
+  t.deepEqual(await readEntries(cluster), []);
   t.like((await cluster.put([{}])).body, { first: 2 });
 });
 

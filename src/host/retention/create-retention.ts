@@ -1,3 +1,5 @@
+import { operationsLevel } from '../../common/types.ts';
+import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Compactor } from '../core/compactor.ts';
 import type { Archive, CompactableLog, Observer } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
@@ -29,6 +31,22 @@ export function createRetention(
     onFailure: error => observer.retentionFailed(error),
   });
   context.requests.onAdvance(() => retention.onTrimmed());
+  if (limits.maxAgeMs !== undefined) stampEachTerm(context);
   context.conditions.addSource(() => retention.listConditions(context.host.view().identity.id));
   return retention;
+}
+
+/** Ages count only as far as the log's timestamps, so an idle new leader must write one. */
+function stampEachTerm({ host, requests, applyLoop }: HostContext): void {
+  let stampedTerm = 0;
+  requests.onAdvance(() => {
+    const view = host.view();
+    if (view.role !== 'leader' || view.term === stampedTerm) return;
+    if (applyLoop.state.level < operationsLevel) return;
+    stampedTerm = view.term;
+    const tick = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] });
+    requests.propose([tick], result => {
+      if (result.type !== 'appended') stampedTerm = 0;
+    });
+  });
 }
