@@ -85,6 +85,8 @@ export const operationsLevel = 9;
 export const safeServicesLevel = 11;
 /** The feature level that introduced imported revisions, large etcd lease IDs and passwords. */
 export const etcdParityLevel = 12;
+/** The feature level that introduced claims inside a client's entry, and BullMQ's job model. */
+export const jobParityLevel = 13;
 
 export const mebibyte = 1024 * 1024;
 

@@ -12,6 +12,7 @@ import {
 } from '../../common/codec/codecs.ts';
 import {
   etcdParityLevel,
+  jobParityLevel,
   nonVoterLevel,
   operationsLevel,
   safeServicesLevel,
@@ -154,6 +155,7 @@ export const supportedFeatureLevel = Math.max(
   operationsLevel,
   safeServicesLevel,
   etcdParityLevel,
+  jobParityLevel,
   ...machines.map(({ since }) => since),
   ...[...operationRules.values(), ...conditionRules.values()].map(({ since }) => since),
 );
