@@ -7,6 +7,7 @@ const sdkMutant = withFocus('gateway');
 const lifecycle = 'machines/jobs/lifecycle.ts';
 const workerOperations = 'machines/jobs/worker-operations.ts';
 const configure = 'machines/jobs/configure.ts';
+const groups = 'machines/jobs/groups.ts';
 const table = 'machines/jobs/job-table.ts';
 const state = 'machines/jobs/state.ts';
 const deduplication = 'machines/jobs/deduplication.ts';
@@ -16,6 +17,11 @@ const prefetch = 'sdk/jobs/worker/prefetch-buffer.ts';
 
 /** Mutants of the job lifecycle, the dispatcher and the jobs SDK. */
 export const jobMutants: readonly Mutant[] = [
+  jobMutant(
+    'a job overtakes an earlier job of its ordered group that waits for a retry',
+    inFile(groups, '    if (isOrdered && queueIndex?.hasRetryingJob(group)) return 0;\n', ''),
+  ),
+  jobMutant('a group exceeds its rate limit', inFile(groups, 'rate.count - count)', 'rate.count)')),
   jobMutant(
     'a worker can settle a job with a stale token',
     inFile(
@@ -184,10 +190,7 @@ export const jobMutants: readonly Mutant[] = [
       'applyLoop.state.appliedIndex > 0',
     ),
   ),
-  jobMutant(
-    'a paused queue dispatches jobs',
-    inFile(configure, '  if (settings.isPaused) return { count: 0, opensAtMs: undefined };\n', ''),
-  ),
+  jobMutant('a paused queue dispatches jobs', inFile(configure, ' || settings?.isPaused', '')),
   jobMutant(
     'the rate limit window restarts with each job',
     inFile(configure, '{ sinceMs, count: count + 1 }', '{ sinceMs: nowMs, count: 1 }'),

@@ -1,4 +1,5 @@
 import type { Codec, FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
+import type { Expiring, ExpiringMap } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { MachineDefinition } from './definition.ts';
 import type { ApplyPoint, Draft, Slot, States } from './draft.ts';
@@ -270,4 +271,15 @@ export const persistedMap = <Value extends object>(
       for (const [, value] of map.entries()) yield value;
     },
     restore: rows => PersistentMap.fromSorted(rows.map(value => [getKey(value), value] as const)),
+  });
+
+/** Declares a snapshot section for a map of expiring values. `empty` holds the map's rules. */
+export const persistedExpiringMap = <Value extends Expiring>(
+  row: Codec<Value>,
+  empty: ExpiringMap<Value>,
+): SnapshotRule<ExpiringMap<Value>> =>
+  persisted({
+    row,
+    capture: (map: ExpiringMap<Value>) => map.values(),
+    restore: rows => rows.reduce((map, value) => map.with(value), empty),
   });

@@ -65,7 +65,10 @@ export const newJobFields = {
   ),
 };
 export const newJobCodec = fields(newJobFields);
-export type NewJob = ValueOf<typeof newJobCodec>;
+export type NewJob = ValueOf<typeof newJobCodec> & {
+  /** Only `addTraced` carries it. */
+  readonly trace?: string | undefined;
+};
 
 /**
  * The result for one submitted job. `isDuplicate` means that a job with its name already existed.
@@ -193,6 +196,7 @@ function createJob(
     run: initialRunState,
     flow,
     nextChildToNotify: 0,
+    notes: spec.trace === undefined ? undefined : { trace: spec.trace, errors: [] },
   };
 }
 

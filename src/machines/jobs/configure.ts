@@ -3,6 +3,7 @@ import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
+import { getGroupLimit } from './groups.ts';
 import { defaultRetryRules, type JobRules, queueNameCodec, type RuleOverrides } from './job.ts';
 import { type QueueSettings, settingsFields } from './settings.ts';
 import { type JobsState, jobsSlot } from './state.ts';
@@ -62,19 +63,21 @@ export const configureQueue = operation({
 
 /** Returns how many jobs can be claimed now and, if the queue is rate limited, when more can. */
 export function getClaimCapacity(
-  { table, configured: queueConfigs }: JobsState,
+  state: JobsState,
   queue: string,
   nowMs: number,
 ): { readonly count: number; readonly opensAtMs: number | undefined } {
+  const { table, configured: queueConfigs } = state;
   const queueIndex = table.queue(queue);
-  const readyCount = queueIndex?.countOf('ready') ?? 0;
   const { settings, window: rateWindow } = (queueConfigs.size > 0 && queueConfigs.get(queue)) || {};
-  if (settings === undefined || queueIndex === undefined)
-    return { count: readyCount, opensAtMs: undefined };
-  if (settings.isPaused) return { count: 0, opensAtMs: undefined };
+  if (queueIndex === undefined || settings?.isPaused) return { count: 0, opensAtMs: undefined };
+  const readyCount = queueIndex.claimable(
+    getGroupLimit(state, queue, { concurrency: settings?.groupConcurrency, nowMs }),
+  );
+  if (settings === undefined) return { count: readyCount, opensAtMs: undefined };
   const freeSlots =
     (settings.concurrency ?? Number.POSITIVE_INFINITY) - queueIndex.countOf('claimed');
-  const count = Math.max(0, Math.min(queueIndex.claimable(settings.groupConcurrency), freeSlots));
+  const count = Math.max(0, Math.min(readyCount, freeSlots));
   const { rate } = settings;
   if (rate === undefined || rateWindow === undefined) return { count, opensAtMs: undefined };
   const windowEndsAtMs = rateWindow.sinceMs + rate.perMs;

@@ -1,8 +1,9 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, text } from '../../common/codec/codecs.ts';
+import { toSortable } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { stringBytes } from '../contract/memory-estimate.ts';
-import { customIdMaxBytes, queueNameCodec } from './job.ts';
+import { customIdMaxBytes, queueNameCodec, toQueueKey } from './job.ts';
 
 export const deduplicationId = text({ min: 1, max: customIdMaxBytes });
 /**
@@ -28,9 +29,6 @@ const keyOverheadBytes = 350;
 const estimateBytes = ({ queue, id }: DeduplicationKey): number =>
   keyOverheadBytes + 2 * (stringBytes(queue) + stringBytes(id));
 
-/** The length prefix keeps names distinct whatever characters they contain. */
-const toName = (queue: string, id: string): string => `${queue.length}:${queue}${id}`;
-const toSortable = (number: number): string => String(number).padStart(16, '0');
 const toWindowName = ({ endsAtMs, job }: DeduplicationKey): string =>
   `${toSortable(endsAtMs)}${toSortable(job)}`;
 
@@ -63,7 +61,7 @@ export class DeduplicationTable {
   }
 
   get(queue: string, id: string): DeduplicationKey | undefined {
-    return this.#byName.get(toName(queue, id));
+    return this.#byName.get(toQueueKey(queue, id));
   }
 
   /** Returns the key that depends on the job's state, if any. */
@@ -82,7 +80,7 @@ export class DeduplicationTable {
   with(key: DeduplicationKey): DeduplicationTable {
     const isThrottle = key.mode === 'throttle';
     return new DeduplicationTable(
-      this.#byName.with(toName(key.queue, key.id), key),
+      this.#byName.with(toQueueKey(key.queue, key.id), key),
       isThrottle ? this.#byJob : this.#byJob.with(String(key.job), key),
       isThrottle ? this.#byWindow.with(toWindowName(key), key) : this.#byWindow,
       this.memoryBytes + estimateBytes(key),
@@ -92,7 +90,7 @@ export class DeduplicationTable {
   /** Removes a key that is in the table. */
   without(key: DeduplicationKey): DeduplicationTable {
     return new DeduplicationTable(
-      this.#byName.without(toName(key.queue, key.id)),
+      this.#byName.without(toQueueKey(key.queue, key.id)),
       this.#byJob.without(String(key.job)),
       this.#byWindow.without(toWindowName(key)),
       this.memoryBytes - estimateBytes(key),

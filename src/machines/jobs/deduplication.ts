@@ -1,6 +1,7 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
+import { jobParityLevel } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -19,6 +20,7 @@ import {
   deduplicationModeCodec,
 } from './deduplication-table.ts';
 import { durationMaxMs, jobExtensionsLevel, jobStateCodec, queueNameCodec } from './job.ts';
+import { traceCodec } from './notes.ts';
 import { needsSubmit } from './permissions.ts';
 import { jobsSlot, releaseDeduplicationKey } from './state.ts';
 
@@ -33,15 +35,13 @@ export type Deduplication = ValueOf<typeof deduplicationCodec>;
 /** `state` is undefined for a throttled duplicate of a job that has been removed. */
 const resultCodec = fields({ number: count(), state: optional(jobStateCodec), isDuplicate: flag });
 
+const deduplicatedJobFields = { ...newJobFields, deduplication: optional(deduplicationCodec) };
+
 /** Like `add`, but a job whose deduplication ID is in use returns the job that holds it. */
 export const addDeduplicated = operation({
   code: 9,
   since: jobExtensionsLevel,
-  input: {
-    jobs: list(fields({ ...newJobFields, deduplication: optional(deduplicationCodec) }), {
-      max: jobsPerAddMax,
-    }),
-  },
+  input: { jobs: list(fields(deduplicatedJobFields), { max: jobsPerAddMax }) },
   output: { jobs: list(resultCodec, { max: jobsPerAddMax }) },
   permission: ({ jobs }, states) => needsSubmit(jobs, states),
   apply: (draft, { jobs }) => ({
@@ -52,6 +52,18 @@ export const addDeduplicated = operation({
     ),
   }),
   text: ({ jobs }) => `JOBS ADD ${jobs.map(formatJob).join(' ')}`,
+});
+
+/** Like `addDeduplicated`, but each job can carry a trace context. */
+export const addTraced = operation({
+  ...addDeduplicated,
+  code: 14,
+  since: jobParityLevel,
+  input: {
+    jobs: list(fields({ ...deduplicatedJobFields, trace: optional(traceCodec) }), {
+      max: jobsPerAddMax,
+    }),
+  },
 });
 
 function addOnce(

@@ -9,6 +9,7 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
+import { estimateNotesBytes, type JobNotes } from './notes.ts';
 
 /**
  * All job states; the last four are terminal. Snapshots store a state as its array index, so do not
@@ -198,6 +199,8 @@ export type JobRecord = {
    * if none remain.
    */
   readonly nextChildToNotify: number;
+  /** Undefined below feature level 13. */
+  readonly notes: JobNotes | undefined;
 };
 
 /**
@@ -226,6 +229,7 @@ export const updateJob = (
   run: updates.run ?? job.run,
   flow: updates.flow ?? job.flow,
   nextChildToNotify: updates.nextChildToNotify ?? job.nextChildToNotify,
+  notes: updates.notes ?? job.notes,
 });
 
 const generatedIdPattern = /^j-([1-9]\d{0,15})$/;
@@ -235,6 +239,10 @@ export function parseJobNumber(id: string): number | undefined {
   const [, digits] = generatedIdPattern.exec(id) ?? [];
   return digits === undefined ? undefined : Number(digits);
 }
+
+/** Returns a map key for a name within a queue. The length prefix keeps such keys distinct. */
+export const toQueueKey = (queue: string, name: string): string =>
+  `${queue.length}:${queue}${name}`;
 
 export const formatJobId = (number: number): string => `j-${number}`;
 export const getJobId = ({ name, number }: Pick<JobRecord, 'name' | 'number'>): string =>
@@ -254,6 +262,9 @@ const isWaitingState: Readonly<Record<JobState, boolean>> = {
 export const isWaiting = ({ state }: Pick<JobRecord, 'state'>): boolean => isWaitingState[state];
 export const isTerminal = (job: Pick<JobRecord, 'state'>): boolean =>
   job.state !== 'claimed' && !isWaiting(job);
+/** Whether the job has been started, and waits out a backoff or a postponement. */
+export const isRetrying = ({ state, run }: JobRecord): boolean =>
+  state === 'failed' || (state === 'scheduled' && run.token > 0);
 export const isTerminalRecord = (
   job: JobRecord,
 ): job is JobRecord & { readonly state: TerminalState } => isTerminal(job);
@@ -262,8 +273,9 @@ export const isTerminalRecord = (
 const jobOverheadBytes = 250;
 const bytesPerParent = 16;
 
-export const estimateJobBytes = ({ payload, run, flow }: JobRecord): number => {
+export const estimateJobBytes = ({ payload, run, flow, notes }: JobRecord): number => {
   let bytes = jobOverheadBytes + payload.length;
+  if (notes !== undefined) bytes += estimateNotesBytes(notes);
   if (flow !== undefined) bytes += bytesPerParent * flow.parents.length;
   if (run === initialRunState) return bytes;
   bytes += (run.progress?.length ?? 0) + (run.result?.length ?? 0);

@@ -1,9 +1,11 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
 import { getQueueSettings, recordRateUsage } from './configure.ts';
+import { getGroupRules, recordGroupUsage } from './groups.ts';
 import {
   type Attempt,
   attemptHistoryMax,
+  isRetrying,
   isTerminal,
   isTerminalRecord,
   isWaiting,
@@ -13,13 +15,15 @@ import {
   type TerminalState,
   updateJob,
 } from './job.ts';
+import { addErrorDetails } from './notes.ts';
 import { jobsSlot, replaceJob, setRoundRobinPosition } from './state.ts';
 
 /*
  * All state transitions of a job:
  *
  * - blocked, scheduled -> ready -> claimed
- * - claimed -> done, dead, cancelled, failed (retry after backoff), or ready (released or retried)
+ * - claimed -> done, dead, cancelled, failed (retry after backoff), scheduled (postponed), or ready
+ *   (released or retried)
  * - failed -> ready
  * - any waiting state -> expired, cancelled
  * - dead, cancelled, expired -> ready or blocked, on a manual retry
@@ -74,7 +78,13 @@ export function dropIdleGroup(draft: Draft, { queue, group }: JobRecord): void {
 }
 
 export const makeReady = (draft: Draft, job: JobRecord): void =>
-  transition(draft, job, { state: 'ready' });
+  transition(draft, job, { state: 'ready', ...(isRetrying(job) && getRetryPosition(draft, job)) });
+
+/** In an ordered group, a job keeps its position across retries. Otherwise it goes to the back. */
+const getRetryPosition = (draft: Draft, job: JobRecord): { readonly sortKey?: number } =>
+  getGroupRules(draft.get(jobsSlot), job.queue)?.isOrdered
+    ? { sortKey: job.run.claim?.place ?? job.sortKey }
+    : {};
 
 /**
  * Requeues a job with its attempt count reset and its attempt history intact. The job waits again
@@ -128,6 +138,7 @@ export function assignJob(
   if (table.queue(queue)?.hasOtherGroupsThan(group))
     setRoundRobinPosition(draft, queue, group, token);
   recordRateUsage(draft, queue);
+  recordGroupUsage(draft, job);
   return token;
 }
 
@@ -164,17 +175,21 @@ export function renewClaim(draft: Draft, job: JobRecord, progress: ByteString | 
  * `maxAttempts`, and the claim's fencing token becomes invalid.
  */
 export function releaseJob(draft: Draft, job: JobRecord): void {
-  const { attempt, token, claim, attempts, progress, result } = job.run;
-  const sortKey = claim?.place ?? draft.nextToken();
-  const releasedRun = {
-    attempt: attempt - 1,
-    token,
-    claim: undefined,
-    attempts,
-    progress,
-    result,
-  };
-  transition(draft, job, { state: 'ready', sortKey, run: releasedRun });
+  const sortKey = job.run.claim?.place ?? draft.nextToken();
+  transition(draft, job, { state: 'ready', sortKey, run: undoAttempt(job) });
+}
+
+/** Delays a claimed job. The attempt does not count towards `maxAttempts`. */
+export function postponeJob(draft: Draft, job: JobRecord, delayMs: number): void {
+  const dueAtMs = draft.at.nowMs + delayMs;
+  const position = getRetryPosition(draft, job);
+  transition(draft, job, { state: 'scheduled', dueAtMs, run: undoAttempt(job), ...position });
+}
+
+/** Returns the job's execution state without its claim, as if the attempt had not started. */
+function undoAttempt({ run }: JobRecord): JobRun {
+  const { attempt, token, attempts, progress, result } = run;
+  return { attempt: attempt - 1, token, claim: undefined, attempts, progress, result };
 }
 
 /** Returns the job's execution state with the current attempt moved into the history. */
@@ -209,6 +224,8 @@ export const cancelJob = (draft: Draft, job: JobRecord): void =>
 export type Failure = {
   readonly end: Extract<Attempt['end'], 'failed' | 'leaseExpired' | 'timedOut'>;
   readonly error?: ByteString | undefined;
+  /** The error's stack and causes. */
+  readonly details?: ByteString | undefined;
   /** Whether to skip the remaining retries. */
   readonly isFinal?: boolean;
   /** Delay before the next attempt. Defaults to the job's backoff policy. */
@@ -216,12 +233,27 @@ export type Failure = {
 };
 
 /** Ends a failed attempt and schedules the job retry. The job is dead after its last attempt. */
-export function failAttempt(draft: Draft, job: JobRecord, failure: Failure): void {
+export function failAttempt(draft: Draft, held: JobRecord, failure: Failure): void {
+  const job = noteErrorDetails(draft, held, failure.details);
   const { end: outcome, error, isFinal = false, delayMs = backoffMs(job) } = failure;
   const run = endAttempt(draft, job, outcome, error);
+  const position = getRetryPosition(draft, job);
+  const dueAtMs = draft.at.nowMs + delayMs;
   if (isFinal || run.attempt >= job.rules.maxAttempts) moveToTerminal(draft, job, 'dead', run);
-  else if (delayMs === 0) transition(draft, job, { state: 'ready', run });
-  else transition(draft, job, { state: 'failed', dueAtMs: draft.at.nowMs + delayMs, run });
+  else if (delayMs === 0) transition(draft, job, { state: 'ready', run, ...position });
+  else transition(draft, job, { state: 'failed', dueAtMs, run, ...position });
+}
+
+/** Stores the details of the current attempt's error, and returns the updated job. */
+function noteErrorDetails(
+  draft: Draft,
+  job: JobRecord,
+  details: ByteString | undefined,
+): JobRecord {
+  if (details === undefined) return job;
+  const updated = updateJob(job, { notes: addErrorDetails(job.notes, job.run.token, details) });
+  replaceJob(draft, job, updated);
+  return updated;
 }
 
 /** Returns the retry delay. Exponential backoff adds up to 25% jitter, derived from the token. */

@@ -4,9 +4,15 @@ import { needs } from '../contract/permission.ts';
 import { addJobsOperation } from './add.ts';
 import { countMatchingJobs, manageJobs, manageMatchingJobs } from './admin-operations.ts';
 import { configureQueue } from './configure.ts';
-import { addDeduplicated, expireThrottleKeys, releaseDeduplication } from './deduplication.ts';
+import {
+  addDeduplicated,
+  addTraced,
+  expireThrottleKeys,
+  releaseDeduplication,
+} from './deduplication.ts';
 import { clean, deleteJob } from './delete-operations.ts';
 import { changes, details, newest } from './feeds.ts';
+import { configureGroups, expireGroupWindows, groupRulesQuery } from './groups.ts';
 import { jobStates } from './job.ts';
 import { logWeigher } from './job-log.ts';
 import { fireJobTimers } from './lifecycle.ts';
@@ -14,7 +20,15 @@ import { appendLog, readLog } from './log-operations.ts';
 import { queueSettingsBytes } from './memory.ts';
 import { activity, queuePage, workerPage } from './overview-queries.ts';
 import { claimedJobsQuery, getJobQuery, listJobs, parents, queues, workers } from './queries.ts';
-import { configured, deduplication, events, logs, table } from './snapshot.ts';
+import {
+  configured,
+  deduplication,
+  events,
+  groupRules,
+  groupWindows,
+  logs,
+  table,
+} from './snapshot.ts';
 import { defaultJobsMaxBytes, type JobsState, jobsSlot } from './state.ts';
 import {
   checkClaims,
@@ -55,6 +69,8 @@ export const jobs = machine(jobsSlot, {
     log: appendLog,
     delete: deleteJob,
     clean,
+    addTraced,
+    configureGroups,
   },
   conditions: { holds: claimHeldCondition },
   queries: {
@@ -71,9 +87,13 @@ export const jobs = machine(jobsSlot, {
     queuePage,
     workerPage,
     activity,
+    groupRules: groupRulesQuery,
   },
   timerRule: {
-    nextMs: ({ table, deduplication: keys }: JobsState, { nowMs, wallMs }) => {
+    nextMs: (
+      { table, deduplication: keys, groupWindows: windows }: JobsState,
+      { nowMs, wallMs },
+    ) => {
       const { deadlines, dates, nextParentToNotify } = table;
       if (nextParentToNotify !== undefined) return nowMs;
       const never = Number.POSITIVE_INFINITY;
@@ -81,12 +101,14 @@ export const jobs = machine(jobsSlot, {
         deadlines.firstMs ?? never,
         nowMs + (dates.firstMs ?? never) - wallMs,
         keys.nextToExpire?.endsAtMs ?? never,
+        windows.nextToExpire?.endsAtMs ?? never,
       );
       return atMs === never ? undefined : atMs;
     },
     fire: (draft, max) => {
-      const fired = fireJobTimers(draft, max);
-      return fired + expireThrottleKeys(draft, max - fired);
+      let fired = fireJobTimers(draft, max);
+      fired += expireThrottleKeys(draft, max - fired);
+      return fired + expireGroupWindows(draft, max - fired);
     },
   },
   leasesEnded: noLeases,
@@ -97,6 +119,8 @@ export const jobs = machine(jobsSlot, {
     bytesMax: persistedValue(count(), defaultJobsMaxBytes),
     deduplication,
     logs,
+    groupRules,
+    groupWindows,
   },
   changes,
   feeds: { details },
@@ -104,7 +128,8 @@ export const jobs = machine(jobsSlot, {
   afterRestore: state => state,
   memoryBytes: state =>
     state.table.memoryBytes +
-    state.configured.size * queueSettingsBytes +
+    (state.configured.size + state.groupRules.size) * queueSettingsBytes +
+    state.groupWindows.memoryBytes +
     state.deduplication.memoryBytes +
     (state.logs.size === 0 ? 0 : state.logs.weigh(logWeigher)),
   metrics: ({ table }) => ({

@@ -238,9 +238,11 @@ export const queues = query({
 });
 
 /** Lists the queues that have jobs or settings, in unspecified order. */
-export function listQueueNames({ table, configured }: JobsState): string[] {
+export function listQueueNames({ table, configured, groupRules }: JobsState): string[] {
   const names = [...table.queueNames()];
   for (const [name] of configured.entries()) if (table.queue(name) === undefined) names.push(name);
+  for (const [name] of groupRules.entries())
+    if (table.queue(name) === undefined && !configured.has(name)) names.push(name);
   return names;
 }
 

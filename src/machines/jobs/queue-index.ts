@@ -1,7 +1,7 @@
 import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
 import { FairQueue, type JobList } from './fair-queue.ts';
-import { type JobRecord, type JobState, priorityMax } from './job.ts';
+import { isRetrying, type JobRecord, type JobState, priorityMax } from './job.ts';
 
 const emptyList: JobList = new RadixMap();
 
@@ -12,6 +12,9 @@ export type JobCursor = {
   readonly place: number;
 };
 const toPriorityRank = (priority: number): number => priorityMax - priority;
+
+/** Returns how many more jobs a group may claim, given how many it holds. */
+export type GroupLimit = (group: string, claimedCount: number) => number;
 
 /** Counters for a group that has ready or claimed jobs, or a round-robin position. */
 type GroupStats = {
@@ -30,6 +33,8 @@ export class QueueIndex {
   /** Ready jobs by priority, highest first. */
   readonly #readyQueues: RadixMap<FairQueue>;
   readonly #statsByGroup = new Map<string, GroupStats>();
+  /** By group, the number of jobs that wait for a retry. */
+  readonly #retryingCounts = new Map<string, number>();
   #readyCount = 0;
   #size = 0;
   readonly #memoryCounter: MemoryCounter;
@@ -51,12 +56,10 @@ export class QueueIndex {
     return state === 'ready' ? this.#readyCount : this.getJobs(state).size;
   }
 
-  /**
-   * Returns the next job to claim, skipping groups that already have `groupConcurrency` claimed
-   * jobs.
-   */
-  next(groupConcurrency = Number.POSITIVE_INFINITY): number | undefined {
-    const isEligible = (group: string): boolean => this.#getStats(group).claimed < groupConcurrency;
+  /** Returns the next job to claim, skipping groups that have reached their limit. */
+  next(limit?: GroupLimit): number | undefined {
+    const isEligible = (group: string): boolean =>
+      limit === undefined || limit(group, this.#getStats(group).claimed) > 0;
     for (const [, jobs] of this.#readyQueues.entries()) {
       const number = jobs.next(isEligible);
       if (number !== undefined) return number;
@@ -64,12 +67,12 @@ export class QueueIndex {
     return undefined;
   }
 
-  /** Counts the jobs that can be claimed now, given a per-group concurrency limit. */
-  claimable(groupConcurrency = Number.POSITIVE_INFINITY): number {
-    if (groupConcurrency === Number.POSITIVE_INFINITY) return this.#readyCount;
+  /** Counts the jobs that can be claimed now, given a limit per group. */
+  claimable(limit?: GroupLimit): number {
+    if (limit === undefined) return this.#readyCount;
     let count = 0;
-    for (const { ready, claimed } of this.#statsByGroup.values()) {
-      count += Math.min(ready, Math.max(0, groupConcurrency - claimed));
+    for (const [group, { ready, claimed }] of this.#statsByGroup) {
+      count += Math.min(ready, Math.max(0, limit(group, claimed)));
     }
     return count;
   }
@@ -103,6 +106,7 @@ export class QueueIndex {
   add(job: JobRecord): void {
     const { state, priority, sortKey, number, group } = job;
     this.#size += 1;
+    if (isRetrying(job)) this.#countRetrying(group, 1);
     if (state === 'claimed') this.#adjustCount(group, 'claimed', 1);
     if (state === 'ready') {
       this.#readyCount += 1;
@@ -118,8 +122,10 @@ export class QueueIndex {
     jobs.set(sortKey, number);
   }
 
-  remove({ state, priority, sortKey, group }: JobRecord): void {
+  remove(job: JobRecord): void {
+    const { state, priority, sortKey, group } = job;
     this.#size -= 1;
+    if (isRetrying(job)) this.#countRetrying(group, -1);
     if (state !== 'ready') {
       this.#jobsByState.get(state)?.delete(sortKey);
       if (this.getJobs(state).size === 0) this.#jobsByState.delete(state);
@@ -144,6 +150,10 @@ export class QueueIndex {
     return ready + claimed === 0;
   }
 
+  hasRetryingJob(group: string): boolean {
+    return this.#retryingCounts.has(group);
+  }
+
   turnOf(group: string): number | undefined {
     return this.#statsByGroup.get(group)?.turn;
   }
@@ -161,6 +171,12 @@ export class QueueIndex {
     stats.turn = turn;
     this.#saveStats(group, stats);
     for (const [, jobs] of this.#readyQueues.entries()) jobs.markServed(group, turn);
+  }
+
+  #countRetrying(group: string, delta: number): void {
+    const count = (this.#retryingCounts.get(group) ?? 0) + delta;
+    if (count === 0) this.#retryingCounts.delete(group);
+    else this.#retryingCounts.set(group, count);
   }
 
   #getStats(group: string): GroupStats {

@@ -2,9 +2,10 @@ import type { Codec } from '../../common/codec/codec.ts';
 import { byteString, count, fields, oneOf, optional, text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
-import { persisted, persistedMap } from '../contract/machine.ts';
+import { persisted, persistedExpiringMap, persistedMap } from '../contract/machine.ts';
 import { DeduplicationTable, deduplicationKeyCodec } from './deduplication-table.ts';
 import type { JobEvent } from './events.ts';
+import { groupRulesCodec, groupWindowCodec, noGroupWindows } from './group-rules.ts';
 import {
   defaultRetryRules,
   dependenciesCodec,
@@ -17,9 +18,11 @@ import {
   queueNameCodec,
   retryRulesCodec,
   runCodec,
+  updateJob,
 } from './job.ts';
 import { jobLogCodec } from './job-log.ts';
 import { type GroupTurn, JobTable } from './job-table.ts';
+import { type JobNotes, jobNotesCodec } from './notes.ts';
 import { type QueueConfig, queueConfigCodec } from './settings.ts';
 
 const optionalIdCodec = optional(jobIdCodec);
@@ -93,15 +96,18 @@ const jobCodec: Codec<JobRecord> = {
     run: optionalRunCodec.read(reader) ?? initialRunState,
     flow: optionalFlowCodec.read(reader),
     nextChildToNotify: reader.count(),
+    notes: undefined,
   }),
 };
 
 type JobTableRow =
   | { readonly is: 'job'; readonly job: JobRecord }
+  | { readonly is: 'extendedJob'; readonly job: JobRecord; readonly notes: JobNotes | undefined }
   | ({ readonly is: 'turn' } & GroupTurn);
 const rowCodec = oneOf<JobTableRow>('is', {
   job: { code: 1, shape: fields({ job: jobCodec }) },
   turn: { code: 2, shape: fields({ queue: queueNameCodec, group: groupNameCodec, turn: count() }) },
+  extendedJob: { code: 3, shape: fields({ job: jobCodec, notes: optional(jobNotesCodec) }) },
 });
 
 export const table = persisted({
@@ -111,6 +117,8 @@ export const table = persisted({
     const table = new JobTable();
     for (const row of rows) {
       if (row.is === 'job') table.replace(undefined, row.job);
+      else if (row.is === 'extendedJob')
+        table.replace(undefined, updateJob(row.job, { notes: row.notes }));
       else table.setTurn(row.queue, row.group, row.turn);
     }
     return table;
@@ -121,7 +129,10 @@ function captureRows(table: JobTable): Iterable<JobTableRow> {
   const jobs = table.capture();
   const groupPositions = table.turns();
   return (function* rows(): Generator<JobTableRow> {
-    for (const [, job] of jobs) yield { is: 'job', job };
+    for (const [, job] of jobs) {
+      const { notes } = job;
+      yield notes === undefined ? { is: 'job', job } : { is: 'extendedJob', job, notes };
+    }
     for (const turn of groupPositions) yield { is: 'turn', ...turn };
   })();
 }
@@ -152,3 +163,8 @@ export const deduplication = persisted({
 });
 
 export const logs = persistedMap(jobLogCodec, ({ job }) => String(job));
+
+/* These sections are empty below feature level 13. */
+
+export const groupRules = persistedMap(groupRulesCodec, ({ queue }) => queue);
+export const groupWindows = persistedExpiringMap(groupWindowCodec, noGroupWindows);

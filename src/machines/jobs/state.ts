@@ -1,10 +1,12 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
+import type { ExpiringMap } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import { type DeduplicationKey, DeduplicationTable } from './deduplication-table.ts';
 import { appendEvents, type JobChange, type JobEvent } from './events.ts';
+import { type GroupRules, type GroupWindow, noGroupWindows } from './group-rules.ts';
 import { isTerminal, type JobRecord } from './job.ts';
 import type { JobLog } from './job-log.ts';
 import { JobTable } from './job-table.ts';
@@ -22,6 +24,9 @@ export type JobsState = {
   readonly deduplication: DeduplicationTable;
   /** Logs by job number. */
   readonly logs: PersistentMap<JobLog>;
+  /** By queue name. */
+  readonly groupRules: PersistentMap<GroupRules>;
+  readonly groupWindows: ExpiringMap<GroupWindow>;
 };
 
 export const defaultJobsMaxBytes = 512 * mebibyte;
@@ -35,6 +40,8 @@ export const jobsSlot: Slot<JobsState, 'jobs'> = {
     configured: PersistentMap.empty(),
     deduplication: DeduplicationTable.empty,
     logs: PersistentMap.empty(),
+    groupRules: PersistentMap.empty(),
+    groupWindows: noGroupWindows,
   }),
 };
 

@@ -12,10 +12,11 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { mebibyte } from '../../common/types.ts';
+import { jobParityLevel, mebibyte } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { condition, operation, query } from '../contract/machine.ts';
 import { getClaimCapacity, getQueueSettings } from './configure.ts';
+import { getGroupLimit } from './groups.ts';
 import {
   durationCodec,
   durationMaxMs,
@@ -35,10 +36,12 @@ import {
   type Claimant,
   completeJob,
   failAttempt,
+  postponeJob,
   releaseJob,
   renewClaim,
 } from './lifecycle.ts';
 import { jobsPerClaimMax } from './limits.ts';
+import { errorDetailsCodec } from './notes.ts';
 import { needsClaims, needsJobs } from './permissions.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
@@ -106,26 +109,31 @@ function claimJobs(
 }
 
 /** Returns the next job that the queue's limits allow to be claimed. */
-function findNextJob(state: JobsState, queue: string, nowMs: number): JobRecord | undefined {
+export function findNextJob(state: JobsState, queue: string, nowMs: number): JobRecord | undefined {
   const { table } = state;
   const settings = getQueueSettings(state, queue);
   if (settings !== undefined && getClaimCapacity(state, queue, nowMs).count === 0) return undefined;
-  return table.get(table.queue(queue)?.next(settings?.groupConcurrency) ?? 0);
+  const limit = getGroupLimit(state, queue, { concurrency: settings?.groupConcurrency, nowMs });
+  return table.get(table.queue(queue)?.next(limit) ?? 0);
 }
 
 const result = optional(byteString({ max: resultMaxBytes }));
 const claimRefFields = { id: jobIdCodec, token: count() };
 
+const failureFields = {
+  ...claimRefFields,
+  error: errorTextCodec,
+  isFinal: flag,
+  /** Delay before the next attempt. Overrides the job's backoff policy. */
+  delayMs: optional(count({ max: durationMaxMs })),
+};
+
 /** The requests that a worker can make for a job it holds. */
 const settleCodecs = {
   complete: fields({ ...claimRefFields, result }),
-  fail: fields({
-    ...claimRefFields,
-    error: errorTextCodec,
-    isFinal: flag,
-    /** Delay before the next attempt. Overrides the job's backoff policy. */
-    delayMs: optional(count({ max: durationMaxMs })),
-  }),
+  fail: fields(failureFields),
+  failWithDetails: fields({ ...failureFields, details: errorDetailsCodec }),
+  postpone: fields({ ...claimRefFields, delayMs: durationCodec }),
   release: fields(claimRefFields),
   heartbeat: fields({
     ...claimRefFields,
@@ -142,6 +150,8 @@ const settleRequestCodec = oneOf<SettleRequest>('type', {
   fail: { code: 2, shape: settleCodecs.fail },
   release: { code: 3, shape: settleCodecs.release },
   heartbeat: { code: 4, shape: settleCodecs.heartbeat },
+  failWithDetails: { code: 5, shape: settleCodecs.failWithDetails },
+  postpone: { code: 6, shape: settleCodecs.postpone },
 });
 
 /** The outcome of a settle request. `stale` means that the token no longer holds the job. */
@@ -152,7 +162,7 @@ const outcomeCodec = fields({
 type Outcome = ValueOf<typeof outcomeCodec>;
 
 /**
- * Applies workers' reports on claimed jobs (complete, fail, release or heartbeat) in order. The
+ * Applies workers' reports on claimed jobs (see `settleCodecs`) in order. The
  * `words` field holds the reports. A stale fencing token fails only its own report.
  */
 export const settleOperation = operation({
@@ -162,6 +172,10 @@ export const settleOperation = operation({
     words: list(settleRequestCodec, { max: jobsPerClaimMax }),
   },
   output: { outcomes: list(outcomeCodec, { max: jobsPerClaimMax }) },
+  inputLevel: ({ words: requests }) =>
+    requests.some(({ type }) => type === 'failWithDetails' || type === 'postpone')
+      ? jobParityLevel
+      : 0,
   permission: ({ words: settleRequests }, states) =>
     needsJobs(
       'work',
@@ -194,7 +208,11 @@ function applySettleRequest(draft: Draft, job: JobRecord, request: SettleRequest
       completeJob(draft, job, request.result);
       break;
     case 'fail':
+    case 'failWithDetails':
       failAttempt(draft, job, { ...request, end: 'failed' });
+      break;
+    case 'postpone':
+      postponeJob(draft, job, request.delayMs);
       break;
     case 'release':
       releaseJob(draft, job);
@@ -217,10 +235,8 @@ function getRetryOutcome({ run }: JobRecord, request: SettleRequest): Outcome['t
   if (attemptOutcome === 'cancelled') return 'cancelled';
   const isRepeatedReport =
     (request.type === 'complete' && attemptOutcome === 'done' && request.result === run.result) ||
-    (request.type === 'fail' &&
-      attemptOutcome === 'failed' &&
-      request.error === lastAttempt?.error) ||
-    (request.type === 'release' && attemptOutcome === 'released');
+    ('error' in request && attemptOutcome === 'failed' && request.error === lastAttempt?.error) ||
+    ((request.type === 'release' || request.type === 'postpone') && attemptOutcome === 'released');
   return isRepeatedReport ? 'accepted' : 'stale';
 }
 

@@ -32,6 +32,7 @@ const spareShare = 1 / 2;
 const reserveOperations: ReadonlySet<Operation['op']> = new Set([
   'jobs.clean',
   'jobs.configure',
+  'jobs.configureGroups',
   'jobs.delete',
   'jobs.log',
   'jobs.releaseDeduplication',

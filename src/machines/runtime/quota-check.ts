@@ -67,6 +67,7 @@ function getQuotaFactor(draft: Draft, operation: Operation, level: number): numb
     case 'jobs.settle':
       return operation.words.some(hasLargeOutput) ? jobOutputQuotaFactor : unlimitedFactor;
     case 'jobs.configure':
+    case 'jobs.configureGroups':
       // An operator must be able to pause a queue that has jobs, or shorten its retention.
       return draft.get(jobsSlot).table.queue(operation.queue) === undefined ? 1 : unlimitedFactor;
     case 'services.scale':
@@ -81,11 +82,11 @@ function getQuotaFactor(draft: Draft, operation: Operation, level: number): numb
 }
 
 type JobOutput = { readonly id: string } & {
-  readonly [Field in 'result' | 'error' | 'progress']?: string | undefined;
+  readonly [Field in 'result' | 'error' | 'progress' | 'details']?: string | undefined;
 };
 
-const hasLargeOutput = ({ result, error, progress }: JobOutput): boolean =>
-  (result ?? error ?? progress ?? '').length > smallOutputMaxBytes;
+const hasLargeOutput = ({ result, error, progress, details = '' }: JobOutput): boolean =>
+  (result ?? error ?? progress ?? '').length + details.length > smallOutputMaxBytes;
 
 const addsInstances = (draft: Draft): boolean =>
   draft.get(servicesSlot).instances.size > draft.before(servicesSlot).instances.size;

@@ -19,6 +19,7 @@ const remedies: ReadonlySet<Operation['op']> = new Set([
   'jobs.claim',
   'jobs.clean',
   'jobs.configure',
+  'jobs.configureGroups',
   'jobs.delete',
   'jobs.finish',
   'jobs.releaseDeduplication',

@@ -29,6 +29,7 @@ function contentBytes(operationResult: OperationResult): number {
       return operationResult.result?.length ?? 0;
     case 'jobs.add':
     case 'jobs.addDeduplicated':
+    case 'jobs.addTraced':
       return operationResult.jobs.length * bytesPerJobOutcome;
     case 'jobs.clean':
       return sumBytes(operationResult.ids, stringBytes);

@@ -37,6 +37,7 @@ export function validateSettlement(
   request: OperationInput<'jobs.settle'>['words'][number],
 ): Violation {
   if (request.type === 'complete') return validateJson('result', request.result);
+  if (request.type === 'failWithDetails') return validateJson('details', request.details);
   return request.type === 'heartbeat' ? validateJson('progress', request.progress) : undefined;
 }
 
@@ -95,7 +96,7 @@ function validateJobId(id: string | undefined): Violation {
   return validateName('name', id, customIdMaxBytes);
 }
 
-function validateName(field: string, name: string, maxBytes = nameMaxBytes): Violation {
+export function validateName(field: string, name: string, maxBytes = nameMaxBytes): Violation {
   const ruleMessage = findNameProblem(name, maxBytes);
   return ruleMessage && invalidValue(field, name, ruleMessage);
 }

@@ -13,6 +13,7 @@ import { validateDeployment } from './deployment.ts';
 import { invalidJson, invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
 import {
   validateClaim,
+  validateName,
   validateNewJob,
   validateQueueSettings,
   validateSchedule,
@@ -56,6 +57,7 @@ function validateOperation(operation: Operation): Violation {
       );
     case 'jobs.add':
     case 'jobs.addDeduplicated':
+    case 'jobs.addTraced':
       return validateEach<NewJob>('jobs', operation.jobs, validateNewJob);
     case 'jobs.claim':
       return validateEach('takers', operation.takers, validateClaim);
@@ -65,6 +67,8 @@ function validateOperation(operation: Operation): Violation {
       return validateJson('result', operation.result);
     case 'jobs.configure':
       return validateQueueSettings(operation);
+    case 'jobs.configureGroups':
+      return validateName('queue', operation.queue);
     case 'schedules.put':
       return validateSchedule(operation);
     case 'custom.call':

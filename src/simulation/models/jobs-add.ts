@@ -75,6 +75,7 @@ export function buildJob(
     startsAtMs: startsLaterMs,
     expiresAtMs: ttlMs === undefined ? 0 : nowMs + ttlMs,
     nextChildToNotify: 0,
+    notes: request.trace === undefined ? undefined : { trace: request.trace, errors: [] },
   };
 }
 

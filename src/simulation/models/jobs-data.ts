@@ -1,4 +1,5 @@
 import type { DeduplicationKey } from '../../machines/jobs/deduplication-table.ts';
+import type { GroupRules, GroupWindow } from '../../machines/jobs/group-rules.ts';
 import type { Attempt, JobRecord, JobRun, JobState } from '../../machines/jobs/job.ts';
 import type { LogLine } from '../../machines/jobs/job-log.ts';
 import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
@@ -15,6 +16,9 @@ export type JobsData = {
    */
   readonly lastServed: ReadonlyMap<string, number>;
   readonly keys: readonly DeduplicationKey[];
+  readonly groupRules: ReadonlyMap<string, GroupRules>;
+  /** Keyed by `queue/group`. It includes windows that have ended. */
+  readonly groupWindows: ReadonlyMap<string, GroupWindow>;
   /** Every line ever logged, by job number. Reads apply the limits. */
   readonly logs: ReadonlyMap<number, readonly LogLine[]>;
 };
@@ -91,7 +95,7 @@ export function transitionJob(
   changes: Partial<JobRecord> & { readonly state: JobState },
 ): void {
   const { nowMs, wallMs } = draft.at;
-  const position = changes.sortKey ?? draft.nextToken();
+  const position = changes.sortKey ?? findKeptPosition(draft, job, changes) ?? draft.nextToken();
   const { keepMs = 7 * dayMs } = getQueueSettings(draft, job.queue);
   const isTerminal = isFinished(changes as JobRecord);
   const retainedUntilMs = isTerminal ? nowMs + keepMs : 0;
@@ -108,6 +112,17 @@ export function transitionJob(
   const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextChildToNotify: firstChildToNotify };
   putJob(draft, { ...job, ...defaults, ...changes, sortKey: position, changedAtMs: wallMs });
   forgetIdleGroup(draft, job);
+}
+
+/** Whether the job has run and waits to run again. */
+export const awaitsRetry = ({ state, run }: JobRecord): boolean =>
+  run.token > 0 && (state === 'failed' || state === 'scheduled');
+
+/** A job of an ordered group keeps its position from its first claim until it ends. */
+function findKeptPosition(draft: ModelDraft, job: JobRecord, { state }: Pick<JobRecord, 'state'>) {
+  if (!getJobsData(draft).groupRules.get(job.queue)?.isOrdered) return undefined;
+  if (terminalStates.includes(state)) return undefined;
+  return awaitsRetry(job) ? job.sortKey : job.run.claim?.place;
 }
 
 export function forgetIdleGroup(draft: ModelDraft, job: JobRecord): void {
@@ -181,10 +196,16 @@ export function endAttempt(
 /** Fails an attempt. The job is retried with backoff, or becomes dead after its last attempt. */
 export function failJob(
   draft: ModelDraft,
-  job: JobRecord,
+  held: JobRecord,
   end: 'failed' | 'leaseExpired' | 'timedOut',
-  { error, isFinal = false, delayMs }: Partial<FailureOptions> = {},
+  { error, details, isFinal = false, delayMs }: Partial<FailureOptions> = {},
 ): void {
+  const { trace, errors = [] } = held.notes ?? {};
+  const notes = details && {
+    trace,
+    errors: [...errors, { token: held.run.token, details }].slice(-5),
+  };
+  const job = { ...held, notes: notes || held.notes };
   const run = endAttempt(draft, job, end, error);
   if (isFinal || run.attempt === job.rules.maxAttempts)
     transitionJob(draft, job, { state: 'dead', run });
@@ -200,6 +221,7 @@ export function failJob(
 }
 type FailureOptions = {
   readonly error: Attempt['error'];
+  readonly details: Attempt['error'];
   readonly isFinal: boolean;
   readonly delayMs: number | undefined;
 };

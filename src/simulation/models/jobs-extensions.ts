@@ -1,4 +1,5 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
+import { jobParityLevel } from '../../common/types.ts';
 import type { JobRecord } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Random } from '../core/random.ts';
@@ -16,6 +17,7 @@ import {
   sortInQueueOrder,
 } from './jobs-data.ts';
 import { queueNames, randomJob, randomNewJob, randomRules } from './jobs-generators.ts';
+import { randomGroupOperation } from './jobs-groups.ts';
 import type { GeneratorContext, MachineModel } from './model.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
 
@@ -66,6 +68,9 @@ export const extensionOperations = {
   'jobs.addDeduplicated': (draft, { jobs }) => ({
     jobs: jobs.flatMap((request, index) => addOnce(draft, request, index)),
   }),
+  'jobs.addTraced': (draft, { jobs }) => ({
+    jobs: jobs.flatMap((request, index) => addOnce(draft, request, index)),
+  }),
   'jobs.releaseDeduplication': (draft, { queue, id }) => {
     dropEndedWindows(draft);
     const held = findKey(draft, queue, id);
@@ -111,6 +116,8 @@ function randomRequest(random: Random, context: GeneratorContext): Request {
 
 /** Generates an operation that needs `jobExtensionsLevel`. */
 export function randomExtension(random: Random, context: GeneratorContext): Operation {
+  if ((context.level ?? 0) >= jobParityLevel && random.chance(0.5))
+    return randomGroupOperation(random, context);
   const roll = random.next();
   const queue = random.pick(queueNames);
   const { id, token } = randomJob(random, context);

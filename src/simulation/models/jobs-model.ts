@@ -23,6 +23,7 @@ import {
 } from './jobs-data.ts';
 import { dropEndedWindows, extensionOperations } from './jobs-extensions.ts';
 import { randomJob, randomOperation } from './jobs-generators.ts';
+import { countGroupClaim, groupOperations, mayGroupClaim } from './jobs-groups.ts';
 import { jobsQueries } from './jobs-reads.ts';
 import type { MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft, withKey } from './model-draft.ts';
@@ -40,8 +41,10 @@ function findNextJob(draft: ModelDraft, queue: string): JobRecord | undefined {
   const { window } = getJobsData(draft).queues.get(queue) ?? {};
   const isRateExhausted = rate !== undefined && window !== undefined && window.count >= rate.count;
   if (isRateExhausted && window.sinceMs + rate.perMs > draft.at.nowMs) return undefined;
-  const eligibleJobs = queueJobs.filter(({ state, group }) => {
+  const eligibleJobs = queueJobs.filter(job => {
+    const { state, group } = job;
     const runningCount = claimedJobs.filter(item => item.group === group).length;
+    if (!mayGroupClaim(draft, job)) return false;
     return state === 'ready' && runningCount < (groupConcurrency ?? Number.POSITIVE_INFINITY);
   });
   const topPriority = Math.max(...eligibleJobs.map(({ priority }) => priority));
@@ -95,6 +98,7 @@ function claimJob(
   const dueAtMs = Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
   const claimedRun = { ...run, attempt: run.attempt + 1, token, claim };
   transitionJob(draft, job, { state: 'claimed', sortKey: token, dueAtMs, run: claimedRun });
+  countGroupClaim(draft, job);
   const { lastServed, queues } = getJobsData(draft);
   const otherJobs = listJobs(draft).filter(
     item => item.queue === queue && item.group !== job.group && isReadyOrClaimed(item),
@@ -117,8 +121,16 @@ function claimJob(
 function applySettle(draft: ModelDraft, job: JobRecord, request: SettleRequest): void {
   const { claim, attempt } = job.run;
   if (claim === undefined) return;
-  if (request.type === 'fail') failJob(draft, job, 'failed', request);
-  else if (request.type === 'complete') {
+  if (request.type === 'fail' || request.type === 'failWithDetails')
+    failJob(draft, job, 'failed', request);
+  else if (request.type === 'postpone') {
+    const run = { ...job.run, attempt: attempt - 1, claim: undefined };
+    transitionJob(draft, job, {
+      state: 'scheduled',
+      dueAtMs: draft.at.nowMs + request.delayMs,
+      run,
+    });
+  } else if (request.type === 'complete') {
     transitionJob(draft, job, {
       state: 'done',
       run: { ...endAttempt(draft, job, 'done'), result: request.result },
@@ -161,7 +173,8 @@ function settleEndedClaim(
     release: !isLastAttempt,
     heartbeat: false,
   };
-  return isRetryByType[request.type] ? 'accepted' : 'stale';
+  const type = request.type === 'postpone' ? 'release' : request.type;
+  return isRetryByType[type === 'failWithDetails' ? 'fail' : type] ? 'accepted' : 'stale';
 }
 
 function settleJob(draft: ModelDraft, request: SettleRequest) {
@@ -279,10 +292,13 @@ export const jobsModel: MachineModel<'jobs'> = {
     queues: new Map(),
     lastServed: new Map(),
     keys: [],
+    groupRules: new Map(),
+    groupWindows: new Map(),
     logs: new Map(),
   }),
   operations: {
     ...extensionOperations,
+    ...groupOperations,
     'jobs.add': (draft, { jobs }) => addAll(draft, jobs),
     'jobs.claim': (draft, { takers: claimRequests }) => ({
       tokens: claimRequests.flatMap(item => claimJobs(draft, item)),

@@ -11,6 +11,7 @@ function toJobDetails(draft: ModelDraft, job: JobRecord) {
     expiresAtMs: _expiresAtMs,
     flow,
     nextChildToNotify: _nextChildToNotify,
+    notes: _notes,
     ...rest
   } = job;
   const parents = flow?.parents ?? [];

@@ -83,8 +83,9 @@ export const permissionTable = {
     row('journal.append', writers, ['journal:write']),
     row('jobs.add', writers, ['queues:submit:app/']),
     row('jobs.claim jobs.settle jobs.finish jobs.log', writers, ['queues:work:app/']),
-    row('jobs.addDeduplicated', writers, ['queues:submit:app/']),
+    row('jobs.addDeduplicated jobs.addTraced', writers, ['queues:submit:app/']),
     row('jobs.delete jobs.clean jobs.releaseDeduplication', writers, ['queues:manage:app/']),
+    row('jobs.configureGroups', writers, ['queues:manage:app/']),
     row('jobs.claim', writers, ['queues:work:app/', 'queues:work:b/'], {
       takers: [{ id: 'x', queues: ['b/q'] }],
     }),
@@ -152,7 +153,9 @@ export const permissionTable = {
     row('jobs.queues jobs.workers', monitors, ['queues:read'], allQueues),
     row('jobs.queuePage jobs.workerPage', monitors, ['queues:read']),
     row('jobs.queuePage', monitors, ['queues:read:app/'], { prefix: 'app/' }),
-    row('jobs.activity', monitors, ['queues:read:app/'], { queues: ['app/q', 'app/r'] }),
+    row('jobs.activity jobs.groupRules', monitors, ['queues:read:app/'], {
+      queues: ['app/q', 'app/r'],
+    }),
     row('services.list services.get services.instances', `${readers} server`, ['services:read']),
     row('services.decisions services.volumes services.routes', `${readers} server`, [
       'services:read',

@@ -62,6 +62,7 @@ function checkSeed(seed: number, hasExtensions: boolean): string | undefined {
       holder: `w${random.below(3)}`,
       value: `${step}`,
       ttlMs,
+      level: seed % 2 === 0 ? supportedFeatureLevel : 0,
     };
     const transactions = Array.from({ length: 1 + random.below(3) }, (_, index) =>
       randomTransaction(random, { ...context, value: `${step}/${index}` }, hasExtensions),
