@@ -5,6 +5,7 @@ import type { EventLevel } from '../common/events/messages.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { extractHostNames, getExposureWarning } from '../gateway/http/guards/host-check.ts';
 import { getServerContext } from '../server/core/server-context.ts';
+import { createLocalServer } from '../server/rpc/local-server.ts';
 import type { RunningServer } from '../server/run-server.ts';
 import { warnAboutShortHistory } from './core/history-warning.ts';
 import { LeaderLink } from './core/leader-link.ts';
@@ -37,7 +38,7 @@ export async function startEtcd(server: RunningServer, options: EtcdOptions): Pr
   const advertisedHost =
     [host, configuration.nodes[context.nodeId]?.host ?? host].find(name => !isWildcard(name)) ??
     hostname();
-  const member = new EtcdMember(context, new LeaderLink(configuration, context.nodeId));
+  const member = new EtcdMember(context, new LeaderLink(configuration, createLocalServer(context)));
   const api = new EtcdApi(member);
   const listener = new EtcdListener(api, {
     connectionsMax: configuration.limits.httpConnectionsMax,

@@ -10,6 +10,7 @@ import type {
   QueryName,
 } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import type { LocalServer } from '../../transport/local/local-server.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
 import { fromAbortReason } from '../wire/errors.ts';
 
@@ -19,22 +20,24 @@ export const requestTimeoutMs = 7000;
 export type ResultOf<Op extends Operation['op']> = Extract<OperationResult, { readonly op: Op }>;
 
 /**
- * Sends a member's writes and queries to the leader, which may be the member itself. The writes of
- * one event-loop iteration form one log entry. Their session makes it safe to resend them, so a
- * change of leader delays a write instead of failing it.
+ * Sends a member's writes and queries to the leader, without a socket if that is the member itself.
+ * The writes of one event-loop iteration form one log entry. Their session makes it safe to resend
+ * them, so a change of leader delays a write instead of failing it.
  */
 export class LeaderLink {
   readonly #links: ClusterLinks;
 
-  constructor(configuration: LoadedConfiguration, name: string) {
-    this.#links = new ClusterLinks({
+  constructor(configuration: LoadedConfiguration, localServer: LocalServer) {
+    const identity = { kind: 'server', name: localServer.id } as const;
+    const options = {
       clusterName: configuration.clusterName,
       servers: listSeedServers(configuration),
       pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
       stallMs: configuration.timing.electionMs,
       connectsAtOnce: false,
-      security: buildClientSecurity(configuration, { identity: { kind: 'server', name } }),
-    });
+      security: buildClientSecurity(configuration, { identity }),
+    };
+    this.#links = new ClusterLinks(options, localServer);
   }
 
   /** Resolves with the result and its log index. An undefined token acts as the server itself. */
