@@ -117,6 +117,7 @@ const initPullState = (now: MonotonicMs): PullState => ({
   streamCount: 0,
   deniedSources: new Map(),
   lastAtHeartbeats: [noPosition, noPosition],
+  awaitsCommitsUntil: distantPast,
 });
 
 /**

@@ -14,9 +14,15 @@ import { advanceRecovery, learnRecoveryTarget } from './recovery/log-loss.ts';
 import { haltAfterRollback } from './recovery/rollback-detection.ts';
 import { onPersisted } from './replication/append.ts';
 import { adoptCommit, advanceApply, advanceCommit } from './replication/commit.ts';
+import { onCommitWaiters } from './replication/commit-waiters.ts';
 import { onCompacted, onSnapshotFetched } from './replication/install-snapshot.ts';
 import { onPropose } from './replication/proposals.ts';
-import { onPullBatch, onPullRefused, openPullStream } from './replication/pull-entries.ts';
+import {
+  onPullBatch,
+  onPullRefused,
+  openPullStream,
+  requestCommitNotices,
+} from './replication/pull-entries.ts';
 import {
   onEntriesRead,
   onPullEntries,
@@ -66,6 +72,9 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
     case 'read':
       onRead(replica, context, event.id);
       break;
+    case 'commitWaiters':
+      onCommitWaiters(replica, event.hasWaiters, context.now);
+      break;
     case 'transferLeadership':
       onTransferLeadership(replica, context, event);
       break;
@@ -83,16 +92,10 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
       replica.stateBytes = event.stateBytes ?? 0;
       break;
     case 'diskMeasured':
-      replica.ownFact.diskRoom = event.room;
-      break;
     case 'note':
-      replica.ownFact.note = event.note;
-      break;
     case 'hashNote':
-      replica.ownFact.hashNote = event.note;
-      break;
     case 'machines':
-      replica.ownFact.machines = event;
+      onGossipEvent(replica, event);
       break;
     case 'probe':
       if (replica.peers.has(event.peer)) sendHeartbeat(context, event.peer);
@@ -148,6 +151,25 @@ function handleStorageEvent(replica: Replica, context: StepContext, event: Stora
       break;
     default:
       unreachable(event);
+  }
+}
+
+function onGossipEvent(
+  { ownFact }: Replica,
+  event: Extract<Event, { type: 'diskMeasured' | 'note' | 'hashNote' | 'machines' }>,
+): void {
+  switch (event.type) {
+    case 'diskMeasured':
+      ownFact.diskRoom = event.room;
+      break;
+    case 'note':
+      ownFact.note = event.note;
+      break;
+    case 'hashNote':
+      ownFact.hashNote = event.note;
+      break;
+    case 'machines':
+      ownFact.machines = event;
   }
 }
 
@@ -248,6 +270,7 @@ function advanceReplica(replica: Replica, context: StepContext): void {
   advanceApply(replica, context);
   ensureSyncSource(replica, context);
   servePullers(replica, context);
+  requestCommitNotices(replica, context);
   reportPositions(replica, context);
 }
 

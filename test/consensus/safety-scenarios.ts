@@ -61,6 +61,16 @@ function electedWith(vote: Parameters<typeof fact>[1]): Replica {
 
 const leases: readonly Scenario[] = [
   {
+    title: 'a follower does not apply an entry that the leader’s lease reads would still miss',
+    holds: () => {
+      const server = replica({ terms: [1, 1] });
+      const leader = { term: 1, role: 'leader', leader: nodeId('n1'), commit: at(1, 1) } as const;
+      const round = { seen: { term: 1 as Term, round: 1 }, durable: at(1, 2) };
+      receiveFacts(server, 10, nextFact('n1', { ...leader, ...round }));
+      return server.leader === 'n1' && server.durableIndex === 2 && server.applyIndex === 1;
+    },
+  },
+  {
     title: 'a new leader commits nothing until the leases reported by its voters expire',
     holds: () => {
       const server = electedWith({ olderLeaseMs: 500 });

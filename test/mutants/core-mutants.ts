@@ -22,6 +22,18 @@ export const coreMutants: readonly Mutant[] = [
     ),
   ),
   mutant(
+    'a follower commits an entry that it and the leader hold durably',
+    inFile(
+      'consensus/step.ts',
+      '    adoptCommit(replica, context, replica.pendingCommit);\n',
+      `    adoptCommit(replica, context, replica.pendingCommit);
+    const held = replica.facts.get(replica.leader)?.fact.durable;
+    if (replica.peers.size === 2 && held?.term === replica.term && held.index <= replica.durableIndex)
+      adoptCommit(replica, context, held);
+`,
+    ),
+  ),
+  mutant(
     'an ack counts by index regardless of the term of the entry',
     inFile(commit, ' && fact.durable.term === replica.term;', ';'),
   ),

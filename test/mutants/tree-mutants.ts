@@ -67,7 +67,11 @@ export const treeMutants: readonly Mutant[] = [
   ),
   treeMutant(
     'every change is relayed at once in a large cluster',
-    inFile(relay, 'const relaysAll = !usesTree(replica);', 'const relaysAll = true;'),
+    inFile(
+      relay,
+      "const relaysAll = !isTree && body.type !== 'pullBatch';",
+      'const relaysAll = true;',
+    ),
   ),
   treeMutant(
     'an overloaded server keeps its configured timeouts',

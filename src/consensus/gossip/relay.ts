@@ -9,8 +9,9 @@ import { isSearching } from './contacts.ts';
 /*
  * Chooses the facts that a message relays. Every fact changes in each heartbeat round, so relaying
  * all changes would make messages grow with the cluster. A large cluster relays at once only what
- * others act on, and refreshes the rest a few at a time along the replication tree. Withholding a
- * fact is equivalent to losing a message, so no safety rule depends on this choice.
+ * others act on, and refreshes the rest a few at a time along the replication tree. In any cluster,
+ * a batch of entries leaves routine changes to the heartbeats. Withholding a fact is equivalent to
+ * losing a message, so no safety rule depends on this choice.
  */
 
 /**
@@ -30,10 +31,12 @@ export function selectRelayedFacts(
   now: MonotonicMs,
 ): KnownFact[] {
   const { facts, identity, config, leader } = replica;
-  const relaysAll = !usesTree(replica);
+  const isTree = usesTree(replica);
+  // Every write changes every fact, and followers would send the relayed ones back in their reports.
+  const relaysAll = !isTree && body.type !== 'pullBatch';
   // Acknowledgements travel toward the leader. Without one, votes must travel everywhere.
   const relaysVoters =
-    !relaysAll && (isSearching(replica, now) || chooseReportTarget(replica, now) === peer.id);
+    isTree && (isSearching(replica, now) || chooseReportTarget(replica, now) === peer.id);
   const urgentFacts: KnownFact[] = [];
   const routineFacts: KnownFact[] = [];
   for (const knownFact of facts.values()) {

@@ -22,6 +22,7 @@ import type {
   PullRefused,
 } from '../state/types.ts';
 import { append, truncate } from './append.ts';
+import { awaitsCommits } from './commit-waiters.ts';
 import { startSnapshotFetch } from './install-snapshot.ts';
 import { recordBatchLatency } from './pull-timeout.ts';
 import { dropSource } from './sync-source.ts';
@@ -50,6 +51,7 @@ export function openPullStream(
     isMatched: false,
     consumedBytes: 0,
     ackedBytes: 0,
+    awaitsCommits: false,
     requestedAt: step.now,
     heardAt: isSameSource ? (replica.pulling.stream?.heardAt ?? step.now) : step.now,
     openedAt: step.now,
@@ -61,6 +63,7 @@ export function openPullStream(
 }
 
 function sendPullRequest(replica: Replica, step: StepContext, pullStream: PullStream): void {
+  pullStream.awaitsCommits = awaitsCommits(replica, step.now);
   const body: PullEntries = {
     type: 'pullEntries',
     pullId: pullStream.pullId,
@@ -68,6 +71,7 @@ function sendPullRequest(replica: Replica, step: StepContext, pullStream: PullSt
     logGeneration: replica.log.generation,
     consumedBytes: pullStream.consumedBytes,
     windowBytes: replica.limits.pullWindowBytes,
+    awaitsCommits: pullStream.awaitsCommits,
   };
   pullStream.ackedBytes = pullStream.consumedBytes;
   pullStream.requestedAt = step.now;
@@ -92,6 +96,16 @@ export function keepPullAlive(replica: Replica, step: StepContext): void {
     !pullStream.isMatched && step.now - pullStream.requestedAt >= 2 * timings.heartbeatIntervalMs;
   if (isWindowUpdateDue || isKeepaliveDue || isUnanswered)
     sendPullRequest(replica, step, pullStream);
+}
+
+/**
+ * Tells the source as soon as this server begins to await commits. The periodic request tells it
+ * of the end, and repairs a lost request.
+ */
+export function requestCommitNotices(replica: Replica, step: StepContext): void {
+  const { stream } = replica.pulling;
+  if (stream === undefined || !stream.isMatched || stream.awaitsCommits) return;
+  if (awaitsCommits(replica, step.now)) sendPullRequest(replica, step, stream);
 }
 
 /** Returns the current pull stream if the reply belongs to it. */

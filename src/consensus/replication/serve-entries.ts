@@ -38,6 +38,7 @@ export function onPullEntries(
   if (puller?.pullId === request.pullId) {
     puller.consumedBytes = Math.max(puller.consumedBytes, request.consumedBytes);
     puller.windowBytes = request.windowBytes;
+    puller.awaitsCommits = request.awaitsCommits === true;
     puller.heardAt = step.now;
     return;
   }
@@ -87,6 +88,7 @@ function openStream(replica: Replica, step: StepContext, from: NodeId, request: 
     consumedBytes: request.consumedBytes,
     windowBytes: request.windowBytes,
     sentCommitIndex: 0 as LogIndex,
+    awaitsCommits: request.awaitsCommits === true,
     // Forces an immediate first batch. Even an empty one confirms that the logs match.
     sentAt: Number.NEGATIVE_INFINITY as Puller['sentAt'],
     heardAt: step.now,
@@ -188,12 +190,14 @@ function getKeepaliveIntervalMs(replica: Replica, { sentAt }: Puller): number {
 }
 
 /** Returns when the follower must be sent the new commit position, even without new entries. */
-function commitUpdateDeadline(replica: Replica, { sentCommitIndex, sentAt }: Puller): number {
+function commitUpdateDeadline(replica: Replica, puller: Puller): number {
+  const { sentCommitIndex, sentAt, awaitsCommits } = puller;
   const { commit, log, timings } = replica;
   if (commit.index <= sentCommitIndex) return Number.POSITIVE_INFINITY;
   // In a busy tree, the next batch is about to carry the position to every follower anyway.
   const isBusyTree = usesTree(replica) && log.lastIndex > commit.index;
-  return sentAt + timings.heartbeatIntervalMs / (isBusyTree ? 4 : 20);
+  if (isBusyTree) return sentAt + timings.heartbeatIntervalMs / 4;
+  return awaitsCommits ? sentAt : sentAt + timings.heartbeatIntervalMs / 20;
 }
 
 /** Returns when a held batch or a commit position must next be sent to a follower. */

@@ -22,6 +22,8 @@ export type Event =
   | { readonly type: 'pauseTimestamps'; readonly durationMs: number }
   /** Requests a ReadIndex: the index to apply before serving a linearizable read. */
   | { readonly type: 'read'; readonly id: number }
+  /** The first request on this server began to wait for commits, or the last one ended. */
+  | { readonly type: 'commitWaiters'; readonly hasWaiters: boolean }
   /** Transfers leadership to the voter `to`, or to the most up-to-date voter if it is undefined. */
   | { readonly type: 'transferLeadership'; readonly id: number; readonly to: NodeId | undefined }
   | {

@@ -63,6 +63,8 @@ export type PullEntries = {
   readonly consumedBytes: number;
   /** The maximum bytes that the source may have in flight. */
   readonly windowBytes: number;
+  /** Whether the source should send each new commit position at once. Absent means false. */
+  readonly awaitsCommits?: boolean;
 };
 /**
  * A batch of entries from a sync source.

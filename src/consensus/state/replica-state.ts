@@ -93,6 +93,8 @@ export type Puller = {
   windowBytes: number;
   /** The commit index last sent to the follower. */
   sentCommitIndex: LogIndex;
+  /** Whether the follower has asked for each new commit position at once. */
+  awaitsCommits: boolean;
   sentAt: MonotonicMs;
   heardAt: MonotonicMs;
   /** Whether a disk read for this follower is in progress. */
@@ -123,6 +125,8 @@ export type PullStream = {
   consumedBytes: number;
   /** The value of `consumedBytes` last sent to the source. */
   ackedBytes: number;
+  /** The value of `awaitsCommits` last sent to the source. */
+  awaitsCommits: boolean;
   requestedAt: MonotonicMs;
   heardAt: MonotonicMs;
   /** When this stream was opened. */
@@ -276,6 +280,8 @@ export type PullState = {
   readonly deniedSources: Map<NodeId, MonotonicMs>;
   /** Our last log position at each of the last two heartbeats, oldest first. */
   lastAtHeartbeats: readonly [Position, Position];
+  /** Until when this server needs commit notices without delay (see commit-waiters.ts). */
+  awaitsCommitsUntil: MonotonicMs;
 };
 
 /** A pull request from a follower that is slightly ahead of us. It waits for us to catch up. */

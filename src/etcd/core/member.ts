@@ -123,9 +123,15 @@ export class EtcdMember {
     caller: EtcdCaller,
     operation: Op,
   ): Promise<ResultOf<Op['op']>> {
-    const { result, index } = await this.leader.write(operation, caller.forwarded);
-    if (index > this.context.applyLoop.state.appliedIndex) await this.#whenApplied(index);
-    return result;
+    // Ask now, so that the commit notice arrives together with the leader's response.
+    const stopAwaiting = this.#isLeader ? undefined : this.context.requests.awaitCommits();
+    try {
+      const { result, index } = await this.leader.write(operation, caller.forwarded);
+      if (index > this.context.applyLoop.state.appliedIndex) await this.#whenApplied(index);
+      return result;
+    } finally {
+      stopAwaiting?.();
+    }
   }
 
   async transact(caller: EtcdCaller, steps: readonly Step[]): Promise<TxnOutcome> {
@@ -149,8 +155,12 @@ export class EtcdMember {
     this.leader.close();
   }
 
+  get #isLeader(): boolean {
+    return this.context.host.view().role === 'leader';
+  }
+
   async #catchUp(): Promise<void> {
-    if (this.context.host.view().role === 'leader') {
+    if (this.#isLeader) {
       const isConfirmed = await new Promise(resolve => {
         this.#readBarrier.read(
           leaseRead,

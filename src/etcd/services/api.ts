@@ -43,7 +43,7 @@ export class EtcdApi {
   constructor(member: EtcdMember) {
     const { host, requests, repair } = member.context;
     this.member = member;
-    this.#hub = new WatchHub(() => member.states);
+    this.#hub = new WatchHub(() => member.states, requests);
     this.#services = { member, hub: this.#hub, queues: new WaitQueues(member, this.#hub) };
     this.#unsubscribers = [
       requests.onAdvance(() => this.#hub.sync()),

@@ -1,6 +1,7 @@
 import { endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
 import { binarySearch } from '../../common/collections/binary-search.ts';
 import { mebibyte } from '../../common/types.ts';
+import type { PendingRequests } from '../../host/core/pending-requests.ts';
 import type { States } from '../../machines/contract/draft.ts';
 import { getLeasesState } from '../../machines/etcd/leases.ts';
 import { getKeysState } from '../../machines/etcd/state.ts';
@@ -48,6 +49,7 @@ export type EventPage = {
  */
 export class WatchHub {
   readonly #getStates: () => States;
+  readonly #requests: Pick<PendingRequests, 'awaitCommits'>;
   readonly #byKey = new Map<string, Set<Subscription>>();
   readonly #ranges = new Set<Subscription>();
   readonly #senders = new Set<Sender>();
@@ -57,7 +59,8 @@ export class WatchHub {
   #revision = 0;
   #isScheduled = false;
 
-  constructor(getStates: () => States) {
+  constructor(getStates: () => States, requests: Pick<PendingRequests, 'awaitCommits'>) {
+    this.#requests = requests;
     this.#getStates = getStates;
   }
 
@@ -92,7 +95,9 @@ export class WatchHub {
     if (isSingleKey) this.#byKey.set(start, subscriptions);
     subscriptions.add(subscription);
     this.#size += 1;
+    const stopAwaiting = this.#requests.awaitCommits();
     return () => {
+      stopAwaiting();
       this.#size -= 1;
       subscriptions.delete(subscription);
       if (isSingleKey && subscriptions.size === 0) this.#byKey.delete(start);

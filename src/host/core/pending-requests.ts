@@ -43,6 +43,7 @@ export class PendingRequests {
   readonly #host: Host;
   readonly #timers: Pick<Timers, 'after'>;
   #lastRequestId = 0;
+  #commitWaiterCount = 0;
   readonly #requestsById = new Map<number, PendingRequest>();
   readonly #advanceListeners = new Set<() => void>();
   readonly #proposingListeners = new Set<() => void>();
@@ -126,8 +127,10 @@ export class PendingRequests {
       run(index <= appliedIndex);
       return;
     }
+    const stopAwaiting = this.awaitCommits();
     const finishWait = (isApplied: boolean): void => {
       cancelTimer();
+      stopAwaiting();
       waiters.delete(waiter);
       run(isApplied);
     };
@@ -136,6 +139,26 @@ export class PendingRequests {
     const cancelTimer = this.#timers.after(Math.min(waitMaxMs, applyTimeoutMs), () =>
       finishWait(false),
     );
+  }
+
+  /**
+   * Asks the sync source to send each new commit position at once, until the returned function is
+   * called. A follower otherwise learns of a commit up to a twentieth of a heartbeat interval late.
+   */
+  awaitCommits(): () => void {
+    let isWaiting = true;
+    this.#commitWaiterCount += 1;
+    if (this.#commitWaiterCount === 1) this.#reportCommitWaiters();
+    return () => {
+      if (!isWaiting) return;
+      isWaiting = false;
+      this.#commitWaiterCount -= 1;
+      if (this.#commitWaiterCount === 0) this.#reportCommitWaiters();
+    };
+  }
+
+  #reportCommitWaiters(): void {
+    this.#host.dispatch({ type: 'commitWaiters', hasWaiters: this.#commitWaiterCount > 0 });
   }
 
   subscribe(session: number, subscriber: AckSubscriber): () => void {

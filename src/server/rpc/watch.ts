@@ -97,6 +97,7 @@ function streamChanges<Name extends WatchName>(
     }
   };
   const unsubscribe = requests.onAdvance(advance);
+  const stopAwaiting = requests.awaitCommits();
   // A server without a leader sends no pings, so that its clients time out and fail over.
   const pingTimer = setInterval(() => {
     if (host.view().leader !== undefined) machineWatch.ping();
@@ -107,6 +108,7 @@ function streamChanges<Name extends WatchName>(
     stopRepairListener();
     stopMonitoring();
     clearInterval(pingTimer);
+    stopAwaiting();
     unsubscribe();
   };
   call.on('cancelled', stop);

@@ -212,6 +212,7 @@ export class ServerEndpoint {
     const request = { name: 'keys', filter, after } as const;
     const watch = new MachineWatch(watcher, machine, request, watchLimits);
     const unsubscribe = requests.onAdvance(() => watch.advance());
+    const stopAwaiting = requests.awaitCommits();
     watch.ping();
     watch.advance();
     let isStopped = false;
@@ -220,6 +221,7 @@ export class ServerEndpoint {
       drained: () => process.runIfAlive(() => isStopped || watch.advance()),
       stop: () => {
         isStopped = true;
+        process.runIfAlive(stopAwaiting);
         unsubscribe();
       },
     };

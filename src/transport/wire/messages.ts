@@ -65,6 +65,7 @@ export function readPullEntries(wire: WireRequest): PullEntries {
     logGeneration: requireCount(wire.logGeneration, 'logGeneration'),
     consumedBytes: requireCount(wire.consumedBytes, 'consumedBytes'),
     windowBytes: requireCount(wire.windowBytes, 'windowBytes'),
+    awaitsCommits: wire.awaitsCommits,
   };
 }
 
