@@ -1,5 +1,7 @@
 import { exitWithError } from '../../src/cli/support/fail.ts';
 import { benchZones } from '../zones/run.ts';
+import { benchLatency } from './comparison/latency.ts';
+import { benchRegression } from './comparison/regression.ts';
 import { benchFailover } from './failover.ts';
 import { benchJobs } from './jobs.ts';
 import { benchManyJobs } from './many-jobs.ts';
@@ -11,14 +13,16 @@ import { benchSimulatedScale } from './simulated-scale.ts';
 /*
  * Entry point for the benchmarks that run real clusters: `npm run bench -- jobs`, `-- many-jobs
  * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones`, `-- scale`,
- * `-- simulated-scale` and `-- report`.
+ * `-- simulated-scale`, `-- latency`, `-- regression` and `-- report`.
  */
 
 const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>> = {
   failover: benchFailover,
   jobs: benchJobs,
+  latency: benchLatency,
   'many-jobs': benchManyJobs,
   moves: benchMoves,
+  regression: benchRegression,
   report: benchReport,
   scale: benchScale,
   services: benchServices,

@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { percentile } from '../../src/cli/tools/evaluation/trial-result.ts';
 import { etcdStatus } from '../fixtures/etcd.ts';
 import { EtcdServers } from '../fixtures/etcd-servers.ts';
+import { buildRelease, type Release } from '../fixtures/release-build.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
@@ -13,11 +14,11 @@ import { formatMedian, print } from './measure.ts';
  */
 
 /** SIGSTOP acts like a network partition: the process neither responds nor refuses connections. */
-const faults = ['kill -9', 'SIGSTOP', 'transfer'] as const;
+export const faults = ['kill -9', 'SIGSTOP', 'transfer'] as const;
 type Fault = (typeof faults)[number];
 
 /** A cluster whose leader the benchmark removes. */
-type FailoverTarget = {
+export type FailoverTarget = {
   readonly name: string;
   /** Sends one put and resolves to true if it is acknowledged. */
   put(): Promise<boolean>;
@@ -35,12 +36,17 @@ const putTimeoutMs = 10_000;
  */
 const settleMs = 500;
 
-async function startGossipRaft(timing: 'default' | 'fast'): Promise<FailoverTarget> {
+/** Starts this build, or a release. */
+export async function startGossipRaft(
+  timing: 'default' | 'fast',
+  release?: Release,
+): Promise<FailoverTarget> {
   const scope = new TeardownScope();
-  const cluster = await TestCluster.start(scope, { timing });
+  const program = release && buildRelease(release).main;
+  const cluster = await TestCluster.start(scope, { timing }, program);
   let oldLeader = '';
   return {
-    name: `gossip-raft, ${timing}`,
+    name: release ?? `gossip-raft, ${timing}`,
     put: () => tryPost(`${cluster.url}/put_all`, [{ text: 'x' }]),
     depose: async fault => {
       oldLeader = await cluster.leader();
@@ -49,7 +55,7 @@ async function startGossipRaft(timing: 'default' | 'fast'): Promise<FailoverTarg
       else await transferLeadership(`${cluster.url}/v1/leader/transfer`, {});
     },
     heal: async fault => {
-      if (fault === 'kill -9') cluster.startServer(oldLeader);
+      if (fault === 'kill -9') cluster.startServer(oldLeader, [], program);
       else cluster.signal(oldLeader, 'SIGCONT');
       await cluster.waitForHealth('GREEN');
     },
@@ -108,7 +114,7 @@ async function tryPost(url: string, body: object): Promise<boolean> {
 }
 
 /** The longest time without an acknowledged put around a fault, in milliseconds. */
-async function measureWriteGap(target: FailoverTarget, fault: Fault): Promise<number> {
+export async function measureWriteGap(target: FailoverTarget, fault: Fault): Promise<number> {
   const ackedAtMs: number[] = [];
   const attempt = async (): Promise<void> => {
     if (await target.put()) ackedAtMs.push(performance.now());

@@ -1,3 +1,4 @@
+import { EventEmitter, once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { median } from './measure.ts';
@@ -21,6 +22,8 @@ import {
 const seconds = 4;
 const warmUpMs = 1000;
 const rounds = 3;
+/** Lets the worker finish one job and wait for the next, also with the delays of `--cloud`. */
+const idleMs = 15;
 
 type Measurement = { readonly perSecond: number; readonly cpuUs: number };
 type Workload = { readonly label: string; run(target: QueueTarget): Promise<Measurement> };
@@ -73,23 +76,30 @@ const addWorkload = (clients: number, perRequest: number): Workload => ({
 });
 
 /** Times a fixed backlog, so that each system does the same work. The queue must be empty. */
+export async function drainBacklog(
+  target: QueueTarget,
+  jobCount: number,
+  slots: WorkerSlots,
+): Promise<Measurement> {
+  for (let left = jobCount; left > 0; left -= 1000) await target.add(Math.min(left, 1000));
+  let startedCount = 0;
+  const events = new EventEmitter();
+  const [started, ended] = [once(events, 'first'), once(events, 'last')];
+  const close = await target.work(slots, () => {
+    startedCount += 1;
+    if (startedCount === 1) events.emit('first');
+    if (startedCount === jobCount) events.emit('last');
+  });
+  // The time that a worker takes to connect is not part of its rate.
+  await started;
+  const measured = await measureRate(target, () => startedCount, ended);
+  await close();
+  return measured;
+}
+
 const processWorkload = (jobCount: number, slots: WorkerSlots): Workload => ({
   label: `process ${jobCount.toLocaleString('en')} jobs, concurrency ${slots.concurrency}, prefetch ${slots.prefetch}`,
-  run: async target => {
-    for (let added = 0; added < jobCount; added += 1000) await target.add(1000);
-    let startedCount = 0;
-    let onLastJob = (): void => undefined;
-    const ended = new Promise<void>(resolve => {
-      onLastJob = resolve;
-    });
-    const close = await target.work(slots, () => {
-      startedCount += 1;
-      if (startedCount === jobCount) onLastJob();
-    });
-    const measured = await measureRate(target, () => startedCount, ended);
-    await close();
-    return measured;
-  },
+  run: target => drainBacklog(target, jobCount, slots),
 });
 
 const combinedWorkload: Workload = {
@@ -118,23 +128,34 @@ const workloads = [
   addWorkload(8, 100),
 ];
 
+/**
+ * Starts a worker, and returns a function that adds a job to the idle queue and resolves with the
+ * milliseconds until its handler starts.
+ */
+export async function timeAddToStart(
+  target: QueueTarget,
+  scope: TeardownScope,
+): Promise<() => Promise<number>> {
+  const events = new EventEmitter();
+  const onStart = (): void => void events.emit('start', performance.now());
+  scope.teardown(await target.work({ concurrency: 1, prefetch: 0 }, onStart));
+  return async () => {
+    await wait(idleMs);
+    const addedAt = performance.now();
+    const [[startedAt]] = await Promise.all([once(events, 'start'), target.add(1)]);
+    return startedAt - addedAt;
+  };
+}
+
 /** Returns the median time from adding a job to its start on an idle queue, in milliseconds. */
 async function startLatencyMs(target: QueueTarget): Promise<number> {
-  let onStart = (): void => undefined;
-  const close = await target.work({ concurrency: 1, prefetch: 0 }, () => onStart());
+  const scope = new TeardownScope();
+  const measureMs = await timeAddToStart(target, scope);
   await wait(warmUpMs);
   const latenciesMs: number[] = [];
-  for (let iteration = 0; iteration < 200; iteration += 1) {
-    const started = new Promise<void>(resolve => {
-      onStart = resolve;
-    });
-    const addedAt = performance.now();
-    await Promise.all([target.add(1), started]);
-    latenciesMs.push(performance.now() - addedAt);
-    await wait(5);
-  }
-  await close();
-  return latenciesMs.sort((a, b) => a - b)[latenciesMs.length >> 1] ?? 0;
+  while (latenciesMs.length < 200) latenciesMs.push(await measureMs());
+  await scope.end();
+  return median(latenciesMs);
 }
 
 const baselines = [

@@ -45,7 +45,7 @@ export async function startNats(scope: TeardownScope): Promise<QueueTarget | und
   // NATS before 2.10 cannot fsync every write, so its durability is weaker than ours.
   const syncsAlways = Number(version[1]) > 2 || Number(version[2]) >= 10;
   const folder = createTempDirectory(scope);
-  const { connect } = installLibrary<Nats>('nats', 2, folder);
+  const { connect } = installLibrary<Nats>('nats', 2);
   const ports = await freePorts(2 * serverCount);
   const servers = startServers(folder, ports, syncsAlways);
   for (const server of servers) killOnTeardown(scope, server);

@@ -1,12 +1,14 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { homedir, tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import { defaultRetainedCounts } from '../../src/machines/jobs/lifecycle.ts';
-import { connect, Queue, Worker } from '../../src/sdk/jobs/index.ts';
+import * as currentSdk from '../../src/sdk/jobs/index.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
+import { buildRelease, type Release } from '../fixtures/release-build.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
@@ -40,9 +42,19 @@ export const readCpuTimeUs = (children: readonly Pick<ChildProcess, 'pid'>[]): n
     return sum + ((Number(fields[11]) + Number(fields[12])) / ticksPerSecond) * 1e6;
   }, 0);
 
-/** Starts three servers. Every acknowledged job is on the disks of at least two. */
-export async function startGossipRaft(scope: TeardownScope): Promise<QueueTarget> {
-  const cluster = await TestCluster.start(scope, { timing: 'default' });
+/**
+ * Starts three servers of this build or of a release, with the matching SDK. Every acknowledged job
+ * is on the disks of at least two.
+ */
+export async function startGossipRaft(
+  scope: TeardownScope,
+  release?: Release,
+): Promise<QueueTarget> {
+  const program = release && buildRelease(release).main;
+  const cluster = await TestCluster.start(scope, { timing: 'default' }, program);
+  const { connect, Queue, Worker }: typeof currentSdk = program
+    ? await import(pathToFileURL(join(dirname(program), 'jobs.js')).href)
+    : currentSdk;
   const client = connect({ config: join(cluster.folder, 'client.json') });
   const queue = new Queue(client, 'bench');
   scope.teardown(() => {
@@ -50,7 +62,7 @@ export async function startGossipRaft(scope: TeardownScope): Promise<QueueTarget
     client.close();
   });
   return {
-    name: 'gossip-raft, 3 servers',
+    name: release ?? 'gossip-raft, 3 servers',
     add: async count => {
       const jobs = Array.from({ length: count }, () => ({ type: 'work', data: payload }));
       await queue.addBulk(jobs);
@@ -84,10 +96,18 @@ export function killOnTeardown(scope: TeardownScope, server: ChildProcess): void
   });
 }
 
-/** Installs and loads another queue's client library, which is not a dependency of this package. */
-export function installLibrary<Library>(name: string, version: number, folder: string): Library {
-  const install = ['install', '--prefix', folder, '--no-audit', '--no-fund', `${name}@${version}`];
-  execFileSync('npm', install, { stdio: 'ignore' });
+/**
+ * Loads another queue's client library, which is not a dependency of this package. The first call
+ * installs it in the user's cache directory.
+ */
+export function installLibrary<Library>(name: string, version: number): Library {
+  const cache = process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache');
+  const folder = join(cache, 'gossip-raft', 'bench', `${name}-${version}`);
+  // npm writes the lock file last.
+  if (!existsSync(join(folder, 'package-lock.json'))) {
+    const flags = ['--prefix', folder, '--no-audit', '--no-fund'];
+    execFileSync('npm', ['install', ...flags, `${name}@${version}`], { stdio: 'ignore' });
+  }
   return createRequire(join(folder, 'x.js'))(name);
 }
 
@@ -109,6 +129,8 @@ type BullMq = {
   };
 };
 
+export const loadBullMq = (): BullMq => installLibrary('bullmq', 5);
+
 /**
  * Starts BullMQ on one Redis with `appendfsync always`. Returns undefined if Redis is not
  * installed.
@@ -116,7 +138,7 @@ type BullMq = {
 export async function startBullMq(scope: TeardownScope): Promise<QueueTarget | undefined> {
   if (spawnSync('redis-server', ['--version']).status !== 0) return undefined;
   const folder = createTempDirectory(scope);
-  const bullmq = installLibrary<BullMq>('bullmq', 5, folder);
+  const bullmq = loadBullMq();
   const [port = 0] = await freePorts(1);
   const durabilityFlags = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
   const redis = spawn(

@@ -33,7 +33,9 @@ export async function runRestarts(
       await fillInBatches(count, concurrency, store.write);
       const runs: Metrics[] = [];
       for (let run = 0; run < Math.min(bench.runs, runsMax); run += 1) {
-        const restart = await restartAll(target, () => store.has(count - 1));
+        const restart = await measureRestart(target, await target.crash(), () =>
+          store.has(count - 1),
+        );
         runs.push({ ...restart, ...(target.build && (await wipeFollower(target.build))) });
       }
       return runs;
@@ -60,11 +62,12 @@ function toJournal({ build }: Target): ItemStore | undefined {
   };
 }
 
-/**
- * Kills and restarts all servers, and measures the time to a linearizable read of the last item.
- */
-async function restartAll(target: Target, hasLastItem: () => Promise<boolean>): Promise<Metrics> {
-  const startServers = await target.crash();
+/** Starts all servers, and measures the time to a linearizable read of the last item. */
+export async function measureRestart(
+  target: Target,
+  startServers: () => void,
+  hasLastItem: () => Promise<boolean>,
+): Promise<Record<'restart' | 'restartCpu' | 'memory', number>> {
   const startedAt = performance.now();
   startServers();
   await until('the last item to be readable', hasLastItem, timeoutMs);

@@ -1,0 +1,69 @@
+import { StartupError } from '../../../src/common/errors/startup-error.ts';
+import { missingRelease } from '../../fixtures/release-build.ts';
+import { singlePut } from '../bursts.ts';
+import {
+  type FailoverTarget,
+  faults,
+  measureWriteGap,
+  startGossipRaft as startFailoverTarget,
+} from '../failover.ts';
+import { type QueueTarget, startGossipRaft as startQueue } from '../queue-targets.ts';
+import { type EtcdSystem, startGossipRaft } from './etcd-systems.ts';
+import { createAddRow, createWorkerRow } from './job-rows.ts';
+import { createHttpRow, h2loadPutsRow } from './key-rows.ts';
+import { type Group, onceSchedule } from './row.ts';
+import { parseSelection, runGroups } from './run-groups.ts';
+
+const release = '0.4.0';
+const putAllRow = createHttpRow('/put_all', singlePut);
+
+const keyGroup: Group<EtcdSystem> = {
+  start: async scope => [await startGossipRaft(scope), await startGossipRaft(scope, release)],
+  rows: [
+    // The first row also warms up the code that all rows share.
+    { ...putAllRow, schedule: { ...putAllRow.schedule, warmUpMs: 10_000 } },
+    createHttpRow('/put_all', singlePut, 256),
+    createHttpRow('Key writes', { type: 'write' }),
+    createHttpRow('Lease reads', { type: 'read', consistency: 'lease' }),
+    createHttpRow('Quorum reads', { type: 'read', consistency: 'quorum' }),
+    h2loadPutsRow,
+    createHttpRow('/put_all of 100 objects', { type: 'put', objects: 100, bytes: 256 }, 16),
+    createHttpRow('Transactions of 100 writes', { type: 'transaction', writes: 100 }, 8),
+  ],
+};
+
+const jobGroup: Group<QueueTarget> = {
+  start: async scope => [await startQueue(scope), await startQueue(scope, release)],
+  rows: [createWorkerRow(50), createAddRow(1, 64), createAddRow(100, 8)],
+};
+
+const failoverGroup: Group<FailoverTarget> = {
+  start: async scope => {
+    const ours = await startFailoverTarget('default');
+    scope.teardown(() => ours.stop());
+    const old = await startFailoverTarget('default', release);
+    scope.teardown(() => old.stop());
+    return [ours, old];
+  },
+  rows: faults.map(fault => ({
+    name: `Failover after ${fault}`,
+    unit: 'ms',
+    schedule: { ...onceSchedule, turnsPerRun: 2 },
+    prepare: target => async () => {
+      const value = await measureWriteGap(target, fault);
+      await target.heal(fault);
+      return { value };
+    },
+  })),
+};
+
+/**
+ * `npm run bench -- regression [--runs N] [--rows TEXT]`: compares the throughput and failover of
+ * this build with those of the last release.
+ */
+export async function benchRegression(...args: string[]): Promise<void> {
+  const selection = parseSelection(args, [keyGroup, jobGroup, failoverGroup]);
+  const problem = missingRelease(release);
+  if (problem !== undefined) throw new StartupError(`${problem}; run git fetch --unshallow`);
+  await runGroups('regression', selection);
+}

@@ -1,0 +1,112 @@
+import { describeMachine } from '../machine.ts';
+import { formatMedian, median } from '../measure.ts';
+import { type Block, renderMarkdown } from '../render.ts';
+import type { Row, Sample } from './row.ts';
+
+/** The samples of one system, by run. */
+export type Side = { readonly name: string; readonly runs: readonly (readonly Sample[])[] };
+
+/** The sides are ours, the baseline and, if it applies, the floor. A failed row has none. */
+export type RowResult = Pick<Row<never>, 'name' | 'unit'> & {
+  readonly sides: readonly Side[];
+  readonly problem?: string;
+};
+
+type Report = {
+  readonly name: string;
+  readonly command: string;
+  readonly runs: number;
+  readonly delays: readonly (readonly [name: string, timesMs: readonly number[]])[];
+  readonly results: readonly RowResult[];
+};
+type Figure = (turns: readonly Sample[]) => number;
+
+const getValue: Figure = turns => median(turns.map(({ value }) => value));
+/** A mean, because the kernel counts CPU time in steps of 10 ms. */
+const getCpuUs: Figure = turns =>
+  turns.reduce((sum, { cpuUs = Number.NaN }) => sum + cpuUs, 0) / turns.length;
+
+/** Formats the median and range, with more decimals for smaller values. Empty if unmeasured. */
+function format(values: readonly number[]): string {
+  const middle = Math.abs(median(values));
+  if (Number.isNaN(middle)) return '';
+  return formatMedian(values, middle >= 100 || values.every(Number.isInteger) ? 0 : 2);
+}
+
+const formatFigure = (figure: Figure, side?: Side): string => format(side?.runs.map(figure) ?? []);
+
+const formatRatio = (figure: Figure, side?: Side, baseline?: Side): string =>
+  format(side?.runs.map((turns, run) => figure(turns) / figure(baseline?.runs[run] ?? [])) ?? []);
+
+/** Formats a row's result as one line of progress. */
+export function formatSummary({ unit, sides, problem }: RowResult): string {
+  if (problem !== undefined) return `failed: ${problem}`;
+  const figures = sides.map(side => `${side.name} ${formatFigure(getValue, side)}`).join(', ');
+  return `ratio ${formatRatio(getValue, sides[0], sides[1])}; ${unit}: ${figures}`;
+}
+
+export function renderReport({ name, command, runs, delays, results }: Report): string {
+  const setting = [
+    ...describeMachine().filter(([what]) => what !== 'Disk'),
+    ...delays.map(([what, timesMs]) => [what, `${formatMedian(timesMs)} ms`]),
+  ];
+  const problems = results.filter(({ problem }) => problem !== undefined);
+  const details = results.flatMap(listDetails);
+  const blocks: Block[] = [
+    { type: 'heading', level: 1, text: `Benchmark: ${name}` },
+    {
+      type: 'text',
+      text: `\`${command}\`. Each cell has the median and range of ${runs} runs. A ratio divides by the baseline's figure in the same run, so it is better below 1 for times and above 1 for rates.`,
+    },
+    { type: 'table', names: 2, rows: [['Setting', 'Value'], ...setting] },
+    { type: 'heading', level: 2, text: 'Results' },
+    buildTable(results, getValue, ({ name: row, unit }) => `${row}, ${unit}`),
+    ...problems.map(
+      ({ name: row, problem }): Block => ({ type: 'text', text: `${row} failed: ${problem}` }),
+    ),
+    { type: 'heading', level: 2, text: 'CPU per request, µs' },
+    buildTable(results, getCpuUs, ({ name: row }) => row),
+  ];
+  if (details.length > 0) {
+    const rows = [['Work', 'Figure', 'Gossip-Raft', 'Baseline'], ...details];
+    blocks.push({ type: 'heading', level: 2, text: 'Details' }, { type: 'table', names: 2, rows });
+  }
+  return renderMarkdown(blocks);
+}
+
+function buildTable(
+  results: readonly RowResult[],
+  figure: Figure,
+  getLabel: (result: RowResult) => string,
+): Block {
+  const head = [
+    'Work',
+    'Beside',
+    'Gossip-Raft',
+    'Baseline',
+    'Ratio',
+    'Floor',
+    'Ratio of the floor',
+  ];
+  const columns = results.some(({ sides }) => sides.length > 2) ? head.length : head.length - 2;
+  const rows = results
+    .filter(({ sides }) => formatFigure(figure, sides[0]) !== '')
+    .map(result => {
+      const [ours, baseline, floor] = result.sides;
+      return [
+        ...[getLabel(result), baseline?.name ?? ''],
+        ...[formatFigure(figure, ours), formatFigure(figure, baseline)],
+        formatRatio(figure, ours, baseline),
+        ...[formatFigure(figure, floor), formatRatio(figure, floor, baseline)],
+      ];
+    });
+  return { type: 'table', names: 2, rows: [head, ...rows].map(row => row.slice(0, columns)) };
+}
+
+function listDetails({ name, sides: [ours, baseline] }: RowResult): string[][] {
+  return Object.keys(ours?.runs[0]?.[0]?.details ?? {}).map(label => {
+    const getDetail: Figure = turns =>
+      median(turns.map(({ details }) => details?.[label] ?? Number.NaN));
+    return [name, label, formatFigure(getDetail, ours), formatFigure(getDetail, baseline)];
+  });
+}

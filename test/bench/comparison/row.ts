@@ -1,0 +1,104 @@
+import type { ChildProcess } from 'node:child_process';
+import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { type HttpRequest, measureSteadyRate } from '../http-load.ts';
+import { median } from '../measure.ts';
+import { readCpuTimeUs } from '../queue-targets.ts';
+
+/** The result of one turn. */
+export type Sample = {
+  /** In the unit of the row. */
+  readonly value: number;
+  /** CPU time of all servers and gateways per request. */
+  readonly cpuUs?: number;
+  /** Further figures, by label. */
+  readonly details?: Readonly<Record<string, number>>;
+};
+
+/** Measures one system for about `durationMs`, or once if the work has a fixed size. */
+export type Turn = (durationMs: number) => Promise<Sample>;
+
+export type Row<System> = {
+  readonly name: string;
+  readonly unit: 'ms' | 's' | 'per second';
+  readonly schedule: Schedule;
+  /** Returns undefined if the row does not apply to the system. `scope` ends with the row. */
+  prepare(system: System, scope: TeardownScope): Promise<Turn | undefined> | Turn | undefined;
+};
+
+/** How long each system runs. */
+export type Schedule = {
+  readonly warmUpMs: number;
+  readonly turnsPerRun: number;
+  readonly turnMs: number;
+};
+
+export type NamedSystem = { readonly name: string };
+export type Processes = readonly Pick<ChildProcess, 'pid'>[];
+
+/** Rows that share running systems. Ours comes first, and then the baseline. */
+export type Group<System extends NamedSystem = NamedSystem> = {
+  readonly rows: readonly Row<System>[];
+  start(scope: TeardownScope): Promise<readonly System[]>;
+};
+
+export const loneSchedule: Schedule = { warmUpMs: 2000, turnsPerRun: 3, turnMs: 300 };
+export const loadSchedule: Schedule = { warmUpMs: 3000, turnsPerRun: 2, turnMs: 700 };
+export const onceSchedule: Schedule = { warmUpMs: 0, turnsPerRun: 1, turnMs: 0 };
+
+export const loadClients = 64;
+
+/** Returns the duration of `run` in milliseconds. */
+export async function time(run: () => Promise<unknown>): Promise<number> {
+  const startedAt = performance.now();
+  await run();
+  return performance.now() - startedAt;
+}
+
+/** Repeats `measureMs`, one call at a time, and reports the median of its results. */
+export const createLatencyTurn =
+  (readCpuUs: () => number, measureMs: () => Promise<number>): Turn =>
+  async durationMs => {
+    const [cpuBeforeUs, endsAt] = [readCpuUs(), performance.now() + durationMs];
+    const latenciesMs: number[] = [];
+    do latenciesMs.push(await measureMs());
+    while (performance.now() < endsAt);
+    return { value: median(latenciesMs), cpuUs: (readCpuUs() - cpuBeforeUs) / latenciesMs.length };
+  };
+
+/** Repeats `send` from concurrent loops in this process, and reports the calls per second. */
+export const createRateTurn =
+  (readCpuUs: () => number, clients: number, send: () => Promise<unknown>): Turn =>
+  async durationMs => {
+    const [cpuBeforeUs, endsAt] = [readCpuUs(), performance.now() + durationMs];
+    let count = 0;
+    const repeat = async (): Promise<void> => {
+      for (; performance.now() < endsAt; count += 1) await send();
+    };
+    const elapsedMs = await time(() => Promise.all(Array.from({ length: clients }, repeat)));
+    return { value: (1000 * count) / elapsedMs, cpuUs: (readCpuUs() - cpuBeforeUs) / count };
+  };
+
+/**
+ * Adapts work that takes a count and reports a rate. The rate of one call sizes the next, and a
+ * call lasts at most about a second, because the rate of a cold system soon changes.
+ */
+export function createCountedTurn(countMin: number, run: (count: number) => Promise<Sample>): Turn {
+  let perSecond = 0;
+  return async durationMs => {
+    const callCount = Math.ceil(durationMs / 1000);
+    for (let call = 1; ; call += 1) {
+      const count = Math.round((perSecond * durationMs) / callCount / 1000);
+      const sample = await run(Math.max(countMin, count));
+      perSecond = sample.value;
+      if (call >= callCount) return sample;
+    }
+  };
+}
+
+/** Sends a request from `h2load`, and reports the requests per second. */
+export const createHttpTurn = (processes: Processes, request: HttpRequest, clients: number): Turn =>
+  createCountedTurn(4 * clients, async count => {
+    const cpuBeforeUs = readCpuTimeUs(processes);
+    const value = await measureSteadyRate(request, { clients, count });
+    return { value, cpuUs: (readCpuTimeUs(processes) - cpuBeforeUs) / count };
+  });
