@@ -48,8 +48,8 @@ export const applyMutants: readonly Mutant[] = [
     'an entry that cannot be decoded is skipped',
     inFile(
       runtime,
-      'const command = readCommand(entry, state.limits);\n',
-      'let command: Command;\n  try {\n    command = readCommand(entry, state.limits);\n  } catch {\n    state.appliedIndex = entry.index;\n    return [];\n  }\n',
+      '    if (!(error instanceof MalformedBytes)) throw error;\n',
+      "    if (!(error instanceof MalformedBytes)) throw error;\n    if (index > 0) return { type: 'raiseLevel', level: 0 };\n",
     ),
   ),
   machineMutant(
@@ -64,8 +64,8 @@ export const applyMutants: readonly Mutant[] = [
     'two requests in one entry share a revision',
     inFile(
       'machines/kv/change.ts',
-      'return { revision: newestRevision(previousState) + 1, firstIndex,',
-      'return { revision: newestRevision(previousState) + (draft.at.item === 0 ? 1 : 0), firstIndex,',
+      'newestRevision(previousState) + 1;',
+      'newestRevision(previousState) + (draft.at.item === 0 ? 1 : 0);',
     ),
   ),
   mutant(
@@ -171,6 +171,10 @@ export const applyMutants: readonly Mutant[] = [
       '  deleteLeaseKeys(draft, leases, attachedKeys);',
       '  if (draft.at.item === 0) return;\n  deleteLeaseKeys(draft, leases, attachedKeys);',
     ),
+  ),
+  mutant(
+    'a lease expires while its keep-alive waits for a paused apply loop',
+    inFile(leaseManager, 'if (!this.#context.applyLoop.isPaused) this', 'this'),
   ),
   leaseMutant(
     'a re-elected leader keeps lease timers from its earlier term',

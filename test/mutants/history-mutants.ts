@@ -100,7 +100,7 @@ export const historyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'a watch from a compacted revision silently skips changes',
-    inFile(watch, '    requireRetained(state, cursor);\n', ''),
+    inFile(watch, '  requireRetained(state, cursor);\n', ''),
   ),
   keyMutant(
     'the end of a key range is inclusive',

@@ -3,6 +3,7 @@ import { inFile, keyMutant, type Mutant } from './mutant.ts';
 const history = 'machines/kv/history.ts';
 const state = 'machines/kv/state.ts';
 const change = 'machines/kv/change.ts';
+const prepared = 'machines/kv/prepared-deletion.ts';
 const select = 'machines/kv/select.ts';
 const locks = 'machines/kv/locks.ts';
 const operations = 'machines/kv/operations.ts';
@@ -117,6 +118,22 @@ export const keyMutants: readonly Mutant[] = [
   keyMutant(
     'a lock passes on only after the keys of later leases are deleted',
     inFile('machines/kv/machine.ts', 'attachedKeys.some(isLockKey)', 'false'),
+  ),
+  keyMutant(
+    'a prepared deletion undoes the earlier writes of its entry',
+    inFile(
+      prepared,
+      'current.keys.differences(before.keys)',
+      'current.keys.differences(current.keys)',
+    ),
+  ),
+  keyMutant(
+    'a prepared deletion loses the earlier deletions of its entry',
+    inFile(prepared, 'differences(before.deleted)', 'differences(current.deleted)'),
+  ),
+  keyMutant(
+    'a prepared deletion records a second change to a key that its transaction wrote',
+    inFile(prepared, 'removal.modRevision === revision || ', ''),
   ),
   keyMutant(
     'ending two leases also deletes the keys of a lease between them',

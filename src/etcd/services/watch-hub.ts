@@ -8,7 +8,8 @@ import { getKeysState } from '../../machines/etcd/state.ts';
 import { getChangeRange } from '../../machines/kv/history.ts';
 import { compareKeys, newestRevision, oldestRevision } from '../../machines/kv/state.ts';
 import type { AliasTable } from '../../machines/leases/aliases.ts';
-import { changesAfter } from '../../machines/runtime/query.ts';
+import { ChangePage } from '../../machines/runtime/change-page.ts';
+import { changesInParts } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter } from '../../machines/runtime/registry.ts';
 import { TimeSlice } from '../core/time-slice.ts';
 import { toKeyValue } from '../wire/key-value.ts';
@@ -36,12 +37,8 @@ export type Sender = {
   fail(error: unknown): void;
 };
 
-export type EventPage = {
-  /** Each event, encoded as a WatchResponse without other fields. */
-  readonly events: readonly Uint8Array[];
-  /** The last revision that the page covers. */
-  readonly through: number;
-};
+/** Each of its changes is encoded as a WatchResponse without other fields. */
+export type EventPage = ChangePage<WatchChange<'keys'>, Uint8Array>;
 
 /**
  * Scans new changes once for all of a member's watchers, and wakes only those that they concern. A
@@ -111,8 +108,8 @@ export class WatchHub {
     setImmediate(() => this.#flush());
   }
 
-  /** Reads the events after `cursor`, during a flush. Throws `QueryRefused` if they are compacted. */
-  readPage(filter: WatchFilter<'keys'>, cursor: number): EventPage {
+  /** Returns the page of events after `cursor`, during a flush. The caller reads its parts. */
+  openPage(filter: WatchFilter<'keys'>, cursor: number): EventPage {
     const { start, end, puts, deletes, withPrevious } = filter;
     const cacheKey = `${cursor} ${puts} ${deletes} ${withPrevious} ${start.length} ${start}${end}`;
     let page = this.#pages.get(cacheKey);
@@ -120,8 +117,8 @@ export class WatchHub {
       const states = this.#getStates();
       const { aliases } = getLeasesState(states);
       const from = { cursor, maxBytes: pageMaxBytes };
-      const { changes, through } = changesAfter(states, 'keys', from, filter, noQueryContext);
-      page = { events: changes.map(change => encodeEvent(change, aliases)), through };
+      const parts = changesInParts(states, 'keys', from, filter, noQueryContext);
+      page = new ChangePage(parts, change => encodeEvent(change, aliases));
       this.#pages.set(cacheKey, page);
     }
     return page;
@@ -155,7 +152,9 @@ export class WatchHub {
         sender.fail(error);
       }
     }
-    this.#pages.clear();
+    // The senders that are left may need the same pages, unless those are already complete.
+    for (const [key, page] of this.#pages)
+      if (page.isComplete || this.#senders.size === 0) this.#pages.delete(key);
   }
 }
 

@@ -18,7 +18,7 @@ import {
   type WatchRequest,
 } from '../wire/messages.ts';
 import { messageType } from '../wire/schema.ts';
-import type { Sender, Subscription, WatchHub } from './watch-hub.ts';
+import type { EventPage, Sender, Subscription, WatchHub } from './watch-hub.ts';
 
 const watchResponse = messageType('WatchResponse');
 /** The ID of a response that belongs to no single watcher. */
@@ -35,6 +35,8 @@ type Watcher = Subscription & {
   readonly allowsFragments: boolean;
   /** The events up to this revision have been sent. It is not updated while none is pending. */
   cursor: number;
+  /** The events after `cursor`, while reading them takes several turns. */
+  page: EventPage | undefined;
   /** Whether no event was sent since the last periodic progress notification. */
   isIdle: boolean;
   stop(): void;
@@ -107,6 +109,7 @@ class WatchStream implements Sender {
       wantsProgress: request.progress_notify,
       allowsFragments: request.fragment,
       cursor: startRevision === 0 ? revision : startRevision - 1,
+      page: undefined,
       isIdle: true,
       wake: cursor => this.#wake(watcher, cursor),
       stop: () => {
@@ -217,9 +220,14 @@ class WatchStream implements Sender {
     const denial = this.#caller.check(watcher.rule);
     const oldest = oldestRevision(getKeysState(this.#member.states));
     if (denial !== undefined) this.#deny(watcher, denial);
-    else if (watcher.cursor < oldest) this.cancel(watcher.id, { compact_revision: oldest + 1 });
+    else if (watcher.cursor < oldest && watcher.page === undefined)
+      this.cancel(watcher.id, { compact_revision: oldest + 1 });
     else {
-      const { events, through } = this.#hub.readPage(watcher.filter, watcher.cursor);
+      watcher.page ??= this.#hub.openPage(watcher.filter, watcher.cursor);
+      const through = watcher.page.readPart();
+      if (through === undefined) return true;
+      const events = watcher.page.changes;
+      watcher.page = undefined;
       watcher.cursor = through;
       if (events.length > 0) this.#sendPage(watcher, events);
       return through < revision;

@@ -1,7 +1,7 @@
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
+import { PendingEntry } from '../../machines/runtime/pending-entry.ts';
 import {
   type AppliedItem,
-  applyEntry,
   type ReplicatedState,
   replaceState,
 } from '../../machines/runtime/replicated-state.ts';
@@ -42,6 +42,8 @@ export class ApplyLoop {
   #runPromise: Promise<void> = Promise.resolve();
   #isStopped = false;
   #isSliceOver = (): boolean => false;
+  /** The next entry, if its preparation continues in the next time slice. */
+  #pendingEntry: PendingEntry | undefined;
 
   constructor(state: ReplicatedState, log: LogStore, timers: Timers, listener: ApplyListener) {
     this.state = state;
@@ -61,6 +63,7 @@ export class ApplyLoop {
   /** Replaces the current state with the state of an installed snapshot. */
   replace(state: ReplicatedState): void {
     replaceState(this.state, state);
+    this.#pendingEntry = undefined;
     this.#listener.replaced?.();
     this.#listener.advanced(state.appliedIndex as LogIndex);
   }
@@ -68,6 +71,11 @@ export class ApplyLoop {
   /** Whether the current time slice is used up. Meaningful only while an entry is being applied. */
   isSliceOver(): boolean {
     return this.#isSliceOver();
+  }
+
+  /** Whether one entry is taking several time slices, for which reads and keep-alives wait. */
+  get isPaused(): boolean {
+    return this.#pendingEntry !== undefined;
   }
 
   async stop(): Promise<void> {
@@ -113,8 +121,12 @@ export class ApplyLoop {
       const entry = entries[offset];
       // A snapshot has replaced the state since these entries were read.
       if (entry?.index !== this.state.appliedIndex + 1) return entries.length;
+      const pendingEntry = this.#pendingEntry ?? new PendingEntry(this.state, entry);
+      this.#pendingEntry = pendingEntry;
+      while (pendingEntry.prepareStep()) if (this.#isSliceOver()) return offset;
+      this.#pendingEntry = undefined;
       this.#listener.applying?.();
-      this.#listener.applied(entry, applyEntry(this.state, entry));
+      this.#listener.applied(entry, pendingEntry.apply());
       if (this.#isSliceOver()) return offset + 1;
     }
     return entries.length;

@@ -1,6 +1,7 @@
 import { mebibyte } from '../../common/types.ts';
 import { type QueryContext, QueryRefused } from '../../machines/contract/machine.ts';
-import { changesAfter, getWatchCursor } from '../../machines/runtime/query.ts';
+import { ChangePage } from '../../machines/runtime/change-page.ts';
+import { changesInParts, getWatchCursor } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { fromQueryError, type ReadRejection } from './rejection.ts';
@@ -14,6 +15,13 @@ export type Watcher<Change> = {
   send(changes: readonly Change[], through: number): void;
   /** Ends the stream with an error. */
   end(refusal: ReadRejection): void;
+};
+
+/** Lets a watch spread a very large revision over several turns of the event loop. */
+type Pacing<Change, Encoded> = {
+  encode(change: Change): Encoded;
+  /** Must call `advance` in a later turn. */
+  continueLater(): void;
 };
 
 export type WatchLimits = {
@@ -33,8 +41,9 @@ export const defaultWatchLimits: WatchLimits = {
  * from the machine's history, so a slow client uses no extra memory. The stream ends with an error
  * if the cursor falls behind the retained history.
  */
-export class MachineWatch<Name extends WatchName> {
-  readonly #watcher: Watcher<WatchChange<Name>>;
+export class MachineWatch<Name extends WatchName, Encoded> {
+  readonly #watcher: Watcher<Encoded>;
+  readonly #pacing: Pacing<WatchChange<Name>, Encoded>;
   readonly #state: ReplicatedState;
   readonly #getQueryContext: () => QueryContext;
   readonly #watchName: Name;
@@ -42,11 +51,20 @@ export class MachineWatch<Name extends WatchName> {
   readonly #limits: WatchLimits;
   /** All changes up to this cursor have been sent. */
   #cursor: number;
+  /** The changes after the cursor, while reading them takes several turns. */
+  #page: ChangePage<WatchChange<Name>, Encoded> | undefined;
 
   /** If `after` is undefined, the watch starts at the current state. */
   constructor(
-    watcher: Watcher<WatchChange<Name>>,
-    { state, view }: { readonly state: ReplicatedState; readonly view: () => QueryContext },
+    watcher: Watcher<Encoded>,
+    {
+      state,
+      view,
+      ...pacing
+    }: Pacing<WatchChange<Name>, Encoded> & {
+      readonly state: ReplicatedState;
+      readonly view: () => QueryContext;
+    },
     watch: {
       readonly name: Name;
       readonly filter: WatchFilter<Name>;
@@ -55,6 +73,7 @@ export class MachineWatch<Name extends WatchName> {
     limits = defaultWatchLimits,
   ) {
     this.#watcher = watcher;
+    this.#pacing = pacing;
     this.#state = state;
     this.#getQueryContext = view;
     this.#limits = limits;
@@ -80,21 +99,30 @@ export class MachineWatch<Name extends WatchName> {
     }
   }
 
+  /** Returns undefined if the watch has ended, or continues later. */
   #readChanges(maxBytes: number) {
     try {
-      const { states } = this.#state;
-      const readRange = { cursor: this.#cursor, maxBytes };
-      return changesAfter(
-        states,
-        this.#watchName,
-        readRange,
-        this.#filter,
-        this.#getQueryContext(),
-      );
+      this.#page ??= this.#openPage(maxBytes);
+      const { changes } = this.#page;
+      const through = this.#page.readPart();
+      if (through === undefined) {
+        this.#pacing.continueLater();
+        return undefined;
+      }
+      this.#page = undefined;
+      return { changes, through };
     } catch (error) {
       if (!(error instanceof QueryRefused)) throw error;
+      this.#page = undefined;
       this.#watcher.end(fromQueryError(error));
       return undefined;
     }
+  }
+
+  #openPage(maxBytes: number): ChangePage<WatchChange<Name>, Encoded> {
+    const from = { cursor: this.#cursor, maxBytes };
+    const view = this.#getQueryContext();
+    const parts = changesInParts(this.#state.states, this.#watchName, from, this.#filter, view);
+    return new ChangePage(parts, this.#pacing.encode);
   }
 }

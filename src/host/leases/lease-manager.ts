@@ -76,6 +76,7 @@ export class LeaseManager {
       context,
       stall => this.#recordStall(stall),
       () => this.#watchForStalls(),
+      () => context.applyLoop.isPaused,
     );
   }
 
@@ -144,7 +145,8 @@ export class LeaseManager {
     this.#stalls.check();
     this.#syncWithState();
     if (this.#leaderTerm === undefined) return;
-    this.#expireDueLeases();
+    // Keep-alives wait for a paused apply loop, so a live holder could lose its lease.
+    if (!this.#context.applyLoop.isPaused) this.#expireDueLeases();
     this.#watchForStalls();
     this.#checkpointer.schedule(this.#deadlines.first?.atMs);
   }

@@ -27,16 +27,27 @@ export class StallMonitor {
   readonly #context: Context;
   readonly #onStall: (stall: Stall) => void;
   readonly #onInterval: () => void;
+  readonly #isPaused: () => boolean;
   #timer:
     | { readonly dueAtMs: number; readonly intervalMs: number; readonly cancel: () => void }
     | undefined;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
+  #pausedAtMs: number | undefined;
 
-  /** `onInterval` runs when an interval has passed. Monitoring ends unless it calls `watch`. */
-  constructor(context: Context, onStall: (stall: Stall) => void, onInterval: () => void) {
+  /**
+   * `onInterval` runs when an interval has passed. Monitoring ends unless it calls `watch`. The time
+   * in which `check` finds `isPaused` true counts as one stall, although timers keep running.
+   */
+  constructor(
+    context: Context,
+    onStall: (stall: Stall) => void,
+    onInterval: () => void,
+    isPaused = (): boolean => false,
+  ) {
     this.#context = context;
     this.#onStall = onStall;
     this.#onInterval = onInterval;
+    this.#isPaused = isPaused;
   }
 
   /** Ensures that a stall is noticed that begins within `intervalMs`, or lasts beyond it. */
@@ -51,9 +62,15 @@ export class StallMonitor {
    * callbacks may run before the overdue timer.
    */
   check(): void {
+    const pausedAtMs = this.#pausedAtMs;
+    this.#pausedAtMs = undefined;
     if (this.#timer === undefined) return;
     const endMs = this.#context.host.now();
-    const startMs = Math.max(this.#timer.dueAtMs, this.#checkedAtMs);
+    const startMs = pausedAtMs ?? Math.max(this.#timer.dueAtMs, this.#checkedAtMs);
+    if (this.#isPaused()) {
+      this.#pausedAtMs = Math.min(startMs, endMs);
+      return;
+    }
     this.#checkedAtMs = endMs;
     if (endMs - startMs <= stallThresholdMs) return;
     this.#setTimer(Math.min(this.#timer.intervalMs, 2 * stallThresholdMs));

@@ -67,6 +67,8 @@ export class Draft {
   /** The code of the custom state machines that this server has loaded. */
   readonly definitions: readonly MachineDefinition[] | undefined;
   readonly observer: CallObserver | undefined;
+  /** Work done in advance for leases that may end, by lease. It must not affect the result. */
+  readonly preparedDeletions: Map<number, object> | undefined;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   /** What the leader computed for the transaction's custom state machine commands. */
@@ -89,12 +91,14 @@ export class Draft {
       level = 0,
       definitions,
       observer,
+      preparedDeletions,
     }: {
       readonly states: States;
       readonly token: number;
       readonly level?: number;
       readonly definitions?: readonly MachineDefinition[] | undefined;
       readonly observer?: CallObserver | undefined;
+      readonly preparedDeletions?: Map<number, object> | undefined;
     },
     leasesEnded: (draft: Draft, leases: readonly number[]) => void,
     quotaCheck?: (draft: Draft) => void,
@@ -104,6 +108,7 @@ export class Draft {
     this.level = level;
     this.definitions = definitions;
     this.observer = observer;
+    this.preparedDeletions = preparedDeletions;
     this.#initialStates = states;
     this.#lastFencingToken = token;
     this.#leasesEnded = leasesEnded;

@@ -146,7 +146,20 @@ export type ChangeFeedRule<State, Input extends FieldCodecs, Output extends Fiel
     filter: ValuesOf<Input>,
     view: QueryContext,
   ): { readonly changes: readonly ValuesOf<Output>[]; readonly through: number };
+  /** Like `after`, in parts of bounded size. Needed if very many changes can share a cursor. */
+  afterInParts?(
+    state: State,
+    from: { readonly cursor: number; readonly maxBytes: number },
+    filter: ValuesOf<Input>,
+    view: QueryContext,
+  ): ChangeParts<ValuesOf<Output>>;
 };
+
+/** Yields consecutive parts of a list of changes, and returns the last part with its cursor. */
+export type ChangeParts<Change> = Generator<
+  { readonly changes: readonly Change[] },
+  { readonly changes: readonly Change[]; readonly through: number }
+>;
 
 type OperationRuleMap = Readonly<Record<string, OperationRule<FieldCodecs, FieldCodecs>>>;
 type ConditionRuleMap = Readonly<Record<string, ConditionRule<FieldCodecs>>>;

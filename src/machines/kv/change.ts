@@ -1,6 +1,11 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
-import { appendRevision, type Change, linkToPreviousVersion } from './history.ts';
+import {
+  appendRevision,
+  type Change,
+  estimateChangeBytes,
+  linkToPreviousVersion,
+} from './history.ts';
 import { internContentType } from './item.ts';
 import { detachKeys, reattachKey, withoutLeases } from './lease-index.ts';
 import { keyBytes, sumKeyBytes } from './memory.ts';
@@ -24,6 +29,8 @@ type PendingRevision = {
   /** Index of the transaction's first change in `History.changes`. */
   readonly firstIndex: number;
   readonly changes: Change[];
+  /** Estimated memory of `changes`. */
+  bytes: number;
   /** Number of keys that the transaction has scanned in ranges. */
   scanned: number;
 };
@@ -31,7 +38,8 @@ type PendingRevision = {
 function createPendingRevision(draft: Draft): PendingRevision {
   const previousState = draft.before(keysSlot);
   const firstIndex = previousState.history.changes.end;
-  return { revision: newestRevision(previousState) + 1, firstIndex, changes: [], scanned: 0 };
+  const revision = newestRevision(previousState) + 1;
+  return { revision, firstIndex, changes: [], bytes: 0, scanned: 0 };
 }
 
 const getPendingRevision = (draft: Draft): PendingRevision =>
@@ -57,7 +65,7 @@ export function countScannedKeys(draft: Draft, count: number): void {
 }
 
 /** Records a change to a key, and returns the link from its new version to the previous one. */
-function recordChange(
+export function recordChange(
   draft: Draft,
   key: ByteString,
   currentVersion: KeyVersion | undefined,
@@ -72,17 +80,25 @@ function recordChange(
       changes[currentVersion.place - firstIndex] = { ...recordedChange, isDelete };
     return currentVersion;
   }
-  const changeIndex = firstIndex + changes.length;
-  if (changes.length === 0) draft.onCommit(commitRevision);
-  changes.push({ key, before: currentVersion, isDelete });
+  const change = { key, before: currentVersion, isDelete };
+  const changeIndex = appendChange(draft, change, estimateChangeBytes(change));
   return linkToPreviousVersion(draft.get(keysSlot).history, currentVersion, {
     modRevision: revision,
     place: changeIndex,
   });
 }
 
+/** Records the transaction's first change to a key, and returns its index in the history. */
+export function appendChange(draft: Draft, change: Change, sizeBytes: number): number {
+  const pendingRevision = getPendingRevision(draft);
+  const { firstIndex, changes } = pendingRevision;
+  if (changes.length === 0) draft.onCommit(commitRevision);
+  pendingRevision.bytes += sizeBytes;
+  return firstIndex + changes.push(change) - 1;
+}
+
 function commitRevision(draft: Draft): void {
-  const { changes } = getPendingRevision(draft);
+  const { changes, bytes } = getPendingRevision(draft);
   const {
     keys,
     deleted: tombstonesByKey,
@@ -91,7 +107,7 @@ function commitRevision(draft: Draft): void {
     attached: leaseIndex,
     liveBytes,
   } = draft.get(keysSlot);
-  const history = appendRevision(oldHistory, draft.at.nowMs, changes);
+  const history = appendRevision(oldHistory, draft.at.nowMs, changes, bytes);
   draft.set(
     keysSlot,
     enforceHistoryLimits({

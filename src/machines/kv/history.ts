@@ -46,18 +46,18 @@ export const getOldestRevision = ({ changeSets }: History): number => changeSets
 const changeOverheadBytes = 200;
 const changeSetOverheadBytes = 64;
 
-const estimateChangeBytes = ({ key, before }: Change): number =>
+export const estimateChangeBytes = ({ key, before }: Change): number =>
   key.length + (before?.value?.length ?? 0) + changeOverheadBytes;
 
-/** Returns the history with a new revision appended. */
+/** Returns the history with a new revision appended. `newBytes` is the estimate for its changes. */
 export function appendRevision(
   { changeSets, changes, bytes }: History,
   nowMs: number,
   newChanges: readonly Change[],
+  newBytes = newChanges.reduce((sum, change) => sum + estimateChangeBytes(change), 0),
 ): History {
   const allChanges = changes.withAll(newChanges);
-  let changeSetBytes = changeSetOverheadBytes;
-  for (const change of newChanges) changeSetBytes += estimateChangeBytes(change);
+  const changeSetBytes = changeSetOverheadBytes + newBytes;
   const changeSet = { nowMs, end: allChanges.end, bytes: changeSetBytes };
   return {
     changeSets: changeSets.with(changeSet),

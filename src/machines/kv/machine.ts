@@ -1,3 +1,4 @@
+import type { ByteString } from '../../common/codec/byte-string.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { Draft } from '../contract/draft.ts';
 import { machine } from '../contract/machine.ts';
@@ -28,6 +29,7 @@ import {
   putKey,
   range,
 } from './operations.ts';
+import { deletePreparedKeys } from './prepared-deletion.ts';
 import { attached, lock, locks } from './read-locks.ts';
 import { rangeQuery as readRange } from './read-range.ts';
 import {
@@ -89,7 +91,7 @@ export const keys = machine(keysSlot, {
       return oldest - oldestRevision(state);
     },
   },
-  leasesEnded: deleteAttachedKeys,
+  leasesEnded: deleteKeysOfLeases,
   parts: snapshotSections,
   changes: keyChangeFeed,
   afterRestore: (state, floor) => {
@@ -113,6 +115,18 @@ export const keys = machine(keysSlot, {
   }),
 });
 
+function deleteKeysOfLeases(draft: Draft, leases: readonly number[]): void {
+  if (!leases.some(lease => draft.preparedDeletions?.has(lease))) {
+    deleteAttachedKeys(draft, leases);
+    return;
+  }
+  for (const lease of leases) {
+    const reservedKeys = deletePreparedKeys(draft, lease);
+    if (reservedKeys === undefined) deleteAttachedKeys(draft, [lease]);
+    else passOnLocks(draft, reservedKeys);
+  }
+}
+
 function deleteAttachedKeys(draft: Draft, leases: readonly number[]): void {
   const attachedKeys = listKeysOfLeases(draft.get(keysSlot).attached, leases);
   // A freed lock passes to its next waiter before the keys of the next lease are deleted.
@@ -121,7 +135,11 @@ function deleteAttachedKeys(draft: Draft, leases: readonly number[]): void {
     return;
   }
   deleteLeaseKeys(draft, leases, attachedKeys);
-  for (const key of attachedKeys) {
+  passOnLocks(draft, attachedKeys);
+}
+
+function passOnLocks(draft: Draft, deletedKeys: readonly ByteString[]): void {
+  for (const key of deletedKeys) {
     if (!isReservedKey(key)) break;
     if (isLockKey(key)) grantToNextWaiter(draft, parseLockName(key));
   }

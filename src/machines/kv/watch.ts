@@ -1,16 +1,23 @@
 import { flag, optional } from '../../common/codec/codecs.ts';
-import { changeFeed, type QueryContext, QueryRefused } from '../contract/machine.ts';
+import {
+  type ChangeParts,
+  changeFeed,
+  type QueryContext,
+  QueryRefused,
+} from '../contract/machine.ts';
 import { type Change, getChangeRange, versionAt } from './history.ts';
 import { type Item, itemCodec, rangeBoundCodec, revisionCodec, toItem } from './item.ts';
 import { storedKeyCodec } from './migrated-key.ts';
 import { needsRangeRead } from './permissions.ts';
 import { getRemainingTtl } from './read-range.ts';
 import { isRecord, type KeyRecord } from './record.ts';
-import { isKeyInRange, type KeyRange, toKeyRange } from './reserved.ts';
+import { isKeyInRange, type KeyBounds, type KeyRange, toKeyRange } from './reserved.ts';
 import { type KeysState, newestRevision, oldestRevision } from './state.ts';
 
 /** Maximum changes scanned per call, which bounds the work even if none matches the filter. */
 const scannedChangesMax = 20_000;
+/** A revision with more changes, such as the end of a large lease, is read in several parts. */
+export const changesPerPart = 2000;
 
 type WatchOptions = {
   readonly puts: boolean;
@@ -45,30 +52,52 @@ export const keyChangeFeed = changeFeed({
   },
   permission: needsRangeRead,
   cursor: newestRevision,
-  after: (state: KeysState, { cursor, maxBytes }, filter, queryContext) => {
-    requireRetained(state, cursor);
-    const keyRange = toKeyRange(filter);
-    const events: WatchedChange[] = [];
-    let bytes = 0;
-    let scannedCount = 0;
-    let lastRevision = cursor;
-    while (
-      lastRevision < newestRevision(state) &&
-      bytes < maxBytes &&
-      scannedCount < scannedChangesMax
-    ) {
-      lastRevision += 1;
-      const { from, end } = getChangeRange(state.history, lastRevision);
-      scannedCount += end - from;
-      for (const change of filterChanges(state, { from, end }, keyRange, filter)) {
+  after: (state: KeysState, from, filter, queryContext) => {
+    const parts = readChanges(state, from, filter, queryContext);
+    for (let changes: WatchedChange[] = []; ; ) {
+      const { done, value } = parts.next();
+      changes = changes.concat(value.changes);
+      if (done) return { changes, through: value.through };
+    }
+  },
+  afterInParts: readChanges,
+});
+
+function* readChanges(
+  state: KeysState,
+  { cursor, maxBytes }: { readonly cursor: number; readonly maxBytes: number },
+  filter: KeyBounds & WatchOptions,
+  queryContext: QueryContext,
+): ChangeParts<WatchedChange> {
+  requireRetained(state, cursor);
+  const keyRange = toKeyRange(filter);
+  let events: WatchedChange[] = [];
+  let bytes = 0;
+  let scannedCount = 0;
+  let lastRevision = cursor;
+  while (
+    lastRevision < newestRevision(state) &&
+    bytes < maxBytes &&
+    scannedCount < scannedChangesMax
+  ) {
+    lastRevision += 1;
+    const { from, end } = getChangeRange(state.history, lastRevision);
+    scannedCount += end - from;
+    for (let first = from; first < end; first += changesPerPart) {
+      if (first > from) {
+        yield { changes: events };
+        events = [];
+      }
+      const part = { from: first, end: Math.min(end, first + changesPerPart) };
+      for (const change of filterChanges(state, part, keyRange, filter)) {
         const event = toWatchedChange(state, change, lastRevision, filter, queryContext);
         events.push(event);
         bytes += event.key.length + (event.item?.bytes ?? 0) + (event.previous?.bytes ?? 0);
       }
     }
-    return { changes: events, through: lastRevision };
-  },
-});
+  }
+  return { changes: events, through: lastRevision };
+}
 
 /** Throws `QueryRefused` if the changes after `cursor` have been compacted. */
 function requireRetained(state: KeysState, cursor: number): void {
@@ -96,12 +125,12 @@ function* filterChanges(
 
 function toWatchedChange(
   { keys, deleted, history }: KeysState,
-  { key, before }: Change,
+  { key, before, isDelete }: Change,
   revision: number,
   { withPrevious }: WatchOptions,
   queryContext: QueryContext,
 ): WatchedChange {
-  const latestRecord = keys.get(key) ?? deleted.get(key);
+  const latestRecord = isDelete ? undefined : (keys.get(key) ?? deleted.get(key));
   const version = versionAt(history, latestRecord, revision);
   const toWatchItem = (record: KeyRecord): Item =>
     toItem(key, record, { withValue: true, ttlMs: getRemainingTtl(record, queryContext) });

@@ -2,7 +2,13 @@ import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { type Codec, decode, encode, type FieldCodecs } from '../../common/codec/codec.ts';
 import { fields } from '../../common/codec/codecs.ts';
 import type { States } from '../contract/draft.ts';
-import type { ChangeFeedRule, Machine, QueryContext, QueryRule } from '../contract/machine.ts';
+import type {
+  ChangeFeedRule,
+  ChangeParts,
+  Machine,
+  QueryContext,
+  QueryRule,
+} from '../contract/machine.ts';
 import type { Permission } from '../contract/permission.ts';
 import {
   machines,
@@ -158,4 +164,16 @@ export function changesAfter<Name extends WatchName>(
   const state = states[machine.name] ?? {};
   const feedPage = rule.after(state, from, filter as Record<string, unknown>, queryContext);
   return feedPage as { changes: readonly WatchChange<Name>[]; through: number };
+}
+
+/** Like `changesAfter`, in parts of bounded size. Later changes to the state do not affect them. */
+export function* changesInParts<Name extends WatchName>(
+  ...[states, name, from, filter, queryContext]: Parameters<typeof changesAfter<Name>>
+): ChangeParts<WatchChange<Name>> {
+  const { machine, rule } = getFeed(name);
+  if (rule.afterInParts === undefined)
+    return changesAfter(states, name, from, filter, queryContext);
+  const state = states[machine.name] ?? {};
+  const parts = rule.afterInParts(state, from, filter as Record<string, unknown>, queryContext);
+  return yield* parts as ChangeParts<WatchChange<Name>>;
 }

@@ -70,13 +70,16 @@ export const isInitialState = ({ clock, token, legacy }: ReplicatedState): boole
  * Applies the next log entry. Entries must be passed in order, exactly once. Throws
  * `UnreadableEntry` for an unsupported entry, because skipping it would make replicas diverge.
  */
-export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] {
+export function applyEntry(
+  state: ReplicatedState,
+  entry: AppliedEntry,
+  command = readCommand(entry, state.limits),
+): readonly AppliedItem[] {
   if (entry.kind === 'noop') {
     state.appliedIndex = entry.index;
     return [];
   }
-  if (isLegacyCommand(entry.payload)) return applyToLegacyState(state, entry);
-  const command = readCommand(entry, state.limits);
+  if (command === undefined) return applyToLegacyState(state, entry);
   const missing = findMissingCodeFor(state, command);
   if (missing !== undefined) {
     throw new MissingMachineCode(`cannot apply log entry ${entry.index}: ${missing}`);
@@ -108,7 +111,12 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
   }
 }
 
-function readCommand({ index, payload }: AppliedEntry, limits: StateLimits): Command {
+/** Returns undefined for a no-op or an entry of version 0.1. Throws `UnreadableEntry`. */
+export function readCommand(
+  { index, kind, payload }: AppliedEntry,
+  limits: StateLimits,
+): Command | undefined {
+  if (kind === 'noop' || isLegacyCommand(payload)) return undefined;
   try {
     const command = decodeCommand(payload);
     if (command.type !== 'raiseLevel' || command.level <= limits.supportedLevel) return command;

@@ -50,6 +50,8 @@ export type ReplicatedState = {
   definitions?: readonly MachineDefinition[];
   /** Local too. It is set while this server serves the etcd API. */
   observer?: CallObserver | undefined;
+  /** Local too. `PendingEntry` sets it while it applies its entry. */
+  preparedDeletions?: Map<number, object> | undefined;
 };
 
 /** The result of one transaction, with the session and sequence number of the waiting client. */

@@ -70,7 +70,7 @@ function streamChanges<Name extends WatchName>(
     if (rejection !== undefined) end(hostRejectionToRefusal(rejection));
   };
   const writer = new CountedWriter<WatchReply>(call);
-  const watcher: Watcher<WatchChange<Name>> = {
+  const watcher: Watcher<WatchChange<Name> | Uint8Array> = {
     get isClosed() {
       return !writer.isOpen;
     },
@@ -81,14 +81,23 @@ function streamChanges<Name extends WatchName>(
       // The token may have expired since the last periodic check.
       const denial = access.isEnabled ? access.check(caller, rule) : undefined;
       if (denial !== undefined) return denyStream(call, denial);
-      const encodedChanges = changes.map(change => encodeChange(name, change));
+      const encodedChanges = changes.map(change =>
+        change instanceof Uint8Array ? change : encodeChange(name, change),
+      );
       writer.write({ changes: encodedChanges, through }, estimateBytes(encodedChanges), advance);
     },
     end: refusal => end(hostRejectionToRefusal(refusal)),
   };
   const { after } = call.request;
   const onFailure = (error: unknown): void => end(reportFailure(context, error));
-  const machineWatch = createWatch(context, watcher, { name, filter, after, onFailure });
+  const continueLater = coalesceImmediate(() => advance());
+  const machineWatch = createWatch(context, watcher, {
+    name,
+    filter,
+    after,
+    onFailure,
+    continueLater,
+  });
   const advance = (): void => {
     try {
       machineWatch.advance();
@@ -124,21 +133,41 @@ function streamChanges<Name extends WatchName>(
 
 function createWatch<Name extends WatchName>(
   { applyLoop: { state }, queries, log, archive, timers, retention }: ServerContext,
-  watcher: Watcher<WatchChange<Name>>,
+  watcher: Watcher<WatchChange<Name> | Uint8Array>,
   watch: {
     readonly name: Name;
     readonly filter: WatchFilter<Name>;
     readonly after: number | undefined;
     readonly onFailure: (error: unknown) => void;
+    readonly continueLater: () => void;
   },
-): Pick<MachineWatch<Name>, 'ping' | 'advance'> {
+): Pick<MachineWatch<Name, unknown>, 'ping' | 'advance'> {
+  const { name, continueLater } = watch;
+  const encode = (change: WatchChange<Name>): Uint8Array => encodeChange(name, change);
   return watch.name === 'journal'
     ? new JournalWatch(
         watcher as Watcher<JournalEntry>,
         { state, log, archive, timers, retention },
         watch,
       )
-    : new MachineWatch(watcher, { state, view: () => queries.view() }, watch);
+    : new MachineWatch(
+        watcher,
+        { state, view: () => queries.view(), encode, continueLater },
+        watch,
+      );
+}
+
+/** Returns a function that schedules `run` for the next turn, unless it is already scheduled. */
+function coalesceImmediate(run: () => void): () => void {
+  let isScheduled = false;
+  return () => {
+    if (isScheduled) return;
+    isScheduled = true;
+    setImmediate(() => {
+      isScheduled = false;
+      run();
+    });
+  };
 }
 
 const estimateBytes = (changes: readonly Uint8Array[]): number =>

@@ -208,17 +208,23 @@ export class ServerEndpoint {
     const process = this.#server.process;
     if (process === undefined || process.isPaused) return undefined;
     const { requests, applyLoop, queries } = process.host;
-    const machine = { state: applyLoop.state, view: () => queries.view() };
+    let isStopped = false;
+    // A paused process runs this later, when the watcher may have moved to another server.
+    const advance = (): void => process.runIfAlive(() => isStopped || watch.advance());
+    const machine = {
+      state: applyLoop.state,
+      view: () => queries.view(),
+      encode: (change: WatchChange<'keys'>) => change,
+      continueLater: () => void process.host.timers.after(0, advance),
+    };
     const request = { name: 'keys', filter, after } as const;
     const watch = new MachineWatch(watcher, machine, request, watchLimits);
     const unsubscribe = requests.onAdvance(() => watch.advance());
     const stopAwaiting = requests.awaitCommits();
     watch.ping();
     watch.advance();
-    let isStopped = false;
     return {
-      // A paused process runs this later, when the watcher may have moved to another server.
-      drained: () => process.runIfAlive(() => isStopped || watch.advance()),
+      drained: advance,
       stop: () => {
         isStopped = true;
         process.runIfAlive(stopAwaiting);

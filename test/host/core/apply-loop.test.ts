@@ -1,11 +1,14 @@
 import test from 'ava';
 import type { LogIndex } from '../../../src/common/types.ts';
 import { ApplyLoop } from '../../../src/host/core/apply-loop.ts';
+import { getKeysState } from '../../../src/machines/etcd/state.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import { systemTimers } from '../../../src/server/lifecycle/environment.ts';
 import { MemoryStore } from '../../../src/storage/log/memory-store.ts';
 import { makeEntries } from '../../consensus/fixtures.ts';
 import { until } from '../../fixtures/until.ts';
+import { createLeasedLog } from '../../machines/leases/prepared-deletion-cases.ts';
 
 /** Longer than one time slice of the apply loop. */
 const busyMs = 8;
@@ -110,4 +113,45 @@ test('the apply loop reads the log again when a read of committed entries return
   loop.applyUpTo(3 as LogIndex);
   await until('all entries are applied', () => loop.state.appliedIndex === 3);
   t.true(emptyReadsLeft < 0);
+});
+
+/** Starts to apply the end of two large leases, with one step per time slice. */
+function endLargeLeases(onAdvanced: (loop: ApplyLoop) => void): ApplyLoop {
+  const { state } = createLeasedLog();
+  const operations = [{ op: 'leases.revoke', leases: [1, 2] } as const];
+  const payload = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
+  const index = (state.appliedIndex + 1) as LogIndex;
+  const log = createLog(state.appliedIndex);
+  const entries = makeEntries(Array.from({ length: index }, () => 1)).slice(-1);
+  log.append(
+    entries.map(entry => ({ ...entry, kind: 'command' as const, payload })),
+    0,
+  );
+  const timers = { ...systemTimers, slice: () => () => true };
+  const listener = { failed: rethrow, applied: () => undefined, advanced: () => onAdvanced(loop) };
+  const loop: ApplyLoop = new ApplyLoop(state, log, timers, listener);
+  loop.applyUpTo(index);
+  return loop;
+}
+
+test('the apply loop yields between the steps that prepare the end of large leases, and shows no partial deletion', async t => {
+  const seen: string[] = [];
+  endLargeLeases(({ isPaused, state }) => {
+    seen.push(`${isPaused ? 'paused' : 'done'} ${getKeysState(state.states).attached.size}`);
+    setImmediate(() => seen.push('turn'));
+  });
+  await until('the entry is applied', () => seen.length === 10);
+  const steps = Array.from({ length: 4 }, () => ['paused 2000', 'turn']);
+  t.deepEqual(seen, [...steps.flat(), 'done 0', 'turn']);
+});
+
+test('the apply loop drops a preparation when a snapshot replaces the state', async t => {
+  const snapshot = { ...createReplicatedState(), appliedIndex: 1000 };
+  const loop = endLargeLeases(({ isPaused }) => {
+    if (isPaused) setImmediate(() => loop.replace(snapshot));
+  });
+  await until('the snapshot is installed', () => loop.state.appliedIndex === 1000);
+  await loop.stop();
+  t.false(loop.isPaused);
+  t.is(loop.state.states, snapshot.states);
 });

@@ -18,6 +18,7 @@ export function createLeader(startAtMs = 1000) {
     hasSlept: false,
     isBusy: false,
     isSliceOver: false,
+    isApplyPaused: false,
   };
   const timers = new Set<{ atMs: number; run: () => void }>();
   const endedLeases: number[] = [];
@@ -43,7 +44,13 @@ export function createLeader(startAtMs = 1000) {
     notifyApplied();
   };
   const context = {
-    applyLoop: { state, isSliceOver: () => world.isSliceOver },
+    applyLoop: {
+      state,
+      isSliceOver: () => world.isSliceOver,
+      get isPaused() {
+        return world.isApplyPaused;
+      },
+    },
     host: {
       view: () => ({
         role: world.role,

@@ -181,6 +181,25 @@ export const leaseManagerCases: readonly Case[] = [
     },
   },
   {
+    title:
+      'no lease expires while the apply loop is paused, and none is extended by more than the pause',
+    run: () => {
+      const { write, advance, advanceTo, world, manager, ended: endedLeases } = createLeader();
+      write(grant(500), grant(10_000));
+      advanceTo(1100);
+      world.isApplyPaused = true;
+      advance();
+      advanceTo(1900);
+      world.isApplyPaused = false;
+      advance();
+      assert.deepEqual([manager.remainingMs(1), manager.remainingMs(2)], [400, 9100]);
+      advanceTo(2299);
+      assert.deepEqual(endedLeases, []);
+      advanceTo(2300);
+      assert.deepEqual(endedLeases, [1]);
+    },
+  },
+  {
     title: 'lease holders get time to renew after a suspend that the monotonic clock did not count',
     run: () => {
       const { write, advanceTo, world, ended: endedLeases } = createLeader();

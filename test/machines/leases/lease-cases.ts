@@ -3,10 +3,12 @@ import { renewLease } from '../../../src/machines/leases/lease-table.ts';
 import { leases } from '../../../src/machines/leases/machine.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { MachineHarness } from '../machine-harness.ts';
+import { preparedDeletionCases } from './prepared-deletion-cases.ts';
 
 const { grant, expire } = leases.operations;
 
 export const leaseCases: readonly Case[] = [
+  ...preparedDeletionCases,
   {
     title:
       'a proposed lease expiry is ignored if the lease was renewed after the leader checked it',

@@ -1,0 +1,71 @@
+import type { States } from '../contract/draft.ts';
+import { resolveLease } from '../etcd/leases.ts';
+import { getKeysState } from '../etcd/state.ts';
+import { countLeaseKeys } from '../kv/lease-index.ts';
+import { keysPerStep, prepareDeletions } from '../kv/prepared-deletion.ts';
+import type { Command } from './command.ts';
+import type { Operation } from './registry.ts';
+import { applyEntry, readCommand } from './replicated-state.ts';
+import type { AppliedEntry, AppliedItem, ReplicatedState } from './state-types.ts';
+
+/**
+ * The next log entry to apply. If it ends a lease with many keys, most of that work can be done
+ * beforehand, in steps that leave the state unchanged.
+ */
+export class PendingEntry {
+  readonly #state: ReplicatedState;
+  readonly #entry: AppliedEntry;
+  readonly #command: Command | undefined;
+  #steps: ReturnType<typeof prepareDeletions> | undefined;
+  #deletions: ReplicatedState['preparedDeletions'];
+
+  /** Throws `UnreadableEntry` for an unsupported entry. */
+  constructor(state: ReplicatedState, entry: AppliedEntry) {
+    this.#state = state;
+    this.#entry = entry;
+    this.#command = readCommand(entry, state.limits);
+    const leases = this.#command && listLargeEndingLeases(state.states, this.#command);
+    if (leases?.length) this.#steps = prepareDeletions(getKeysState(state.states), leases);
+  }
+
+  /** Does one step of bounded size. Returns false if none was left. */
+  prepareStep(): boolean {
+    const step = this.#steps?.next();
+    if (step === undefined) return false;
+    if (!step.done) return true;
+    this.#steps = undefined;
+    this.#deletions = step.value;
+    return false;
+  }
+
+  /** Like `applyEntry`. */
+  apply(): readonly AppliedItem[] {
+    this.#state.preparedDeletions = this.#deletions;
+    const items = applyEntry(this.#state, this.#entry, this.#command);
+    this.#state.preparedDeletions = undefined;
+    return items;
+  }
+}
+
+/** A wrong guess, such as a branch that does not run, costs only time. */
+function listLargeEndingLeases(states: States, command: Command): number[] | undefined {
+  const { attached } = getKeysState(states);
+  if (attached.size <= keysPerStep) return undefined;
+  const leases = listOperations(command).flatMap(operation => listEndingLeases(states, operation));
+  return [...new Set(leases)].filter(lease => countLeaseKeys(attached, lease) > keysPerStep);
+}
+
+function listOperations(command: Command): readonly Operation[] {
+  if (command.type === 'tick') return command.operations;
+  if (command.type !== 'transact') return [];
+  return command.items.flatMap(({ transaction: { success, failure } }) => success.concat(failure));
+}
+
+/** Returns the leases in the order in which `endLeases` ends them. */
+function listEndingLeases(states: States, operation: Operation): readonly number[] {
+  if (operation.op === 'leases.revoke') return operation.leases.toSorted((a, b) => a - b);
+  if (operation.op === 'leases.expire')
+    return operation.leases.map(({ lease }) => lease).sort((a, b) => a - b);
+  const lease = operation.op === 'etcd.revoke' ? resolveLease(states, operation.id) : undefined;
+  return lease === undefined ? [] : [lease];
+}
