@@ -57,7 +57,7 @@ test('a watch encodes a very large revision over several turns and sends it whol
 
 test('etcd watchers with equal filters share the parts of a very large revision', t => {
   const { log, cursor } = createLog();
-  const hub = new WatchHub(() => log.state.states);
+  const hub = new WatchHub(() => log.state.states, { awaitCommits: () => () => undefined });
   const progress = Array.from({ length: 3 }, () => {
     const page = hub.openPage(filter, cursor);
     return [page.readPart(), page.changes.length];
