@@ -170,8 +170,8 @@ export const jobMutants: readonly Mutant[] = [
     'jobs of an in-flight claim are also assigned to the next claim',
     inFile(
       dispatcher,
-      'if (this.#inFlightClaims.size > 0 || this.#cancelRetry',
-      'if (this.#cancelRetry',
+      'if (request.queues.includes(queue)) count -= request.max;',
+      'if (request.queues.includes(queue)) count -= 0;',
     ),
   ),
   mutant(
@@ -310,6 +310,14 @@ export const jobMutants: readonly Mutant[] = [
   sdkMutant(
     'jobs SDK: a worker prefetches from a rate-limited queue',
     inFile('sdk/jobs/worker/queue-limits.ts', 'queue.rate === null && ', ''),
+  ),
+  mutant(
+    'claims join a client entry below feature level 13',
+    inFile('host/jobs/commands.ts', 'level < jobParityLevel || ', ''),
+  ),
+  mutant(
+    'claims join a client entry while the disk reserve is low',
+    inFile(dispatcher, ' || this.#capacity.isPausedForDiskSpace()', ''),
   ),
   mutant(
     'a claim waits forever for the write that it announced',

@@ -61,8 +61,8 @@ export const limitMutants: readonly Mutant[] = [
   ),
   limitMutant(
     'claims use the last reserve',
-    'host/jobs/dispatcher.ts',
-    'if (this.#isPausedForDiskSpace())',
+    'host/jobs/claim-capacity.ts',
+    'if (this.isPausedForDiskSpace())',
     'if (false)',
   ),
   limitMutant(

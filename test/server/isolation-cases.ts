@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events';
 import { status } from '@grpc/grpc-js';
 import { ConditionMonitor } from '../../src/common/conditions/monitor.ts';
 import type { AckSubscriber } from '../../src/host/core/pending-requests.ts';
-import type { ClaimListener } from '../../src/host/jobs/dispatcher.ts';
+import type { ClaimListener } from '../../src/host/jobs/claim-connection.ts';
 import { decodeCommand } from '../../src/machines/runtime/command.ts';
 import { encodeFilter, encodeQuery } from '../../src/machines/runtime/query.ts';
 import { createClientHandlers } from '../../src/server/rpc/client-service.ts';

@@ -77,6 +77,7 @@ const requiredCoverage = [
   'job delivered to a worker',
   'claim response lost',
   'claim sent ahead of a settle',
+  'claim sent with a settle',
   'worker dies',
   'worker sleeps',
   'settle request stale',

@@ -1,6 +1,7 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
+import type { AttachedWork } from '../../transport/generated/gossipraft/AttachedWork.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
 import {
@@ -9,6 +10,7 @@ import {
   readAccessStatus,
   writeToken,
 } from '../../transport/wire/access.ts';
+import type { AttachmentSource, Attachments } from './attachments.ts';
 import type { LeaderFinder } from './leader-finder.ts';
 import { refusalError } from './server-calls.ts';
 import type { ServerDirectory } from './server-directory.ts';
@@ -30,7 +32,10 @@ export type WorkListener = {
  * second.
  */
 const idleTimeoutMs = 3500;
+/** Limits the size that claim requests add to a write. Further ones use their own stream. */
+const deferredMaxBytes = 256 * 1024;
 
+type WritePipeline = { readonly leader: string | undefined; readonly attachments: Attachments };
 type Call = ClientDuplexStream<WorkRequest, WorkReply>;
 
 /** The stream on which workers claim jobs. It reconnects to the current leader until closed. */
@@ -43,6 +48,21 @@ export class WorkStream {
   /** Leader hint for the next connection attempt only. */
   #leaderHint: string | undefined;
   #call: Call | undefined;
+  readonly #pipeline: WritePipeline;
+  /** Identifies this connection in attached requests. Empty if the leader accepts none. */
+  #streamKey = '';
+  /** Requests that wait for the pipeline's next message. */
+  readonly #deferred: WorkMessage[] = [];
+  #deferredBytes = 0;
+  readonly #source: AttachmentSource = {
+    takeDeferred: () => this.#takeDeferred().map(message => this.#toAttachment(message)),
+    sendDeferred: () => this.sendDeferred(),
+    reconnect: leaderHint => {
+      if (!this.#isOpen) return;
+      this.#leaderHint = leaderHint;
+      this.#scheduleReconnect();
+    },
+  };
   #isOpen = false;
   #isClosed = false;
   #timer: NodeJS.Timeout | undefined;
@@ -52,11 +72,13 @@ export class WorkStream {
     {
       directory,
       finder,
+      pipeline,
       leader,
       token,
     }: {
       readonly directory: ServerDirectory;
       readonly finder: LeaderFinder;
+      readonly pipeline: WritePipeline;
       readonly leader: string | undefined;
       readonly token?: ForwardedToken;
     },
@@ -64,6 +86,7 @@ export class WorkStream {
   ) {
     this.#directory = directory;
     this.#leaderFinder = finder;
+    this.#pipeline = pipeline;
     this.#leaderHint = leader;
     this.#listener = listener;
     this.#token = token;
@@ -77,8 +100,38 @@ export class WorkStream {
       this.#call?.write({ ...this.#directory.cluster, ...writeToken(this.#token), ...message });
   }
 
+  /**
+   * Sends messages inside the client's next write, which the caller submits at once. If the leader
+   * does not support that, they announce the write. Call `sendDeferred` when the write has ended.
+   */
+  sendWithNextWrite(messages: readonly WorkMessage[]): void {
+    const isSupported = this.#streamKey !== '' && this.#pipeline.leader !== undefined;
+    if (!isSupported || this.#deferredBytes >= deferredMaxBytes) {
+      for (const message of messages) this.send({ ...message, settleFollows: true });
+      return;
+    }
+    this.#deferred.push(...messages);
+    for (const { want } of messages) this.#deferredBytes += want?.length ?? 0;
+    this.#pipeline.attachments.add(this.#source);
+  }
+
+  /** Sends the messages that no write has carried so far. */
+  sendDeferred(): void {
+    for (const message of this.#takeDeferred()) this.send(message);
+  }
+
+  #takeDeferred(): WorkMessage[] {
+    this.#deferredBytes = 0;
+    return this.#deferred.splice(0);
+  }
+
+  #toAttachment(message: WorkMessage): AttachedWork {
+    return { streamKey: this.#streamKey, request: { ...writeToken(this.#token), ...message } };
+  }
+
   close(): void {
     this.#isClosed = true;
+    this.#pipeline.attachments.delete(this.#source);
     this.#directory.unregister(this);
     this.#disconnect();
   }
@@ -109,7 +162,7 @@ export class WorkStream {
     this.#resetIdleTimer();
   }
 
-  #onReply({ id, jobs, ended, refused }: WorkReply): void {
+  #onReply({ id, jobs, ended, refused, streamKey }: WorkReply): void {
     if (ended !== null) {
       this.#leaderHint = ended.leader;
       this.#scheduleReconnect();
@@ -118,6 +171,7 @@ export class WorkStream {
     this.#resetIdleTimer();
     if (!this.#isOpen) {
       this.#isOpen = true;
+      this.#streamKey = streamKey;
       this.#listener.opened();
     }
     if (refused) this.#listener.denied?.(refusalError(refused), id);
@@ -132,6 +186,8 @@ export class WorkStream {
   #disconnect(): void {
     clearTimeout(this.#timer);
     this.#isOpen = false;
+    this.#streamKey = '';
+    this.#takeDeferred();
     const call = this.#call;
     this.#call = undefined;
     call?.on('error', () => undefined);

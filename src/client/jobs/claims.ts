@@ -13,7 +13,7 @@ import { writeToken } from '../../transport/wire/access.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { closedError } from '../connection/no-leader-error.ts';
-import type { WorkStream } from '../connection/work-stream.ts';
+import type { WorkMessage, WorkStream } from '../connection/work-stream.ts';
 
 /** The jobs granted to a claim request; empty if none became available in time. */
 export type Claim = readonly ClaimedJob[];
@@ -30,7 +30,7 @@ type ClaimAction =
 type ClaimOptions = {
   readonly waitMs: number;
   readonly signal: AbortSignal;
-  /** A settle request is sent next, so the leader can replicate the claim together with it. */
+  /** Another caller sends a settle request next, so the leader can append the claim with it. */
   readonly settleFollows?: boolean;
   /**
    * The client that carries the caller's token (see `withToken`). Defaults to the client passed to
@@ -80,10 +80,26 @@ export class JobClaims {
    * reports the result.
    */
   claim(request: Omit<ClaimRequest, 'id'>, options: ClaimOptions): Promise<Claim> {
-    const { token } = options.client ?? this.#client;
-    const { own, anonymous, forwarded } = this.#streams;
-    if (token === undefined) return own.claim(request, options);
-    return (token === '' ? anonymous : forwarded).claim(request, options);
+    return this.#selectStream(options).claim(request, options);
+  }
+
+  /**
+   * Sends a claim in the message of a write, such as the worker's results, and the leader appends
+   * both as one entry. `write` must submit it at once, through the claim's client. The two outcomes
+   * are independent, and neither waits for the other.
+   */
+  claimWithWrite<Result>(
+    request: Omit<ClaimRequest, 'id'>,
+    options: ClaimOptions,
+    write: () => Promise<Result>,
+  ): { readonly claim: Promise<Claim>; readonly written: Promise<Result> } {
+    let written: Promise<Result> | undefined;
+    const writeOnce = (): Promise<Result> => {
+      written ??= write();
+      return written;
+    };
+    const claim = this.#selectStream(options).claim(request, options, writeOnce);
+    return { claim, written: writeOnce() };
   }
 
   /** Requeues jobs that never reached their worker. */
@@ -106,6 +122,11 @@ export class JobClaims {
   /** Rejects all pending and future claim requests. */
   rejectAll(): void {
     for (const stream of Object.values(this.#streams)) stream.rejectAll();
+  }
+
+  #selectStream({ client: { token } = this.#client }: ClaimOptions): ClaimStream {
+    if (token === undefined) return this.#streams.own;
+    return token === '' ? this.#streams.anonymous : this.#streams.forwarded;
   }
 }
 
@@ -134,27 +155,25 @@ class ClaimStream {
   claim(
     options: Omit<ClaimRequest, 'id'>,
     { waitMs, signal, settleFollows = false, client = this.#client }: ClaimOptions,
+    write?: () => Promise<unknown>,
   ): Promise<Claim> {
     if (this.#isClosing) return Promise.reject(closedError());
     const request = { ...options, id: randomUUID(), client };
     const cancel = (): void => this.#cancelClaim(request.id);
     const claimPromise = new Promise<Claim>((resolve, reject) => {
-      const timer = setTimeout(cancel, waitMs);
-      this.#pendingClaims.set(request.id, {
-        request,
-        resolve,
-        reject,
-        isSettling: false,
-        wasResent: false,
-        timer,
-      });
+      const isSettling = write !== undefined && waitMs === 0;
+      const abandon = (): void => this.#abandon(pendingClaim, claimTimeoutError());
+      const timer = isSettling ? setTimeout(abandon, cancelTimeoutMs) : setTimeout(cancel, waitMs);
+      const pendingClaim = { request, resolve, reject, isSettling, wasResent: false, timer };
+      this.#pendingClaims.set(request.id, pendingClaim);
       signal.addEventListener('abort', cancel);
       this.#stream ??= client.openWork({
         opened: () => this.#resendAll(),
         replied: (id, jobs) => this.#onReply(id, jobs),
         denied: (error, id) => this.#onDenied(error, id),
       });
-      this.#sendClaim(request, settleFollows);
+      if (write === undefined) this.#sendClaim(request, settleFollows);
+      else this.#sendWithWrite(this.#stream, pendingClaim, write);
       // A signal that is already aborted fires no event.
       if (signal.aborted) cancel();
     });
@@ -191,11 +210,23 @@ class ClaimStream {
   }
 
   #sendClaim(request: CallerRequest, settleFollows = false): void {
-    this.#stream?.send({
-      want: encode(claimRequestCodec, request),
-      ...(settleFollows && { settleFollows }),
-      ...writeToken(request.client.token),
-    });
+    this.#stream?.send({ ...toClaimMessage(request), ...(settleFollows && { settleFollows }) });
+  }
+
+  #sendWithWrite(
+    stream: WorkStream,
+    { request, isSettling }: PendingClaim,
+    write: () => Promise<unknown>,
+  ): void {
+    const { id } = request;
+    stream.sendWithNextWrite([toClaimMessage(request), ...(isSettling ? [{ settle: id }] : [])]);
+    const onWriteEnded = (): void => {
+      stream.sendDeferred();
+      // A request to stop waiting may have overtaken the claim, which the leader then ignored.
+      const isStopped = this.#pendingClaims.get(id)?.isSettling ?? this.#abandonedRequests.has(id);
+      if (isStopped && !isSettling) stream.send({ settle: id });
+    };
+    write().then(onWriteEnded, onWriteEnded);
   }
 
   #resendAll(): void {
@@ -331,6 +362,11 @@ class ClaimStream {
     });
   }
 }
+
+const toClaimMessage = (request: CallerRequest): WorkMessage => ({
+  want: encode(claimRequestCodec, request),
+  ...writeToken(request.client.token),
+});
 
 const claimTimeoutError = (): ClusterError =>
   new ClusterError('noLeader', 'no leader responded to the claim request in time');

@@ -15,7 +15,8 @@ import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { PutEntriesReply__Output as PutReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { type ForwardedToken, readAccessStatus, writeTokens } from '../../transport/wire/access.ts';
-import { writeCommands } from '../../transport/wire/commands.ts';
+import { isChunked, writeCommands } from '../../transport/wire/commands.ts';
+import { Attachments } from '../connection/attachments.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 import { closedError } from '../connection/no-leader-error.ts';
@@ -45,6 +46,8 @@ const attemptTimeoutMs = 1000;
  * original sequence numbers, which the state machine uses to apply each only once.
  */
 export class CommandPipeline {
+  /** Claim requests that travel with the next message. */
+  readonly attachments = new Attachments();
   readonly #directory: ServerDirectory;
   readonly #leaderFinder: LeaderFinder;
   /** Backpressure limit: commands beyond this many pending bytes are rejected. */
@@ -189,6 +192,7 @@ export class CommandPipeline {
       refusalsOnly: true,
       ...this.#directory.cluster,
       ...writeTokens(batch),
+      work: this.attachments.take(isChunked(commands)),
     };
     this.#streams.write(writeCommands(request, commands));
     this.#expectAck();
@@ -326,6 +330,7 @@ export class CommandPipeline {
     this.#streams = undefined;
     this.#stallDetector.stop();
     this.#requeue(this.#inFlight.all());
+    this.attachments.onDisconnect(leaderHint);
     this.#connect(leaderHint).catch(() => undefined);
   }
 

@@ -22,7 +22,7 @@ import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
-import { isIdempotencyFull } from '../../common/errors/cluster-error.ts';
+import { ClusterError, isIdempotencyFull } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { queuesPerClaimMax } from '../../machines/jobs/worker-operations.ts';
@@ -36,8 +36,10 @@ import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
 const waitMaxMs = 60_000;
+/** A worker measures a lease from the response, so claimed jobs wait only this long for results. */
+const claimHoldMaxMs = 250;
 
-const claimSchema = z.strictObject({
+const nextClaimSchema = z.strictObject({
   worker: workerNameSchema,
   queues: z
     .array(queueNameSchema)
@@ -46,8 +48,8 @@ const claimSchema = z.strictObject({
     .default(['default']),
   max: claimMaxSchema.default(1),
   leaseMs: millisecondsSchema(1).optional(),
-  waitMs: millisecondsSchema(0, waitMaxMs).default(0),
 });
+const claimSchema = nextClaimSchema.extend({ waitMs: millisecondsSchema(0, waitMaxMs).default(0) });
 
 /** Long-polls for jobs. Returns an empty list if none is available within `waitMs`. */
 const claimJobsRoute = route({
@@ -126,35 +128,72 @@ const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
   });
 const notFoundOutcome: SettleOutcome = { type: 'notFound', state: undefined };
 
-/** Completes, fails, releases or heartbeats a batch of jobs, with a separate result for each. */
+/**
+ * Completes, fails, releases or heartbeats a batch of jobs, with a separate result for each. With
+ * `claim`, the same entry claims the worker's next jobs.
+ */
 const settleJobsRoute = route({
   method: 'post',
   path: '/v1/jobs/settle',
   permission: 'queues:work',
   body: jsonBody(
-    z.strictObject({ jobs: z.array(settleRequestSchema).min(1).max(jobsPerClaimMax) }),
+    z.strictObject({
+      jobs: z.array(settleRequestSchema).min(1).max(jobsPerClaimMax),
+      claim: nextClaimSchema.optional(),
+    }),
     '{"jobs":[{"id":"j-17","token":18,"action":"complete"}]}',
     { isLarge: true },
   ),
   isWrite: true,
   retryHint: 'The request is safe to retry: accepted actions return their original result.',
-  async handle(ctx, context, { body: { jobs }, bytes, ...options }) {
+  async handle(ctx, context, { body: { jobs, claim }, bytes, ...options }) {
     const rawRequests = splitJsonArray(findJsonMember(bytes, 'jobs') ?? bytes);
     const requests = jobs.map((request, index) =>
       toSettleInput(request, rawFieldReader(rawRequests[index] ?? bytes, `jobs.${index}.`)),
     );
-    const { answer, leader } = await settle(
-      ctx,
-      context,
-      { op: 'jobs.settle', words: requests },
-      options,
-    );
-    ctx.body = {
-      jobs: answer.outcomes.map((outcome, index) => toSettleResult(jobs[index]?.id, outcome)),
-      leader,
+    const write = async () => {
+      const operation = { op: 'jobs.settle', words: requests } as const;
+      const { answer, leader } = await settle(ctx, context, operation, options);
+      const { outcomes } = answer;
+      return { jobs: outcomes.map((outcome, at) => toSettleResult(jobs[at]?.id, outcome)), leader };
     };
+    if (claim === undefined) ctx.body = await write();
+    else await settleAndClaim(ctx, context, claim, write);
   },
 });
+
+/** Responds with the results of `write` and the claimed jobs, or the error of the claim. */
+async function settleAndClaim(
+  ctx: Exchange,
+  { claims, client }: GatewayContext,
+  { leaseMs, ...request }: z.output<typeof nextClaimSchema>,
+  write: () => Promise<object>,
+): Promise<void> {
+  const options = { waitMs: 0, signal: disconnectSignal(ctx, 0), client };
+  const { claim, written } = claims.claimWithWrite({ ...request, leaseMs }, options, write);
+  const claimed = claim.then(
+    jobs => ({ jobs, atMs: performance.now() }),
+    (error: unknown) => ({ error }),
+  );
+  const results = await written.catch((error: unknown) => {
+    claim.then(jobs => claims.release(jobs)).catch(() => undefined);
+    throw error;
+  });
+  const outcome = await claimed;
+  if ('error' in outcome) {
+    if (!(outcome.error instanceof ClusterError)) throw outcome.error;
+    // The results are committed, so the request as a whole must not fail.
+    const { code, message: detail } = outcome.error;
+    ctx.body = { ...results, claim_error: { code, detail } };
+    return;
+  }
+  const isLate = performance.now() - outcome.atMs > claimHoldMaxMs;
+  if (isLate) claims.release(outcome.jobs);
+  const jobs = isLate ? [] : outcome.jobs;
+  if (jobs.length > 0) releaseOnDisconnect(ctx, claims, jobs);
+  ctx.type = 'application/json';
+  ctx.body = `${JSON.stringify(results).slice(0, -1)},"claimed":[${jobs.map(serializeClaimedJob).join(',')}]}`;
+}
 
 /** Checks whether a worker still holds its jobs, without writing to the log. */
 const checkHeldJobsRoute = route({

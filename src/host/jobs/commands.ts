@@ -1,31 +1,64 @@
-import type { JobsState } from '../../machines/jobs/state.ts';
+import { jobParityLevel } from '../../common/types.ts';
+import type { Permission } from '../../machines/contract/permission.ts';
+import { getQueueSettings } from '../../machines/jobs/configure.ts';
+import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
+import { addClaims } from '../../machines/runtime/claims-envelope.ts';
 import { type Command, encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
+import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
+import { operationPermission } from '../../machines/runtime/transaction.ts';
 
-export const encodeClaim = (waiters: readonly { readonly request: ClaimRequest }[]): Uint8Array =>
-  encodeTick({ op: 'jobs.claim', takers: waiters.map(({ request }) => request) });
+export const encodeClaim = (takers: readonly ClaimRequest[]): Uint8Array =>
+  encodeTick({ op: 'jobs.claim', takers });
 
 export const encodeTick = (operation: Operation): Uint8Array =>
   encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [operation] });
 
 /**
- * Counts, by queue, the jobs that will be claimable once the commands are applied. Queues with
- * their own settings are skipped, because the effect of the settings is known only after apply.
+ * Adds claims to the last of these client commands. Below feature level 13, they follow in an entry
+ * of their own.
  */
-export function countNewlyReady(
+export function appendClaims(
+  payloads: readonly Uint8Array[],
+  claims: readonly ClaimRequest[],
+  level: number,
+): readonly Uint8Array[] {
+  const last = payloads.at(-1);
+  if (level < jobParityLevel || last === undefined) return [...payloads, encodeClaim(claims)];
+  return [...payloads.slice(0, -1), addClaims(last, claims)];
+}
+
+/**
+ * Estimates, by queue, how many jobs the commands make claimable. The permission of an operation
+ * names the queues that it changes, so this needs no list of operations. A high estimate costs a
+ * claim that finds nothing, and a low one costs a further entry.
+ */
+export function estimateNewlyClaimable(
   commands: readonly Command[],
-  { configured }: JobsState,
+  { states }: ReplicatedState,
 ): ReadonlyMap<string, number> {
-  const readyCounts = new Map<string, number>();
+  const jobsState = states[jobsSlot.name] as JobsState;
+  const counts = new Map<string, number>();
   const items = commands.flatMap(command => (command.type === 'transact' ? command.items : []));
   for (const operation of items.flatMap(({ transaction }) => transaction.success)) {
-    for (const job of operation.op === 'jobs.add' ? operation.jobs : []) {
-      const { queue, delayMs, startsAtMs, after } = job;
-      const isReady = delayMs + startsAtMs === 0 && after === undefined;
-      if (isReady && configured.get(queue) === undefined)
-        readyCounts.set(queue, (readyCounts.get(queue) ?? 0) + 1);
-    }
+    if (!operation.op.startsWith(`${jobsSlot.name}.`)) continue;
+    for (const queue of new Set(listQueues(operationPermission(states, operation), jobsState)))
+      counts.set(queue, (counts.get(queue) ?? 0) + countAffectedJobs(operation));
   }
-  return readyCounts;
+  return counts;
 }
+
+function listQueues(permission: Permission, state: JobsState): readonly string[] {
+  if ('permissions' in permission)
+    return permission.permissions.flatMap(part => listQueues(part, state));
+  if (permission.type !== 'grant' || permission.resource !== 'queues') return [];
+  const { action, name } = permission;
+  if (!name) return [];
+  // A worker's report rarely makes a job claimable, unless it frees a slot of a limited queue.
+  return action === 'work' && getQueueSettings(state, name) === undefined ? [] : [name];
+}
+
+/** An operation on several jobs has a list with one element for each. */
+const countAffectedJobs = (operation: Operation): number =>
+  Math.max(1, ...Object.values(operation).map(field => (Array.isArray(field) ? field.length : 0)));

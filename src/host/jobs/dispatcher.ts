@@ -1,5 +1,4 @@
 import type { NodeId, RequestResult } from '../../consensus/state/types.ts';
-import { getClaimCapacity } from '../../machines/jobs/configure.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
@@ -8,8 +7,9 @@ import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import type { Command } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { isCurrentLeader } from '../core/leadership.ts';
-import { logTimeNow } from '../core/log-time.ts';
-import { countNewlyReady, encodeClaim, encodeTick } from './commands.ts';
+import { ClaimCapacity } from './claim-capacity.ts';
+import type { CancellableConnection, ClaimHints, ClaimListener } from './claim-connection.ts';
+import { appendClaims, encodeClaim, encodeTick, estimateNewlyClaimable } from './commands.ts';
 import { type WaitingClaim, WaitingWorkers } from './waiting-workers.ts';
 
 /** Delay before retrying a rejected proposal. */
@@ -19,55 +19,21 @@ export const waitingClaimsMax = 100_000;
 /** Longest time that a claim waits for the write that its worker announced. */
 const settleWaitMs = 5;
 
-/** Receives the results of the claim requests of one connection, such as a gateway's stream. */
-export type ClaimListener = {
-  /** The request has claimed jobs. They are stored in the replicated state under its `id`. */
-  claimed(id: string): void;
-  /** The request has ended without claiming any jobs. */
-  empty(id: string): void;
-  /**
-   * Called when this server loses leadership. The client resends its claim requests, with the same
-   * IDs, to the next leader.
-   */
-  ended(leader: NodeId | undefined): void;
-};
-
-export type ClaimHints = {
-  /** The worker is about to report results. Its claim can share their replication round. */
-  readonly settleFollows?: boolean;
-};
-
-export type DispatcherConnection = {
-  /** Submits a claim request, which waits until jobs are available. */
-  claim(request: ClaimRequest, hints?: ClaimHints): void;
-  /** Ends the wait of a request. The listener receives the jobs claimed so far, or `empty`. */
-  stopWaiting(id: string): void;
-  /**
-   * Closes the connection. Jobs already sent stay claimed until their leases expire, because a
-   * worker that never received them is indistinguishable from a partitioned one that is running
-   * them.
-   */
-  close(): void;
-};
-
-export type CancellableConnection = DispatcherConnection & {
-  /** Drops a request without a response. Jobs that are being claimed for it are released. */
-  cancel(id: string): void;
-};
-
 type ConnectionState = { readonly listener: ClaimListener; isClosed: boolean };
 type Waiter = WaitingClaim<ConnectionState>;
 
 /**
  * Assigns jobs to workers, on the leader. Waiting claim requests live only in the leader's memory
- * and cost no log entries. One entry claims jobs for many requests, in arrival order; requests that
- * arrive while it is in flight are batched into the next.
+ * and cost no log entries. Claims join the client entry that adds their jobs or carries their
+ * worker's results. Otherwise one entry claims jobs for many requests, in arrival order; requests
+ * that arrive while it is in flight are batched into the next.
  *
  * Claims are stored in the replicated state under the request ID. A request resent after a
  * reconnect or a leader change therefore gets the same jobs and never claims twice.
  */
 export class JobDispatcher {
   readonly #context: HostContext;
+  readonly #capacity: ClaimCapacity;
   readonly #waitingClaims = new WaitingWorkers<ConnectionState>();
   /** Requests whose claim is proposed but not applied yet. */
   readonly #inFlightClaims = new Map<string, Waiter>();
@@ -82,12 +48,18 @@ export class JobDispatcher {
   #cancelRetry: (() => void) | undefined;
   /** Set while claims wait to be proposed with the next client commands. */
   #cancelSettleWait: (() => void) | undefined;
-  /** Fires when the first rate-limited queue allows claims again. */
-  #rateLimitTimer: { readonly atMs: number; readonly cancel: () => void } | undefined;
+  /** Whether an entry that holds only claims is in flight. */
+  #hasEntryInFlight = false;
+  /** Set during `batch`: the requests that stop waiting at its end. */
+  #deferredStops: string[] | undefined;
   #unsubscribers: (() => void)[] = [];
 
   constructor(context: HostContext) {
     this.#context = context;
+    this.#capacity = new ClaimCapacity(context, {
+      onRateLimitEnded: () => this.#dispatch(),
+      onDiskLow: () => this.#retryLater(),
+    });
   }
 
   start(): void {
@@ -102,7 +74,7 @@ export class JobDispatcher {
     for (const unsubscribe of this.#unsubscribers) unsubscribe();
     this.#cancelRetry?.();
     this.#endSettleWait();
-    this.#rateLimitTimer?.cancel();
+    this.#capacity.stop();
   }
 
   /** Number of claim requests waiting on this server. */
@@ -137,38 +109,58 @@ export class JobDispatcher {
   }
 
   /**
-   * Proposes client commands. If they add jobs that workers are waiting for, or a claim is waiting
-   * for a write, a claim command is appended to the same batch, which saves a replication round.
+   * Handles a message with both claim requests and client commands. `run` submits the requests and
+   * then proposes the commands, so that they share an entry.
+   */
+  batch(run: () => void): void {
+    const deferredStops: string[] = [];
+    this.#deferredStops = deferredStops;
+    try {
+      run();
+    } finally {
+      this.#deferredStops = undefined;
+      this.#dispatch();
+      for (const id of deferredStops) this.#stopWaiting(id);
+    }
+  }
+
+  /**
+   * Proposes client commands, together with the claims that can get jobs once the commands are
+   * applied. That saves those claims an entry and a replication round.
    */
   propose(
     payloads: readonly Uint8Array[],
     commands: readonly Command[],
     callback: (result: RequestResult) => void,
   ): void {
-    const { requests } = this.#context;
+    const { requests, applyLoop } = this.#context;
     const waiters = this.#dequeueForCommands(commands);
     if (waiters.length === 0) {
       requests.propose(payloads, callback);
       return;
     }
-    let remainingResults = payloads.length;
-    this.#markInFlight(waiters);
-    requests.propose([...payloads, encodeClaim(waiters)], result => {
-      remainingResults -= 1;
-      if (remainingResults >= 0) callback(result);
-      else this.#onProposed(waiters, result);
+    const entries = appendClaims(payloads, this.#markInFlight(waiters), applyLoop.state.level);
+    let resultCount = 0;
+    requests.propose(entries, result => {
+      resultCount += 1;
+      if (resultCount <= payloads.length) callback(result);
+      if (resultCount === entries.length) this.#onProposed(waiters, result);
     });
   }
 
-  /** Dequeues the requests whose claims should follow these commands in the same batch. */
+  /** Dequeues the requests whose claims should be applied right after these commands. */
   #dequeueForCommands(commands: readonly Command[]): readonly Waiter[] {
     if (this.#waitingClaims.size === 0 || !this.#isReadyLeader) return [];
-    const readyCounts = countNewlyReady(commands, this.#jobsState);
-    const countAdded = (queue: string): number => readyCounts.get(queue) ?? 0;
-    if (this.#cancelSettleWait === undefined) return this.#dequeue(readyCounts.keys(), countAdded);
+    if (commands.at(-1)?.type !== 'transact') return [];
+    const estimates = estimateNewlyClaimable(commands, this.#context.applyLoop.state);
+    const hasHeldClaims = this.#deferredStops !== undefined || this.#cancelSettleWait !== undefined;
+    if ((estimates.size === 0 && !hasHeldClaims) || this.#capacity.isPausedForDiskSpace())
+      return [];
     this.#endSettleWait();
-    const countJobs = (queue: string): number => countAdded(queue) + this.#countClaimable(queue);
-    return this.#dequeue(this.#waitingClaims.queues(), countJobs);
+    return this.#dequeue(
+      hasHeldClaims ? this.#waitingClaims.queues() : estimates.keys(),
+      queue => (estimates.get(queue) ?? 0) + this.#countUnassigned(queue),
+    );
   }
 
   #startSettleWait(): void {
@@ -209,6 +201,10 @@ export class JobDispatcher {
   }
 
   #stopWaiting(id: string): void {
+    if (this.#deferredStops !== undefined) {
+      this.#deferredStops.push(id);
+      return;
+    }
     const waiter = this.#waitingClaims.get(id);
     // A previous leader may have claimed jobs for the request in an entry not yet applied here.
     const mayHaveClaimed =
@@ -225,7 +221,7 @@ export class JobDispatcher {
 
   /** True if jobs are available and the request is only waiting for earlier claims to finish. */
   #hasJobsFor({ request }: Waiter): boolean {
-    return request.queues.some(queue => this.#countClaimable(queue) > 0);
+    return request.queues.some(queue => this.#capacity.count(queue) > 0);
   }
 
   #cancel(id: string, connection: ConnectionState): void {
@@ -256,6 +252,7 @@ export class JobDispatcher {
   }
 
   #dispatch(): void {
+    if (this.#deferredStops !== undefined) return;
     if (this.#waitingClaims.size === 0 || !this.#isReadyLeader) return;
     const { term } = this.#context.host.view();
     if (this.#dispatchTerm !== term) {
@@ -267,32 +264,26 @@ export class JobDispatcher {
   }
 
   #proposeClaims(): void {
-    if (this.#inFlightClaims.size > 0 || this.#cancelRetry !== undefined) return;
-    const waiters = this.#dequeue(this.#waitingClaims.queues(), queue =>
-      this.#countClaimable(queue),
-    );
+    if (this.#hasEntryInFlight || this.#cancelRetry !== undefined) return;
+    const queues = this.#waitingClaims.queues();
+    const waiters = this.#dequeue(queues, queue => this.#countUnassigned(queue));
     if (waiters.length === 0) return;
-    this.#markInFlight(waiters);
-    this.#context.requests.propose([encodeClaim(waiters)], result =>
-      this.#onProposed(waiters, result),
+    this.#hasEntryInFlight = true;
+    this.#context.requests.propose([encodeClaim(this.#markInFlight(waiters))], result =>
+      this.#onProposed(waiters, result, () => {
+        this.#hasEntryInFlight = false;
+      }),
     );
   }
 
-  /** Counts the claimable jobs of a queue. If the queue is rate-limited, sets a timer to retry. */
-  #countClaimable(queue: string): number {
-    if (this.#isPausedForDiskSpace()) return 0;
-    const nowMs = logTimeNow(this.#context);
-    const { count, opensAtMs } = getClaimCapacity(this.#jobsState, queue, nowMs);
-    if (count === 0 && opensAtMs !== undefined) {
-      this.#rateLimitTimer?.cancel();
-      const atMs = Math.min(opensAtMs, this.#rateLimitTimer?.atMs ?? opensAtMs);
-      const cancel = this.#context.timers.after(Math.max(1, atMs - nowMs), () => {
-        this.#rateLimitTimer = undefined;
-        this.#dispatch();
-      });
-      this.#rateLimitTimer = { atMs, cancel };
+  /** Counts the claimable jobs of a queue that the claims in flight will leave. */
+  #countUnassigned(queue: string): number {
+    let count = this.#capacity.count(queue);
+    for (const { request } of this.#inFlightClaims.values()) {
+      if (count <= 0) break;
+      if (request.queues.includes(queue)) count -= request.max;
     }
-    return count;
+    return Math.max(0, count);
   }
 
   /** Dequeues the oldest waiting requests, as many as the available jobs can serve. */
@@ -305,28 +296,24 @@ export class JobDispatcher {
     return waiters;
   }
 
-  #markInFlight(waiters: readonly Waiter[]): void {
+  #markInFlight(waiters: readonly Waiter[]): ClaimRequest[] {
     for (const waiter of waiters) this.#inFlightClaims.set(waiter.request.id, waiter);
+    return waiters.map(({ request }) => request);
   }
 
-  #onProposed(waiters: readonly Waiter[], result: RequestResult): void {
+  #onProposed(waiters: readonly Waiter[], result: RequestResult, onEnded?: () => void): void {
     if (result.type === 'appended') {
       this.#context.requests.appliedAt(result.position, isApplied => {
         // After a leader change, the new leader reports the outcome instead.
-        if (isApplied) this.#onApplied(waiters);
+        if (!isApplied) return;
+        onEnded?.();
+        this.#onApplied(waiters);
       });
       return;
     }
+    onEnded?.();
     this.#requeue(waiters);
     this.#retryLater();
-  }
-
-  /** Claims pause when the disk reserve runs low, which leaves the rest to jobs that are running. */
-  #isPausedForDiskSpace(): boolean {
-    const { host } = this.#context;
-    const isPaused = host.view().listLowReserves(host.now()).length > 0;
-    if (isPaused) this.#retryLater();
-    return isPaused;
   }
 
   #retryLater(): void {
@@ -391,6 +378,7 @@ export class JobDispatcher {
 
   #onDeposed(leader: NodeId | undefined): void {
     this.#dispatchTerm = undefined;
+    this.#hasEntryInFlight = false;
     const connections = [...this.#connections];
     this.#connections.clear();
     this.#waitingClaims.clear();

@@ -33,10 +33,14 @@ export function formatCommand(
       return [`CLOCK ${command.fromMs} ${command.toMs}`];
     case 'erase':
       return ['ERASE'];
-    case 'transact':
-      return command.items.map(({ transaction }, offset) =>
+    case 'transact': {
+      const { items, claims: takers } = command;
+      const lines = items.map(({ transaction }, offset) =>
         formatTransaction(transaction, results[offset]),
       );
+      if (takers !== undefined) lines.push(formatOperation({ op: 'jobs.claim', takers }));
+      return lines;
+    }
   }
 }
 

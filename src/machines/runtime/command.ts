@@ -4,7 +4,9 @@ import { type Codec, decode, encode } from '../../common/codec/codec.ts';
 import { count, fields, list, oneOf, optional, text } from '../../common/codec/codecs.ts';
 import type { Principal } from '../auth/principal.ts';
 import type { TransactionEffects } from '../contract/call-effects.ts';
+import type { ClaimRequest } from '../jobs/worker-operations.ts';
 import { attributeCommand, isAttributed, readAttribution } from './attribution.ts';
+import { hasClaims, readClaims } from './claims-envelope.ts';
 import { hasEffects, readEffects } from './effects-envelope.ts';
 import type { ClockStep } from './log-clock.ts';
 import type { Operation } from './registry.ts';
@@ -69,6 +71,8 @@ export type Command =
       readonly items: readonly CommandItem[];
       /** What the leader computed for each item's custom state machine commands. */
       readonly effects?: readonly (TransactionEffects | undefined)[];
+      /** The claim requests that the leader added. They are applied after the transactions. */
+      readonly claims?: readonly ClaimRequest[];
     };
 
 export type TransactCommand = Extract<Command, { readonly type: 'transact' }>;
@@ -123,6 +127,14 @@ export const encodeCommand = (command: Command): Buffer => encode(commandCodec, 
 
 /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a command from a newer version. */
 export function decodeCommand(bytes: Uint8Array): Command {
+  if (!hasClaims(bytes)) return decodeWithEffects(bytes);
+  const { claims, command: innerCommand } = readClaims(bytes);
+  const command = decodeWithEffects(innerCommand);
+  if (command.type === 'transact') return { ...command, claims };
+  throw new MalformedBytes('only transactions can carry claims');
+}
+
+function decodeWithEffects(bytes: Uint8Array): Command {
   if (!hasEffects(bytes)) return decodeClientCommand(bytes);
   const { transactions, command: innerCommand } = readEffects(bytes);
   const command = decodeClientCommand(innerCommand);

@@ -13,7 +13,7 @@ import { isLegacyCommand } from './legacy/old-command.ts';
 import { applyLegacyEntry, createLegacyState, type LegacyState } from './legacy/old-state.ts';
 import { upgradeLegacyState } from './legacy/upgrade.ts';
 import { advanceClock, initialClock } from './log-clock.ts';
-import { machines } from './registry.ts';
+import { machines, type Operation } from './registry.ts';
 import { findMissingCodeFor } from './required-code.ts';
 import { makeRoomForSession } from './session-shares.ts';
 import { createSessions, openSession } from './sessions.ts';
@@ -106,8 +106,12 @@ export function applyEntry(
     case 'erase':
       eraseCopies(state);
       return [];
-    case 'transact':
-      return applyTransactions(state, entry, command);
+    case 'transact': {
+      const items = applyTransactions(state, entry, command);
+      const { claims: takers } = command;
+      if (takers !== undefined) applyLeaderOperations(state, entry, [{ op: 'jobs.claim', takers }]);
+      return items;
+    }
   }
 }
 
@@ -223,7 +227,14 @@ function applyTick(
   { idempotencyMaxBytes, operations }: Extract<Command, { type: 'tick' }>,
 ): void {
   state.idempotency.maxBytes = idempotencyMaxBytes ?? state.idempotency.maxBytes;
-  if (operations.length === 0) return;
+  if (operations.length > 0) applyLeaderOperations(state, entry, operations);
+}
+
+function applyLeaderOperations(
+  state: ReplicatedState,
+  entry: AppliedEntry,
+  operations: readonly Operation[],
+): void {
   const transaction = { compare: [], success: operations, failure: [] };
   const draft = createDraft(state, toApplyPoint(state, entry, 0), transaction);
   const { type } = transact(draft, transaction, leaderHooks);

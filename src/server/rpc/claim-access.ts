@@ -2,7 +2,7 @@ import type {
   CancellableConnection,
   ClaimHints,
   ClaimListener,
-} from '../../host/jobs/dispatcher.ts';
+} from '../../host/jobs/claim-connection.ts';
 import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import { authorizeClaim } from '../../machines/runtime/authorize.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';

@@ -36,6 +36,7 @@ import {
 import { prepareSnapshot, takeSnapshot } from './take-snapshot.ts';
 import { watch } from './watch.ts';
 import { createWorkHandler } from './work.ts';
+import { WorkStreams } from './work-streams.ts';
 
 /**
  * Creates the gRPC services for clients: the current API, and stubs that reject clients of release
@@ -67,14 +68,15 @@ export function createClientHandlers(
     check: request => checkVersion?.(request) ?? refuseIfWrongCluster(context.cluster(), request),
     onError: context.onRequestError,
   };
+  const workStreams = new WorkStreams();
   return {
     OpenSession: wrapUnary(guard, openSession(context)),
-    PutEntries: wrapBidiStream(guard, putEntries(context)),
+    PutEntries: wrapBidiStream(guard, putEntries(context, workStreams)),
     AckEntries: wrapServerStream(guard, ackEntries(context), ended => ({ ended })),
     Query: wrapUnary(guard, query(context)),
     Queries: wrapBidiStream(guard, createQueriesHandler(context)),
     Watch: wrapServerStream(guard, watch(context), ended => ({ ended })),
-    Work: wrapBidiStream(guard, createWorkHandler(context)),
+    Work: wrapBidiStream(guard, createWorkHandler(context, workStreams)),
     TransferLeadership: wrapUnary(guard, transferLeadership(context, new RequestAuditor(context))),
     ChangeMembers: wrapUnary(guard, changeMembers(context)),
     Backup: wrapServerStream(guard, createBackupHandler(context), refused => ({ refused })),

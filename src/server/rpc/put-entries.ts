@@ -25,6 +25,7 @@ import {
   notLeaderRefusal,
 } from './rejections.ts';
 import { InvalidTransactions, readTransactions } from './validate-commands.ts';
+import type { WorkStreams } from './work-streams.ts';
 import { WriteBatch } from './write-access.ts';
 
 type Call = ServerDuplexStream<PutRequest, PutEntriesReply>;
@@ -45,6 +46,7 @@ const defaultChunkTimeoutMs = 30_000;
 /** Handles PutEntries: proposes the commands of each message as one batch. */
 export function putEntries(
   context: ServerContext,
+  workStreams: WorkStreams,
   chunkTimeoutMs = defaultChunkTimeoutMs,
 ): (call: Call) => StreamHandler<PutRequest> {
   const reassemblyBudget: ReassemblyBudget = { usedBytes: 0, maxBytes: reassemblyMaxBytes };
@@ -71,14 +73,24 @@ export function putEntries(
     return {
       handle: request => {
         clearTimeout(chunkTimer);
-        handlePutRequest(context, request, { assembler, sender, write });
+        const propose = (): void =>
+          handlePutRequest(context, request, { assembler, sender, write });
+        if (request.work.length === 0) propose();
+        else
+          context.dispatcher.batch(() => {
+            workStreams.handle(request.work);
+            propose();
+          });
         if (!assembler.isWaiting) return;
         chunkTimer = setTimeout(() => {
           stop();
           call.end();
         }, chunkTimeoutMs);
       },
-      reject: ({ requestId }, refusal) => write({ requestId, refused: refusal }),
+      reject: ({ requestId, work }, refusal) => {
+        workStreams.reject(work, refusal);
+        write({ requestId, refused: refusal });
+      },
     };
   };
 }

@@ -1,6 +1,7 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import { isAttributed } from '../../machines/runtime/attribution.ts';
+import { hasClaims } from '../../machines/runtime/claims-envelope.ts';
 import {
   type Command,
   decodeCommand,
@@ -48,6 +49,11 @@ export function readTransactions(commands: readonly Uint8Array[]): readonly Tran
     if (hasEffects(bytes)) {
       throw new MalformedMessage(
         `command ${commandIndex} contains state machine effects, which only the leader may add`,
+      );
+    }
+    if (hasClaims(bytes)) {
+      throw new MalformedMessage(
+        `command ${commandIndex} contains the claims of workers, which only the leader may add`,
       );
     }
     const command = decodeOrThrow(bytes, commandIndex, itemCount);

@@ -16,6 +16,7 @@ import { AuthorizedClaims } from './claim-access.ts';
 import { denyStream } from './end-stream.ts';
 import type { StreamHandler } from './handlers.ts';
 import { createRefusal, notLeaderRefusal } from './rejections.ts';
+import type { WorkStreams } from './work-streams.ts';
 
 type Call = ServerDuplexStream<WorkRequest, WorkReply>;
 
@@ -24,10 +25,11 @@ const pingIntervalMs = 1000;
 /** A client with more unread bytes is disconnected. It gets the same jobs when it reconnects. */
 const backlogMaxBytes = 64 * mebibyte;
 const replyOverheadBytes = 64;
+const closeEvents = ['cancelled', 'error', 'close', 'end'] as const;
 
 /** Handles Work: one stream that carries the claim requests of all workers of a client. */
 export const createWorkHandler =
-  (context: ServerContext) =>
+  (context: ServerContext, streams: WorkStreams) =>
   (call: Call): StreamHandler<WorkRequest> => {
     const sender = new RpcCaller(call);
     const end = (ended: Refused): void => {
@@ -39,20 +41,25 @@ export const createWorkHandler =
     // Connect to the job dispatcher on the first message, which may be an empty handshake. Until
     // then, the client's cluster ID has not been checked.
     let connection: AuthorizedClaims | undefined;
-    return {
+    const handler: StreamHandler<WorkRequest> = {
       handle: request => {
-        connection ??= connectToDispatcher(context, call, end);
+        if (connection === undefined) {
+          const streamKey = streams.add(handler);
+          for (const event of closeEvents) call.on(event, () => streams.delete(streamKey));
+          connection = connectToDispatcher(context, call, { streamKey, end });
+        }
         const problem = handleRequest(connection, request, sender.forward(request.token));
         if (problem !== undefined) end(createRefusal('REFUSAL_INVALID', problem));
       },
       reject: (_, refusal) => end(refusal),
     };
+    return handler;
   };
 
 function connectToDispatcher(
   context: ServerContext,
   call: Call,
-  end: (ended: Refused) => void,
+  { streamKey, end }: { readonly streamKey: string; readonly end: (ended: Refused) => void },
 ): AuthorizedClaims {
   const writer = new CountedWriter<WorkReply>(call);
   const write = (reply: WorkReply): void => {
@@ -85,9 +92,9 @@ function connectToDispatcher(
     clearInterval(pingTimer);
     connection.close();
   };
-  for (const event of ['cancelled', 'error', 'close', 'end'] as const) call.on(event, stop);
+  for (const event of closeEvents) call.on(event, stop);
   const { role, leader } = context.host.view();
-  if (role === 'leader') write({});
+  if (role === 'leader') write({ streamKey });
   else end(notLeaderRefusal(leader));
   return connection;
 }

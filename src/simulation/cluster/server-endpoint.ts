@@ -5,7 +5,7 @@ import { getJournal, type JournalEntry, readJournal } from '../../host/core/jour
 import { MachineWatch, type Watcher, type WatchLimits } from '../../host/core/machine-watch.ts';
 import type { AckSubscriber } from '../../host/core/pending-requests.ts';
 import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
-import type { DispatcherConnection } from '../../host/jobs/dispatcher.ts';
+import type { DispatcherConnection } from '../../host/jobs/claim-connection.ts';
 import { QueryRefused } from '../../machines/contract/machine.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
 import { executeQuery } from '../../machines/runtime/query.ts';
@@ -39,6 +39,13 @@ type EndpointServer = {
   readonly id: NodeId;
   readonly processName: string;
   readonly process: SimulatedProcess | undefined;
+};
+
+type SubmittedWrite = {
+  readonly session: number;
+  readonly sequence: number;
+  /** Passes the claim requests that travel with the write to the server that received it. */
+  readonly sendClaims?: ((server: NodeId) => void) | undefined;
 };
 
 /** The client API of a simulated server. Replaces the RPC layer and calls the current process. */
@@ -77,11 +84,11 @@ export class ServerEndpoint {
 
   /** Submits one transaction of a session and reports its outcome. */
   submit(
-    { session, sequence }: { readonly session: number; readonly sequence: number },
+    { session, sequence, sendClaims }: SubmittedWrite,
     payload: Uint8Array,
     respond: (respond: ProposalOutcome) => void,
   ): void {
-    this.#runIfAlive(({ host: { requests, executor }, replica }) => {
+    this.#runIfAlive(({ host: { requests, executor, dispatcher }, replica }) => {
       const finishRequest = (outcome: ProposalOutcome): void => {
         unsubscribe();
         respond(outcome);
@@ -94,12 +101,20 @@ export class ServerEndpoint {
       });
       const command = decodeCommand(payload);
       const reason = this.#checkAdmission(command);
-      if (reason !== undefined) return finishRequest({ type: 'notAdmitted', reason });
-      return executor.propose(
-        [payload],
-        [command],
-        ({ type }) => type === 'appended' || respondRefused(),
-      );
+      const propose = (): void => {
+        if (reason !== undefined) finishRequest({ type: 'notAdmitted', reason });
+        else
+          executor.propose(
+            [payload],
+            [command],
+            ({ type }) => type === 'appended' || respondRefused(),
+          );
+      };
+      if (sendClaims === undefined) return propose();
+      return dispatcher.batch(() => {
+        sendClaims(this.#server.id);
+        propose();
+      });
     });
   }
 

@@ -3,6 +3,7 @@ import { encode } from '../../common/codec/codec.ts';
 import { operationsLevel } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
+import { hasClaims, readClaims } from '../../machines/runtime/claims-envelope.ts';
 import { measureClockStep } from '../../machines/runtime/clock-step.ts';
 import { type Command, type CommandItem, decodeCommand } from '../../machines/runtime/command.ts';
 import { hasEffects, readEffects } from '../../machines/runtime/effects-envelope.ts';
@@ -12,7 +13,11 @@ import { advanceClock, initialClock, type LogClock } from '../../machines/runtim
 import { isStale } from '../../machines/runtime/machine-calls.ts';
 import { stateLimits } from '../../machines/runtime/replicated-state.ts';
 import { type Result, transactionResultCodec } from '../../machines/runtime/result.ts';
-import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
+import {
+  singleOperation,
+  type Transaction,
+  type TransactionResult,
+} from '../../machines/runtime/transaction.ts';
 import { CallModel, type ModelCall } from './call-model.ts';
 import { toCanonicalJson } from './canonical.ts';
 import type { CustomData } from './custom-model.ts';
@@ -151,7 +156,10 @@ export class ModelLog {
       case 'transact': {
         const { session, ackedBelow, items } = command;
         const steps: ModelStep[] = [];
-        const logged = hasEffects(entry.payload) ? readEffects(entry.payload) : undefined;
+        const payload = hasClaims(entry.payload)
+          ? readClaims(entry.payload).command
+          : entry.payload;
+        const logged = hasEffects(payload) ? readEffects(payload) : undefined;
         const applied = items.map((item, offset) => {
           const calls = logged?.transactions[offset];
           const effects = logged && calls && { ...calls, time: logged.time };
@@ -162,6 +170,10 @@ export class ModelLog {
         const sessionState = this.#sessions.get(session);
         if (sessionState !== undefined)
           sessionState.ackedBelow = Math.max(sessionState.ackedBelow, ackedBelow);
+        if (command.claims !== undefined) {
+          const transaction = singleOperation({ op: 'jobs.claim', takers: command.claims });
+          steps.push(...this.#transact(entry, { transaction, effects: undefined }, true).steps);
+        }
         return { applied, steps };
       }
     }

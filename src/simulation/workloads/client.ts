@@ -20,6 +20,7 @@ import { assertInvariant, SimulationFailure } from '../core/failure.ts';
 import { getWorkloadLevel, hasSdkCalls } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
 import { toEtcdWrite } from './etcd-write.ts';
+import type { AttachedClaims } from './job-gateway.ts';
 import { randomKey, randomKeyWrite } from './key-write.ts';
 import { addLotteryCalls } from './lottery-transaction.ts';
 import { randomTransaction } from './random-transaction.ts';
@@ -38,6 +39,8 @@ export type Write = {
   readonly done: (result: TransactionResult, position: LogPosition) => void;
   /** Called if admission control rejects the write. */
   readonly notAdmitted?: () => void;
+  /** Claim requests that travel with the first attempt. */
+  readonly claims?: AttachedClaims | undefined;
 };
 /** Produces a client's next write, or undefined if there is nothing to write yet. */
 export type ClientTask = (name: string) => Write | undefined;
@@ -262,7 +265,10 @@ export class SimulatedClient {
     outstandingWrite.tries += 1;
     if (outstandingWrite.tries === 2) this.#env.coverage.increment('write retried');
     const attempt = this.#beginAttempt();
-    this.#targetServer().endpoint.submit(outstandingWrite, outstandingWrite.payload, response => {
+    const { session, sequence, payload, tries, claims } = outstandingWrite;
+    if (tries === 2) claims?.onLost();
+    const sendClaims = tries === 1 ? claims?.send : undefined;
+    this.#targetServer().endpoint.submit({ session, sequence, sendClaims }, payload, response => {
       this.#deliverResponse(attempt, () => {
         if (response.type === 'acknowledged') this.#onAcknowledged(outstandingWrite, response.ack);
         else if (response.type === 'notAdmitted')

@@ -1,4 +1,5 @@
-import type { ClaimHints, DispatcherConnection } from '../../host/jobs/dispatcher.ts';
+import type { NodeId } from '../../common/types.ts';
+import type { ClaimHints, DispatcherConnection } from '../../host/jobs/claim-connection.ts';
 import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { ClaimedJobs, ClaimListener } from '../cluster/replies.ts';
@@ -17,6 +18,14 @@ type DispatcherStream = {
   readonly dispatcher: DispatcherConnection;
 };
 
+/** The claim requests in the message of a write. */
+export type AttachedClaims = {
+  /** Called on the server that receives the message. */
+  readonly send: (server: NodeId) => void;
+  /** Called if the message may have been lost. */
+  readonly onLost: () => void;
+};
+
 /**
  * A gateway that claims jobs for its workers over one stream to the leader. The stream breaks at
  * random, often with a response in flight. The gateway then resends all claims with the same IDs.
@@ -27,6 +36,8 @@ export class SimulatedJobGateway {
   readonly #random: Random;
   readonly #disconnectRate: number;
   readonly #pendingClaims = new Map<string, PendingClaim>();
+  /** Claims that wait for the next write. */
+  readonly #deferredClaims: PendingClaim[] = [];
   #stream: DispatcherStream | undefined;
   #isStopped = false;
 
@@ -67,6 +78,28 @@ export class SimulatedJobGateway {
     const pendingClaim: PendingClaim = { request, onJobs, stoppedWaitingAtMs: undefined };
     this.#pendingClaims.set(request.id, pendingClaim);
     if (this.#stream !== undefined) this.#sendClaim(this.#stream, pendingClaim, hints);
+  }
+
+  /** Like `claim`, but the request travels with the write that calls `takeDeferred` next. */
+  claimWithNextWrite(request: ClaimRequest, onJobs: PendingClaim['onJobs']): void {
+    const pendingClaim: PendingClaim = { request, onJobs, stoppedWaitingAtMs: undefined };
+    this.#pendingClaims.set(request.id, pendingClaim);
+    if (this.#stream !== undefined) this.#deferredClaims.push(pendingClaim);
+  }
+
+  takeDeferred(): AttachedClaims | undefined {
+    const stream = this.#stream;
+    const claims = this.#deferredClaims.splice(0);
+    if (stream === undefined || claims.length === 0) return undefined;
+    const send = (server: NodeId): void => {
+      if (server !== stream.server.id) return;
+      this.#env.coverage.increment('claim sent with a settle');
+      for (const { request, stoppedWaitingAtMs } of claims) {
+        stream.dispatcher.claim(request);
+        if (stoppedWaitingAtMs !== undefined) stream.dispatcher.stopWaiting(request.id);
+      }
+    };
+    return { send, onLost: () => this.#stream === stream && this.#disconnect() };
   }
 
   /** Stops waiting for jobs and requests the claim's final result. */
@@ -132,6 +165,7 @@ export class SimulatedJobGateway {
   #disconnect(): void {
     this.#stream?.dispatcher.close();
     this.#stream = undefined;
+    this.#deferredClaims.length = 0;
   }
 
   #afterLatency(run: () => void): void {

@@ -156,6 +156,7 @@ export class JobWorkload {
           onResponse();
         }
       },
+      claims: this.#gateway.takeDeferred(),
       notAdmitted: () => this.#pendingSettles.unshift(...batch),
     };
   }

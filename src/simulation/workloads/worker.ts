@@ -75,7 +75,11 @@ export class SimulatedWorker {
       max: 1 + this.#random.below(jobsPerClaimMax),
       leaseMs: this.#random.chance(0.5) ? this.#env.options.workload.ttlMs : undefined,
     };
-    this.#gateway.claim(request, { settleFollows }, jobs => this.#runJobs(jobs));
+    const onJobs = (jobs: ClaimedJobs): void => this.#runJobs(jobs);
+    // Like a worker up to 0.4.0, every third claim only announces the settle.
+    if (settleFollows && this.#claimCount % 3 > 0)
+      this.#gateway.claimWithNextWrite(request, onJobs);
+    else this.#gateway.claim(request, { settleFollows }, onJobs);
     // End the long poll after a random timeout.
     this.#schedule(this.#random.between(1, 5) * electionTimeoutMs, () =>
       this.#gateway.stopWaiting(id),

@@ -6,13 +6,16 @@ import type {
 import { type ChunkAssembler, chunkMaxBytes, splitIntoChunks } from './chunks.ts';
 import { MalformedMessage } from './validate.ts';
 
+export const isChunked = ([command, other]: readonly Uint8Array[]): boolean =>
+  command !== undefined && other === undefined && command.length > chunkMaxBytes;
+
 /** Encodes commands as one request, or a single oversized command as several chunks. */
 export function* writeCommands(
   request: Omit<WireRequest, 'commands' | 'piece'>,
   commands: readonly Uint8Array[],
 ): Generator<WireRequest> {
   const [command] = commands;
-  if (command === undefined || commands.length > 1 || command.length <= chunkMaxBytes) {
+  if (command === undefined || !isChunked(commands)) {
     yield { commands: commands.map(asBuffer), ...request };
     return;
   }

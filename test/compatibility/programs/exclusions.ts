@@ -46,6 +46,8 @@ export const exclusions: Readonly<Record<Release, Exclusions>> = {
         internals,
     },
     'test/sdk/jobs/claims.test.ts': {
+      'a worker sends one claim and one settle request for all slots, and announces the settle':
+        'expects results and the next claim in two requests; they now share one',
       'the prefetch buffer keeps jobs in order, and releases those beyond its capacity': internals,
       'the prefetch buffer releases a job that has a timeout, and the jobs after it': internals,
       'the prefetch buffer releases a job that is on its last attempt, and the jobs after it':

@@ -82,7 +82,7 @@ testOwnTests('0.4.0', imports, {
   'test/sdk/jobs/access.extended.test.ts': 3,
   'test/sdk/jobs/arguments.test.ts': 4,
   'test/sdk/jobs/bullmq.extended.test.ts': 4,
-  'test/sdk/jobs/claims.test.ts': 2,
+  'test/sdk/jobs/claims.test.ts': 1,
   'test/sdk/jobs/conformance.extended.test.ts': 15,
   'test/sdk/jobs/deployment.extended.test.ts': 3,
   'test/sdk/jobs/partition.test.ts': 0,

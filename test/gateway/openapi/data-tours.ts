@@ -133,7 +133,9 @@ export async function tourJobs(api: CheckedGateway): Promise<void> {
     await api.call('POST /v1/jobs/{id}/logs', { path, body: { token, lines: ['a'] } });
     await api.call('POST /v1/jobs/held', { body: { jobs: [{ id: 'job', token }] } });
     const jobs = ['job', 'missing'].map(id => ({ id, token, action: 'heartbeat' }));
-    await api.call('POST /v1/jobs/settle', { body: { jobs } });
+    await api.call('POST /v1/jobs/settle', {
+      body: { jobs, claim: { worker: 'w', queues: ['none'] } },
+    });
     for (const query of ['', 'idle=true']) await api.call('GET /v1/workers', { query });
     await api.call('GET /v1/jobs/{id}', { path });
     await api.call(`POST /v1/jobs/{id}/${action}`, { path, body: { token, ...fields } });

@@ -8,50 +8,68 @@ import { prefetchCases } from './prefetch-cases.ts';
 
 for (const { title, run } of prefetchCases) test(title, t => t.notThrowsAsync(async () => run()));
 
-/** Runs a worker on a backlog. Returns the sizes of its first four claims and of its settles. */
-async function recordRequests(options: WorkerOptions) {
-  const claims: { max: number; settleFollows: boolean }[] = [];
-  const settles: number[] = [];
-  let token = 0;
+type Claim = { readonly max: number };
+type Body = Partial<Claim> & { readonly jobs?: readonly object[]; readonly claim?: Claim };
+
+/** Runs a worker on a backlog of four full claims, and describes its requests. */
+async function recordRequests(options: WorkerOptions, isOldGateway = false): Promise<string[]> {
+  const requests: string[] = [];
+  let [token, claimCount, settledCount] = [0, 0, 0];
   const createJob = () => {
     token += 1;
-    return {
-      id: `j-${token}`,
-      token,
-      attempt: 1,
-      max_attempts: 3,
-      lease_ms: 600_000,
-      timeout_ms: null,
-    };
+    const rules = { max_attempts: 3, lease_ms: 600_000, timeout_ms: null };
+    return { id: `j-${token}`, token, attempt: 1, ...rules };
+  };
+  const grant = (max: number) => {
+    claimCount += 1;
+    return Array.from({ length: claimCount <= 4 ? max : 0 }, createJob);
+  };
+  const claimAlone = async (max: number, isAnnounced: boolean) => {
+    // Like the leader, commit the announced results first.
+    await until('the results', () => settledCount === token);
+    if (claimCount < 5) requests.push(`claim ${max}${isAnnounced ? ', announced' : ''}`);
+    return { jobs: grant(max) };
   };
   const gateway: RequestListener = async (request, response) => {
-    const { max = 0, jobs = [] } = (await json(request).catch(() => ({}))) as {
-      max?: number;
-      jobs?: object[];
-    };
+    const { max = 0, jobs = [], claim } = (await json(request).catch(() => ({}))) as Body;
     const send = (body: object) => response.end(JSON.stringify(body));
-    if (request.url === '/v1/jobs/claim') {
-      const count = claims.push({ max, settleFollows: 'x-settle-follows' in request.headers });
-      // Like the leader, commit the announced results first.
-      await until('the results', () => settles.reduce((sum, size) => sum + size, 0) === token);
-      return send({ jobs: Array.from({ length: count <= 4 ? max : 0 }, createJob) });
+    if (request.url === '/v1/jobs/claim')
+      return send(await claimAlone(max, 'x-settle-follows' in request.headers));
+    if (claim !== undefined && isOldGateway) {
+      requests.push('refused');
+      response.statusCode = 400;
+      return send({ code: 'invalidRequest', detail: 'unknown field "claim"', hint: 'Remove it.' });
     }
-    if (request.url === '/v1/jobs/settle') settles.push(jobs.length);
-    return send({ jobs: jobs.map(() => ({ accepted: true, standing: 'held' })) });
+    if (request.url === '/v1/jobs/settle') {
+      settledCount += jobs.length;
+      requests.push(`settle ${jobs.length}${claim ? ` and claim ${claim.max}` : ''}`);
+    }
+    const results = jobs.map(() => ({ accepted: true, standing: 'held' }));
+    return send({ jobs: results, claimed: claim && grant(claim.max) });
   };
   await withMockGateway(gateway, async url => {
     const worker = new Worker(url, 'q', () => undefined, options);
-    await until('five claims', () => claims.length >= 5);
+    await until('five claims', () => claimCount >= 5);
     await worker.close();
   });
-  return { claims: claims.slice(0, 4), settles };
+  return requests;
 }
 
-test('a worker sends one claim and one settle request for all slots, and announces the settle', async t => {
-  t.deepEqual(await recordRequests({ concurrency: 20 }), {
-    claims: [false, true, true, true].map(settleFollows => ({ max: 20, settleFollows })),
-    settles: [20, 20, 20, 20],
+for (const concurrency of [1, 20]) {
+  test(`a worker with concurrency ${concurrency} sends its results and next claim as one HTTP request`, async t => {
+    t.deepEqual(await recordRequests({ concurrency }), [
+      `claim ${concurrency}`,
+      ...Array<string>(4).fill(`settle ${concurrency} and claim ${concurrency}`),
+    ]);
   });
+}
+
+test('a worker announces its results in a separate claim once a gateway has refused both in one', async t => {
+  const announced = ['settle 20', 'claim 20, announced'];
+  t.deepEqual(await recordRequests({ concurrency: 20 }, true), [
+    ...['claim 20', 'refused', 'settle 20', 'claim 20'],
+    ...[announced, announced, announced].flat(),
+  ]);
 });
 
 test('the Worker constructor rejects a prefetch that is not an integer from 0 to 1000', t => {

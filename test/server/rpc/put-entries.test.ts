@@ -3,6 +3,7 @@ import test from 'ava';
 import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
 import { createClientHandlers } from '../../../src/server/rpc/client-service.ts';
 import { putEntries } from '../../../src/server/rpc/put-entries.ts';
+import { WorkStreams } from '../../../src/server/rpc/work-streams.ts';
 import type { PutEntriesReply } from '../../../src/transport/generated/gossipraft/PutEntriesReply.ts';
 import { chunkMaxBytes, reassembledMaxBytes } from '../../../src/transport/wire/chunks.ts';
 
@@ -32,6 +33,7 @@ function createStreamFactory() {
         ...cluster,
         requestId: 1,
         commands: [chunk],
+        work: [],
         piece: { offset: index * chunkMaxBytes, totalBytes: reassembledMaxBytes },
       });
     return { send, replies, close: () => call.emit('close') };
@@ -63,8 +65,8 @@ test('the PutEntries RPC closes the stream after a timeout when the client sends
   };
   const call = Object.assign(new EventEmitter(), { sendMetadata: () => undefined });
   const ended = new Promise<void>(resolve => Object.assign(call, { end: resolve }));
-  const { handle } = putEntries(context as never, 10)(call as never);
+  const { handle } = putEntries(context as never, new WorkStreams(), 10)(call as never);
   const piece = { offset: 0, totalBytes: reassembledMaxBytes };
-  handle({ requestId: 1, commands: [chunk], piece } as never);
+  handle({ requestId: 1, commands: [chunk], piece, work: [] } as never);
   await t.notThrowsAsync(ended);
 });

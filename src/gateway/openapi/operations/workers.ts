@@ -28,6 +28,12 @@ const worker = named(
   }),
 );
 
+const claimInputs = {
+  worker: 'The name of the worker.',
+  queues: 'The queues to claim from. Earlier ones are preferred.',
+  max: 'The maximum number of jobs.',
+};
+
 const settled = z.object({ id: text, state: jobState, leader });
 const errors = ['jobNotFound', 'staleToken'] as const;
 const settle = (
@@ -59,9 +65,7 @@ export const workers: OperationGroup = {
       id: 'claimJobs',
       summary: 'Claim jobs',
       inputs: {
-        worker: 'The name of the worker.',
-        queues: 'The queues to claim from. Earlier ones are preferred.',
-        max: 'The maximum number of jobs.',
+        ...claimInputs,
         waitMs: 'How long to wait if no job is ready.',
         'X-Settle-Follows':
           'The worker sends results next. The claim waits up to 5 ms to be replicated with them.',
@@ -82,7 +86,12 @@ export const workers: OperationGroup = {
     'POST /v1/jobs/settle': {
       id: 'settleJobs',
       summary: 'Complete, fail, release or renew several jobs',
-      inputs: { action: 'What to do with the job.' },
+      inputs: {
+        action: 'What to do with the job.',
+        claim:
+          'Also claims jobs, in the same log entry. It never waits for one, and a retry claims again.',
+        ...claimInputs,
+      },
       responses: {
         200: z.object({
           jobs: z.array(
@@ -95,6 +104,11 @@ export const workers: OperationGroup = {
             }),
           ),
           leader,
+          claimed: z.array(claimedJob).optional().describe('The jobs that `claim` got.'),
+          claim_error: z
+            .object({ code: text, detail: text })
+            .optional()
+            .describe('Replaces `claimed` if only the claim failed.'),
         }),
       },
     },

@@ -52,10 +52,14 @@ export type ClaimOptions = {
 export type ClaimWaitOptions = {
   readonly waitMs: number;
   readonly signal: AbortSignal;
-  /** A settle request is sent next, so the leader can replicate the claim together with it. */
-  readonly settleFollows?: boolean;
   /** Receives each error after which the claim is sent again over HTTP. */
   readonly onRetry?: (error: ClusterError) => void;
+};
+
+/** The two outcomes of `settleAndClaim`. The results never wait for a job to become ready. */
+export type SettledAndClaimed = {
+  readonly results: Promise<readonly SettleResult[]>;
+  readonly jobs: Promise<readonly DeliveredJob[]>;
 };
 
 /** A job entered a new state or was deleted (`removed`). */
@@ -110,6 +114,12 @@ export type JobBackend = {
     requests: readonly SettleRequest[],
     firstAttemptMs?: number,
   ): Promise<readonly SettleResult[]>;
+  /** Sends `settle` and `claim` as one request. The claim may end before `waitMs`. */
+  settleAndClaim(
+    requests: readonly SettleRequest[],
+    request: ClaimOptions,
+    options: ClaimWaitOptions,
+  ): SettledAndClaimed;
   /** Checks whether the workers still hold these jobs, without writing to the log. */
   checkHeld(jobs: readonly JobToken[], firstAttemptMs?: number): Promise<readonly HoldState[]>;
   /**

@@ -29,7 +29,7 @@ import { Backoff } from '../../../common/platform/backoff.ts';
 import { leaseReadOptions } from '../../../common/read-options.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
-import type { Operation } from '../../../machines/runtime/registry.ts';
+import type { ClaimedJob, Operation } from '../../../machines/runtime/registry.ts';
 import { singleOperation } from '../../../machines/runtime/transaction.ts';
 import { waitAtMost } from '../time-limit.ts';
 import type { AdminBackend } from './admin-backend.ts';
@@ -46,6 +46,7 @@ import {
   type JobReadLimits,
   type JobToken,
   type QueueBody,
+  type SettledAndClaimed,
   type SettleResult,
 } from './backend.ts';
 import { createGrpcAdmin } from './grpc-admin.ts';
@@ -179,15 +180,19 @@ export class GrpcBackend implements JobBackend {
     options: ClaimWaitOptions,
   ): Promise<readonly DeliveredJob[]> {
     const claim = await this.#claims.claim({ worker, queues, max, leaseMs }, options);
-    return claim.map(job => {
-      const { progress } = job.run;
-      const payloadText = readStoredJson(job.payload);
-      const payload: unknown = JSON.parse(payloadText);
-      const deliveredJob = Object.assign(toClaimedJob(job), { payload, payloadText });
-      return progress === undefined
-        ? deliveredJob
-        : { ...deliveredJob, progress: JSON.parse(readStoredJson(progress)) };
-    });
+    return claim.map(toDeliveredJob);
+  }
+
+  settleAndClaim(
+    requests: readonly SettleRequest[],
+    { worker, queues, max, leaseMs }: ClaimOptions,
+    options: ClaimWaitOptions,
+  ): SettledAndClaimed {
+    const request = { worker, queues, max, leaseMs };
+    const { claim, written } = this.#claims.claimWithWrite(request, options, () =>
+      this.settle(requests),
+    );
+    return { results: written, jobs: claim.then(jobs => jobs.map(toDeliveredJob)) };
   }
 
   async settle(requests: readonly SettleRequest[]): Promise<readonly SettleResult[]> {
@@ -277,4 +282,14 @@ export class GrpcBackend implements JobBackend {
     });
     return requireAnswer(operation.op, result);
   }
+}
+
+function toDeliveredJob(job: ClaimedJob): DeliveredJob {
+  const { progress } = job.run;
+  const payloadText = readStoredJson(job.payload);
+  const payload: unknown = JSON.parse(payloadText);
+  const deliveredJob = Object.assign(toClaimedJob(job), { payload, payloadText });
+  return progress === undefined
+    ? deliveredJob
+    : { ...deliveredJob, progress: JSON.parse(readStoredJson(progress)) };
 }

@@ -9,6 +9,7 @@ import { parseGatewayUrl } from '../../../common/addresses.ts';
 import { isIdempotencyFull } from '../../../common/errors/cluster-error.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import { firstAttemptMaxMs } from '../../session/retry.ts';
+import type { RequestOptions } from '../../session/session.ts';
 import type { AdminBackend } from './admin-backend.ts';
 import type {
   AddedJob,
@@ -22,6 +23,7 @@ import type {
   JobReadLimits,
   JobToken,
   QueueBody,
+  SettledAndClaimed,
   SettleResult,
 } from './backend.ts';
 import { createHttpAdmin, jobPath, queuePath } from './http-admin.ts';
@@ -43,7 +45,13 @@ const longPollMaxMs = 10_000;
  */
 const shortWaitPollMs = 100;
 
+/** How long results and claims are sent separately after a gateway refused them in one request. */
+const separateClaimsMs = 60_000;
+
 type Jobs<Item> = { readonly jobs: readonly Item[] };
+type SettleBody = Jobs<SettleResult> & { readonly claimed?: readonly ClaimedBody[] };
+
+const settleRoute = { method: 'POST', path: '/v1/jobs/settle', expects: 'jobs' } as const;
 
 /** Job backend that maps each method to a route of the HTTP API. */
 export class HttpBackend implements JobBackend {
@@ -51,6 +59,7 @@ export class HttpBackend implements JobBackend {
   readonly #address: BackendAddress;
   readonly #calls: HttpCalls;
   readonly #closed: AbortSignal | undefined;
+  #separateClaimsUntilMs = 0;
 
   constructor(endpoints: readonly string[], options: BackendOptions = {}) {
     const urls = endpoints.map(url => parseGatewayUrl(url) ?? url);
@@ -117,8 +126,11 @@ export class HttpBackend implements JobBackend {
     await this.#calls.write({ method: 'PATCH', path: queuePath(queue), body, expects: 'leader' });
   }
 
-  async claim(request: ClaimOptions, options: ClaimWaitOptions): Promise<readonly ClaimedBody[]> {
-    const { signal, settleFollows, onRetry } = options;
+  async claim(
+    request: ClaimOptions,
+    { signal, onRetry, ...options }: ClaimWaitOptions,
+    settleFollows = false,
+  ): Promise<readonly ClaimedBody[]> {
     const getRoute = (waitMs: number): Route => ({
       method: 'POST',
       path: '/v1/jobs/claim',
@@ -126,11 +138,7 @@ export class HttpBackend implements JobBackend {
       headers: settleFollows ? { 'x-settle-follows': 'true' } : {},
       body: { ...request, waitMs },
       expects: 'jobs',
-      slowResponse: {
-        maxMs: slowClaimMaxMs,
-        signal: this.#closed,
-        onLate: body => this.#release(body as Jobs<ClaimedBody>),
-      },
+      slowResponse: this.#releaseIfLate(body => (body as Jobs<ClaimedBody>).jobs),
     });
     const response = await this.#calls.poll<Jobs<ClaimedBody>>(
       // The signal prevents a further attempt, and lets the current one deliver its jobs.
@@ -147,31 +155,61 @@ export class HttpBackend implements JobBackend {
   }
 
   /** Returns the jobs of a claim that was already sent again, so that they keep their attempts. */
-  #release({ jobs }: Jobs<ClaimedBody>): void {
-    if (jobs.length === 0) return;
-    // After a failure, the jobs wait for their leases to expire.
-    this.settle(jobs.map(({ id, token }) => ({ id, token, action: 'release' }))).catch(
-      () => undefined,
-    );
+  #releaseIfLate(
+    readJobs: (body: object) => readonly ClaimedBody[],
+  ): NonNullable<Route['slowResponse']> {
+    const onLate = (body: object): void => {
+      const jobs = readJobs(body);
+      if (jobs.length === 0) return;
+      // After a failure, the jobs wait for their leases to expire.
+      this.settle(jobs.map(({ id, token }) => ({ id, token, action: 'release' }))).catch(
+        () => undefined,
+      );
+    };
+    return { maxMs: slowClaimMaxMs, signal: this.#closed, onLate };
   }
 
   async settle(
     jobs: readonly SettleRequest[],
     firstAttemptMs?: number,
   ): Promise<readonly SettleResult[]> {
-    const route = {
-      method: 'POST',
-      path: '/v1/jobs/settle',
-      body: { jobs },
-      expects: 'jobs',
-    } as const;
-    const options = { isUrgent: true, firstAttemptMs };
-    const response = await this.#calls.write<Jobs<SettleResult>>(route, options).catch(error => {
+    return (await this.#sendSettle({ ...settleRoute, body: { jobs } }, { firstAttemptMs })).jobs;
+  }
+
+  settleAndClaim(
+    jobs: readonly SettleRequest[],
+    claim: ClaimOptions,
+    options: ClaimWaitOptions,
+  ): SettledAndClaimed {
+    if (performance.now() < this.#separateClaimsUntilMs) {
+      return { jobs: this.claim(claim, options, true), results: this.settle(jobs) };
+    }
+    const slowResponse = this.#releaseIfLate(body => (body as SettleBody).claimed ?? []);
+    const response = this.#sendSettle(
+      { ...settleRoute, body: { jobs, claim }, slowResponse },
+      { firstAttemptMs: firstAttemptMaxMs, onRetry: options.onRetry },
+    ).catch(async (error: unknown): Promise<SettleBody> => {
+      if (!(error instanceof RequestProblem)) throw error;
+      // Gateways up to 0.4.0 reject the field `claim`. An invalid report fails again here.
+      const results = await this.settle(jobs);
+      this.#separateClaimsUntilMs = performance.now() + separateClaimsMs;
+      return { jobs: results };
+    });
+    // A claim that has failed or was not made is repeated alone, which reports its own errors.
+    const claimAlone = () => this.claim(claim, options);
+    return {
+      results: response.then(body => body.jobs),
+      jobs: response.then(body => body.claimed ?? claimAlone(), claimAlone),
+    };
+  }
+
+  #sendSettle(route: Route, requestOptions: RequestOptions): Promise<SettleBody> {
+    const options = { ...requestOptions, isUrgent: true };
+    return this.#calls.write<SettleBody>(route, options).catch(error => {
       // Up to 0.4.0, a full table refuses reports too, although they are safe to repeat.
       if (!isIdempotencyFull(error)) throw error;
-      return this.#calls.write<Jobs<SettleResult>>(route, { ...options, isRepeatable: true });
+      return this.#calls.write<SettleBody>(route, { ...options, isRepeatable: true });
     });
-    return response.jobs;
   }
 
   async checkHeld(

@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { Backoff } from '../../../common/platform/backoff.ts';
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
-import type { ClaimOptions, DeliveredJob, JobBackend } from '../backend/backend.ts';
+import type { ClaimOptions, DeliveredJob } from '../backend/backend.ts';
 import type { JobPool } from './job-pool.ts';
 import type { SettleBatcher } from './settle-batcher.ts';
 import type { WorkerReporter } from './worker-reporter.ts';
@@ -14,7 +14,6 @@ type ClaimLoopOptions = {
     emit(event: 'drained'): boolean;
   };
   readonly request: Omit<ClaimOptions, 'max'>;
-  readonly backend: JobBackend;
   readonly batcher: SettleBatcher;
   readonly pool: JobPool;
   readonly reporter: WorkerReporter;
@@ -78,7 +77,7 @@ export class ClaimLoop {
 
   /**
    * Checks for room at the end of this event-loop iteration, so that one claim covers all handlers
-   * that end in it. They call this before they queue their results, so the claim is sent first.
+   * that end in it. They call this before they queue their results, so the claim carries those.
    */
   wake(): void {
     if (this.#isWakeScheduled) return;
@@ -109,7 +108,7 @@ export class ClaimLoop {
   }
 
   async #claim(max: number): Promise<void> {
-    const { worker, request, backend, batcher, pool, reporter } = this.#options;
+    const { worker, request, batcher, pool, reporter } = this.#options;
     const { signal } = this.#claiming;
     const { hasFreeSlot } = pool;
     // Only a claim that does not wait can tell that the queues are empty now.
@@ -119,8 +118,7 @@ export class ClaimLoop {
     this.#isClaimInFlight = true;
     try {
       const onRetry = (error: Error): void => reporter.reportError(error);
-      const options = { waitMs, signal, settleFollows: batcher.hasPending, onRetry };
-      const jobs = await backend.claim({ max, ...request }, options);
+      const jobs = await batcher.claim({ max, ...request }, { waitMs, signal, onRetry });
       if (hasFreeSlot || jobs.length > 0) this.#hasFoundJobs = jobs.length > 0;
       this.#hasBacklog = jobs.length === max;
       this.wake();

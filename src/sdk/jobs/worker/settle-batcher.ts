@@ -1,7 +1,13 @@
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
 import { isTransient } from '../../session/retry.ts';
-import type { JobBackend, SettleResult } from '../backend/backend.ts';
+import type {
+  ClaimOptions,
+  ClaimWaitOptions,
+  DeliveredJob,
+  JobBackend,
+  SettleResult,
+} from '../backend/backend.ts';
 
 type PendingSettle = {
   readonly request: SettleRequest;
@@ -11,7 +17,7 @@ type PendingSettle = {
 
 /**
  * Batches a worker's job reports (complete, fail, release, heartbeat) from one event-loop iteration
- * into one backend call.
+ * into one backend call, which also carries the worker's next claim.
  */
 export class SettleBatcher {
   readonly #backend: JobBackend;
@@ -21,9 +27,14 @@ export class SettleBatcher {
     this.#backend = backend;
   }
 
-  /** Whether requests will be sent at the end of this event-loop iteration. */
-  get hasPending(): boolean {
-    return this.#pendingRequests.length > 0;
+  /** Claims jobs. Queued requests are sent at once, in the same call. */
+  claim(request: ClaimOptions, options: ClaimWaitOptions): Promise<readonly DeliveredJob[]> {
+    const batch = this.#pendingRequests.splice(0, jobsPerClaimMax);
+    if (batch.length === 0) return this.#backend.claim(request, options);
+    const reports = batch.map(pending => pending.request);
+    const { results, jobs } = this.#backend.settleAndClaim(reports, request, options);
+    this.#sendBatch(batch, results).catch(() => undefined);
+    return jobs;
   }
 
   /** Queues a request and resolves with its result. Rejects if the backend call fails. */
@@ -44,9 +55,12 @@ export class SettleBatcher {
     }
   }
 
-  async #sendBatch(batch: readonly PendingSettle[]): Promise<void> {
+  async #sendBatch(
+    batch: readonly PendingSettle[],
+    response = this.#backend.settle(batch.map(({ request }) => request)),
+  ): Promise<void> {
     try {
-      const results = await this.#backend.settle(batch.map(({ request }) => request));
+      const results = await response;
       for (const [index, { resolve }] of batch.entries()) resolve(results[index] as SettleResult);
     } catch (error) {
       // Retry individually, so that one invalid request does not fail the others. The backend has

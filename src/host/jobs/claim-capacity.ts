@@ -1,0 +1,55 @@
+import { getClaimCapacity } from '../../machines/jobs/configure.ts';
+import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import type { HostContext } from '../core/host-context.ts';
+import { logTimeNow } from '../core/log-time.ts';
+
+type CapacityListener = {
+  /** A rate-limited queue allows claims again. */
+  onRateLimitEnded(): void;
+  /** Claims are paused for lack of disk space. No event reports the end of the pause. */
+  onDiskLow(): void;
+};
+
+/** Tells the leader how many jobs it may assign now, given queue limits and disk space. */
+export class ClaimCapacity {
+  readonly #context: HostContext;
+  readonly #listener: CapacityListener;
+  /** Fires when the first rate-limited queue allows claims again. */
+  #rateLimitTimer: { readonly atMs: number; readonly cancel: () => void } | undefined;
+
+  constructor(context: HostContext, listener: CapacityListener) {
+    this.#context = context;
+    this.#listener = listener;
+  }
+
+  /** Counts the claimable jobs of a queue. If the queue is rate-limited, sets a timer to retry. */
+  count(queue: string): number {
+    if (this.isPausedForDiskSpace()) return 0;
+    const { applyLoop, timers } = this.#context;
+    const state = applyLoop.state.states[jobsSlot.name] as JobsState;
+    const nowMs = logTimeNow(this.#context);
+    const { count, opensAtMs } = getClaimCapacity(state, queue, nowMs);
+    if (count === 0 && opensAtMs !== undefined) {
+      this.#rateLimitTimer?.cancel();
+      const atMs = Math.min(opensAtMs, this.#rateLimitTimer?.atMs ?? opensAtMs);
+      const cancel = timers.after(Math.max(1, atMs - nowMs), () => {
+        this.#rateLimitTimer = undefined;
+        this.#listener.onRateLimitEnded();
+      });
+      this.#rateLimitTimer = { atMs, cancel };
+    }
+    return count;
+  }
+
+  /** Claims pause when the disk reserve runs low, which leaves the rest to jobs that are running. */
+  isPausedForDiskSpace(): boolean {
+    const { host } = this.#context;
+    const isPaused = host.view().listLowReserves(host.now()).length > 0;
+    if (isPaused) this.#listener.onDiskLow();
+    return isPaused;
+  }
+
+  stop(): void {
+    this.#rateLimitTimer?.cancel();
+  }
+}
