@@ -51,7 +51,8 @@ function readBuffered(
   maxBytes: number,
 ): Buffer | undefined {
   if (!request.complete || request.destroyed || request.readableLength > maxBytes) return undefined;
-  const bytes: Buffer = request.read() ?? Buffer.alloc(0);
+  // From Node.js 26 on, `read()` without a size returns only the first chunk.
+  const bytes: Buffer = request.read(request.readableLength) ?? Buffer.alloc(0);
   const problem = permit?.addBytes(bytes.length);
   if (problem !== undefined) throw problem;
   return bytes;
