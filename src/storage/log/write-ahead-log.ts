@@ -268,7 +268,6 @@ export class WriteAheadLog implements LogStore {
 
   #startDrain(): void {
     if (this.#activeDrain !== undefined || this.#hasFailed || this.#isClosed) return;
-    clearTimeout(this.#markerTimer);
     this.#activeDrain = this.#drain()
       .catch((error: Error) => this.#fail(error))
       .finally(() => {
@@ -321,7 +320,8 @@ export class WriteAheadLog implements LogStore {
   /** Writes and syncs a batch of entries. On a full disk, waits and returns false for a retry. */
   async #tryWriteGroup(entries: readonly Entry[]): Promise<boolean> {
     try {
-      const segment = await this.#getAppendSegment(entries[0]?.index ?? 0);
+      // Usually nothing is awaited here, so the disk works while the host applies earlier entries.
+      const segment = this.#findOpenSegment() ?? (await this.#rollOver(entries[0]?.index ?? 0));
       await this.#writeGroup(segment, entries);
       return true;
     } catch (error) {
@@ -348,12 +348,14 @@ export class WriteAheadLog implements LogStore {
     if (this.#hasOnlyWrites) this.#tail.release(this.#durableIndex);
   }
 
-  /** Returns the segment to append to, starting a new one if the current segment is full. */
-  async #getAppendSegment(index: number): Promise<Segment> {
-    const currentSegment = this.#segments.at(-1);
-    if (currentSegment !== undefined && currentSegment.endOffset < this.#options.segmentMaxBytes)
-      return currentSegment;
-    return await this.#addSegment(index, Math.min(preallocateBytes, this.#options.segmentMaxBytes));
+  /** Returns the last segment, unless it is full. */
+  #findOpenSegment(): Segment | undefined {
+    const segment = this.#segments.at(-1);
+    return segment && segment.endOffset < this.#options.segmentMaxBytes ? segment : undefined;
+  }
+
+  #rollOver(index: number): Promise<Segment> {
+    return this.#addSegment(index, Math.min(preallocateBytes, this.#options.segmentMaxBytes));
   }
 
   async #seal(): Promise<void> {
@@ -431,7 +433,8 @@ export class WriteAheadLog implements LogStore {
   }
 
   #scheduleMarker(): void {
-    this.#markerTimer = setTimeout(() => {
+    this.#markerTimer?.refresh();
+    this.#markerTimer ??= setTimeout(() => {
       if (this.#activeDrain !== undefined || this.#isClosed || this.#hasFailed) return;
       this.#activeDrain = this.#writeMarker()
         .catch((error: Error) => this.#fail(error))
@@ -439,8 +442,7 @@ export class WriteAheadLog implements LogStore {
           this.#activeDrain = undefined;
           if (this.#diskTasks.length > 0) this.#startDrain();
         });
-    }, markerDelayMs);
-    this.#markerTimer.unref();
+    }, markerDelayMs).unref();
   }
 
   async #writeMarker(): Promise<void> {

@@ -1,6 +1,7 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import test from 'ava';
 import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
@@ -312,4 +313,16 @@ test('reopening the write-ahead log persists entries that a failed fsync left in
   const { log: last, recovered } = await openLog(disk.afterPowerLoss(new Random(1)));
   t.is(recovered.lastIndex, 2 as LogIndex);
   await last.close();
+});
+
+test('the write-ahead log starts the write of an idle log within append, before the host applies earlier entries', async t => {
+  const disk = new SimulatedDisk();
+  const { log } = await openLog(disk);
+  log.append([entry(1, 1, 1)], 0);
+  await until('the first entry is durable', () => log.syncCount > 0);
+  await yieldToEventLoop();
+  const { operationCount } = disk;
+  log.append([entry(2, 1, 1)], 0);
+  t.true(disk.operationCount > operationCount);
+  await log.close();
 });
