@@ -186,8 +186,10 @@ export async function benchJobs(): Promise<void> {
     for (const workload of workloads) {
       const results = targets.map((): Measurement[] => []);
       for (let round = 0; round < rounds; round += 1) {
-        for (const [index, target] of targets.entries())
+        for (const [index, target] of targets.entries()) {
           results[index]?.push(await workload.run(target));
+          await target.finishDeferredWork?.();
+        }
       }
       const cells = results.map(measured => {
         const perSecond = median(measured.map(result => result.perSecond));

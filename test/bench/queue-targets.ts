@@ -18,11 +18,10 @@ export type QueueTarget = {
   readonly name: string;
   /** Adds `count` jobs in one request and resolves when they are durable. */
   add(count: number): Promise<void>;
-  /**
-   * Starts a worker that calls `onStart` for each job. Resolves with a function that stops the
-   * worker and waits for the servers' deferred work, which would slow down the next measurement.
-   */
+  /** Starts a worker that calls `onStart` for each job. Resolves with a function that stops it. */
   work(slots: WorkerSlots, onStart: () => void): Promise<() => Promise<void>>;
+  /** Waits, for up to 10 s, for work that would slow down the next measurement. */
+  finishDeferredWork?(): Promise<void>;
   /** Total CPU time of the queue's servers, in microseconds. */
   cpuUs(): number;
 };
@@ -71,11 +70,11 @@ export async function startGossipRaft(
       const worker = new Worker(client, 'bench', onStart, { ...slots, autorun: false });
       await worker.waitUntilReady();
       worker.resume();
-      return async () => {
-        await worker.close();
-        const isEvicted = async () => (await queue.counts()).done <= defaultRetainedCounts.done;
-        await until('the eviction of finished jobs', isEvicted);
-      };
+      return () => worker.close();
+    },
+    finishDeferredWork: async () => {
+      const isEvicted = async () => (await queue.counts()).done <= defaultRetainedCounts.done;
+      await until('the eviction of finished jobs', isEvicted);
     },
     cpuUs: () => readCpuTimeUs(cluster.ids.map(id => cluster.process(id))),
   };

@@ -4,7 +4,7 @@ import { type Etcd3, EtcdLeaseInvalidError } from 'etcd3';
 import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { fillInBatches, keyName } from '../filled-clusters.ts';
 import { connectEtcd3, type EtcdSystem } from './etcd-systems.ts';
-import { onceSchedule, type Row, type Sample, time } from './row.ts';
+import { largeStateSchedule, type Row, type Sample, time } from './row.ts';
 
 const keyCount = 200_000;
 /** The default limit of etcd, and ours. */
@@ -19,7 +19,7 @@ const probeIntervalMs = 10;
 export const leaseRow: Row<EtcdSystem> = {
   name: 'Ending one lease with 200,000 keys: pause',
   unit: 'ms',
-  schedule: onceSchedule,
+  schedule: largeStateSchedule,
   prepare: async (system, scope) => {
     const [leader = ''] = await system.listEndpoints();
     const client = connectEtcd3(scope, leader);

@@ -26,11 +26,12 @@ const getValue: Figure = turns => median(turns.map(({ value }) => value));
 const getCpuUs: Figure = turns =>
   turns.reduce((sum, { cpuUs = Number.NaN }) => sum + cpuUs, 0) / turns.length;
 
-/** Formats the median and range, with more decimals for smaller values. Empty if unmeasured. */
+/** Formats the median and range, with decimals for small values. Empty if unmeasured. */
 function format(values: readonly number[]): string {
   const middle = Math.abs(median(values));
   if (Number.isNaN(middle)) return '';
-  return formatMedian(values, middle >= 100 || values.every(Number.isInteger) ? 0 : 2);
+  const digits = middle >= 100 || values.every(Number.isInteger) ? 0 : 2;
+  return values.length === 1 ? median(values).toFixed(digits) : formatMedian(values, digits);
 }
 
 const formatFigure = (figure: Figure, side?: Side): string => format(side?.runs.map(figure) ?? []);
@@ -56,7 +57,7 @@ export function renderReport({ name, command, runs, delays, results }: Report): 
     { type: 'heading', level: 1, text: `Benchmark: ${name}` },
     {
       type: 'text',
-      text: `\`${command}\`. Each cell has the median and range of ${runs} runs. A ratio divides by the baseline's figure in the same run, so it is better below 1 for times and above 1 for rates.`,
+      text: `\`${command}\`. Runs per row: ${runs}. A cell has their median and range, or the figure of a single run. A ratio divides by the baseline's figure in the same run, so it is better below 1 for times and above 1 for rates.`,
     },
     { type: 'table', names: 2, rows: [['Setting', 'Value'], ...setting] },
     { type: 'heading', level: 2, text: 'Results' },

@@ -3,7 +3,7 @@ import { fillInBatches, keyName } from '../filled-clusters.ts';
 import { startBuild } from '../gossip-raft-target.ts';
 import { measureRestart } from '../restarts.ts';
 import type { Target } from '../target.ts';
-import { type Group, onceSchedule } from './row.ts';
+import { type Group, largeStateSchedule } from './row.ts';
 
 const keyCount = 1_000_000;
 const fillConcurrency = 8;
@@ -21,7 +21,7 @@ export const restartGroup: Group<Target> = {
     {
       name: 'Restart with a million keys',
       unit: 's',
-      schedule: onceSchedule,
+      schedule: largeStateSchedule,
       prepare: async target => {
         await fillInBatches(keyCount, fillConcurrency, batch => target.putKeys(batch.map(keyName)));
         let startServers = await target.crash();

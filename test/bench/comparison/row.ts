@@ -3,6 +3,7 @@ import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { type HttpRequest, measureSteadyRate } from '../http-load.ts';
 import { median } from '../measure.ts';
 import { readCpuTimeUs } from '../queue-targets.ts';
+import { hasCloudDelays } from './delays.ts';
 
 /** The result of one turn. */
 export type Sample = {
@@ -30,6 +31,8 @@ export type Schedule = {
   readonly warmUpMs: number;
   readonly turnsPerRun: number;
   readonly turnMs: number;
+  /** Limits the runs of a slow row. */
+  readonly runsMax?: number;
 };
 
 export type NamedSystem = { readonly name: string };
@@ -44,6 +47,11 @@ export type Group<System extends NamedSystem = NamedSystem> = {
 export const loneSchedule: Schedule = { warmUpMs: 2000, turnsPerRun: 3, turnMs: 300 };
 export const loadSchedule: Schedule = { warmUpMs: 3000, turnsPerRun: 2, turnMs: 700 };
 export const onceSchedule: Schedule = { warmUpMs: 0, turnsPerRun: 1, turnMs: 0 };
+/** For long rows that hardly depend on the delays of `--cloud`. */
+export const largeStateSchedule: Schedule = {
+  ...onceSchedule,
+  ...(hasCloudDelays && { runsMax: 1 }),
+};
 
 export const loadClients = 64;
 

@@ -93,9 +93,10 @@ async function runGroup(
 async function runRow(
   row: Row<NamedSystem>,
   systems: readonly NamedSystem[],
-  runs: number,
+  requestedRuns: number,
 ): Promise<readonly Side[]> {
-  const { warmUpMs, turnsPerRun, turnMs } = row.schedule;
+  const { warmUpMs, turnsPerRun, turnMs, runsMax = requestedRuns } = row.schedule;
+  const runs = Math.min(requestedRuns, runsMax);
   const scope = new TeardownScope();
   try {
     const sides: { name: string; turn: Turn; runs: Sample[][] }[] = [];
