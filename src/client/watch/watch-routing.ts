@@ -67,6 +67,15 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     sizeBytes: ({ progress, result, ended }) =>
       changeOverheadBytes + (progress ?? result ?? ended?.error ?? '').length,
   },
+  bullmq: {
+    widen: () => ({ queue: undefined }),
+    topicPrefix: ({ queue = '' }) => queue,
+    topics: ({ queue }) => [queue],
+    matches: ({ queue }, event) => queue === undefined || queue === event.queue,
+    revision: ({ cursor }) => cursor,
+    sizeBytes: ({ fields }) =>
+      fields.reduce((sum, { length }) => sum + length, changeOverheadBytes),
+  },
   journal: {
     widen: () => ({}),
     topicPrefix: () => '',

@@ -122,6 +122,11 @@ export class RadixMap<Item> {
     return iterateEntries<Item>(this.#root, this.#height, from);
   }
 
+  /** Yields entries in descending order. The map must not change meanwhile. */
+  entriesDescending(): Generator<readonly [number: number, item: Item]> {
+    return iterateDescending<Item>(this.#root, this.#height, 0);
+  }
+
   /** Returns the current entries in O(1). Later changes to the map do not affect them. */
   snapshot(): Iterable<readonly [number: number, item: Item]> {
     this.#writeToken = {};
@@ -225,5 +230,19 @@ function* iterateEntries<Item>(
       );
       for (const [key, item] of childEntries) yield [firstKey + key, item];
     }
+  }
+}
+
+function* iterateDescending<Item>(
+  node: Node,
+  height: number,
+  firstKey: number,
+): Generator<readonly [number: number, item: Item]> {
+  for (let slot = slotsPerNode - 1; slot >= 0; slot -= 1) {
+    const child = node.slots[slot];
+    if (child === undefined) continue;
+    const key = firstKey + slot * (keysPerSlotByHeight[height] ?? 1);
+    if (height === 0) yield [key, child as Item];
+    else yield* iterateDescending<Item>(child as Node, height - 1, key);
   }
 }

@@ -144,6 +144,10 @@ export class Draft {
     return scratch;
   }
 
+  findScratch<Scratch extends object>({ name }: Slot): Scratch | undefined {
+    return this.#scratch?.[name] as Scratch | undefined;
+  }
+
   /** Defers an irreversible action until commit. Actions run in registration order. */
   onCommit(run: (draft: Draft) => void): void {
     if (this.#commitActions === undefined) this.#commitActions = [run];

@@ -84,9 +84,15 @@ export type QueryRule<State, Input extends FieldCodecs, Output extends FieldCode
   text?(query: ValuesOf<Input>): string;
   /**
    * Runs the query; may throw `QueryRefused`. Omitted for queries that the server handles outside
-   * the state machine, because they read files or leader-only state.
+   * the state machine, because they read files or leader-only state. The runtime passes the `states`
+   * of all machines.
    */
-  execute?(state: State, query: ValuesOf<Input>, view: QueryContext): ValuesOf<Output>;
+  execute?(
+    state: State,
+    query: ValuesOf<Input>,
+    view: QueryContext,
+    states?: States,
+  ): ValuesOf<Output>;
 };
 
 /** Defines a machine's timers: work that becomes due as the replicated clock advances. */

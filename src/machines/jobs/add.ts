@@ -12,7 +12,7 @@ import {
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
-import { mergeRules } from './configure.ts';
+import { getQueueSettings, mergeRules } from './configure.ts';
 import {
   defaultPriority,
   defaultRetryRules,
@@ -133,7 +133,8 @@ export function overwriteJob(draft: Draft, jobNumber: number, spec: NewJob): voi
   checkCapacity(draft);
 }
 
-function checkCapacity(draft: Draft): void {
+/** Aborts if the jobs exceed their size limit or the memory quota. */
+export function checkCapacity(draft: Draft): void {
   const { table, bytesMax } = draft.get(jobsSlot);
   if (table.bytes > bytesMax) throw new Aborted(`queueFull ${bytesMax}`);
   // Check the memory quota after each job, because a single batch can create enough queues to
@@ -144,15 +145,19 @@ function checkCapacity(draft: Draft): void {
 function insertJob(draft: Draft, jobNumber: number, spec: NewJob, index: number): void {
   const state = draft.get(jobsSlot);
   const queueConfig = state.configured.size > 0 ? state.configured.get(spec.queue) : undefined;
-  const { maxJobs = Number.POSITIVE_INFINITY } = queueConfig?.settings ?? {};
-  if (countUnfinishedJobs(state, spec.queue) >= maxJobs)
-    throw new Aborted(`queueAtLimit ${maxJobs}`);
+  checkJobLimit(state, spec.queue);
   const flow = resolveParents(draft, spec, index);
   const job = createJob(draft, jobNumber, spec, { queueConfig, flow });
   replaceJob(draft, undefined, job);
   const shouldCancel =
     flow?.ifDead === 'cancel' && flow.open.some(parent => hasFailed(state, parent));
   if (shouldCancel) cancelJob(draft, job);
+}
+
+/** Aborts unless the queue's `maxJobs` allows another job. */
+export function checkJobLimit(state: JobsState, queue: string): void {
+  const { maxJobs = Number.POSITIVE_INFINITY } = getQueueSettings(state, queue) ?? {};
+  if (countUnfinishedJobs(state, queue) >= maxJobs) throw new Aborted(`queueAtLimit ${maxJobs}`);
 }
 
 /** Counts the queue's jobs that are not in a terminal state. */
@@ -197,6 +202,7 @@ function createJob(
     flow,
     nextChildToNotify: 0,
     notes: spec.trace === undefined ? undefined : { trace: spec.trace, errors: [] },
+    bull: undefined,
   };
 }
 

@@ -61,12 +61,27 @@ export const configureQueue = operation({
   text: ({ queue }) => `JOBS CONFIGURE ${quoteToken(queue)}`,
 });
 
-/** Returns how many jobs can be claimed now and, if the queue is rate limited, when more can. */
+/**
+ * Returns how many jobs can be claimed now, and the log time at which a rate limit or a delay lets
+ * more be claimed. Without `wallMs`, it ignores BullMQ's delayed jobs, which a claim makes ready.
+ */
 export function getClaimCapacity(
   state: JobsState,
   queue: string,
   nowMs: number,
-): { readonly count: number; readonly opensAtMs: number | undefined } {
+  wallMs?: number,
+): ClaimCapacity {
+  const capacity = getReadyCapacity(state, queue, nowMs);
+  const delayed = state.table.queue(queue)?.bull?.firstDelayed;
+  if (delayed === undefined || wallMs === undefined || capacity.count > 0) return capacity;
+  const dueAtMs = nowMs + delayed.startsAtMs - wallMs;
+  if (dueAtMs <= nowMs) return { count: 1, opensAtMs: undefined };
+  return { count: 0, opensAtMs: Math.min(dueAtMs, capacity.opensAtMs ?? dueAtMs) };
+}
+
+type ClaimCapacity = { readonly count: number; readonly opensAtMs: number | undefined };
+
+function getReadyCapacity(state: JobsState, queue: string, nowMs: number): ClaimCapacity {
   const { table, configured: queueConfigs } = state;
   const queueIndex = table.queue(queue);
   const { settings, window: rateWindow } = (queueConfigs.size > 0 && queueConfigs.get(queue)) || {};

@@ -1,6 +1,7 @@
 import { IndexedHeap } from '../../common/collections/indexed-heap.ts';
 import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
+import { isBullDelayed } from './bull-job.ts';
 import {
   estimateJobBytes,
   isTerminal,
@@ -126,7 +127,10 @@ export class JobTable {
   /** Updates a job and its indexes. Omit `before` to insert, or `after` to delete. */
   replace(before: JobRecord | undefined, after: JobRecord | undefined): void {
     const keepsPosition =
-      before?.state === after?.state && before?.sortKey === after?.sortKey && before !== undefined;
+      before?.state === after?.state &&
+      before?.sortKey === after?.sortKey &&
+      before?.bull?.spec.id === after?.bull?.spec.id &&
+      before !== undefined;
     if (before !== undefined) {
       this.#bytes -= estimateJobBytes(before);
       this.#memoryCounter.bytes -= jobMemoryBytes(before);
@@ -211,5 +215,7 @@ function getDeadline(job: JobRecord): number | undefined {
   return atMs === Number.POSITIVE_INFINITY ? undefined : atMs;
 }
 
-const getStartDate = ({ state, startsAtMs }: JobRecord): number | undefined =>
-  state === 'scheduled' && startsAtMs > 0 ? startsAtMs : undefined;
+const getStartDate = (job: JobRecord): number | undefined =>
+  job.state === 'scheduled' && job.startsAtMs > 0 && !isBullDelayed(job)
+    ? job.startsAtMs
+    : undefined;

@@ -9,6 +9,7 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
+import { type BullFields, estimateBullBytes } from './bull-fields.ts';
 import { estimateNotesBytes, type JobNotes } from './notes.ts';
 
 /**
@@ -201,6 +202,8 @@ export type JobRecord = {
   readonly nextChildToNotify: number;
   /** Undefined below feature level 13. */
   readonly notes: JobNotes | undefined;
+  /** Undefined unless BullMQ has added, claimed or changed the job. */
+  readonly bull: BullFields | undefined;
 };
 
 /**
@@ -216,7 +219,7 @@ export const updateJob = (
   queue: job.queue,
   type: job.type,
   group: job.group,
-  payload: job.payload,
+  payload: updates.payload ?? job.payload,
   priority: job.priority,
   rules: job.rules,
   state: updates.state ?? job.state,
@@ -230,6 +233,7 @@ export const updateJob = (
   flow: updates.flow ?? job.flow,
   nextChildToNotify: updates.nextChildToNotify ?? job.nextChildToNotify,
   notes: updates.notes ?? job.notes,
+  bull: updates.bull ?? job.bull,
 });
 
 const generatedIdPattern = /^j-([1-9]\d{0,15})$/;
@@ -273,8 +277,9 @@ export const isTerminalRecord = (
 const jobOverheadBytes = 250;
 const bytesPerParent = 16;
 
-export const estimateJobBytes = ({ payload, run, flow, notes }: JobRecord): number => {
+export const estimateJobBytes = ({ payload, run, flow, notes, bull }: JobRecord): number => {
   let bytes = jobOverheadBytes + payload.length;
+  if (bull !== undefined) bytes += estimateBullBytes(bull);
   if (notes !== undefined) bytes += estimateNotesBytes(notes);
   if (flow !== undefined) bytes += bytesPerParent * flow.parents.length;
   if (run === initialRunState) return bytes;

@@ -1,5 +1,6 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
+import { advanceBullFields } from './bull-job.ts';
 import { getQueueSettings, recordRateUsage } from './configure.ts';
 import { getGroupRules, recordGroupUsage } from './groups.ts';
 import {
@@ -7,8 +8,6 @@ import {
   attemptHistoryMax,
   isRetrying,
   isTerminal,
-  isTerminalRecord,
-  isWaiting,
   type JobRecord,
   type JobRun,
   jobExtensionsLevel,
@@ -47,8 +46,11 @@ export const evictionGraceMs = 10_000;
 
 type Transition = Pick<JobRecord, 'state'> & Partial<JobRecord>;
 
-/** Moves the job to another state, at the back of that state's queue unless `place` is given. */
-function transition(draft: Draft, job: JobRecord, target: Transition): void {
+/**
+ * Moves the job to another state, at the back of that state's queue unless `sortKey` is given. `job`
+ * may hold updates that are not stored yet.
+ */
+export function transition(draft: Draft, job: JobRecord, target: Transition): void {
   const { sortKey = draft.nextToken() } = target;
   const {
     state,
@@ -61,10 +63,12 @@ function transition(draft: Draft, job: JobRecord, target: Transition): void {
   } = target;
   const changedAtMs = draft.at.wallMs;
   const times = { changedAtMs, dueAtMs, startsAtMs, expiresAtMs };
+  const bull =
+    job.bull && advanceBullFields(job.bull, job.state, { state, run: run ?? job.run }, changedAtMs);
   replaceJob(
     draft,
-    job,
-    updateJob(job, { state, sortKey, run, flow, nextChildToNotify, ...times }),
+    draft.get(jobsSlot).table.get(job.number),
+    updateJob(job, { state, sortKey, run, flow, nextChildToNotify, bull, ...times }),
   );
   dropIdleGroup(draft, job);
 }
@@ -131,7 +135,7 @@ export function assignJob(
   };
   const { attempts, progress, result } = run;
   const claimedRun = { attempt: run.attempt + 1, token, claim, attempts, progress, result };
-  const dueAtMs = claimDeadlineMs(claim);
+  const dueAtMs = claimDeadlineMs(claim, job);
   transition(draft, job, { state: 'claimed', sortKey: token, dueAtMs, run: claimedRun });
   const { queue, group } = job;
   const { table } = draft.get(jobsSlot);
@@ -144,8 +148,10 @@ export function assignJob(
 
 type ClaimTimes = { readonly leaseEndsAtMs: number; readonly timesOutAtMs: number | undefined };
 
-const claimDeadlineMs = ({ leaseEndsAtMs, timesOutAtMs }: ClaimTimes): number =>
-  Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
+export const claimDeadlineMs = (
+  { leaseEndsAtMs, timesOutAtMs = Number.POSITIVE_INFINITY }: ClaimTimes,
+  { bull }: JobRecord,
+): number => Math.min(leaseEndsAtMs + (bull?.lock?.graceMs ?? 0), timesOutAtMs);
 
 /** Handles a worker's heartbeat: restarts the lease and records progress. */
 export function renewClaim(draft: Draft, job: JobRecord, progress: ByteString | undefined): void {
@@ -165,7 +171,7 @@ export function renewClaim(draft: Draft, job: JobRecord, progress: ByteString | 
   replaceJob(
     draft,
     job,
-    updateJob(job, { dueAtMs: claimDeadlineMs(renewedClaim), run }),
+    updateJob(job, { dueAtMs: claimDeadlineMs(renewedClaim, job), run }),
     published,
   );
 }
@@ -187,13 +193,13 @@ export function postponeJob(draft: Draft, job: JobRecord, delayMs: number): void
 }
 
 /** Returns the job's execution state without its claim, as if the attempt had not started. */
-function undoAttempt({ run }: JobRecord): JobRun {
+export function undoAttempt({ run }: JobRecord): JobRun {
   const { attempt, token, attempts, progress, result } = run;
   return { attempt: attempt - 1, token, claim: undefined, attempts, progress, result };
 }
 
 /** Returns the job's execution state with the current attempt moved into the history. */
-function endAttempt(
+export function endAttempt(
   draft: Draft,
   { run }: JobRecord,
   outcome: Attempt['end'],
@@ -234,7 +240,7 @@ export type Failure = {
 
 /** Ends a failed attempt and schedules the job retry. The job is dead after its last attempt. */
 export function failAttempt(draft: Draft, held: JobRecord, failure: Failure): void {
-  const job = noteErrorDetails(draft, held, failure.details);
+  const job = withErrorDetails(held, failure.details);
   const { end: outcome, error, isFinal = false, delayMs = backoffMs(job) } = failure;
   const run = endAttempt(draft, job, outcome, error);
   const position = getRetryPosition(draft, job);
@@ -244,17 +250,11 @@ export function failAttempt(draft: Draft, held: JobRecord, failure: Failure): vo
   else transition(draft, job, { state: 'failed', dueAtMs, run, ...position });
 }
 
-/** Stores the details of the current attempt's error, and returns the updated job. */
-function noteErrorDetails(
-  draft: Draft,
-  job: JobRecord,
-  details: ByteString | undefined,
-): JobRecord {
-  if (details === undefined) return job;
-  const updated = updateJob(job, { notes: addErrorDetails(job.notes, job.run.token, details) });
-  replaceJob(draft, job, updated);
-  return updated;
-}
+/** Returns the job with the details of its current attempt's error. */
+export const withErrorDetails = (job: JobRecord, details: ByteString | undefined): JobRecord =>
+  details === undefined
+    ? job
+    : updateJob(job, { notes: addErrorDetails(job.notes, job.run.token, details) });
 
 /** Returns the retry delay. Exponential backoff adds up to 25% jitter, derived from the token. */
 function backoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): number {
@@ -268,14 +268,30 @@ function backoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): 
 const jitter = (token: number): number => (((token % 2 ** 20) * 2_654_435_761) % 2 ** 32) / 2 ** 32;
 
 /** Moves the job to a terminal state and starts its retention period. */
-function moveToTerminal(draft: Draft, job: JobRecord, state: TerminalState, run: JobRun): void {
+export function moveToTerminal(
+  draft: Draft,
+  job: JobRecord,
+  state: TerminalState,
+  run: JobRun,
+): void {
   const { table } = draft.get(jobsSlot);
   const nextChildToNotify = table.childrenOf(job.number) === undefined ? 0 : 1;
+  if (isKeptUntilRemoved(draft, job)) {
+    transition(draft, job, { state, expiresAtMs: 0, run, nextChildToNotify });
+    return;
+  }
   const expiresAtMs = retentionEndMs(draft, job);
   const dueAtMs = exceedsRetention(draft, job.queue, state, 1)
     ? Math.min(expiresAtMs, draft.at.nowMs + evictionGraceMs)
     : expiresAtMs;
   transition(draft, job, { state, dueAtMs, expiresAtMs, run, nextChildToNotify });
+}
+
+/** BullMQ's jobs follow their own retention options, unless the queue has retention settings. */
+function isKeptUntilRemoved(draft: Draft, { bull, queue }: JobRecord): boolean {
+  if (bull === undefined || bull.spec.isAdopted) return false;
+  const { keep, keepMs } = getQueueSettings(draft.get(jobsSlot), queue) ?? {};
+  return keep === undefined && keepMs === undefined;
 }
 
 /**
@@ -295,7 +311,7 @@ function exceedsRetention(
 }
 
 /** Evicts the job if its retention has ended, or else the oldest job if there are too many. */
-function enforceRetention(draft: Draft, job: JobRecord, state: TerminalState): void {
+export function enforceRetention(draft: Draft, job: JobRecord, state: TerminalState): void {
   if (job.expiresAtMs <= draft.at.nowMs) {
     evictJob(draft, job);
     return;
@@ -303,7 +319,7 @@ function enforceRetention(draft: Draft, job: JobRecord, state: TerminalState): v
   const { table } = draft.get(jobsSlot);
   const oldestJob = table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0);
   if (exceedsRetention(draft, job.queue, state) && oldestJob !== undefined)
-    evictJob(draft, oldestJob);
+    evictJob(draft, isKeptUntilRemoved(draft, oldestJob) ? job : oldestJob);
   const retainedJob = table.get(job.number);
   if (retainedJob?.dueAtMs === job.dueAtMs) {
     replaceJob(draft, retainedJob, updateJob(retainedJob, { dueAtMs: retainedJob.expiresAtMs }));
@@ -333,68 +349,3 @@ function evictJob(draft: Draft, job: JobRecord): void {
 }
 
 export const removeJob = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);
-
-/** Updates a blocked job after one of its parents reaches a terminal state. */
-function onParentEnded(draft: Draft, job: JobRecord, parent: JobRecord): void {
-  const { flow } = job;
-  if (job.state !== 'blocked' || !flow?.open.includes(parent.number)) return;
-  const isSatisfied = parent.state === 'done' || flow.ifDead === 'run';
-  if (isSatisfied) {
-    const pendingParents = flow.open.filter(number => number !== parent.number);
-    if (pendingParents.length === 0)
-      transition(draft, job, { state: 'ready', flow: { ...flow, open: pendingParents } });
-    else replaceJob(draft, job, updateJob(job, { flow: { ...flow, open: pendingParents } }));
-  } else if (flow.ifDead === 'cancel') cancelJob(draft, job);
-}
-
-/** Notifies at most `limit` children that their parent has ended. Returns how many it notified. */
-function notifyChildren(draft: Draft, parent: JobRecord, limit: number): number {
-  const { table } = draft.get(jobsSlot);
-  const children = [];
-  let nextChildNumber = 0;
-  for (const [number] of table.childrenOf(parent.number)?.entries(parent.nextChildToNotify) ?? []) {
-    if (children.length === limit) {
-      nextChildNumber = number;
-      break;
-    }
-    children.push(number);
-  }
-  replaceJob(draft, parent, updateJob(parent, { nextChildToNotify: nextChildNumber }));
-  for (const number of children) {
-    const child = table.get(number);
-    if (child !== undefined) onParentEnded(draft, child, parent);
-  }
-  return children.length;
-}
-
-/** Handles a job's timer: retention, TTL, delay, attempt timeout or lease expiry. */
-function fireJobTimer(draft: Draft, job: JobRecord): void {
-  const { nowMs } = draft.at;
-  const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
-  if (isTerminalRecord(job)) enforceRetention(draft, job, job.state);
-  else if (isWaiting(job) && job.expiresAtMs > 0 && job.expiresAtMs <= nowMs) {
-    moveToTerminal(draft, job, 'expired', job.run);
-  } else if (isWaiting(job)) makeReady(draft, job);
-  else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
-}
-
-/** Processes child notifications and due timers, up to `limit`. Returns how many it processed. */
-export function fireJobTimers(draft: Draft, limit: number): number {
-  const { table } = draft.get(jobsSlot);
-  const { nowMs, wallMs } = draft.at;
-  let count = 0;
-  while (count < limit) {
-    const { deadlines, dates, nextParentToNotify } = table;
-    if (nextParentToNotify !== undefined) {
-      count += 1 + notifyChildren(draft, nextParentToNotify, limit - count);
-      continue;
-    }
-    const isDeadlineDue = (deadlines.firstMs ?? Number.POSITIVE_INFINITY) <= nowMs;
-    const isDateDue = (dates.firstMs ?? Number.POSITIVE_INFINITY) <= wallMs;
-    if (!isDeadlineDue && !isDateDue) break;
-    const job = table.get((isDeadlineDue ? deadlines.first : dates.first) ?? 0);
-    if (job !== undefined) fireJobTimer(draft, job);
-    count += 1;
-  }
-  return count;
-}

@@ -15,7 +15,6 @@ import { changes, details, newest } from './feeds.ts';
 import { configureGroups, expireGroupWindows, groupRulesQuery } from './groups.ts';
 import { jobStates } from './job.ts';
 import { logWeigher } from './job-log.ts';
-import { fireJobTimers } from './lifecycle.ts';
 import { appendLog, readLog } from './log-operations.ts';
 import { queueSettingsBytes } from './memory.ts';
 import { activity, queuePage, workerPage } from './overview-queries.ts';
@@ -30,6 +29,7 @@ import {
   table,
 } from './snapshot.ts';
 import { defaultJobsMaxBytes, type JobsState, jobsSlot } from './state.ts';
+import { fireJobTimers } from './timers.ts';
 import {
   checkClaims,
   claimHeldCondition,

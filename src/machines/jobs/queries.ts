@@ -253,7 +253,8 @@ export function oldestReadyAtMs(
   const readyTimesMs = [...queueIndex.readyHeads()].flatMap(
     number => table.get(number)?.changedAtMs ?? [],
   );
-  return readyTimesMs.length === 0 ? undefined : Math.min(...readyTimesMs);
+  // BullMQ allows two million priorities, which is too many arguments for `Math.min`.
+  return readyTimesMs.length === 0 ? undefined : readyTimesMs.reduce((a, b) => Math.min(a, b));
 }
 
 const workersMax = 10_000;

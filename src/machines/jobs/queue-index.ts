@@ -1,7 +1,9 @@
 import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
+import { BullIndex } from './bull-index.ts';
+import { getRank } from './bull-job.ts';
 import { FairQueue, type JobList } from './fair-queue.ts';
-import { isRetrying, type JobRecord, type JobState, priorityMax } from './job.ts';
+import { isRetrying, type JobRecord, type JobState } from './job.ts';
 
 const emptyList: JobList = new RadixMap();
 
@@ -11,7 +13,6 @@ export type JobCursor = {
   readonly line: number;
   readonly place: number;
 };
-const toPriorityRank = (priority: number): number => priorityMax - priority;
 
 /** Returns how many more jobs a group may claim, given how many it holds. */
 export type GroupLimit = (group: string, claimedCount: number) => number;
@@ -35,6 +36,7 @@ export class QueueIndex {
   readonly #statsByGroup = new Map<string, GroupStats>();
   /** By group, the number of jobs that wait for a retry. */
   readonly #retryingCounts = new Map<string, number>();
+  #bull: BullIndex | undefined;
   #readyCount = 0;
   #size = 0;
   readonly #memoryCounter: MemoryCounter;
@@ -46,6 +48,16 @@ export class QueueIndex {
 
   get size(): number {
     return this.#size;
+  }
+
+  /** Undefined if the queue has had no job with BullMQ fields. */
+  get bull(): BullIndex | undefined {
+    return this.#bull;
+  }
+
+  /** The ready jobs by rank. */
+  get ranks(): Pick<RadixMap<FairQueue>, 'get' | 'entries' | 'entriesDescending'> {
+    return this.#readyQueues;
   }
 
   get isEmpty(): boolean {
@@ -104,16 +116,19 @@ export class QueueIndex {
   }
 
   add(job: JobRecord): void {
-    const { state, priority, sortKey, number, group } = job;
+    const { state, sortKey, number, group } = job;
     this.#size += 1;
+    if (job.bull !== undefined) {
+      this.#bull ??= new BullIndex();
+      this.#bull.add(job, job.bull);
+    }
     if (isRetrying(job)) this.#countRetrying(group, 1);
     if (state === 'claimed') this.#adjustCount(group, 'claimed', 1);
     if (state === 'ready') {
       this.#readyCount += 1;
       this.#adjustCount(group, 'ready', 1);
-      const jobs =
-        this.#readyQueues.get(toPriorityRank(priority)) ?? new FairQueue(this.#memoryCounter);
-      if (jobs.size === 0) this.#readyQueues.set(toPriorityRank(priority), jobs);
+      const jobs = this.#readyQueues.get(getRank(job)) ?? new FairQueue(this.#memoryCounter);
+      if (jobs.size === 0) this.#readyQueues.set(getRank(job), jobs);
       jobs.add(group, sortKey, number, this.turnOf(group));
       return;
     }
@@ -123,8 +138,9 @@ export class QueueIndex {
   }
 
   remove(job: JobRecord): void {
-    const { state, priority, sortKey, group } = job;
+    const { state, sortKey, group } = job;
     this.#size -= 1;
+    if (job.bull !== undefined) this.#bull?.remove(job, job.bull);
     if (isRetrying(job)) this.#countRetrying(group, -1);
     if (state !== 'ready') {
       this.#jobsByState.get(state)?.delete(sortKey);
@@ -134,9 +150,9 @@ export class QueueIndex {
     }
     this.#readyCount -= 1;
     this.#adjustCount(group, 'ready', -1);
-    const jobs = this.#readyQueues.get(toPriorityRank(priority));
+    const jobs = this.#readyQueues.get(getRank(job));
     jobs?.remove(group, sortKey, this.turnOf(group));
-    if (jobs?.size === 0) this.#readyQueues.delete(toPriorityRank(priority));
+    if (jobs?.size === 0) this.#readyQueues.delete(getRank(job));
   }
 
   /** Whether other groups may be competing with this one. */

@@ -3,6 +3,7 @@ import { byteString, count, fields, oneOf, optional, text } from '../../common/c
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { persisted, persistedExpiringMap, persistedMap } from '../contract/machine.ts';
+import { bullFieldsCodec } from './bull-fields.ts';
 import { DeduplicationTable, deduplicationKeyCodec } from './deduplication-table.ts';
 import type { JobEvent } from './events.ts';
 import { groupRulesCodec, groupWindowCodec, noGroupWindows } from './group-rules.ts';
@@ -22,7 +23,7 @@ import {
 } from './job.ts';
 import { jobLogCodec } from './job-log.ts';
 import { type GroupTurn, JobTable } from './job-table.ts';
-import { type JobNotes, jobNotesCodec } from './notes.ts';
+import { jobNotesCodec } from './notes.ts';
 import { type QueueConfig, queueConfigCodec } from './settings.ts';
 
 const optionalIdCodec = optional(jobIdCodec);
@@ -97,17 +98,25 @@ const jobCodec: Codec<JobRecord> = {
     flow: optionalFlowCodec.read(reader),
     nextChildToNotify: reader.count(),
     notes: undefined,
+    bull: undefined,
   }),
 };
 
 type JobTableRow =
   | { readonly is: 'job'; readonly job: JobRecord }
-  | { readonly is: 'extendedJob'; readonly job: JobRecord; readonly notes: JobNotes | undefined }
+  | ({ readonly is: 'extendedJob'; readonly job: JobRecord } & Pick<JobRecord, 'notes' | 'bull'>)
   | ({ readonly is: 'turn' } & GroupTurn);
 const rowCodec = oneOf<JobTableRow>('is', {
   job: { code: 1, shape: fields({ job: jobCodec }) },
   turn: { code: 2, shape: fields({ queue: queueNameCodec, group: groupNameCodec, turn: count() }) },
-  extendedJob: { code: 3, shape: fields({ job: jobCodec, notes: optional(jobNotesCodec) }) },
+  extendedJob: {
+    code: 3,
+    shape: fields({
+      job: jobCodec,
+      notes: optional(jobNotesCodec),
+      bull: optional(bullFieldsCodec),
+    }),
+  },
 });
 
 export const table = persisted({
@@ -118,7 +127,7 @@ export const table = persisted({
     for (const row of rows) {
       if (row.is === 'job') table.replace(undefined, row.job);
       else if (row.is === 'extendedJob')
-        table.replace(undefined, updateJob(row.job, { notes: row.notes }));
+        table.replace(undefined, updateJob(row.job, { notes: row.notes, bull: row.bull }));
       else table.setTurn(row.queue, row.group, row.turn);
     }
     return table;
@@ -130,8 +139,10 @@ function captureRows(table: JobTable): Iterable<JobTableRow> {
   const groupPositions = table.turns();
   return (function* rows(): Generator<JobTableRow> {
     for (const [, job] of jobs) {
-      const { notes } = job;
-      yield notes === undefined ? { is: 'job', job } : { is: 'extendedJob', job, notes };
+      const { notes, bull } = job;
+      yield (notes ?? bull) === undefined
+        ? { is: 'job', job }
+        : { is: 'extendedJob', job, notes, bull };
     }
     for (const turn of groupPositions) yield { is: 'turn', ...turn };
   })();

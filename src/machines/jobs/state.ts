@@ -70,6 +70,10 @@ export function replaceJob(
   if (before !== undefined) releaseAttachments(draft, before.number, after);
 }
 
+/** Returns the transaction's changes to jobs so far, oldest first. Later changes are appended. */
+export const findJobChanges = (draft: Draft): readonly JobChange[] | undefined =>
+  draft.findScratch<JobChange[]>(jobsSlot);
+
 /** Frees the deduplication key that a job no longer holds, and the log of a deleted job. */
 function releaseAttachments(draft: Draft, number: number, job: JobRecord | undefined): void {
   const key = draft.get(jobsSlot).deduplication.heldBy(number);

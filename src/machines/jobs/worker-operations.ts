@@ -15,6 +15,7 @@ import { quoteToken } from '../../common/tokenize.ts';
 import { jobParityLevel, mebibyte } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { condition, operation, query } from '../contract/machine.ts';
+import { failIfDeferred, promoteDueJobs } from './bull-lifecycle.ts';
 import { getClaimCapacity, getQueueSettings } from './configure.ts';
 import { getGroupLimit } from './groups.ts';
 import {
@@ -98,11 +99,12 @@ function claimJobs(
   const tokens: number[] = [];
   let bytes = 0;
   for (const name of request.queues) {
+    promoteDueJobs(draft, name, draft.at.wallMs);
     while (tokens.length < jobsMax && bytes < claimMaxBytes) {
       const job = findNextJob(draft.get(jobsSlot), name, draft.at.nowMs);
       if (job === undefined) break;
       bytes += estimateJobBytes(job);
-      tokens.push(assignJob(draft, job, request));
+      if (!failIfDeferred(draft, job)) tokens.push(assignJob(draft, job, request));
     }
   }
   return tokens;

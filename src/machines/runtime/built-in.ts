@@ -4,6 +4,7 @@
  */
 
 export { auth } from '../auth/machine.ts';
+export { bullmq } from '../bullmq/machine.ts';
 export { custom } from '../custom/machine.ts';
 export { etcd } from '../etcd/machine.ts';
 export { jobs } from '../jobs/machine.ts';

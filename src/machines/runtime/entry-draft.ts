@@ -1,3 +1,4 @@
+import { followJobChanges } from '../bullmq/follow.ts';
 import { type ApplyPoint, Draft } from '../contract/draft.ts';
 import { createQuotaCheck } from './quota-check.ts';
 import { machines } from './registry.ts';
@@ -30,6 +31,7 @@ function notifyLeasesEnded(draft: Draft, leases: readonly number[]): void {
 }
 
 export function commitDraft(state: ReplicatedState, draft: Draft): void {
+  followJobChanges(draft);
   const { states, token } = draft.commit();
   state.states = states;
   state.token = token;

@@ -30,6 +30,10 @@ const reserveFactor = 1.25;
 const spareShare = 1 / 2;
 
 const reserveOperations: ReadonlySet<Operation['op']> = new Set([
+  'bullmq.extend',
+  'bullmq.move',
+  'bullmq.remove',
+  'bullmq.steerMany',
   'jobs.clean',
   'jobs.configure',
   'jobs.configureGroups',

@@ -88,7 +88,12 @@ export function executeQuery<Name extends QueryName>(
   if (execute === undefined)
     throw new RangeError(`query ${name} must be served by the host, not by a state machine`);
   const state = states[machine.name] ?? {};
-  return execute(state, query as Record<string, unknown>, queryContext) as QueryResult<Name>;
+  return execute(
+    state,
+    query as Record<string, unknown>,
+    queryContext,
+    states,
+  ) as QueryResult<Name>;
 }
 
 type RegisteredFeed = {

@@ -66,6 +66,11 @@ function getQuotaFactor(draft: Draft, operation: Operation, level: number): numb
       return hasLargeOutput(operation) ? jobOutputQuotaFactor : unlimitedFactor;
     case 'jobs.settle':
       return operation.words.some(hasLargeOutput) ? jobOutputQuotaFactor : unlimitedFactor;
+    case 'bullmq.move':
+      return hasLargeBullOutput(operation) ? jobOutputQuotaFactor : unlimitedFactor;
+    case 'bullmq.update':
+      return jobOutputQuotaFactor;
+    case 'bullmq.configure':
     case 'jobs.configure':
     case 'jobs.configureGroups':
       // An operator must be able to pause a queue that has jobs, or shorten its retention.
@@ -87,6 +92,11 @@ type JobOutput = { readonly id: string } & {
 
 const hasLargeOutput = ({ result, error, progress, details = '' }: JobOutput): boolean =>
   (result ?? error ?? progress ?? '').length + details.length > smallOutputMaxBytes;
+
+const hasLargeBullOutput = ({ to, failure }: Extract<Operation, { op: 'bullmq.move' }>): boolean =>
+  (to.type === 'completed' ? to.result : '').length +
+    `${failure?.reason ?? ''}${failure?.stacktrace ?? ''}${failure?.details ?? ''}`.length >
+  smallOutputMaxBytes;
 
 const addsInstances = (draft: Draft): boolean =>
   draft.get(servicesSlot).instances.size > draft.before(servicesSlot).instances.size;

@@ -10,6 +10,14 @@ import type { Transaction } from './transaction.ts';
  */
 
 const remedies: ReadonlySet<Operation['op']> = new Set([
+  'bullmq.extend',
+  'bullmq.fetch',
+  'bullmq.move',
+  'bullmq.recover',
+  'bullmq.remove',
+  'bullmq.steer',
+  'bullmq.steerMany',
+  'bullmq.unschedule',
   'custom.activate',
   'custom.install',
   'custom.stage',
@@ -67,11 +75,15 @@ const laterRemedies: ReadonlySet<Operation['op']> = new Set([
   'leases.checkpoint',
 ] as const);
 
+/** The changes to a BullMQ queue that only add data. */
+const bullmqAdditions: ReadonlySet<string> = new Set(['meta', 'publish', 'client']);
+
 /** Whether the operation is a remedy. Apply must pass the feature level of the entry. */
 export function isRemedy(operation: Operation, level = operationsLevel): boolean {
   // Replacing a leaked token or certificate includes creating one. The auth tables are bounded.
   if (remedies.has(operation.op) || isAuthOperation(operation)) return true;
   if (level < operationsLevel) return false;
+  if (operation.op === 'bullmq.configure') return !bullmqAdditions.has(operation.change.type);
   if (operation.op === 'etcd.txn') return operation.steps.every(({ kind }) => kind !== 'put');
   return laterRemedies.has(operation.op);
 }

@@ -31,6 +31,10 @@ function contentBytes(operationResult: OperationResult): number {
     case 'jobs.addDeduplicated':
     case 'jobs.addTraced':
       return operationResult.jobs.length * bytesPerJobOutcome;
+    case 'bullmq.add':
+      return sumBytes(operationResult.jobs, ({ id }) => bytesPerJobOutcome + stringBytes(id));
+    case 'bullmq.recover':
+    case 'bullmq.steerMany':
     case 'jobs.clean':
       return sumBytes(operationResult.ids, stringBytes);
     case 'jobs.settle':

@@ -76,6 +76,7 @@ export function buildJob(
     expiresAtMs: ttlMs === undefined ? 0 : nowMs + ttlMs,
     nextChildToNotify: 0,
     notes: request.trace === undefined ? undefined : { trace: request.trace, errors: [] },
+    bull: undefined,
   };
 }
 

@@ -12,6 +12,7 @@ function toJobDetails(draft: ModelDraft, job: JobRecord) {
     flow,
     nextChildToNotify: _nextChildToNotify,
     notes: _notes,
+    bull: _bull,
     ...rest
   } = job;
   const parents = flow?.parents ?? [];

@@ -1,0 +1,171 @@
+import type { ValueOf } from '../../common/codec/codec.ts';
+import { count, fields, flag, integer, list, optional } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft } from '../contract/draft.ts';
+import { checkCapacity, checkJobLimit, jobsPerAddMax } from '../jobs/add.ts';
+import { bullIdCodec } from '../jobs/bull-fields.ts';
+import type { JobRecord } from '../jobs/job.ts';
+import { needsQueues } from '../jobs/permissions.ts';
+import { jobsSlot, replaceJob } from '../jobs/state.ts';
+import { isSameJob, releaseIfChildrenEnded, setLink } from './children.ts';
+import { findKey, putKey, takeKey } from './deduplication.ts';
+import { emit, emitRemoval } from './events.ts';
+import { followedOperation, followJobChanges } from './follow.ts';
+import {
+  type Code,
+  codes,
+  getBullFields,
+  getBullState,
+  getJob,
+  getResult,
+  withBullFields,
+} from './job-view.ts';
+import { delayJob, insertJob, takeNextId } from './placement.ts';
+import { type NewBullJob, newBullJobCodec } from './records.ts';
+import { dropJob } from './removal.ts';
+import { ensureQueue, type JobRef, toRefKey } from './state.ts';
+
+/** `id` is set if it differs from the request's: a generated ID, or that of the original job. */
+const outcomeCodec = fields({ code: integer, id: optional(bullIdCodec) });
+type Outcome = ValueOf<typeof outcomeCodec>;
+
+/** Adds jobs to any queues. A job that BullMQ refuses does not stop the others. */
+export const add = followedOperation({
+  code: 1,
+  input: {
+    atMs: count(),
+    jobs: list(newBullJobCodec, { max: jobsPerAddMax }),
+    /** Whether parents stay blocked until all jobs are added. */
+    isFlow: flag,
+  },
+  output: { jobs: list(outcomeCodec, { max: jobsPerAddMax }) },
+  // A parent receives the results of its children.
+  permission: ({ jobs }) =>
+    needsQueues(
+      'submit',
+      jobs.flatMap(({ queue, parent }) => (parent ? [queue, parent.queue] : queue)),
+    ),
+  apply: (draft, { atMs, jobs, isFlow }) => {
+    const outcomes = jobs.map(request => {
+      const outcome = addJob(draft, request);
+      if (!isFlow) releaseParents(draft, [request], [outcome], atMs);
+      followJobChanges(draft);
+      checkCapacity(draft);
+      return outcome;
+    });
+    if (isFlow) releaseParents(draft, jobs, outcomes, atMs);
+    return { jobs: outcomes };
+  },
+  text: ({ jobs }) =>
+    `BULLMQ ADD ${jobs.map(({ queue, name }) => quoteToken(`${queue}/${name}`)).join(' ')}`,
+});
+
+/** Releases the parents whose children had all completed before, unless one was refused. */
+function releaseParents(
+  draft: Draft,
+  requests: readonly NewBullJob[],
+  outcomes: readonly Outcome[],
+  atMs: number,
+): void {
+  if (!requests.some(({ parent }) => parent !== undefined)) return;
+  const parents = new Map<string, JobRef>();
+  for (const { parent } of requests)
+    if (parent !== undefined) parents.set(toRefKey(parent), parent);
+  for (const [index, { parent }] of requests.entries())
+    if (parent !== undefined && outcomes[index]?.code !== codes.ok)
+      parents.delete(toRefKey(parent));
+  for (const ref of parents.values()) {
+    const parent = getJob(draft, ref);
+    if (parent !== undefined) releaseIfChildrenEnded(draft, parent, atMs);
+  }
+}
+
+function addJob(draft: Draft, request: NewBullJob): Outcome {
+  const { queue } = request;
+  if (request.parent !== undefined && getJob(draft, request.parent) === undefined)
+    return { code: codes.noParent, id: undefined };
+  const generatedId = takeNextId(draft, queue);
+  const id = request.id ?? generatedId;
+  const existingJob = request.id === undefined ? undefined : getJob(draft, { queue, id });
+  if (existingJob !== undefined)
+    return { code: addAgain(draft, existingJob, request), id: undefined };
+  const originalId = deduplicate(draft, request, id);
+  if (originalId !== undefined) return { code: codes.ok, id: originalId };
+  checkJobLimit(draft.get(jobsSlot), queue);
+  insertJob(draft, request, id);
+  linkToParent(draft, request, id, undefined);
+  return { code: codes.ok, id: request.id === undefined ? id : undefined };
+}
+
+function linkToParent(
+  draft: Draft,
+  request: NewBullJob,
+  id: string,
+  result: string | undefined,
+): void {
+  const parent = request.parent && getJob(draft, request.parent);
+  if (parent === undefined) return;
+  ensureQueue(draft, parent.queue);
+  const link =
+    result === undefined
+      ? { status: 'unprocessed' as const }
+      : { status: 'processed' as const, value: result };
+  setLink(draft, parent, { queue: request.queue, id }, link);
+}
+
+/** The existing job stays as it is, but takes the request's parent if it has no other. */
+function addAgain(draft: Draft, job: JobRecord, request: NewBullJob): Code {
+  const { spec } = getBullFields(draft.get(jobsSlot).table, job);
+  const { parent } = request;
+  if (parent !== undefined) {
+    const hasOtherParent =
+      spec.parent !== undefined && !isSameJob(spec.parent, parent) && getJob(draft, spec.parent);
+    if (hasOtherParent) return codes.otherParent;
+    replaceJob(draft, job, withBullFields(draft, job, { spec: { ...spec, parent } }));
+    linkToParent(draft, request, spec.id, job.state === 'done' ? getResult(job) : undefined);
+  }
+  emit(draft, job.queue, 'duplicated', 'jobId', spec.id);
+  return codes.ok;
+}
+
+/** Returns the ID of the job that the request duplicates. Otherwise `id` now holds the key. */
+function deduplicate(draft: Draft, request: NewBullJob, id: string): string | undefined {
+  const { queue, deduplication: options, timestampMs: atMs, delayMs } = request;
+  if (options === undefined) return undefined;
+  const key = findKey(draft, { queue, id: options.id });
+  if (key === undefined) {
+    takeKey(draft, request, id);
+    return undefined;
+  }
+  const announce = (keptId: string, droppedId: string): void =>
+    emit(
+      draft,
+      queue,
+      'deduplicated',
+      'jobId',
+      keptId,
+      'deduplicationId',
+      options.id,
+      'deduplicatedJobId',
+      droppedId,
+    );
+  const holder = getJob(draft, { queue, id: key.jobId });
+  const delayedHolder = holder && getBullState(holder) === 'delayed' ? holder : undefined;
+  if (options.replaces && delayedHolder !== undefined) {
+    dropJob(draft, delayedHolder, { keepsKey: true });
+    emitRemoval(draft, delayedHolder);
+    announce(id, key.jobId);
+    const keepsEnd = options.ttlMs > 0 && !options.extends && !options.keepsLast;
+    if (keepsEnd) putKey(draft, { ...key, jobId: id, next: undefined });
+    else takeKey(draft, request, id);
+    return undefined;
+  }
+  if (options.keepsLast && holder?.state === 'claimed')
+    putKey(draft, { ...key, endsAtMs: 0, next: { ...request, id } });
+  else if (options.extends && options.ttlMs > 0 && !options.replaces && key.next === undefined)
+    takeKey(draft, request, key.jobId);
+  announce(key.jobId, id);
+  if (options.reschedules && delayedHolder !== undefined)
+    delayJob(draft, delayedHolder, { atMs, delayMs });
+  return key.jobId;
+}

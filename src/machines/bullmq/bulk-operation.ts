@@ -1,0 +1,164 @@
+import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
+import { count, enumeration, flag, integer, list } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft } from '../contract/draft.ts';
+import { needs } from '../contract/permission.ts';
+import { jobsPerActionMax } from '../jobs/admin-operations.ts';
+import { bullIdCodec } from '../jobs/bull-fields.ts';
+import { getQueueSettings } from '../jobs/configure.ts';
+import { type JobRecord, queueNameCodec, toQueueKey } from '../jobs/job.ts';
+import { jobsSlot } from '../jobs/state.ts';
+import { trimQueueEvents } from './event-stream.ts';
+import { emit } from './events.ts';
+import { isLocked } from './fetch.ts';
+import { followedOperation, followJobChanges } from './follow.ts';
+import { countJobs, listJobNumbers } from './job-lists.ts';
+import { retryJob } from './job-operations.ts';
+import { type BullState, bullStateCodec, getBullFields, getBullId } from './job-view.ts';
+import { enqueue } from './placement.ts';
+import { changeSettings } from './queue-operation.ts';
+import { dropJob, hasDependents } from './removal.ts';
+import { findOwningScheduler } from './scheduler-jobs.ts';
+import { dropScheduler } from './schedulers.ts';
+import {
+  bullmqSlot,
+  changeState,
+  createQueueRecord,
+  getQueueRecord,
+  valuesWithPrefix,
+} from './state.ts';
+import { variants } from './variants.ts';
+
+const actionCodec = variants({
+  /** Requeues the jobs that finished until `untilMs`. */
+  retry: { state: enumeration('failed', 'completed'), untilMs: count() },
+  promote: {},
+  drain: { includesDelayed: flag },
+  /** Removes the jobs that last finished, started or were added until `untilMs`. */
+  clean: { state: bullStateCodec, untilMs: count() },
+  /** Ends a series of `clean` operations with BullMQ's event. */
+  cleaned: { count: count() },
+  obliterate: { isForced: flag },
+});
+type Action = ValueOf<typeof actionCodec>;
+
+const input = {
+  queue: queueNameCodec,
+  atMs: count(),
+  action: actionCodec,
+  limit: count({ min: 1, max: jobsPerActionMax }),
+};
+type Request = ValuesOf<typeof input>;
+
+/** The reasons for which `obliterate` refuses. */
+export const notPausedCode = 1;
+export const hasActiveJobsCode = 2;
+export const hasDependentsCode = 3;
+
+/** Applies an action to up to `limit` jobs of a queue. Repeat it while `hasMore` is set. */
+export const steerMany = followedOperation({
+  code: 9,
+  input,
+  /** `ids` lists the jobs that `clean` removed. */
+  output: { code: integer, hasMore: flag, ids: list(bullIdCodec, { max: jobsPerActionMax }) },
+  permission: ({ queue }) => needs.queue('manage', queue),
+  apply: (draft, request) => {
+    const { queue, action, limit } = request;
+    if (action.type === 'cleaned') emit(draft, queue, 'cleaned', 'count', String(action.count));
+    const code = action.type === 'obliterate' ? checkObliterate(draft, queue, action.isForced) : 0;
+    if (code !== 0) return { code, hasMore: false, ids: [] };
+    const { table } = draft.get(jobsSlot);
+    const jobs = selectJobs(draft, request);
+    const ids = action.type === 'clean' ? jobs.map(job => getBullId(table, job)) : [];
+    for (const { number } of jobs) {
+      // Removing a child can remove its parent.
+      const job = table.get(number);
+      if (job !== undefined) applyAction(draft, job, action);
+    }
+    const hasMore = jobs.length === limit;
+    if (action.type !== 'obliterate' || hasMore) return { code, hasMore, ids };
+    return { ...finishObliterate(draft, queue), ids };
+  },
+  text: ({ queue, action }) => `BULLMQ ${action.type.toUpperCase()}_ALL ${quoteToken(queue)}`,
+});
+
+function listStates(action: Action): readonly BullState[] {
+  if ('state' in action) return [action.state];
+  if (action.type === 'promote') return ['delayed'];
+  if (action.type === 'drain')
+    return action.includesDelayed
+      ? ['waiting', 'delayed', 'prioritized']
+      : ['waiting', 'prioritized'];
+  if (action.type === 'cleaned') return [];
+  return ['active', 'delayed', 'completed', 'waiting', 'prioritized', 'failed', 'waiting-children'];
+}
+
+function selectJobs(draft: Draft, { queue, action, limit }: Request): JobRecord[] {
+  const { table } = draft.get(jobsSlot);
+  const jobs: JobRecord[] = [];
+  for (const state of listStates(action)) {
+    for (const number of listJobNumbers(table, queue, state, true)) {
+      const job = table.get(number);
+      if (job !== undefined && isSelected(draft, job, action)) jobs.push(job);
+      if (jobs.length === limit) return jobs;
+    }
+  }
+  return jobs;
+}
+
+function isSelected(draft: Draft, job: JobRecord, action: Action): boolean {
+  if ('untilMs' in action) {
+    const { finishedAtMs, processedAtMs, spec } = getBullFields(draft.get(jobsSlot).table, job);
+    if ((finishedAtMs || processedAtMs || spec.timestampMs) > action.untilMs) return false;
+  }
+  if (action.type === 'retry' || action.type === 'promote') return true;
+  if (hasDependents(draft, job)) return false;
+  if (action.type === 'obliterate') return true;
+  const isNeeded = job.bull?.finishedAtMs === 0 && findOwningScheduler(draft.get(bullmqSlot), job);
+  return !isNeeded && !isLocked(job, draft.at.nowMs);
+}
+
+function applyAction(draft: Draft, job: JobRecord, action: Action): void {
+  const retryOptions = { isLifo: false, resetsAttempts: false, resetsStarts: false };
+  if (action.type === 'retry') retryJob(draft, job, { state: action.state, ...retryOptions });
+  else if (action.type === 'promote') enqueue(draft, job, { isFirst: false });
+  else dropJob(draft, job, { takesParent: true });
+}
+
+function checkObliterate(draft: Draft, queue: string, isForced: boolean): number {
+  const state = draft.get(jobsSlot);
+  if (!getQueueSettings(state, queue)?.isPaused) return notPausedCode;
+  return !isForced && countJobs(state.table.queue(queue), 'active') > 0 ? hasActiveJobsCode : 0;
+}
+
+/** Removes everything else of a queue whose jobs are gone. Its connected clients stay listed. */
+function finishObliterate(
+  draft: Draft,
+  queue: string,
+): { readonly code: number; readonly hasMore: boolean } {
+  if ((draft.get(jobsSlot).table.queue(queue)?.size ?? 0) > 0)
+    return { code: hasDependentsCode, hasMore: false };
+  let schedulerCount = 0;
+  for (const scheduler of valuesWithPrefix(
+    draft.get(bullmqSlot).schedulers,
+    toQueueKey(queue, ''),
+  )) {
+    dropScheduler(draft, scheduler);
+    schedulerCount += 1;
+    if (schedulerCount === jobsPerActionMax) return { code: 0, hasMore: true };
+  }
+  changeSettings(draft, queue, { isPaused: undefined, concurrency: undefined, rate: undefined });
+  followJobChanges(draft);
+  const state = draft.get(bullmqSlot);
+  const clients = getQueueRecord(state, queue).clients.filter(
+    ({ endsAtMs }) => endsAtMs > draft.at.nowMs,
+  );
+  changeState(draft, {
+    queues:
+      clients.length === 0
+        ? state.queues.without(queue)
+        : state.queues.with(queue, { ...createQueueRecord(queue), clients }),
+    stream: trimQueueEvents(state.stream, queue, 0).stream,
+  });
+  return { code: 0, hasMore: false };
+}

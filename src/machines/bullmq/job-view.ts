@@ -1,0 +1,161 @@
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { ValueOf } from '../../common/codec/codec.ts';
+import { count, enumeration, fields, optional, text } from '../../common/codec/codecs.ts';
+import type { Draft } from '../contract/draft.ts';
+import { type BullFields, bullFieldsCodec } from '../jobs/bull-fields.ts';
+import { advanceBullFields } from '../jobs/bull-job.ts';
+import {
+  getJobId,
+  type JobRecord,
+  type JobState,
+  progressMaxBytes,
+  updateJob,
+} from '../jobs/job.ts';
+import type { JobTable } from '../jobs/job-table.ts';
+import { jobsSlot } from '../jobs/state.ts';
+import { dataCodec, resultCodec } from './records.ts';
+import { ensureQueue, type JobRef } from './state.ts';
+
+/* How BullMQ sees a job, including one that was added through our own API. */
+
+export const bullStates = [
+  'waiting',
+  'prioritized',
+  'delayed',
+  'waiting-children',
+  'active',
+  'completed',
+  'failed',
+] as const;
+export type BullState = (typeof bullStates)[number];
+export const bullStateCodec = enumeration(...bullStates);
+
+const bullStateByState: Readonly<Record<JobState, BullState>> = {
+  blocked: 'waiting-children',
+  scheduled: 'delayed',
+  ready: 'waiting',
+  claimed: 'active',
+  failed: 'delayed',
+  done: 'completed',
+  dead: 'failed',
+  cancelled: 'failed',
+  expired: 'failed',
+};
+
+export const getBullState = ({ state, bull }: JobRecord): BullState =>
+  state === 'ready' && (bull?.priority ?? 0) > 0 ? 'prioritized' : bullStateByState[state];
+
+export function findJob(table: JobTable, { queue, id }: JobRef): JobRecord | undefined {
+  const number = table.queue(queue)?.bull?.findNumber(id);
+  const job = number === undefined ? table.find(id) : table.get(number);
+  return job?.queue === queue && (job.bull?.spec.id ?? id) === id ? job : undefined;
+}
+
+export const getJob = (draft: Draft, ref: JobRef): JobRecord | undefined =>
+  findJob(draft.get(jobsSlot).table, ref);
+
+export function getBullId(table: JobTable, job: JobRecord): string {
+  if (job.bull !== undefined) return job.bull.spec.id;
+  let id = getJobId(job);
+  // A BullMQ job may have the same ID in this queue.
+  while (table.queue(job.queue)?.bull?.findNumber(id) !== undefined) id += `#${job.number}`;
+  return id;
+}
+
+/** Returns the job's BullMQ fields, or derives them for a job of our own API. */
+export function getBullFields(table: JobTable, job: JobRecord): BullFields {
+  if (job.bull !== undefined) return job.bull;
+  const { maxAttempts: attempts, backoff } = job.rules;
+  const { run, state, changedAtMs } = job;
+  const spec = {
+    name: job.type,
+    options: JSON.stringify({ attempts, backoff: { type: backoff.kind, delay: backoff.ms } }),
+    timestampMs: job.addedAtMs,
+    attempts,
+    parent: undefined,
+    scheduler: undefined,
+    keepCompleted: undefined,
+    keepFailed: undefined,
+    id: getBullId(table, job),
+    deduplicationId: undefined,
+    isAdopted: true,
+  };
+  const processedAtMs = (run.claim ?? run.attempts.at(-1))?.startedAtMs ?? 0;
+  const bull = { ...createBullFields(spec, 0, 0), startCount: run.attempt, processedAtMs };
+  return state === 'claimed' ? bull : advanceBullFields(bull, 'claimed', job, changedAtMs);
+}
+
+export const createBullFields = (
+  spec: BullFields['spec'],
+  priority: number,
+  delayMs: number,
+): BullFields => ({
+  spec,
+  priority,
+  delayMs,
+  startCount: 0,
+  stallCount: 0,
+  processedAtMs: 0,
+  finishedAtMs: 0,
+  processedBy: undefined,
+  failedReason: undefined,
+  stacktrace: undefined,
+  deferredFailure: undefined,
+  lock: undefined,
+});
+
+/** Returns the job with updated BullMQ fields. The caller stores it. */
+export function withBullFields(
+  draft: Draft,
+  job: JobRecord,
+  updates: Partial<BullFields>,
+): JobRecord {
+  if (job.bull === undefined) ensureQueue(draft, job.queue);
+  return updateJob(job, { bull: { ...getBullFields(draft.get(jobsSlot).table, job), ...updates } });
+}
+
+export const jobViewCodec = fields({
+  state: bullStateCodec,
+  bull: bullFieldsCodec,
+  data: dataCodec,
+  attemptsMade: count(),
+  progress: optional(text({ max: progressMaxBytes })),
+  result: optional(resultCodec),
+});
+export type JobView = ValueOf<typeof jobViewCodec>;
+
+export const getResult = ({ run: { result } }: JobRecord): string =>
+  result === undefined ? 'null' : decodeUtf8(result);
+
+export const countAttemptsMade = ({ run }: JobRecord): number =>
+  run.attempt - Number(run.claim !== undefined);
+
+export function toJobView(table: JobTable, job: JobRecord): JobView {
+  const { progress } = job.run;
+  return {
+    state: getBullState(job),
+    // The lock's token lets its holder settle the job, so readers do not get it.
+    bull: { ...getBullFields(table, job), lock: undefined },
+    data: decodeUtf8(job.payload),
+    attemptsMade: countAttemptsMade(job),
+    progress: progress && decodeUtf8(progress),
+    result: job.state === 'done' ? getResult(job) : undefined,
+  };
+}
+
+/** BullMQ's error codes, which its `ErrorCode` names. 0 is success. */
+export const codes = {
+  ok: 0,
+  noJob: -1,
+  noLock: -2,
+  wrongState: -3,
+  pendingChildren: -4,
+  noParent: -5,
+  wrongLock: -6,
+  otherParent: -7,
+  scheduled: -8,
+  failedChildren: -9,
+  schedulerCollision: -10,
+  schedulerSlotsBusy: -11,
+} as const;
+export type Code = (typeof codes)[keyof typeof codes];

@@ -1,0 +1,134 @@
+import { encodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
+import type { Draft } from '../contract/draft.ts';
+import { nextFrontKey } from '../jobs/bull-job.ts';
+import {
+  defaultPriority,
+  defaultRetryRules,
+  durationMaxMs,
+  initialRunState,
+  isTerminal,
+  type JobRecord,
+  type JobRules,
+  type JobRun,
+  nameMaxBytes,
+} from '../jobs/job.ts';
+import { transition } from '../jobs/lifecycle.ts';
+import { jobsSlot, replaceJob } from '../jobs/state.ts';
+import { createBullFields, getJob, withBullFields } from './job-view.ts';
+import type { NewBullJob } from './records.ts';
+import { bullmqSlot, changeQueue, getQueueRecord } from './state.ts';
+
+/* Stores new jobs, and moves jobs into the ready and delayed states. */
+
+/** Advances the queue's counter, and returns an ID that no job of the queue has. */
+export function takeNextId(draft: Draft, queue: string): string {
+  let lastId = getQueueRecord(draft.get(bullmqSlot), queue).lastId + 1;
+  while (getJob(draft, { queue, id: String(lastId) }) !== undefined) lastId += 1;
+  changeQueue(draft, queue, { lastId });
+  return String(lastId);
+}
+
+/** A start time of 0 would mean that the job is not delayed. */
+const toStartTime = (atMs: number, delayMs: number): number =>
+  Math.min(Math.max(1, atMs + delayMs), Number.MAX_SAFE_INTEGER);
+
+/** Stores a job under a free ID. The caller checks the limits. */
+export function insertJob(draft: Draft, request: NewBullJob, id: string): void {
+  const { queue, name, options, timestampMs, attempts, parent, scheduler } = request;
+  const { keepCompleted, keepFailed, delayMs, priority, deduplication } = request;
+  const spec = {
+    name,
+    options,
+    timestampMs,
+    attempts,
+    parent,
+    scheduler,
+    keepCompleted,
+    keepFailed,
+    id,
+    deduplicationId: deduplication?.id,
+    isAdopted: false,
+  };
+  const number = draft.nextToken();
+  const state = request.hasChildren ? 'blocked' : delayMs > 0 ? 'scheduled' : 'ready';
+  const isFirst = state === 'ready' && request.isLifo && priority === 0;
+  replaceJob(draft, undefined, {
+    number,
+    name: toOwnId(draft, queue, id),
+    queue,
+    type: name.length <= 32 ? name || 'job' : truncateUtf8(name, nameMaxBytes),
+    group: '',
+    payload: encodeUtf8(request.data),
+    priority: defaultPriority,
+    rules: toRules(request),
+    state,
+    sortKey: isFirst ? nextFrontKey(draft) : number,
+    addedAtMs: draft.at.wallMs,
+    changedAtMs: draft.at.wallMs,
+    dueAtMs: 0,
+    startsAtMs: state === 'scheduled' ? toStartTime(timestampMs, delayMs) : 0,
+    expiresAtMs: 0,
+    run: initialRunState,
+    flow: undefined,
+    nextChildToNotify: 0,
+    notes: undefined,
+    bull: createBullFields(spec, priority, delayMs),
+  });
+}
+
+/** Our own IDs are cluster-wide. The job gets `QUEUE:ID` if that is valid and free. */
+function toOwnId(draft: Draft, queue: string, id: string): string | undefined {
+  const ownId = `${queue}:${id}`;
+  const isValid = /^[\w.:@=+{}-]{1,128}$/.test(ownId);
+  return isValid && draft.get(jobsSlot).table.find(ownId) === undefined ? ownId : undefined;
+}
+
+const attemptsMax = 1000;
+const singleAttemptRules: JobRules = {
+  ...defaultRetryRules,
+  maxAttempts: 1,
+  backoff: { kind: 'fixed', ms: 0, maxMs: durationMaxMs },
+};
+
+const toRules = ({ attempts, backoff }: NewBullJob): JobRules =>
+  attempts <= 1 && backoff === undefined
+    ? singleAttemptRules
+    : {
+        ...singleAttemptRules,
+        maxAttempts: Math.max(1, Math.min(attempts, attemptsMax)),
+        backoff: { ...singleAttemptRules.backoff, ...backoff },
+      };
+
+/** Makes a job ready, first or last among the jobs of its priority. */
+export function enqueue(
+  draft: Draft,
+  job: JobRecord,
+  { isFirst, run = job.run }: { readonly isFirst: boolean; readonly run?: JobRun },
+): void {
+  const sortKey = isFirst ? nextFrontKey(draft) : draft.nextToken();
+  // A finished job's `expiresAtMs` is the end of its retention, which must not become a TTL.
+  const expiresAtMs = isTerminal(job) ? 0 : job.expiresAtMs;
+  transition(draft, job, { state: 'ready', sortKey, run, expiresAtMs });
+}
+
+type Delay = {
+  readonly atMs: number;
+  readonly delayMs: number;
+  readonly run?: JobRun;
+  /** `failed` shows that the delay is a backoff. */
+  readonly state?: 'scheduled' | 'failed';
+};
+
+export function delayJob(draft: Draft, job: JobRecord, delay: Delay): void {
+  const {
+    atMs,
+    delayMs,
+    run = job.run,
+    state = job.state === 'failed' ? 'failed' : 'scheduled',
+  } = delay;
+  const startsAtMs = toStartTime(atMs, delayMs);
+  transition(draft, withBullFields(draft, job, { delayMs }), { state, startsAtMs, run });
+}
+
+/** In BullMQ, `lifo` has no effect on a job with a priority. */
+export const hasNoPriority = ({ bull }: JobRecord): boolean => (bull?.priority ?? 0) === 0;

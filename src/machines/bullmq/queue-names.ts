@@ -1,0 +1,22 @@
+/* Maps BullMQ's prefixed names to our queue names. The SDK uses this file, so it has no imports. */
+
+export const defaultPrefix = 'bull';
+
+/** A queue keeps its name under the default prefix, and is called `PREFIX:NAME` under another. */
+export const toQueueName = (prefix: string, name: string): string =>
+  prefix === defaultPrefix && !name.includes(':') ? name : `${prefix}:${name}`;
+
+/** Returns BullMQ's qualified name of a queue. */
+export const qualify = (queue: string): string =>
+  queue.includes(':') ? queue : `${defaultPrefix}:${queue}`;
+
+/** The inverse of `qualify`. */
+export function unqualify(qualifiedName: string): string {
+  const end = qualifiedName.lastIndexOf(':');
+  if (end < 0) return qualifiedName;
+  return toQueueName(qualifiedName.slice(0, end), qualifiedName.slice(end + 1));
+}
+
+/** Returns the key under which BullMQ knows a job in a flow. */
+export const toJobKey = ({ queue, id }: { readonly queue: string; readonly id: string }): string =>
+  `${qualify(queue)}:${id}`;

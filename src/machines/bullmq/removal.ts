@@ -1,0 +1,74 @@
+import type { Draft } from '../contract/draft.ts';
+import type { BullRetention } from '../jobs/bull-fields.ts';
+import type { JobRecord } from '../jobs/job.ts';
+import { dropIdleGroup, removeJob } from '../jobs/lifecycle.ts';
+import { jobsSlot } from '../jobs/state.ts';
+import {
+  forgetChildren,
+  hasChildren,
+  releaseIfChildrenEnded,
+  unlinkFromParent,
+} from './children.ts';
+import { dropHeldKey } from './deduplication.ts';
+import { getBullFields } from './job-view.ts';
+import { getProgress } from './progress.ts';
+
+export type RemovalOptions = {
+  /** A key with a time limit outlives a job that retention removes. */
+  readonly keepsKey?: boolean;
+  /** A parent in the same queue that waited only for this job is removed too, instead of running. */
+  readonly takesParent?: boolean;
+};
+
+/** Whether a job of our own API waits for this job, or needs its result. */
+export const hasDependents = (draft: Draft, { number }: JobRecord): boolean =>
+  draft.get(jobsSlot).table.childrenOf(number) !== undefined;
+
+/** Removes a job, without an event. */
+export function dropJob(draft: Draft, first: JobRecord, options: RemovalOptions = {}): void {
+  for (let job: JobRecord | undefined = first; job !== undefined; ) {
+    getProgress(draft).droppedJobs.add(job.number);
+    removeJob(draft, job);
+    dropIdleGroup(draft, job);
+    job = cleanUpAfter(draft, job, options);
+  }
+}
+
+/** Removes what refers to a removed job. Returns its parent if that must be removed too. */
+export function cleanUpAfter(
+  draft: Draft,
+  job: JobRecord,
+  { keepsKey = false, takesParent = false }: RemovalOptions,
+): JobRecord | undefined {
+  if (!keepsKey) dropHeldKey(draft, job);
+  forgetChildren(draft, job);
+  const parent = unlinkFromParent(draft, job);
+  if (parent?.state !== 'blocked' || hasChildren(draft, parent, 'unprocessed')) return undefined;
+  if (takesParent && parent.queue === job.queue && !hasDependents(draft, parent)) return parent;
+  releaseIfChildrenEnded(draft, parent, getProgress(draft).atMs);
+  return undefined;
+}
+
+/** Each finished job removes at most this many older ones. */
+const evictionsPerJobMax = 1000;
+
+/** Applies the retention options of a job that has just finished. */
+export function applyRetention(draft: Draft, job: JobRecord, retention: BullRetention): void {
+  const { count = Number.POSITIVE_INFINITY, ageMs, limit = evictionsPerJobMax } = retention;
+  const { table } = draft.get(jobsSlot);
+  if (job.state === 'ready') return;
+  if (count === 0) {
+    if (!hasDependents(draft, job)) dropJob(draft, job, { keepsKey: true });
+    return;
+  }
+  const { finishedAtMs } = getBullFields(table, job);
+  for (let evicted = 0; evicted < evictionsPerJobMax; evicted += 1) {
+    const jobs = table.queue(job.queue)?.getJobs(job.state);
+    const oldest = table.get(jobs?.first?.[1] ?? 0);
+    if (jobs === undefined || oldest === undefined || hasDependents(draft, oldest)) return;
+    const isOld =
+      ageMs !== undefined && getBullFields(table, oldest).finishedAtMs <= finishedAtMs - ageMs;
+    if (jobs.size <= count && !(isOld && evicted < limit)) return;
+    dropJob(draft, oldest, { keepsKey: true });
+  }
+}

@@ -1,0 +1,88 @@
+import { count, enumeration, integer } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft, States } from '../contract/draft.ts';
+import { needs } from '../contract/permission.ts';
+import { bullJobRefFields } from '../jobs/bull-fields.ts';
+import { isTerminal, type JobRecord } from '../jobs/job.ts';
+import { needsQueues } from '../jobs/permissions.ts';
+import { type JobsState, jobsSlot } from '../jobs/state.ts';
+import { listChildren } from './children.ts';
+import { emitRemoval } from './events.ts';
+import { isLocked } from './fetch.ts';
+import { followedOperation, followJobChanges } from './follow.ts';
+import { codes, findJob, getJob } from './job-view.ts';
+import type { ChildStatus } from './records.ts';
+import { dropJob, hasDependents } from './removal.ts';
+import { findOwningScheduler } from './scheduler-jobs.ts';
+import { type BullmqState, bullmqSlot } from './state.ts';
+
+/** Every server blocks while it removes a flow. */
+export const removedJobsMax = 50_000;
+/** The codes for a job that a worker holds or another job needs, and for too many descendants. */
+export const inUseCode = 1;
+export const tooLargeCode = 2;
+
+/** Lists a job's descendants, parents first, and at most one more than `removedJobsMax`. */
+function listDescendants(
+  states: States,
+  root: JobRecord,
+  status?: ChildStatus,
+  isIncluded: (job: JobRecord) => boolean = () => true,
+): JobRecord[] {
+  const { table } = states[jobsSlot.name] as JobsState;
+  // A map also ends the walk if jobs are each other's parents.
+  const jobs = new Map([[root.number, root]]);
+  for (const parent of jobs.keys()) {
+    for (const link of listChildren(states[bullmqSlot.name] as BullmqState, parent, status)) {
+      const child = findJob(table, link);
+      if (child !== undefined && isIncluded(child)) jobs.set(child.number, child);
+      if (jobs.size > removedJobsMax + 1) return [...jobs.values()].slice(1);
+    }
+  }
+  return [...jobs.values()].slice(1);
+}
+
+/** Removes a job, the job with all its descendants, or its descendants that have not started. */
+export const remove = followedOperation({
+  code: 8,
+  input: { ...bullJobRefFields, atMs: count(), scope: enumeration('job', 'flow', 'unprocessed') },
+  output: { code: integer },
+  permission: ({ scope, ...ref }, states) => {
+    const root =
+      scope === 'job' ? undefined : findJob((states[jobsSlot.name] as JobsState).table, ref);
+    const queues =
+      root === undefined ? [] : listDescendants(states, root).map(({ queue }) => queue);
+    return needs.all([
+      needs.queue('manage', ref.queue),
+      needsQueues('manage', queues, needs.hiddenQueue),
+    ]);
+  },
+  apply: (draft, { scope, ...ref }) => {
+    const root = getJob(draft, ref);
+    if (root === undefined) return { code: codes.ok };
+    const isInUse = (job: JobRecord): boolean =>
+      isLocked(job, draft.at.nowMs) || hasDependents(draft, job);
+    if (scope === 'unprocessed') {
+      const isIdle = (job: JobRecord): boolean => !isInUse(job) && !isTerminal(job);
+      return { code: removeAll(draft, listDescendants(draft.states, root, 'unprocessed', isIdle)) };
+    }
+    if (findOwningScheduler(draft.get(bullmqSlot), root) !== undefined)
+      return { code: codes.scheduled };
+    const jobs = [root, ...(scope === 'flow' ? listDescendants(draft.states, root) : [])];
+    return { code: jobs.some(isInUse) ? inUseCode : removeAll(draft, jobs) };
+  },
+  text: ({ queue, id, scope }) => `BULLMQ REMOVE ${quoteToken(queue)} ${quoteToken(id)} ${scope}`,
+});
+
+/** Parents go first, so that the removal of its children releases none of them. */
+function removeAll(draft: Draft, jobs: readonly JobRecord[]): number {
+  if (jobs.length > removedJobsMax) return tooLargeCode;
+  for (const { number } of jobs) {
+    const job = draft.get(jobsSlot).table.get(number);
+    if (job === undefined) continue;
+    dropJob(draft, job);
+    followJobChanges(draft);
+    emitRemoval(draft, job);
+  }
+  return codes.ok;
+}

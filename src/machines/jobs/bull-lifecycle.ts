@@ -1,0 +1,50 @@
+import { encodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { Draft } from '../contract/draft.ts';
+import { nextFrontKey } from './bull-job.ts';
+import { type JobRecord, updateJob } from './job.ts';
+import { assignJob, failAttempt, makeReady, transition, undoAttempt } from './lifecycle.ts';
+import { jobsSlot } from './state.ts';
+
+/* The transitions of BullMQ's jobs that our own claims and timers also cause. */
+
+const promotionsPerClaimMax = 1000;
+
+/** Makes the queue's delayed BullMQ jobs ready if they are due at `atMs`. */
+export function promoteDueJobs(draft: Draft, queue: string, atMs: number): void {
+  const { table } = draft.get(jobsSlot);
+  for (let count = 0; count < promotionsPerClaimMax; count += 1) {
+    const delayed = table.queue(queue)?.bull?.firstDelayed;
+    const job = delayed && delayed.startsAtMs <= atMs ? table.get(delayed.number) : undefined;
+    if (job === undefined) return;
+    makeReady(draft, job);
+  }
+}
+
+/** Ends a job that must fail instead of running, which only a BullMQ worker would know. */
+export function failIfDeferred(draft: Draft, job: JobRecord): boolean {
+  const failedReason = job.bull?.deferredFailure;
+  if (failedReason === undefined) return false;
+  const error = encodeUtf8(failedReason);
+  const claimant = { id: `bullmq-${job.number}`, worker: 'bullmq', leaseMs: undefined };
+  assignJob(draft, job, claimant);
+  const claimed = draft.get(jobsSlot).table.get(job.number) ?? job;
+  failAttempt(draft, claimed, { end: 'failed', error, isFinal: true });
+  return true;
+}
+
+/** Requeues a job whose BullMQ worker has lost its lock. The attempt does not count. */
+export function stallJob(draft: Draft, job: JobRecord, stallsMax: number): void {
+  if (job.bull === undefined) return;
+  const stallCount = job.bull.stallCount + 1;
+  // A scheduler's job must start, because its worker then adds the next one.
+  const isExhausted = stallCount > stallsMax && job.bull.spec.scheduler === undefined;
+  const deferredFailure = isExhausted ? stalledReason : job.bull.deferredFailure;
+  const stalled = updateJob(job, { bull: { ...job.bull, stallCount, deferredFailure } });
+  transition(draft, stalled, {
+    state: 'ready',
+    sortKey: nextFrontKey(draft),
+    run: undoAttempt(job),
+  });
+}
+/** Applications compare a job's `failedReason` with this text of BullMQ's. */
+const stalledReason = 'job stalled more than allowable limit';

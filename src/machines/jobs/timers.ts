@@ -1,0 +1,81 @@
+import type { Draft } from '../contract/draft.ts';
+import { stallJob } from './bull-lifecycle.ts';
+import { isTerminalRecord, isWaiting, type JobRecord, updateJob } from './job.ts';
+import {
+  cancelJob,
+  enforceRetention,
+  failAttempt,
+  makeReady,
+  moveToTerminal,
+  transition,
+} from './lifecycle.ts';
+import { jobsSlot, replaceJob } from './state.ts';
+
+/* The transitions that no request causes: those of timers, and of the jobs that a job depends on. */
+
+/** Updates a blocked job after one of its parents reaches a terminal state. */
+function onParentEnded(draft: Draft, job: JobRecord, parent: JobRecord): void {
+  const { flow } = job;
+  if (job.state !== 'blocked' || !flow?.open.includes(parent.number)) return;
+  const isSatisfied = parent.state === 'done' || flow.ifDead === 'run';
+  if (isSatisfied) {
+    const pendingParents = flow.open.filter(number => number !== parent.number);
+    if (pendingParents.length === 0)
+      transition(draft, job, { state: 'ready', flow: { ...flow, open: pendingParents } });
+    else replaceJob(draft, job, updateJob(job, { flow: { ...flow, open: pendingParents } }));
+  } else if (flow.ifDead === 'cancel') cancelJob(draft, job);
+}
+
+/** Notifies at most `limit` children that their parent has ended. Returns how many it notified. */
+function notifyChildren(draft: Draft, parent: JobRecord, limit: number): number {
+  const { table } = draft.get(jobsSlot);
+  const children = [];
+  let nextChildNumber = 0;
+  for (const [number] of table.childrenOf(parent.number)?.entries(parent.nextChildToNotify) ?? []) {
+    if (children.length === limit) {
+      nextChildNumber = number;
+      break;
+    }
+    children.push(number);
+  }
+  replaceJob(draft, parent, updateJob(parent, { nextChildToNotify: nextChildNumber }));
+  for (const number of children) {
+    const child = table.get(number);
+    if (child !== undefined) onParentEnded(draft, child, parent);
+  }
+  return children.length;
+}
+
+/** Handles a job's timer: retention, TTL, delay, attempt timeout or lease expiry. */
+function fireJobTimer(draft: Draft, job: JobRecord): void {
+  const { nowMs } = draft.at;
+  const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
+  if (isTerminalRecord(job)) enforceRetention(draft, job, job.state);
+  else if (isWaiting(job) && job.expiresAtMs > 0 && job.expiresAtMs <= nowMs) {
+    moveToTerminal(draft, job, 'expired', job.run);
+  } else if (isWaiting(job)) makeReady(draft, job);
+  else if (job.bull?.lock !== undefined && timesOutAtMs > nowMs)
+    stallJob(draft, job, job.bull.lock.stallsMax);
+  else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
+}
+
+/** Processes child notifications and due timers, up to `limit`. Returns how many it processed. */
+export function fireJobTimers(draft: Draft, limit: number): number {
+  const { table } = draft.get(jobsSlot);
+  const { nowMs, wallMs } = draft.at;
+  let count = 0;
+  while (count < limit) {
+    const { deadlines, dates, nextParentToNotify } = table;
+    if (nextParentToNotify !== undefined) {
+      count += 1 + notifyChildren(draft, nextParentToNotify, limit - count);
+      continue;
+    }
+    const isDeadlineDue = (deadlines.firstMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+    const isDateDue = (dates.firstMs ?? Number.POSITIVE_INFINITY) <= wallMs;
+    if (!isDeadlineDue && !isDateDue) break;
+    const job = table.get((isDeadlineDue ? deadlines.first : dates.first) ?? 0);
+    if (job !== undefined) fireJobTimer(draft, job);
+    count += 1;
+  }
+  return count;
+}
