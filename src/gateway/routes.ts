@@ -5,6 +5,7 @@ export { certificateRoutes } from './auth/certificate-routes.ts';
 export { roleRoutes } from './auth/role-routes.ts';
 export { tokenRoutes } from './auth/token-routes.ts';
 export { userRoutes } from './auth/user-routes.ts';
+export { bullmqRoutes } from './bullmq/routes.ts';
 export { diagnosticsRoutes } from './cluster/diagnostics-routes.ts';
 export { endpointRoutes } from './cluster/endpoint-routes.ts';
 export { healthRoutes } from './cluster/health-routes.ts';

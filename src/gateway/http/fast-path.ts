@@ -17,6 +17,7 @@ const fastRoutes: readonly string[] = [
   'put /v1/kv/*key',
   'post /v1/txn',
   'post /v1/jobs',
+  'post /v1/bullmq/write',
 ];
 /** Printable ASCII without `#`: URLs that Koa and the fast path parse identically. */
 const plainUrlPattern = /^\/[\x21\x22\x24-\x7e]*$/;

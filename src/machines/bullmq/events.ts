@@ -15,9 +15,6 @@ import { bullmqSlot, changeState } from './state.ts';
 
 /* The events of BullMQ's `QueueEvents`. Their names and fields are BullMQ's. */
 
-/** Only wakes workers. Listeners do not receive it. */
-export const settingsEvent = 'gossip-raft:settings';
-
 /** Appends an event. `details` holds names and values in turn. */
 export const emit = (draft: Draft, queue: string, event: string, ...details: string[]): void =>
   publish(draft, queue, ['event', event, ...details]);

@@ -11,7 +11,8 @@ import { type QueueSettings, settingsFields } from '../jobs/settings.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { dropKey, findKey } from './deduplication.ts';
 import { trimQueueEvents } from './event-stream.ts';
-import { emit, getCursor, publish, settingsEvent } from './events.ts';
+import { emit, getCursor, publish } from './events.ts';
+import { settingsEvent } from './names.ts';
 import { followedOperation } from './follow.ts';
 import { findOpenWindow } from './rate-limit.ts';
 import {

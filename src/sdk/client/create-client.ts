@@ -63,7 +63,7 @@ const checkEndpoint: Check = (value, path) => {
 };
 /** `resolveAccess` checks the secrets, and does not quote them. */
 const secret: Check = () => undefined;
-const isClusterClient = (value: unknown): boolean =>
+export const isClusterClient = (value: unknown): boolean =>
   isRecord(value) && typeof value['transact'] === 'function';
 const urlAdvice = 'use "endpoints", an array of gateway URLs';
 
@@ -95,7 +95,7 @@ const checkOptions = all(
 export function createClient(options: ClientOptions): Client {
   checkOptions(options, 'createClient: options');
   const { timeoutMs = defaultTimeoutMs, onRetry } = options;
-  const connection = resolveConnection(options);
+  const connection = resolveConnection('createClient', options);
   const session = new Session(createTransport(connection), { timeoutMs, onRetry });
   return withConnection(new Client(session), connection);
 }
@@ -105,7 +105,7 @@ const createTransport = (connection: Connection): Transport =>
     ? new (loadGrpc().GrpcTransport)(connection.cluster)
     : createHttpTransport(new GatewayPool(connection.urls, connection.access));
 
-function resolveConnection(options: ClientOptions): Connection {
+export function resolveConnection(call: string, options: ClientOptions): Connection {
   if (options.cluster !== undefined) {
     const { token, ca } = options as AccessOptions;
     if ((token ?? ca) === undefined) return { cluster: options.cluster };
@@ -116,6 +116,6 @@ function resolveConnection(options: ClientOptions): Connection {
     // A failover would send the token in the clear.
     throw new InvalidArgumentError('createClient: options.endpoints mixes http:// and https://');
   }
-  const access = resolveAccess('createClient', urls[0], options);
+  const access = resolveAccess(call, urls[0], options);
   return { urls, access, onRetry: options.onRetry };
 }

@@ -1,3 +1,4 @@
+import { realTimers } from '../../common/platform/real-timers.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { GatewayFetch } from './gateway-fetch.ts';
 
@@ -90,9 +91,9 @@ function toExchangeError(url: string, method: string, error: unknown): ClusterEr
  */
 function startTimer(delayMs: number, onTimeout: () => void): () => void {
   const dueAtMs = performance.now() + delayMs;
-  let timer = setTimeout(() => {
+  let timer = realTimers.setTimeout(() => {
     const lateMs = Math.max(1, performance.now() - dueAtMs);
-    timer = setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));
+    timer = realTimers.setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));
   }, delayMs);
-  return () => clearTimeout(timer);
+  return () => realTimers.clearTimeout(timer);
 }

@@ -1,3 +1,4 @@
+import { realTimers } from '../../common/platform/real-timers.ts';
 import type { EventSourceMessage } from 'eventsource-parser';
 import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
@@ -105,14 +106,14 @@ export class GatewayPool implements Endpoints {
       if (!signal.aborted) this.#onFailure(current, error);
       throw error;
     } finally {
-      clearTimeout(timer);
+      realTimers.clearTimeout(timer);
     }
   }
 
   #failOverLater(delayMs: number | undefined): NodeJS.Timeout | undefined {
     if (delayMs === undefined) return undefined;
     const [url, current] = [this.#url, this.#current];
-    return setTimeout(() => {
+    return realTimers.setTimeout(() => {
       const message = `no response from the gateway at ${url} within ${Math.round(delayMs)} ms`;
       this.#onFailure(current, new ClusterError('serverUnreachable', message));
     }, delayMs);

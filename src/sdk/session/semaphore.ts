@@ -1,3 +1,4 @@
+import { realTimers } from '../../common/platform/real-timers.ts';
 import { onAbort } from './signals.ts';
 
 /** A first-in, first-out semaphore whose waits can be cancelled. */
@@ -24,12 +25,12 @@ export class Semaphore {
     return new Promise(resolve => {
       const settle = (isAcquired: boolean): void => {
         this.#waiters.delete(grant);
-        clearTimeout(timer);
+        realTimers.clearTimeout(timer);
         unsubscribe();
         resolve(isAcquired);
       };
       const grant = (): void => settle(true);
-      const timer = setTimeout(() => settle(false), timeoutMs);
+      const timer = realTimers.setTimeout(() => settle(false), timeoutMs);
       const unsubscribe = onAbort(signal, () => settle(false));
       if (this.#waiters.size === 0) this.#queue = this.#waiters.values();
       this.#waiters.add(grant);

@@ -1,3 +1,4 @@
+import { realTimers } from '../../common/platform/real-timers.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { Endpoints } from './attempt.ts';
@@ -200,11 +201,11 @@ export class Session<Transport extends Endpoints = Endpoints> {
   async #finishClosing(): Promise<void> {
     const { signal } = this.#closed;
     const abort = (): void => this.#closed.abort(new ClientClosedError());
-    const timer = setTimeout(abort, cleanUpMaxMs);
+    const timer = realTimers.setTimeout(abort, cleanUpMaxMs);
     while (this.#cleanUps.size > 0 && !signal.aborted) {
       await unlessAborted(Promise.all(this.#cleanUps), signal).catch(() => undefined);
     }
-    clearTimeout(timer);
+    realTimers.clearTimeout(timer);
     abort();
     this.#transport.close();
   }

@@ -1,3 +1,5 @@
+import { realTimers } from '../../common/platform/real-timers.ts';
+
 /* AbortSignal helpers. `AbortSignal.any` is avoided: in Node.js 20, it leaks on long-lived signals. */
 
 const listenersBySignal = new WeakMap<AbortSignal, Set<() => void>>();
@@ -59,9 +61,9 @@ export async function sleep(delayMs: number, signal: AbortSignal): Promise<void>
   let timer: NodeJS.Timeout | undefined;
   let unsubscribe: (() => void) | undefined;
   await new Promise<void>(resolve => {
-    timer = setTimeout(resolve, Math.max(0, delayMs));
+    timer = realTimers.setTimeout(resolve, Math.max(0, delayMs));
     unsubscribe = onAbort(signal, resolve);
   });
-  clearTimeout(timer);
+  realTimers.clearTimeout(timer);
   unsubscribe?.();
 }

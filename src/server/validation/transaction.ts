@@ -1,3 +1,4 @@
+import { validateBullOperation } from './bullmq.ts';
 import { scanJson } from '../../common/codec/scan-json.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
@@ -55,6 +56,13 @@ function validateOperation(operation: Operation): Violation {
       return (
         validateLockName('lock', operation.lock) ?? validateLockName('holder', operation.holder)
       );
+    case 'bullmq.add':
+    case 'bullmq.advance':
+    case 'bullmq.configure':
+    case 'bullmq.move':
+    case 'bullmq.schedule':
+    case 'bullmq.update':
+      return validateBullOperation(operation);
     case 'jobs.add':
     case 'jobs.addDeduplicated':
     case 'jobs.addTraced':
@@ -77,6 +85,7 @@ function validateOperation(operation: Operation): Violation {
       return validateDeployment(operation);
     // Only the leader may propose these operations, because they depend on its clock, configuration
     // or failure detection.
+    case 'bullmq.resume':
     case 'custom.activate':
     case 'custom.checkpoint':
     case 'custom.install':

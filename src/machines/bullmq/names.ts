@@ -1,4 +1,7 @@
-/* Maps BullMQ's prefixed names to our queue names. The SDK uses this file, so it has no imports. */
+/* The names that the machine and the SDK share. This file has no imports. */
+
+/** An event that only wakes workers. Listeners do not receive it. */
+export const settingsEvent = 'gossip-raft:settings';
 
 export const defaultPrefix = 'bull';
 

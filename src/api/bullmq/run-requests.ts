@@ -1,0 +1,107 @@
+import { z } from 'zod';
+import { fieldSchemas } from '../../client/arguments/codec-schema.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import type { FieldCodecs } from '../../common/codec/codec.ts';
+import { fields } from '../../common/codec/codecs.ts';
+import { bullmq } from '../../machines/bullmq/machine.ts';
+import { nameMaxBytes } from '../../machines/jobs/job.ts';
+import type { Transaction } from '../../machines/runtime/transaction.ts';
+import { validateInput } from '../core/validate.ts';
+import { boundedNameSchema } from '../jobs/job-fields.ts';
+import { type BullOperation, type BullQuery, type EventPage, type EventPoll, pollMaxMs } from './requests.ts';
+
+/* Runs the BullMQ backend's requests, in a gateway or in a client that uses gRPC. */
+
+type Rules = Readonly<Record<string, { readonly input: FieldCodecs }>>;
+
+/** Returns a function that validates a call of one of the rules. Its schema is built on first use. */
+function createParser<Call>(tag: 'op' | 'query', rules: Rules): (call: unknown) => Call {
+  let schema: z.ZodType | undefined;
+  const build = (): z.ZodType => {
+    const [first, ...rest] = Object.entries(rules).map(([name, { input }]) =>
+      z.strictObject({ [tag]: z.literal(`bullmq.${name}`), ...fieldSchemas(fields(input)) }),
+    );
+    return first === undefined ? z.never() : z.discriminatedUnion(tag, [first, ...rest]);
+  };
+  return call => {
+    schema ??= build();
+    return validateInput(schema, call, {
+      code: 'wrongShape',
+      describePath: path => `the BullMQ call's "${path}"`,
+      noun: 'field',
+      hint: 'See the limits in docs/reference/bullmq.md.',
+    }) as Call;
+  };
+}
+
+const parseOperation = createParser<BullOperation>('op', bullmq.operations);
+const parseQuery = createParser<BullQuery>('query', bullmq.queries);
+
+export const parseOperations = (operations: readonly unknown[]): Transaction => ({
+  compare: [],
+  success: operations.map(parseOperation),
+  failure: [],
+});
+
+export const runQueries = (
+  client: Pick<ClusterClient, 'query'>,
+  queries: readonly unknown[],
+  timeoutMs: number,
+): Promise<readonly object[]> =>
+  Promise.all(
+    queries.map(parseQuery).map(async ({ query, ...input }) => {
+      const { answer } = await client.query(query, input, { consistency: 'lease' }, timeoutMs);
+      return answer;
+    }),
+  );
+
+export const eventPollSchema = z.strictObject({
+  queue: boundedNameSchema(nameMaxBytes),
+  after: z.int().min(0),
+  waitMs: z.int().min(0).max(pollMaxMs),
+  names: z.array(z.string()).max(20).optional(),
+});
+
+/** Resolves with the first matching events, or without any after `waitMs` or once `signal` aborts. */
+export function pollEvents(
+  client: Pick<ClusterClient, 'watch'>,
+  { queue, after, waitMs, names }: EventPoll,
+  signal: AbortSignal,
+): Promise<EventPage> {
+  return new Promise((resolve, reject) => {
+    let through = after;
+    const close = (): void => {
+      watch.close();
+      clearTimeout(timer);
+      signal.removeEventListener('abort', giveUp);
+    };
+    const end = (page: EventPage): void => {
+      close();
+      resolve(page);
+    };
+    const giveUp = (): void => end({ events: [], through, isCompacted: false });
+    const watch = client.watch({
+      machine: 'bullmq',
+      filter: { queue },
+      after,
+      onChanges(changes, cursor) {
+        through = Math.max(through, cursor);
+        const events = changes.flatMap(({ cursor, atMs, fields }) => {
+          if (names === undefined) return { cursor, atMs, fields };
+          const [, name = ''] = fields;
+          const kept = name === 'delayed' ? fields : fields.slice(0, 2);
+          return names.includes(name) ? { cursor, atMs, fields: kept } : [];
+        });
+        if (events.length > 0) end({ events, through, isCompacted: false });
+      },
+      onEnd(error) {
+        close();
+        if (error.oldest === undefined) reject(error);
+        else resolve({ events: [], through: error.oldest, isCompacted: true });
+      },
+    });
+    const timer = setTimeout(giveUp, waitMs);
+    signal.addEventListener('abort', giveUp);
+    if (signal.aborted) giveUp();
+  });
+}

@@ -1,0 +1,51 @@
+import { z } from 'zod';
+import { operationsPerRequestMax, queriesPerRequestMax } from '../../api/bullmq/requests.ts';
+import { eventPollSchema, parseOperations, pollEvents, runQueries } from '../../api/bullmq/run-requests.ts';
+import { disconnectSignal } from '../http/long-poll.ts';
+import { jsonBody } from '../http/request/bodies.ts';
+import { type Route, route } from '../http/route.ts';
+import { transact } from '../http/transact.ts';
+
+const callsSchema = (max: number) => z.array(z.unknown()).min(1).max(max);
+
+/** The routes that `gossip-raft/bullmq` calls. */
+export const bullmqRoutes: readonly Route[] = [
+  route({
+    method: 'post',
+    path: '/v1/bullmq/write',
+    permission: 'perOperation',
+    body: jsonBody(
+      z.strictObject({ operations: callsSchema(operationsPerRequestMax) }),
+      '{"operations":[{"op":"bullmq.recover","queue":"mail","stallsMax":1}]}',
+      { isLarge: true },
+    ),
+    isWrite: true,
+    retryHint: 'Without an Idempotency-Key, a retry can apply the operations twice.',
+    async handle(ctx, context, { body, ...options }) {
+      const { answers } = await transact(ctx, context, parseOperations(body.operations), options);
+      ctx.body = { outcomes: answers };
+    },
+  }),
+  route({
+    method: 'post',
+    path: '/v1/bullmq/read',
+    permission: 'queues:read',
+    body: jsonBody(
+      z.strictObject({ queries: callsSchema(queriesPerRequestMax) }),
+      '{"queries":[{"query":"bullmq.queue","queue":"mail"}]}',
+      { isLarge: true },
+    ),
+    async handle(ctx, { client }, { body, deadlineMs }) {
+      ctx.body = { outcomes: await runQueries(client, body.queries, deadlineMs) };
+    },
+  }),
+  route({
+    method: 'post',
+    path: '/v1/bullmq/events',
+    permission: 'queues:read',
+    body: jsonBody(eventPollSchema, '{"queue":"mail","after":0,"waitMs":0}'),
+    async handle(ctx, { client }, { body }) {
+      ctx.body = await pollEvents(client, body, disconnectSignal(ctx, body.waitMs));
+    },
+  }),
+];
