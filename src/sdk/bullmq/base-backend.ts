@@ -122,7 +122,7 @@ export class BaseBackend extends EventEmitter {
     input: WithoutQueue<QueryFields<Name>>,
     queue = this.queue,
   ): Promise<QueryResult<Name>> {
-    return this.#track(this.channel.read(name, { queue, ...input } as QueryFields<Name>));
+    return this.#track(this.channel.read(name, { queue, ...input } as unknown as QueryFields<Name>));
   }
 
   protected async configure(change: QueueChange): Promise<number> {

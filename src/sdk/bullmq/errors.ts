@@ -17,4 +17,4 @@ export function toBullError(error: unknown): unknown {
 }
 
 export const unsupported = (what: string): ClusterError =>
-  new ClusterError('invalid', `the Gossip-Raft backend does not support ${what}`);
+  new ClusterError('invalidOperation', `the Gossip-Raft backend does not support ${what}`);

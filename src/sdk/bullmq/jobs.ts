@@ -39,7 +39,7 @@ const toParent = (parent: JobJson['parent']): BullParent | undefined =>
 function toBackoff({ backoff }: JobsOptions): NewBullJob['backoff'] {
   if (backoff === undefined) return undefined;
   const { type, delay } = typeof backoff === 'number' ? { type: 'fixed', delay: backoff } : backoff;
-  return { kind: type === 'exponential' ? type : 'fixed', ms: toCount(delay, yearMs) };
+  return { kind: type === 'exponential' ? 'exponential' : 'fixed', ms: toCount(delay, yearMs) };
 }
 
 function toDeduplication(options: JobsOptions): NewBullJob['deduplication'] {
