@@ -12,7 +12,13 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
   config: {},
   logging: {},
   api: {
-    values: ['machines', 'client/arguments', 'client/cluster', 'orchestrator/compose', 'orchestrator/spec'],
+    values: [
+      'machines',
+      'client/arguments',
+      'client/cluster',
+      'orchestrator/compose',
+      'orchestrator/spec',
+    ],
     types: ['client', 'config'],
   },
   formats: { values: ['machines'] },

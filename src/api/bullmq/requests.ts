@@ -11,7 +11,9 @@ import type {
 export type BullOperation = Extract<Operation, { readonly op: `bullmq.${string}` }>;
 export type BullResult = Extract<OperationResult, { readonly op: `bullmq.${string}` }>;
 export type BullQueryName = Extract<QueryName, `bullmq.${string}`>;
-export type BullQuery = { [Name in BullQueryName]: { readonly query: Name } & QueryFields<Name> }[BullQueryName];
+export type BullQuery = {
+  [Name in BullQueryName]: { readonly query: Name } & QueryFields<Name>;
+}[BullQueryName];
 
 /** The most operations or queries in one request. */
 export const operationsPerRequestMax = 200;

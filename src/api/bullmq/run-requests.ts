@@ -8,7 +8,13 @@ import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { validateInput } from '../core/validate.ts';
 import { boundedNameSchema } from '../jobs/job-fields.ts';
-import { type BullOperation, type BullQuery, type EventPage, type EventPoll, pollMaxMs } from './requests.ts';
+import {
+  type BullOperation,
+  type BullQuery,
+  type EventPage,
+  type EventPoll,
+  pollMaxMs,
+} from './requests.ts';
 
 /* Runs the BullMQ backend's requests, in a gateway or in a client that uses gRPC. */
 

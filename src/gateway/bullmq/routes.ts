@@ -1,6 +1,11 @@
 import { z } from 'zod';
 import { operationsPerRequestMax, queriesPerRequestMax } from '../../api/bullmq/requests.ts';
-import { eventPollSchema, parseOperations, pollEvents, runQueries } from '../../api/bullmq/run-requests.ts';
+import {
+  eventPollSchema,
+  parseOperations,
+  pollEvents,
+  runQueries,
+} from '../../api/bullmq/run-requests.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';

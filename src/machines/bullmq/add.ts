@@ -21,7 +21,7 @@ import {
   withBullFields,
 } from './job-view.ts';
 import { delayJob, insertJob, takeNextId } from './placement.ts';
-import { type NewBullJob, newBullJobCodec } from './records.ts';
+import { type DeduplicationKey, type NewBullJob, newBullJobCodec } from './records.ts';
 import { dropJob } from './removal.ts';
 import { ensureQueue, type JobRef, toRefKey } from './state.ts';
 
@@ -155,9 +155,7 @@ function deduplicate(draft: Draft, request: NewBullJob, id: string): string | un
     dropJob(draft, delayedHolder, { keepsKey: true });
     emitRemoval(draft, delayedHolder);
     announce(id, key.jobId);
-    const keepsEnd = options.ttlMs > 0 && !options.extends && !options.keepsLast;
-    if (keepsEnd) putKey(draft, { ...key, jobId: id, next: undefined });
-    else takeKey(draft, request, id);
+    handOverKey(draft, key, request, id);
     return undefined;
   }
   if (options.keepsLast && holder?.state === 'claimed')
@@ -168,4 +166,11 @@ function deduplicate(draft: Draft, request: NewBullJob, id: string): string | un
   if (options.reschedules && delayedHolder !== undefined)
     delayJob(draft, delayedHolder, { atMs, delayMs });
   return key.jobId;
+}
+
+/** A job that replaces the key's holder keeps the key's time limit, unless it extends it. */
+function handOverKey(draft: Draft, key: DeduplicationKey, request: NewBullJob, id: string): void {
+  const { ttlMs = 0, extends: restarts, keepsLast } = request.deduplication ?? {};
+  if (ttlMs === 0 || restarts || keepsLast) takeKey(draft, request, id);
+  else putKey(draft, { ...key, jobId: id, next: undefined });
 }

@@ -4,8 +4,8 @@ import { bullReasonMaxBytes } from '../jobs/bull-fields.ts';
 import type { JobRecord } from '../jobs/job.ts';
 import { replaceJob } from '../jobs/state.ts';
 import { getBullState, getJob, getResult, withBullFields } from './job-view.ts';
-import { delayJob, enqueue, hasNoPriority } from './placement.ts';
 import { toJobKey } from './names.ts';
+import { delayJob, enqueue, hasNoPriority } from './placement.ts';
 import { type ChildLink, type ChildStatus, childStatuses } from './records.ts';
 import {
   type BullmqState,

@@ -34,29 +34,44 @@ export function emitRemoval(draft: Draft, job: JobRecord): void {
 
 /** Emits the events for a job that was added or changed. */
 export function emitChange(draft: Draft, { before, progress }: JobChange, job: JobRecord): void {
-  const { table } = draft.get(jobsSlot);
-  const id = getBullId(table, job);
+  const id = getBullId(draft.get(jobsSlot).table, job);
   const emitForJob = (event: string, ...details: string[]): void =>
     emit(draft, job.queue, event, 'jobId', id, ...details);
   if (before === undefined) emitForJob('added', 'name', job.bull?.spec.name ?? job.type);
   if (progress !== undefined) emitForJob('progress', 'data', decodeUtf8(progress));
   if (before?.state === job.state && before.startsAtMs === job.startsAtMs) return;
+  for (const event of describeState(draft, job, before)) emitForJob(...event);
+}
+
+/** Returns the events for a job's new state, each as its name and its details. */
+function describeState(
+  draft: Draft,
+  job: JobRecord,
+  before: JobRecord | undefined,
+): readonly [string, ...string[]][] {
   const previous = before === undefined ? [] : ['prev', getBullState(before)];
   const state = getBullState(job);
-  if (state === 'active') emitForJob(state, 'prev', 'waiting');
-  else if (state === 'waiting-children') emitForJob(state, ...previous);
-  else if (state === 'completed') emitForJob(state, 'returnvalue', getResult(job), ...previous);
-  else if (state === 'delayed') {
-    const dueAtMs = job.startsAtMs || draft.at.wallMs + job.dueAtMs - draft.at.nowMs;
-    emitForJob(state, 'delay', String(dueAtMs));
-  } else if (state === 'failed') {
-    const { failedReason = '', spec } = getBullFields(table, job);
-    const attemptsMade = countAttemptsMade(job);
-    emitForJob(state, 'failedReason', failedReason, ...previous);
-    if (attemptsMade >= spec.attempts)
-      emitForJob('retries-exhausted', 'attemptsMade', String(attemptsMade));
-  } else {
-    emitForJob('waiting', ...previous);
-    if ((job.bull?.stallCount ?? 0) > (before?.bull?.stallCount ?? 0)) emitForJob('stalled');
+  switch (state) {
+    case 'active':
+      return [[state, 'prev', 'waiting']];
+    case 'waiting-children':
+      return [[state, ...previous]];
+    case 'completed':
+      return [[state, 'returnvalue', getResult(job), ...previous]];
+    case 'delayed':
+      return [
+        [state, 'delay', String(job.startsAtMs || draft.at.wallMs + job.dueAtMs - draft.at.nowMs)],
+      ];
+    case 'failed': {
+      const { failedReason = '', spec } = getBullFields(draft.get(jobsSlot).table, job);
+      const failed: [string, ...string[]] = [state, 'failedReason', failedReason, ...previous];
+      const attemptsMade = countAttemptsMade(job);
+      if (attemptsMade < spec.attempts) return [failed];
+      return [failed, ['retries-exhausted', 'attemptsMade', String(attemptsMade)]];
+    }
+    default: {
+      const hasStalled = (job.bull?.stallCount ?? 0) > (before?.bull?.stallCount ?? 0);
+      return hasStalled ? [['waiting', ...previous], ['stalled']] : [['waiting', ...previous]];
+    }
   }
 }

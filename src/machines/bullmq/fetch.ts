@@ -85,8 +85,7 @@ export function fetchJob(
   const limit = (queueIndex?.countOf('ready') ?? 0) > 0 ? 'limit' : undefined;
   const blockedBy = settings?.isPaused ? 'pause' : limit;
   waitMs ||= (getClaimCapacity(state, queue, nowMs).opensAtMs ?? nowMs) - nowMs;
-  const dueAtMs =
-    settings?.isPaused || waitMs > 0 ? 0 : (queueIndex?.bull?.firstDelayed?.startsAtMs ?? 0);
+  const dueAtMs = waitMs > 0 ? 0 : (queueIndex?.bull?.firstDelayed?.startsAtMs ?? 0);
   return { id: undefined, job: undefined, waitMs, dueAtMs, blockedBy, cursor: getCursor(draft) };
 }
 

@@ -1,5 +1,7 @@
 import { toSortable } from '../../common/collections/expiring-map.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { RadixMap } from '../../common/collections/radix-map.ts';
+import type { DelayedJob } from '../jobs/bull-index.ts';
 import { firstPrioritizedRank, isBullDelayed, toFrontRank } from '../jobs/bull-job.ts';
 import type { JobRecord, JobState } from '../jobs/job.ts';
 import type { JobTable } from '../jobs/job-table.ts';
@@ -42,36 +44,51 @@ const iterate = <Item>(
   isAscending: boolean,
 ) => (isAscending ? map.entries() : map.entriesDescending());
 
-/** Yields job numbers. In ascending order, the next job to run or the oldest comes first. */
-export function* listJobNumbers(
+/** Lists job numbers. In ascending order, the next job to run or the oldest comes first. */
+export function listJobNumbers(
   table: JobTable,
   queue: string,
   state: BullState,
   isAscending: boolean,
-): Generator<number> {
+): Iterable<number> {
   const index = table.queue(queue);
-  if (index === undefined) return;
-  if (state === 'delayed') yield* listDelayed(table, index, isAscending);
-  else if (state === 'waiting' || state === 'prioritized') {
-    for (const [rank, { all }] of iterate(index.ranks, isAscending)) {
-      if (rank >= firstPrioritizedRank !== (state === 'prioritized')) continue;
-      for (const [, number] of iterate(all, isAscending)) yield number;
-    }
-  } else {
-    for (const own of isAscending ? ownStates[state] : ownStates[state].toReversed())
-      for (const [, number] of iterate(index.getJobs(own), isAscending)) yield number;
+  if (index === undefined) return [];
+  if (state === 'delayed') return listDelayed(table, index, isAscending);
+  if (state === 'waiting' || state === 'prioritized')
+    return listReady(index, state === 'prioritized', isAscending);
+  return listInStates(index, ownStates[state], isAscending);
+}
+
+function* listReady(
+  index: QueueIndex,
+  isPrioritized: boolean,
+  isAscending: boolean,
+): Generator<number> {
+  for (const [rank, { all }] of iterate(index.ranks, isAscending)) {
+    if (rank >= firstPrioritizedRank !== isPrioritized) continue;
+    for (const [, number] of iterate(all, isAscending)) yield number;
   }
+}
+
+function* listInStates(
+  index: QueueIndex,
+  states: readonly OwnState[],
+  isAscending: boolean,
+): Generator<number> {
+  for (const state of isAscending ? states : states.toReversed())
+    for (const [, number] of iterate(index.getJobs(state), isAscending)) yield number;
 }
 
 /** Jobs that a timer of our own API delays follow the others. */
 function* listDelayed(table: JobTable, index: QueueIndex, isAscending: boolean): Generator<number> {
-  const delayed = index.bull?.delayed;
-  if (isAscending) for (const [, { number }] of delayed?.entries() ?? []) yield number;
-  if (countJobs(index, 'delayed') > (delayed?.size ?? 0)) {
-    for (const own of isAscending ? ownStates.delayed : ownStates.delayed.toReversed()) {
-      for (const [, number] of iterate(index.getJobs(own), isAscending))
-        if (!isBullDelayed(table.get(number) as JobRecord)) yield number;
-    }
-  }
-  if (!isAscending) for (const { number } of delayed?.values().toReversed() ?? []) yield number;
+  const delayed = index.bull?.delayed ?? PersistentMap.empty<DelayedJob>();
+  if (isAscending) for (const [, { number }] of delayed.entries()) yield number;
+  const hasTimers = countJobs(index, 'delayed') > delayed.size;
+  for (const number of hasTimers ? listInStates(index, ownStates.delayed, isAscending) : [])
+    if (!isBullDelayed(table.get(number) as JobRecord)) yield number;
+  if (!isAscending)
+    yield* delayed
+      .values()
+      .map(({ number }) => number)
+      .reverse();
 }

@@ -136,7 +136,7 @@ function withFailure(draft: Draft, job: JobRecord, { failure }: Move): JobRecord
 
 function moveJob(draft: Draft, job: JobRecord, { to, failure, atMs }: Move): void {
   const error = failure && encodeUtf8(failure.reason);
-  const finish = (): JobRecord => withBullFields(draft, job, { finishedAtMs: atMs });
+  const finish = (): JobRecord => withBullFields(draft, job, { finishedAtMs: Math.max(1, atMs) });
   const failRun = () => endAttempt(draft, job, 'failed', error);
   switch (to.type) {
     case 'completed':

@@ -12,8 +12,8 @@ import { jobsSlot } from '../jobs/state.ts';
 import { dropKey, findKey } from './deduplication.ts';
 import { trimQueueEvents } from './event-stream.ts';
 import { emit, getCursor, publish } from './events.ts';
-import { settingsEvent } from './names.ts';
 import { followedOperation } from './follow.ts';
+import { settingsEvent } from './names.ts';
 import { findOpenWindow } from './rate-limit.ts';
 import {
   clientsMax,

@@ -5,11 +5,12 @@ import type { Draft } from '../contract/draft.ts';
 import { needs } from '../contract/permission.ts';
 import { checkCapacity, checkJobLimit } from '../jobs/add.ts';
 import { bullIdCodec, bullJobRefFields, bullOptionsCodec } from '../jobs/bull-fields.ts';
+import { getQueueSettings } from '../jobs/configure.ts';
 import { isWaiting, type JobRecord } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { emit, emitRemoval } from './events.ts';
 import { followedOperation } from './follow.ts';
-import { type Code, codes, getBullState, getJob } from './job-view.ts';
+import { codes, getBullState, getJob } from './job-view.ts';
 import { insertJob, takeNextId } from './placement.ts';
 import {
   type NewBullJob,
@@ -90,7 +91,34 @@ export function dropScheduler(draft: Draft, ref: JobRef): void {
   changeState(draft, { schedulers: schedulers.without(key), unattended: unattended.without(key) });
 }
 
-const refuse = (code: Code) => ({ code, jobId: undefined, delayMs: 0 });
+/** Returns the scheduler's newest job if it has not started. As in BullMQ, a pause protects it. */
+function findReplaceableJob(draft: Draft, scheduler: Scheduler): JobRecord | undefined {
+  const job = findJobAt(draft, scheduler, scheduler.nextAtMs);
+  if (job === undefined || !isWaiting(job)) return undefined;
+  const { isPaused = false } = getQueueSettings(draft.get(jobsSlot), job.queue) ?? {};
+  return isPaused && getBullState(job) === 'waiting' ? undefined : job;
+}
+
+/** Returns the time of a new definition's first job, or undefined if other jobs have its IDs. */
+function findFreeTime(
+  draft: Draft,
+  request: JobRef & Pick<Scheduler, 'timing' | 'nextAtMs'> & { readonly atMs: number },
+  before: Scheduler | undefined,
+  replacedJob: JobRecord | undefined,
+): number | undefined {
+  const { timing, atMs } = request;
+  const isFree = (timeMs: number): boolean =>
+    (findJobAt(draft, request, timeMs) ?? replacedJob) === replacedJob;
+  // A job that has started is never overwritten, so the replaced job's time is the next best.
+  if (timing.everyMs === undefined)
+    return isFree(request.nextAtMs) ? request.nextAtMs : replacedJob && before?.nextAtMs;
+  const { everyMs } = timing;
+  const lastMs = before?.timing.everyMs === everyMs ? before.nextAtMs : undefined;
+  const firstMs = (replacedJob && lastMs) ?? findIntervalTime(everyMs, timing, lastMs, atMs);
+  return Array.from({ length: 1 + skippedSlotsMax }, (_, slot) => firstMs + slot * everyMs).find(
+    isFree,
+  );
+}
 
 /** Creates or redefines a scheduler, and replaces its job if that has not started. */
 export const schedule = followedOperation({
@@ -109,29 +137,20 @@ export const schedule = followedOperation({
     needs.all([needs.queue('submit', queue), needs.queue('manage', queue)]),
   apply: (draft, request) => {
     const { queue, id, atMs, templateOptions, job } = request;
-    const { everyMs } = request.timing;
+    const { everyMs, offsetMs } = request.timing;
     const before = findScheduler(draft, request);
-    const lastJob = before && findJobAt(draft, request, before.nextAtMs);
-    const replacedJob = lastJob !== undefined && isWaiting(lastJob) ? lastJob : undefined;
-    const isTaken = (timeMs: number): boolean =>
-      ![undefined, replacedJob].includes(findJobAt(draft, request, timeMs));
-    let { nextAtMs } = request;
-    if (everyMs !== undefined) {
-      const lastMs = before?.timing.everyMs === everyMs ? before.nextAtMs : undefined;
-      nextAtMs = (replacedJob && lastMs) ?? findIntervalTime(everyMs, request.timing, lastMs, atMs);
-      for (let skipped = 0; isTaken(nextAtMs); skipped += 1, nextAtMs += everyMs)
-        if (skipped === skippedSlotsMax) return refuse(codes.schedulerSlotsBusy);
-    } else if (isTaken(nextAtMs)) return refuse(codes.schedulerCollision);
+    const replacedJob = before && findReplaceableJob(draft, before);
+    const nextAtMs = findFreeTime(draft, request, before, replacedJob);
+    if (nextAtMs === undefined) {
+      const code = everyMs === undefined ? codes.schedulerCollision : codes.schedulerSlotsBusy;
+      return { code, jobId: undefined, delayMs: 0 };
+    }
     if (replacedJob !== undefined) dropJob(draft, replacedJob, { takesParent: true });
-    const ownOffsetMs =
-      replacedJob === undefined && everyMs ? nextAtMs % everyMs : before?.timing.offsetMs;
-    const timing = { ...request.timing, offsetMs: request.timing.offsetMs || ownOffsetMs };
+    const ownOffsetMs = replacedJob ? before?.timing.offsetMs : nextAtMs % (everyMs ?? 1);
+    const timing = { ...request.timing, offsetMs: offsetMs || ownOffsetMs };
     const iteration = before?.iteration ?? 1;
-    const jobId = addScheduledJob(
-      draft,
-      { queue, id, timing, templateOptions, job, nextAtMs, iteration },
-      atMs,
-    );
+    const scheduler = { queue, id, timing, templateOptions, job, nextAtMs, iteration };
+    const jobId = addScheduledJob(draft, scheduler, atMs);
     return { code: codes.ok, jobId, delayMs: Math.max(0, nextAtMs - atMs) };
   },
   text: ({ queue, id }) => `BULLMQ SCHEDULE ${quoteToken(queue)} ${quoteToken(id)}`,

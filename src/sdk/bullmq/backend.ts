@@ -12,8 +12,16 @@ export type Role = 'worker' | 'listener' | 'other';
 /** The events after which a fetch may succeed, by what held back the last one. */
 const wakingEvents = {
   none: ['waiting', 'delayed', settingsEvent],
-  pause: ['resumed'],
-  limit: ['waiting', 'delayed', 'waiting-children', 'completed', 'failed', 'removed', settingsEvent],
+  pause: ['resumed', 'delayed'],
+  limit: [
+    'waiting',
+    'delayed',
+    'waiting-children',
+    'completed',
+    'failed',
+    'removed',
+    settingsEvent,
+  ],
 };
 
 const toEventId = (atMs: number, cursor: number): string => `${atMs}-${cursor}`;
@@ -71,7 +79,10 @@ export class Backend extends WorkerBackend implements IQueueBackend {
   async reconnectBlocking(): Promise<void> {}
 
   /** Returns undefined if the wait was interrupted. */
-  async #poll(poll: Omit<EventPoll, 'queue'>, signal = this.#waits.signal): Promise<EventPage | undefined> {
+  async #poll(
+    poll: Omit<EventPoll, 'queue'>,
+    signal = this.#waits.signal,
+  ): Promise<EventPage | undefined> {
     if (this.closing !== undefined) return undefined;
     try {
       return await this.channel.poll({ ...poll, queue: this.queue }, signal);
@@ -90,10 +101,14 @@ export class Backend extends WorkerBackend implements IQueueBackend {
     const page = await this.#poll({ after, waitMs, names: wakingEvents[blockedBy ?? 'none'] });
     if (page === undefined) return { member: '1', score: Number.POSITIVE_INFINITY };
     if (page.events.length === 0) return null;
-    const onlyDelays = blockedBy === undefined && page.events.every(({ fields }) => fields[1] === 'delayed');
+    const onlyDelays =
+      blockedBy !== 'limit' && page.events.every(({ fields }) => fields[1] === 'delayed');
     if (!onlyDelays) return { member: '0', score: 0 };
     if (this.lastFetch === lastFetch) this.lastFetch = { cursor: page.through, blockedBy };
-    const score = page.events.reduce((min, { fields }) => Math.min(min, Number(fields.at(-1))), Number.POSITIVE_INFINITY);
+    const score = page.events.reduce(
+      (min, { fields }) => Math.min(min, Number(fields.at(-1))),
+      Number.POSITIVE_INFINITY,
+    );
     return { member: '1', score };
   }
 
@@ -103,7 +118,10 @@ export class Backend extends WorkerBackend implements IQueueBackend {
     const [, sinceMs = '0', named = '0'] = /^(\d+)(?:-(\d+))?$/.exec(id) ?? [];
     const known = this.#position?.id === id ? this.#position.cursor : undefined;
     const after = known ?? (id === '$' ? await (this.#start ?? this.#readCursor()) : Number(named));
-    const page = await this.#poll({ after, waitMs: toCount(timeoutMs, pollMaxMs) || pollMaxMs }, signal);
+    const page = await this.#poll(
+      { after, waitMs: toCount(timeoutMs, pollMaxMs) || pollMaxMs },
+      signal,
+    );
     if (page === undefined) return null;
     if (page.isCompacted && after > 0) {
       const message = `events of queue "${this.queue}" may have been missed: the cluster has dropped them`;
@@ -112,7 +130,10 @@ export class Backend extends WorkerBackend implements IQueueBackend {
     const fromMs = named === '0' ? Number(sinceMs) : 0;
     const events = page.events
       .filter(({ atMs, fields }) => atMs >= fromMs && fields[1] !== settingsEvent)
-      .map(({ atMs, cursor, fields }): [string, string[]] => [toEventId(atMs, cursor), [...fields]]);
+      .map(({ atMs, cursor, fields }): [string, string[]] => [
+        toEventId(atMs, cursor),
+        [...fields],
+      ]);
     this.#position = { id: events.at(-1)?.[0] ?? id, cursor: page.through };
     return events.length === 0 ? null : [[this.toKey('events'), events]];
   }

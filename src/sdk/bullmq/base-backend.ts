@@ -3,11 +3,11 @@ import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
 import { type KeysMap, type QueueBaseOptions, QueueKeys, type WorkerOptions } from 'bullmq';
 import type { BullOperation, BullQueryName, BullResult } from '../../api/bullmq/requests.ts';
-import type { QueueChange } from '../../machines/bullmq/queue-operation.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
 import { defaultPrefix, toQueueName } from '../../machines/bullmq/names.ts';
+import type { QueueChange } from '../../machines/bullmq/queue-operation.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { isTransient } from '../session/retry.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
 import type { Channel } from './channel.ts';
 import { toBullError } from './errors.ts';
 
@@ -29,7 +29,8 @@ export class BaseBackend extends EventEmitter {
   protected readonly prefix: string;
   /** The queue's name in our own API. */
   protected readonly queue: string;
-  protected readonly clientId: string = `${hostname().slice(0, 64)}:${process.pid}:${randomUUID().slice(0, 8)}`;
+  protected readonly clientId: string =
+    `${hostname().slice(0, 64)}:${process.pid}:${randomUUID().slice(0, 8)}`;
   readonly #name: string;
   readonly #pendingCalls = new Set<Promise<unknown>>();
   #ready: Promise<void> | undefined;
@@ -83,7 +84,9 @@ export class BaseBackend extends EventEmitter {
       this.configure({ type: 'client', id: this.clientId, name, ttlMs: clientTtlMs });
     realTimers.clearInterval(this.#listing?.timer);
     // The next report makes up for one that fails.
-    const timer = realTimers.setInterval(() => report().catch(() => undefined), clientTtlMs / 3).unref();
+    const timer = realTimers
+      .setInterval(() => report().catch(() => undefined), clientTtlMs / 3)
+      .unref();
     this.#listing = { name, timer };
     await report();
   }
@@ -96,7 +99,9 @@ export class BaseBackend extends EventEmitter {
   async #close(force: boolean): Promise<void> {
     await this.disconnect();
     // Without a cluster, closing must not take a call's whole time limit.
-    const limit = new Promise(resolve => realTimers.setTimeout(resolve, force ? 1000 : 5000).unref());
+    const limit = new Promise(resolve =>
+      realTimers.setTimeout(resolve, force ? 1000 : 5000).unref(),
+    );
     await Promise.race([Promise.allSettled(this.#pendingCalls), limit]);
     this.emit('close');
   }
@@ -108,7 +113,9 @@ export class BaseBackend extends EventEmitter {
     this.#listing = undefined;
     realTimers.clearInterval(timer);
     // After a failure, the entry expires.
-    this.configure({ type: 'client', id: this.clientId, name, ttlMs: undefined }).catch(() => undefined);
+    this.configure({ type: 'client', id: this.clientId, name, ttlMs: undefined }).catch(
+      () => undefined,
+    );
   }
 
   protected write<Op extends BullOperation['op']>(
@@ -122,7 +129,9 @@ export class BaseBackend extends EventEmitter {
     input: WithoutQueue<QueryFields<Name>>,
     queue = this.queue,
   ): Promise<QueryResult<Name>> {
-    return this.#track(this.channel.read(name, { queue, ...input } as unknown as QueryFields<Name>));
+    return this.#track(
+      this.channel.read(name, { queue, ...input } as unknown as QueryFields<Name>),
+    );
   }
 
   protected async configure(change: QueueChange): Promise<number> {
@@ -132,7 +141,8 @@ export class BaseBackend extends EventEmitter {
   /** BullMQ hides connection errors of its background loops, so they are also emitted here. */
   protected translateError(error: unknown): unknown {
     const isBackground = this.#listing !== undefined && this.closing === undefined;
-    if (isBackground && isTransient(error) && this.listenerCount('error') > 0) this.emit('error', error);
+    if (isBackground && isTransient(error) && this.listenerCount('error') > 0)
+      this.emit('error', error);
     return toBullError(error);
   }
 

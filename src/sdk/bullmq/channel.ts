@@ -9,11 +9,11 @@ import {
 } from '../../api/bullmq/requests.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { isTransient } from '../session/retry.ts';
 import type { Session } from '../session/session.ts';
-import { realTimers } from '../../common/platform/real-timers.ts';
 import type { BullTransport } from './transport.ts';
 
 type Call = {
@@ -47,14 +47,22 @@ export class Channel {
     return this.#enqueue(true, operation);
   }
 
-  read<Name extends BullQueryName>(query: Name, input: QueryFields<Name>): Promise<QueryResult<Name>> {
+  read<Name extends BullQueryName>(
+    query: Name,
+    input: QueryFields<Name>,
+  ): Promise<QueryResult<Name>> {
     return this.#enqueue(false, Object.assign({ query }, input));
   }
 
   /** A long poll waits for no other call. */
   poll(poll: EventPoll, signal: AbortSignal): Promise<EventPage> {
-    return this.#session.read({ signal, isUrgent: true, longPollMs: poll.waitMs }, (transport, attempt) =>
-      transport.poll({ ...poll, waitMs: Math.ceil(attempt.waitMs || Math.min(poll.waitMs, 100)) }, attempt),
+    return this.#session.read(
+      { signal, isUrgent: true, longPollMs: poll.waitMs },
+      (transport, attempt) =>
+        transport.poll(
+          { ...poll, waitMs: Math.ceil(attempt.waitMs || Math.min(poll.waitMs, 100)) },
+          attempt,
+        ),
     );
   }
 
@@ -88,7 +96,8 @@ export class Channel {
     let count = 0;
     let length = 0;
     for (const call of this.#waiting) {
-      const isFull = count === countMax || (count > 0 && length + call.json.length > requestMaxLength);
+      const isFull =
+        count === countMax || (count > 0 && length + call.json.length > requestMaxLength);
       if (isFull || call.isWrite !== isWrite) break;
       count += 1;
       length += call.json.length;
@@ -103,7 +112,7 @@ export class Channel {
       const outcomes = calls[0]?.isWrite
         ? await this.#session.write({}, (transport, attempt) => transport.write(texts, attempt))
         : await this.#session.read({}, (transport, attempt) => transport.read(texts, attempt));
-      for (const [index, call] of calls.entries()) call.resolve(outcomes[index] ?? {});
+      await resolveInOrder(calls, outcomes);
     } catch (error) {
       if (calls.length > 1 && isRefusal(error)) {
         // One call may have caused it, and the others must not fail with it.
@@ -120,6 +129,19 @@ export class Channel {
   #takeAll(): readonly Call[] {
     this.#waitingLength = 0;
     return this.#waiting.splice(0);
+  }
+}
+
+/** The caller of `add` resumes before a worker receives that job from the same request. */
+async function resolveInOrder(
+  calls: readonly Call[],
+  outcomes: readonly { readonly op?: string }[],
+): Promise<void> {
+  for (const [index, call] of calls.entries()) {
+    const outcome = outcomes[index] ?? {};
+    if (outcomes[index - 1]?.op === 'bullmq.add' && outcome.op === 'bullmq.fetch')
+      await new Promise(resolve => realTimers.setImmediate(resolve));
+    call.resolve(outcome);
   }
 }
 

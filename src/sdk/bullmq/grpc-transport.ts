@@ -19,7 +19,9 @@ export class GrpcBullTransport implements BullTransport {
   }
 
   async write(calls: readonly string[], { timeoutMs }: Attempt): Promise<readonly object[]> {
-    const { result } = await this.#cluster.transact(parseOperations(parseCalls(calls)), { timeoutMs });
+    const { result } = await this.#cluster.transact(parseOperations(parseCalls(calls)), {
+      timeoutMs,
+    });
     return requireApplied(result).answers;
   }
 

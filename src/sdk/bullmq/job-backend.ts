@@ -1,4 +1,12 @@
-import type { IQueueBackend, JobJson, JobProgress, JobsOptions, MinimalJob, RepeatableOptions, RetryOptions } from 'bullmq';
+import type {
+  IQueueBackend,
+  JobJson,
+  JobProgress,
+  JobsOptions,
+  MinimalJob,
+  RepeatableOptions,
+  RetryOptions,
+} from 'bullmq';
 import type { BullOperation } from '../../api/bullmq/requests.ts';
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import { mebibyte } from '../../common/types.ts';
@@ -20,7 +28,9 @@ const cutMarker = ' [truncated]';
 
 /** Shortens a text visibly, where refusing it would fail a job. */
 export const shorten = (text: string, maxBytes: number): string =>
-  Buffer.byteLength(text) <= maxBytes ? text : truncateUtf8(text, maxBytes - cutMarker.length) + cutMarker;
+  Buffer.byteLength(text) <= maxBytes
+    ? text
+    : truncateUtf8(text, maxBytes - cutMarker.length) + cutMarker;
 
 function* splitBulk(jobs: readonly NewBullJob[]): Generator<readonly NewBullJob[]> {
   let chunk: NewBullJob[] = [];
@@ -38,12 +48,21 @@ function* splitBulk(jobs: readonly NewBullJob[]): Generator<readonly NewBullJob[
 }
 
 const requireAdded = (code: number, job: NewBullJob | undefined): void =>
-  requireSuccess({ code, command: 'addJob', ...(job?.parent && { parentKey: toJobKey(job.parent) }) });
+  requireSuccess({
+    code,
+    command: 'addJob',
+    ...(job?.parent && { parentKey: toJobKey(job.parent) }),
+  });
 
 /** BullMQ's operations on jobs and schedulers that need no lock. */
 export class JobBackend extends QueueBackend {
   async #add(jobs: readonly NewBullJob[], isFlow = false) {
-    const { jobs: outcomes } = await this.write({ op: 'bullmq.add', atMs: Date.now(), jobs, isFlow });
+    const { jobs: outcomes } = await this.write({
+      op: 'bullmq.add',
+      atMs: Date.now(),
+      jobs,
+      isFlow,
+    });
     return outcomes.map(({ code, id }, index) => ({ code, id: id ?? jobs[index]?.id ?? '' }));
   }
 
@@ -52,7 +71,10 @@ export class JobBackend extends QueueBackend {
     return id;
   }
 
-  async addJobs(entries: Entries<'addJobs'>, onAdded?: (index: number, id: string) => void): Promise<string[]> {
+  async addJobs(
+    entries: Entries<'addJobs'>,
+    onAdded?: (index: number, id: string) => void,
+  ): Promise<string[]> {
     const jobs = entries.map(({ job, jobId }) => toNewJob(this.queue, job, jobId));
     const outcomes: { readonly code: number; readonly id: string }[] = [];
     for (const chunk of splitBulk(jobs)) {
@@ -61,7 +83,8 @@ export class JobBackend extends QueueBackend {
         outcomes.push(outcome);
       }
     }
-    for (const [index, { code }] of outcomes.entries()) if (code !== 0) requireAdded(code, jobs[index]);
+    for (const [index, { code }] of outcomes.entries())
+      if (code !== 0) requireAdded(code, jobs[index]);
     return outcomes.map(({ id }) => id);
   }
 
@@ -73,8 +96,17 @@ export class JobBackend extends QueueBackend {
     return (await this.#add(jobs, true)).map(({ code, id }) => [null, code === 0 ? id : code]);
   }
 
-  async #update(jobId: string, change: Input<'bullmq.update'>['change'], command: string): Promise<number> {
-    const { code, lineCount } = await this.write({ op: 'bullmq.update', queue: this.queue, id: String(jobId), change });
+  async #update(
+    jobId: string,
+    change: Input<'bullmq.update'>['change'],
+    command: string,
+  ): Promise<number> {
+    const { code, lineCount } = await this.write({
+      op: 'bullmq.update',
+      queue: this.queue,
+      id: String(jobId),
+      change,
+    });
     if (change.type !== 'trimLog') requireSuccess({ code, jobId, command });
     return lineCount;
   }
@@ -84,7 +116,11 @@ export class JobBackend extends QueueBackend {
   }
 
   async updateProgress(jobId: string, progress: JobProgress): Promise<void> {
-    await this.#update(jobId, { type: 'progress', progress: JSON.stringify(progress) ?? 'null' }, 'updateProgress');
+    await this.#update(
+      jobId,
+      { type: 'progress', progress: JSON.stringify(progress) ?? 'null' },
+      'updateProgress',
+    );
   }
 
   addLog(jobId: string, row: string, keepLogs?: number): Promise<number> {
@@ -101,7 +137,13 @@ export class JobBackend extends QueueBackend {
     action: Input<'bullmq.steer'>['action'],
     context: { readonly command: string; readonly state?: string; readonly parentKey?: string },
   ): Promise<number> {
-    const { code } = await this.write({ op: 'bullmq.steer', queue: this.queue, id: String(jobId), atMs: Date.now(), action });
+    const { code } = await this.write({
+      op: 'bullmq.steer',
+      queue: this.queue,
+      id: String(jobId),
+      atMs: Date.now(),
+      action,
+    });
     requireSuccess({ code, jobId, ...context });
     return code;
   }
@@ -111,14 +153,26 @@ export class JobBackend extends QueueBackend {
   }
 
   async changeDelay(jobId: string, delay: number): Promise<void> {
-    await this.#steer(jobId, { type: 'delay', delayMs: toCount(delay) }, { command: 'changeDelay', state: 'delayed' });
+    await this.#steer(
+      jobId,
+      { type: 'delay', delayMs: toCount(delay) },
+      { command: 'changeDelay', state: 'delayed' },
+    );
   }
 
   async changePriority(jobId: string, priority = 0, isLifo = false): Promise<void> {
-    await this.#steer(jobId, { type: 'prioritize', priority, isLifo }, { command: 'changePriority' });
+    await this.#steer(
+      jobId,
+      { type: 'prioritize', priority, isLifo },
+      { command: 'changePriority' },
+    );
   }
 
-  async retryFinishedJob({ id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>, state: 'failed' | 'completed', options: RetryOptions = {}): Promise<void> {
+  async retryFinishedJob(
+    { id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>,
+    state: 'failed' | 'completed',
+    options: RetryOptions = {},
+  ): Promise<void> {
     const action = {
       type: 'retry',
       state,
@@ -130,13 +184,28 @@ export class JobBackend extends QueueBackend {
   }
 
   async removeChildDependency(jobId: string, parentKey: string): Promise<boolean> {
-    return (await this.#steer(jobId, { type: 'detach' }, { command: 'removeChildDependency', parentKey })) === 0;
+    return (
+      (await this.#steer(
+        jobId,
+        { type: 'detach' },
+        { command: 'removeChildDependency', parentKey },
+      )) === 0
+    );
   }
 
   async #remove(jobId: string, scope: Input<'bullmq.remove'>['scope']): Promise<number> {
-    const { code } = await this.write({ op: 'bullmq.remove', queue: this.queue, id: String(jobId), atMs: Date.now(), scope });
+    const { code } = await this.write({
+      op: 'bullmq.remove',
+      queue: this.queue,
+      id: String(jobId),
+      atMs: Date.now(),
+      scope,
+    });
     requireSuccess({ code, jobId, command: 'removeJob' });
-    if (code > 1) throw new Error(`cannot remove over 50,000 jobs of a flow at once; remove the children of job ${jobId} first`);
+    if (code > 1)
+      throw new Error(
+        `cannot remove over 50,000 jobs of a flow at once; remove the children of job ${jobId} first`,
+      );
     return Number(code === 0);
   }
 
@@ -150,13 +219,23 @@ export class JobBackend extends QueueBackend {
 
   #toScheduledJob(id: string, name: string, data: string, opts: JobsOptions): NewBullJob {
     const { count = 1 } = (opts as { repeat?: { count?: number } }).repeat ?? {};
-    return { ...toNewJob(this.queue, { name, data, opts, timestamp: 0 }, undefined), delayMs: 0, scheduler: { id, count } };
+    return {
+      ...toNewJob(this.queue, { name, data, opts, timestamp: 0 }, undefined),
+      delayMs: 0,
+      scheduler: { id, count },
+    };
   }
 
   async addJobScheduler(
-    ...[id, nextMillis, data, templateOptions, repeat, jobOptions]: Parameters<IQueueBackend['addJobScheduler']>
+    ...[id, nextMillis, data, templateOptions, repeat, jobOptions]: Parameters<
+      IQueueBackend['addJobScheduler']
+    >
   ): Promise<[string, number]> {
-    const { code, jobId = '', delayMs } = await this.write({
+    const {
+      code,
+      jobId = '',
+      delayMs,
+    } = await this.write({
       op: 'bullmq.schedule',
       queue: this.queue,
       id,
@@ -171,12 +250,21 @@ export class JobBackend extends QueueBackend {
   }
 
   async updateJobSchedulerNextMillis(
-    ...[id, nextMillis, , jobOptions, startedId]: Parameters<IQueueBackend['updateJobSchedulerNextMillis']>
+    ...[id, nextMillis, , jobOptions, startedId]: Parameters<
+      IQueueBackend['updateJobSchedulerNextMillis']
+    >
   ): Promise<string | null> {
     if (!startedId) return null;
     // The machine keeps the scheduler's name and data.
     const job = this.#toScheduledJob(id, '', '{}', jobOptions);
-    const request = { queue: this.queue, id, atMs: Date.now(), startedId, nextAtMs: toCount(nextMillis), job };
+    const request = {
+      queue: this.queue,
+      id,
+      atMs: Date.now(),
+      startedId,
+      nextAtMs: toCount(nextMillis),
+      job,
+    };
     return (await this.write({ op: 'bullmq.advance', ...request })).jobId ?? null;
   }
 
@@ -202,12 +290,19 @@ export class JobBackend extends QueueBackend {
       data: job.data === '{}' ? undefined : job.data,
       opts: templateOptions === '{}' ? undefined : templateOptions,
     });
-    return { nextAtMs, fields: fields.flatMap(([name, value]) => (value === undefined ? [] : [[name, String(value)] as const])) };
+    return {
+      nextAtMs,
+      fields: fields.flatMap(([name, value]) =>
+        value === undefined ? [] : [[name, String(value)] as const],
+      ),
+    };
   }
 
   async getJobScheduler(id: string): Promise<[string[] | null, string | null]> {
     const scheduler = await this.#readScheduler(id);
-    return scheduler === undefined ? [null, null] : [scheduler.fields.flat(), String(scheduler.nextAtMs)];
+    return scheduler === undefined
+      ? [null, null]
+      : [scheduler.fields.flat(), String(scheduler.nextAtMs)];
   }
 
   async getJobSchedulerData(id: string): Promise<Record<string, string>> {
@@ -219,13 +314,18 @@ export class JobBackend extends QueueBackend {
   }
 
   async getJobSchedulersRange(start: number, end: number, isAscending: boolean): Promise<string[]> {
-    const { items } = await readRange(page => this.read('bullmq.schedulers', { isAscending, ...page }), start, end);
+    const { items } = await readRange(
+      page => this.read('bullmq.schedulers', { isAscending, ...page }),
+      start,
+      end,
+    );
     return items.flatMap(({ id, nextAtMs }) => [id, String(nextAtMs)]);
   }
 }
 
 function toTiming(repeat: RepeatableOptions): Input<'bullmq.schedule'>['timing'] {
-  const toOptional = (value: number | undefined): number | undefined => (value ? toCount(value) : undefined);
+  const toOptional = (value: number | undefined): number | undefined =>
+    value ? toCount(value) : undefined;
   return {
     everyMs: toOptional(repeat.every),
     offsetMs: toOptional(repeat.offset),

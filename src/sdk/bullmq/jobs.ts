@@ -7,16 +7,22 @@ import type { BullParent, BullRetention } from '../../machines/jobs/bull-fields.
 /* Converts between BullMQ's jobs and those of the `bullmq` machine. */
 
 /** BullMQ accepts fractions and negative numbers where the machine stores counts. */
-export const toCount = (value: number | string | undefined | null, max = Number.MAX_SAFE_INTEGER): number =>
-  Math.min(max, Math.max(0, Math.ceil(Number(value ?? 0))));
+export const toCount = (
+  value: number | string | undefined | null,
+  max = Number.MAX_SAFE_INTEGER,
+): number => Math.min(max, Math.max(0, Math.ceil(Number(value ?? 0))));
 
 export const yearMs = 366 * 24 * 60 * 60 * 1000;
 
 /** Returns undefined if the option is not set, and no bounds if it keeps all jobs. */
-export function toRetention(option: boolean | number | KeepJobs | undefined): BullRetention | undefined {
+export function toRetention(
+  option: boolean | number | KeepJobs | undefined,
+): BullRetention | undefined {
   if (option === undefined) return undefined;
   const keep: { count?: number; age?: number; limit?: number } =
-    typeof option === 'object' ? (option ?? {}) : { count: option === true ? 0 : option === false ? -1 : option };
+    typeof option === 'object'
+      ? (option ?? {})
+      : { count: option === true ? 0 : option === false ? -1 : option };
   const { count = -1, age, limit } = keep;
   return {
     count: count < 0 ? undefined : toCount(count),
@@ -43,7 +49,8 @@ function toBackoff({ backoff }: JobsOptions): NewBullJob['backoff'] {
 }
 
 function toDeduplication(options: JobsOptions): NewBullJob['deduplication'] {
-  const deduplication: (JobsOptions['deduplication'] & { reschedule?: boolean }) | undefined = options.deduplication;
+  const deduplication: (JobsOptions['deduplication'] & { reschedule?: boolean }) | undefined =
+    options.deduplication;
   if (!deduplication?.id) return undefined;
   return {
     id: String(deduplication.id),

@@ -57,12 +57,20 @@ export class QueueBackend extends ReadBackend {
 
   async setQueueMeta(values: Record<string, string | number>): Promise<number> {
     const { paused, concurrency, max, duration } = values;
-    if ((max === undefined) !== (duration === undefined)) throw unsupported('setting only one of "max" and "duration"');
-    const set = Object.entries(values).flatMap(([name, value]) => (settingFields.has(name) ? [] : { name, value: String(value) }));
+    if ((max === undefined) !== (duration === undefined))
+      throw unsupported('setting only one of "max" and "duration"');
+    const set = Object.entries(values).flatMap(([name, value]) =>
+      settingFields.has(name) ? [] : { name, value: String(value) },
+    );
     return await sum([
       paused !== undefined && this.configure({ type: 'pause', isPaused: true }),
-      concurrency !== undefined && this.configure({ type: 'concurrency', concurrency: Number(concurrency) }),
-      max !== undefined && this.configure({ type: 'rate', rate: { count: Number(max), perMs: Math.floor(Number(duration)) } }),
+      concurrency !== undefined &&
+        this.configure({ type: 'concurrency', concurrency: Number(concurrency) }),
+      max !== undefined &&
+        this.configure({
+          type: 'rate',
+          rate: { count: Number(max), perMs: Math.floor(Number(duration)) },
+        }),
       set.length > 0 && this.configure({ type: 'meta', set, unset: [] }),
     ]);
   }
@@ -71,8 +79,10 @@ export class QueueBackend extends ReadBackend {
     const unset = names.filter(name => !settingFields.has(name));
     return await sum([
       names.includes('paused') && this.configure({ type: 'pause', isPaused: false }),
-      names.includes('concurrency') && this.configure({ type: 'concurrency', concurrency: undefined }),
-      (names.includes('max') || names.includes('duration')) && this.configure({ type: 'rate', rate: undefined }),
+      names.includes('concurrency') &&
+        this.configure({ type: 'concurrency', concurrency: undefined }),
+      (names.includes('max') || names.includes('duration')) &&
+        this.configure({ type: 'rate', rate: undefined }),
       unset.length > 0 && this.configure({ type: 'meta', set: [], unset }),
     ]);
   }
@@ -113,11 +123,23 @@ export class QueueBackend extends ReadBackend {
 
   #steerMany(action: BulkAction, count = jobsPerActionMax) {
     const limit = Math.max(1, toCount(count, jobsPerActionMax));
-    return this.write({ op: 'bullmq.steerMany', queue: this.queue, atMs: Date.now(), action, limit });
+    return this.write({
+      op: 'bullmq.steerMany',
+      queue: this.queue,
+      atMs: Date.now(),
+      action,
+      limit,
+    });
   }
 
-  async retryFinishedJobs(state: FinishedStatus = 'failed', count?: number, timestamp = Date.now()): Promise<number> {
-    return Number((await this.#steerMany({ type: 'retry', state, untilMs: toCount(timestamp) }, count)).hasMore);
+  async retryFinishedJobs(
+    state: FinishedStatus = 'failed',
+    count?: number,
+    timestamp = Date.now(),
+  ): Promise<number> {
+    return Number(
+      (await this.#steerMany({ type: 'retry', state, untilMs: toCount(timestamp) }, count)).hasMore,
+    );
   }
 
   async promoteJobs(count?: number): Promise<number> {
@@ -137,7 +159,10 @@ export class QueueBackend extends ReadBackend {
     const max = limit || Number.POSITIVE_INFINITY;
     const ids: string[] = [];
     while (state !== undefined && ids.length < max) {
-      const page = await this.#steerMany({ type: 'clean', state, untilMs: toCount(timestamp) }, max - ids.length);
+      const page = await this.#steerMany(
+        { type: 'clean', state, untilMs: toCount(timestamp) },
+        max - ids.length,
+      );
       ids.push(...page.ids);
       if (!page.hasMore) break;
     }
@@ -146,7 +171,10 @@ export class QueueBackend extends ReadBackend {
   }
 
   async obliterate({ force, count }: { force: boolean; count: number }): Promise<number> {
-    const { code, hasMore } = await this.#steerMany({ type: 'obliterate', isForced: Boolean(force) }, count);
+    const { code, hasMore } = await this.#steerMany(
+      { type: 'obliterate', isForced: Boolean(force) },
+      count,
+    );
     if (code !== 0) throw new Error(obliterateRefusals[code]);
     return Number(hasMore);
   }

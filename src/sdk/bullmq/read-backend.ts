@@ -8,7 +8,15 @@ import { toCount, toJobJson } from './jobs.ts';
 import { readRange, sliceRange } from './pages.ts';
 
 /** In the order of the machine's counts. */
-const states: readonly BullState[] = ['waiting', 'prioritized', 'delayed', 'waiting-children', 'active', 'completed', 'failed'];
+const states: readonly BullState[] = [
+  'waiting',
+  'prioritized',
+  'delayed',
+  'waiting-children',
+  'active',
+  'completed',
+  'failed',
+];
 
 /** Returns undefined for `paused`, in which BullMQ 6 keeps no jobs. */
 export function toState(type: string): BullState | undefined {
@@ -80,16 +88,30 @@ export class ReadBackend extends BaseBackend {
     const ranges = types.map(async type => {
       const state = type === 'repeat' ? undefined : toState(type);
       if (state === undefined) return [];
-      const { items } = await readRange(page => this.read('bullmq.range', { state, isAscending, ...page }), start, end);
+      const { items } = await readRange(
+        page => this.read('bullmq.range', { state, isAscending, ...page }),
+        start,
+        end,
+      );
       // BullMQ expects these two from a Redis list, and reverses them.
-      return isAscending && (state === 'waiting' || state === 'active') ? items.toReversed() : items;
+      return isAscending && (state === 'waiting' || state === 'active')
+        ? items.toReversed()
+        : items;
     });
     return (await Promise.all(ranges)) as [string][];
   }
 
-  async getJobLogs(jobId: string, start: number, end: number, isAscending: boolean): Promise<{ logs: string[]; count: number }> {
+  async getJobLogs(
+    jobId: string,
+    start: number,
+    end: number,
+    isAscending: boolean,
+  ): Promise<{ logs: string[]; count: number }> {
     const { lines } = await this.read('bullmq.logs', { id: String(jobId) });
-    return { logs: sliceRange(isAscending ? lines : lines.toReversed(), start, end), count: lines.length };
+    return {
+      logs: sliceRange(isAscending ? lines : lines.toReversed(), start, end),
+      count: lines.length,
+    };
   }
 
   async getDeduplicationJobId(id: string): Promise<string | null> {
@@ -118,7 +140,12 @@ export class ReadBackend extends BaseBackend {
       if (!isPaged) return { [status]: convert((await this.#readChildren(id, status)).items) };
       if (!options[status]) return {};
       const { cursor = 0, count = defaultChildrenPerPage } = options[status];
-      const { items, total } = await this.#readChildren(id, status, cursor, cursor + Math.max(1, count) - 1);
+      const { items, total } = await this.#readChildren(
+        id,
+        status,
+        cursor,
+        cursor + Math.max(1, count) - 1,
+      );
       const next = cursor + items.length;
       return { [status]: convert(items), [cursorName]: next < total ? next : 0 };
     });
@@ -134,33 +161,51 @@ export class ReadBackend extends BaseBackend {
   }
 
   /** BullMQ pages through a job's processed or unprocessed children with this. */
-  async paginate(key: string, options: { start: number; end: number; fetchJobs?: boolean }): ReturnType<IQueueBackend['paginate']> {
+  async paginate(
+    key: string,
+    options: { start: number; end: number; fetchJobs?: boolean },
+  ): ReturnType<IQueueBackend['paginate']> {
     const ownKey = key.startsWith(this.toKey('')) ? key.slice(this.toKey('').length) : '';
     const [, id, list] = /^(.+):(processed|dependencies)$/s.exec(ownKey) ?? [];
     if (id === undefined) throw unsupported(`paginate() on the key "${key}"`);
     const status = list === 'processed' ? list : 'unprocessed';
     const { items, total } = await this.#readChildren(id, status, options.start, options.end);
-    const jobs = options.fetchJobs ? await Promise.all(items.map(child => this.getJobData(child.id, child.queue))) : [];
+    const jobs = options.fetchJobs
+      ? await Promise.all(items.map(child => this.getJobData(child.id, child.queue)))
+      : [];
     return {
       cursor: '0',
       total,
-      items: items.map(child => ({ id: toJobKey(child), ...(child.value !== undefined && { v: JSON.parse(child.value) }) })),
+      items: items.map(child => ({
+        id: toJobKey(child),
+        ...(child.value !== undefined && { v: JSON.parse(child.value) }),
+      })),
       jobs: jobs.flatMap(job => job ?? []),
     };
   }
 
-  async getMetrics(kind: 'completed' | 'failed', start = 0, end = -1): Promise<[string[], string[], number]> {
+  async getMetrics(
+    kind: 'completed' | 'failed',
+    start = 0,
+    end = -1,
+  ): Promise<[string[], string[], number]> {
     const { found } = await this.read('bullmq.metrics', { kind });
     if (found === undefined) return [[], [], 0];
     const { count, lastAtMs, lastCount, points } = found;
-    return [[count, lastAtMs, lastCount].map(String), sliceRange(points, start, end).map(String), points.length];
+    return [
+      [count, lastAtMs, lastCount].map(String),
+      sliceRange(points, start, end).map(String),
+      points.length,
+    ];
   }
 
   /** BullMQ parses the format of Redis's CLIENT LIST, whose values cannot contain white space. */
   async getClientList(): Promise<string[]> {
     const { clients } = await this.read('bullmq.clients', {});
     const toValue = (text: string): string => text.replaceAll(/\s/g, '_');
-    const lines = clients.map(({ id, name }) => `id=${toValue(id)} addr=${toValue(id)} name=${toValue(name)}`);
+    const lines = clients.map(
+      ({ id, name }) => `id=${toValue(id)} addr=${toValue(id)} name=${toValue(name)}`,
+    );
     return [lines.join('\n')];
   }
 }

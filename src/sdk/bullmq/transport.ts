@@ -24,12 +24,23 @@ export class HttpBullTransport extends GatewayPool implements BullTransport {
 
   poll(poll: EventPoll, attempt: Attempt): Promise<EventPage> {
     const body = JSON.stringify(poll);
-    const request = { method: 'POST', path: '/v1/bullmq/events', body, expects: 'isCompacted' } as const;
+    const request = {
+      method: 'POST',
+      path: '/v1/bullmq/events',
+      body,
+      expects: 'isCompacted',
+    } as const;
     return this.request(request, { ...attempt, waitMs: poll.waitMs });
   }
 
   async #call(kind: string, body: string, attempt: Attempt): Promise<readonly object[]> {
-    const request = { method: 'POST', path: `/v1/bullmq/${kind}`, body, expects: 'outcomes', deadlineMaxMs } as const;
+    const request = {
+      method: 'POST',
+      path: `/v1/bullmq/${kind}`,
+      body,
+      expects: 'outcomes',
+      deadlineMaxMs,
+    } as const;
     return (await this.request<{ readonly outcomes: object[] }>(request, attempt)).outcomes;
   }
 }

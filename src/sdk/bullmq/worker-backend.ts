@@ -1,4 +1,11 @@
-import type { IQueueBackend, KeepJobs, MinimalJob, MoveToDelayedOpts, MoveToWaitingChildrenOpts, RetryJobOpts } from 'bullmq';
+import type {
+  IQueueBackend,
+  KeepJobs,
+  MinimalJob,
+  MoveToDelayedOpts,
+  MoveToWaitingChildrenOpts,
+  RetryJobOpts,
+} from 'bullmq';
 import type { BullOperation } from '../../api/bullmq/requests.ts';
 import type { Fetched, FetchRequest } from '../../machines/bullmq/fetch.ts';
 import { unqualify } from '../../machines/bullmq/names.ts';
@@ -25,7 +32,10 @@ const stacktraceMaxBytes = 32 * 1024;
 const graceMinMs = 60_000;
 
 /** Keeps the newest stacks that fit. */
-function toFailure(reason: unknown, fields: Readonly<Record<string, unknown>> = {}): Move['failure'] {
+function toFailure(
+  reason: unknown,
+  fields: Readonly<Record<string, unknown>> = {},
+): Move['failure'] {
   const { stacktrace: json } = fields;
   const stacks: string[] = typeof json === 'string' ? JSON.parse(json) : [];
   const kept = stacks.map(stack => shorten(String(stack), stackMaxBytes));
@@ -50,7 +60,10 @@ export class WorkerBackend extends JobBackend {
       lockMs: Math.max(1, toCount(lockDuration, yearMs)),
       worker: this.clientId,
       name: name || undefined,
-      limiter: limiter && { count: toCount(limiter.max), perMs: toCount(Math.floor(Math.abs(limiter.duration))) },
+      limiter: limiter && {
+        count: toCount(limiter.max),
+        perMs: toCount(Math.floor(Math.abs(limiter.duration))),
+      },
       stallsMax: toCount(maxStalledCount),
       graceMs: Math.max(graceMinMs, toCount(2 * (stalledInterval ?? 0), yearMs)),
     };
@@ -66,17 +79,35 @@ export class WorkerBackend extends JobBackend {
 
   async moveToActive(token: string, name?: string): Promise<unknown[]> {
     const request = this.#toFetchRequest(token, name);
-    const { fetched } = await this.write({ op: 'bullmq.fetch', queue: this.queue, atMs: Date.now(), request });
+    const { fetched } = await this.write({
+      op: 'bullmq.fetch',
+      queue: this.queue,
+      atMs: Date.now(),
+      request,
+    });
     return await this.#toNextJob(fetched);
   }
 
   async #move(jobId: string, to: Move['to'], options: MoveOptions) {
     const { command, token = '', failure, fetchNext, atMs = Date.now() } = options;
     const next = fetchNext && this.closing === undefined ? this.#toFetchRequest(token) : undefined;
-    const request = { queue: this.queue, id: String(jobId), token: String(token), atMs, to, failure, next };
+    const request = {
+      queue: this.queue,
+      id: String(jobId),
+      token: String(token),
+      atMs,
+      to,
+      failure,
+      next,
+    };
     const { code, windowMs, fetched } = await this.write({ op: 'bullmq.move', ...request });
     requireSuccess({ code, jobId, command, state: 'active' });
-    return { code, windowMs, result: fetched === undefined ? [] : await this.#toNextJob(fetched), finishedOn: atMs };
+    return {
+      code,
+      windowMs,
+      result: fetched === undefined ? [] : await this.#toNextJob(fetched),
+      finishedOn: atMs,
+    };
   }
 
   #toFinishFields(own: Removal, workers: Removal) {
@@ -85,7 +116,13 @@ export class WorkerBackend extends JobBackend {
   }
 
   async moveToCompleted(
-    ...[job, value, removal, token, fetchNext]: [Pick<MinimalJob, 'id'>, unknown, Removal, string, boolean]
+    ...[job, value, removal, token, fetchNext]: [
+      Pick<MinimalJob, 'id'>,
+      unknown,
+      Removal,
+      string,
+      boolean,
+    ]
   ): Promise<Finished> {
     const fields = this.#toFinishFields(removal, this.options.removeOnComplete);
     const to = { type: 'completed', result: JSON.stringify(value) ?? 'null', ...fields } as const;
@@ -93,34 +130,88 @@ export class WorkerBackend extends JobBackend {
   }
 
   async moveToFailed(
-    ...[job, reason, removal, token, fetchNext, updates]: [Pick<MinimalJob, 'id'>, string, Removal, string, boolean, Record<string, unknown>?]
+    ...[job, reason, removal, token, fetchNext, updates]: [
+      Pick<MinimalJob, 'id'>,
+      string,
+      Removal,
+      string,
+      boolean,
+      Record<string, unknown>?,
+    ]
   ): Promise<Finished> {
-    const to = { type: 'failed', ...this.#toFinishFields(removal, this.options.removeOnFail) } as const;
+    const to = {
+      type: 'failed',
+      ...this.#toFinishFields(removal, this.options.removeOnFail),
+    } as const;
     const failure = toFailure(reason, updates);
-    return await this.#move(job.id ?? '', to, { command: 'moveToFinished', token, fetchNext, failure });
+    return await this.#move(job.id ?? '', to, {
+      command: 'moveToFinished',
+      token,
+      fetchNext,
+      failure,
+    });
   }
 
   async moveToDelayed(
-    ...[jobId, timestamp, delay, token = '0', options = {}]: [string, number, number, string?, MoveToDelayedOpts?]
+    ...[jobId, timestamp, delay, token = '0', options = {}]: [
+      string,
+      number,
+      number,
+      string?,
+      MoveToDelayedOpts?,
+    ]
   ): Promise<unknown[]> {
     const { skipAttempt, fieldsToUpdate: updates, fetchNext } = options;
     const failure = skipAttempt ? undefined : toFailure(updates?.['failedReason'], updates);
     const to = { type: 'delayed', delayMs: toCount(delay) } as const;
-    return (await this.#move(jobId, to, { command: 'moveToDelayed', token, failure, fetchNext, atMs: toCount(timestamp) })).result;
+    const { result } = await this.#move(jobId, to, {
+      command: 'moveToDelayed',
+      token,
+      failure,
+      fetchNext,
+      atMs: toCount(timestamp),
+    });
+    return result[0] ? result : [];
   }
 
-  async retryJob(jobId: string, lifo: boolean, token = '0', { fieldsToUpdate: updates }: RetryJobOpts = {}): Promise<void> {
+  async retryJob(
+    jobId: string,
+    lifo: boolean,
+    token = '0',
+    { fieldsToUpdate: updates }: RetryJobOpts = {},
+  ): Promise<void> {
     const failure = toFailure(updates?.['failedReason'], updates);
-    await this.#move(jobId, { type: 'retried', isLifo: Boolean(lifo) }, { command: 'retryJob', token, failure });
+    await this.#move(
+      jobId,
+      { type: 'retried', isLifo: Boolean(lifo) },
+      { command: 'retryJob', token, failure },
+    );
   }
 
   async moveJobFromActiveToWait(jobId: string, token = '0'): Promise<number> {
-    return (await this.#move(jobId, { type: 'waiting' }, { command: 'moveJobFromActiveToWait', token })).windowMs;
+    return (
+      await this.#move(jobId, { type: 'waiting' }, { command: 'moveJobFromActiveToWait', token })
+    ).windowMs;
   }
 
-  async moveToWaitingChildren(jobId: string, token: string, options: MoveToWaitingChildrenOpts = {}): Promise<boolean> {
-    const child = options.child && { queue: unqualify(options.child.queue), id: String(options.child.id) };
-    return (await this.#move(jobId, { type: 'children', child }, { command: 'moveToWaitingChildren', token })).code === 0;
+  async moveToWaitingChildren(
+    jobId: string,
+    token: string,
+    options: MoveToWaitingChildrenOpts = {},
+  ): Promise<boolean> {
+    const child = options.child && {
+      queue: unqualify(options.child.queue),
+      id: String(options.child.id),
+    };
+    return (
+      (
+        await this.#move(
+          jobId,
+          { type: 'children', child },
+          { command: 'moveToWaitingChildren', token },
+        )
+      ).code === 0
+    );
   }
 
   async extendLocks(jobIds: string[], tokens: string[], duration: number): Promise<string[]> {
@@ -128,7 +219,10 @@ export class WorkerBackend extends JobBackend {
     const pages: Promise<string[]>[] = [];
     for (let start = 0; start < jobIds.length; start += jobsPerClaimMax) {
       const ids = jobIds.slice(start, start + jobsPerClaimMax);
-      const locks = ids.map((id, index) => ({ id: String(id), token: String(tokens[start + index] ?? '') }));
+      const locks = ids.map((id, index) => ({
+        id: String(id),
+        token: String(tokens[start + index] ?? ''),
+      }));
       const page = this.write({ op: 'bullmq.extend', queue: this.queue, locks, lockMs });
       pages.push(page.then(({ lost }) => lost.flatMap(index => ids[index] ?? [])));
     }

@@ -1,5 +1,5 @@
-import { realTimers } from '../../common/platform/real-timers.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
 import type { GatewayFetch } from './gateway-fetch.ts';
 
 export type HttpAttempt = {

@@ -1,7 +1,7 @@
-import { realTimers } from '../../common/platform/real-timers.ts';
 import type { EventSourceMessage } from 'eventsource-parser';
 import { noLeaderComment, RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
 import type { AccessOptions } from '../http/access-options.ts';
 import { type EventStreamOptions, readEventStream } from '../http/event-stream.ts';
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';

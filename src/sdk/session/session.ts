@@ -1,5 +1,5 @@
-import { realTimers } from '../../common/platform/real-timers.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { Endpoints } from './attempt.ts';
 import type { WriteOptions } from './call-options.ts';

@@ -8,7 +8,10 @@ import { validateName } from './jobs.ts';
 export function validateBullOperation(operation: Operation): Violation {
   switch (operation.op) {
     case 'bullmq.add':
-      return operation.jobs.reduce<Violation>((violation, job) => violation ?? validateJob(job), undefined);
+      return operation.jobs.reduce<Violation>(
+        (violation, job) => violation ?? validateJob(job),
+        undefined,
+      );
     case 'bullmq.advance':
       return validateJob(operation.job);
     case 'bullmq.schedule':

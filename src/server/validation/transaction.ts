@@ -1,4 +1,3 @@
-import { validateBullOperation } from './bullmq.ts';
 import { scanJson } from '../../common/codec/scan-json.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
@@ -10,6 +9,7 @@ import {
 } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
+import { validateBullOperation } from './bullmq.ts';
 import { validateDeployment } from './deployment.ts';
 import { invalidJson, invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
 import {
