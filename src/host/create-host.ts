@@ -33,6 +33,7 @@ import { CustomMachineManager } from './custom/custom-machines.ts';
 import { ExpiryTicker, type LeaderSettings } from './expiry.ts';
 import { StateRepair } from './integrity/state-repair.ts';
 import { StateVerifier } from './integrity/state-verifier.ts';
+import { BullmqScheduler } from './jobs/bullmq-scheduler.ts';
 import { JobDispatcher } from './jobs/dispatcher.ts';
 import { JobMeter } from './jobs/metrics.ts';
 import { Scheduler } from './jobs/scheduler.ts';
@@ -195,6 +196,7 @@ function createTasks(
     dispatcher,
     executor,
     scheduler,
+    new BullmqScheduler(context, options.calendar),
     nodeMonitor,
     customMachines,
     verifier,

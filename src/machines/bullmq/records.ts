@@ -115,7 +115,8 @@ export const deduplicationKeyCodec = fields({
 export type DeduplicationKey = ValueOf<typeof deduplicationKeyCodec>;
 
 /** The bound keeps the sum of a time and 32 intervals within the safe integers. */
-export const timeCodec = count({ max: 2 ** 47 });
+export const timeMaxMs = 2 ** 47;
+export const timeCodec = count({ max: timeMaxMs });
 
 /** When a scheduler runs. Times are on the client's clock. */
 export const timingCodec = fields({
@@ -127,6 +128,8 @@ export const timingCodec = fields({
   startsAtMs: optional(timeCodec),
   endsAtMs: optional(count()),
   limit: optional(count()),
+  /** The time zone of a pattern that names none. */
+  clientTimezone: optional(bullIdCodec),
 });
 export type Timing = ValueOf<typeof timingCodec>;
 

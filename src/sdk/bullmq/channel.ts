@@ -33,7 +33,7 @@ const waitingMaxLength = 256 * mebibyte;
  */
 export class Channel {
   readonly #session: Session<BullTransport>;
-  #waiting: Call[] = [];
+  readonly #waiting: Call[] = [];
   #waitingLength = 0;
   #isRunning = false;
 

@@ -334,5 +334,6 @@ function toTiming(repeat: RepeatableOptions): Input<'bullmq.schedule'>['timing']
     startsAtMs: toOptional(repeat.startDate),
     endsAtMs: toOptional(repeat.endDate),
     limit: toOptional(repeat.limit),
+    clientTimezone: repeat.pattern && Intl.DateTimeFormat().resolvedOptions().timeZone,
   };
 }

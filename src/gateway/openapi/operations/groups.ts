@@ -1,6 +1,7 @@
 /* All groups of operations. The document lists them in the alphabetical order of their names. */
 
 export { access } from './access.ts';
+export { bullmq } from './bullmq.ts';
 export { cluster } from './cluster.ts';
 export { faults } from './faults.ts';
 export { jobs } from './jobs.ts';
