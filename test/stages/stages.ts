@@ -85,6 +85,7 @@ const gate: Readonly<Record<string, readonly string[]>> = {
   keysAndJournal: ['sdk/client/conformance.', 'gateway/kv/watch-routes.'],
   locks: ['cli/lock-command.'],
   jobs: ['e2e/jobs.', 'sdk/jobs/conformance.'],
+  bullmq: ['sdk/bullmq/'],
   endpointFailover: ['sdk/endpoints/'],
   customMachines: ['sdk/client/machine.', 'e2e/machine-mistakes.'],
   etcdApi: ['e2e/etcd/etcdctl.'],

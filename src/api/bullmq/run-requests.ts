@@ -20,6 +20,18 @@ import {
 
 type Rules = Readonly<Record<string, { readonly input: FieldCodecs }>>;
 
+/** BullMQ's terms for the fields whose limits an application can reach. */
+const fieldDescriptions = new Map([
+  ['data', "the JSON of the job's data"],
+  ['result', "the JSON of the job's return value"],
+  ['progress', "the JSON of the job's progress"],
+  ['options', "the JSON of the job's options"],
+  ['queue', 'the queue name'],
+]);
+
+const describePath = (path: string): string =>
+  fieldDescriptions.get(path.slice(path.lastIndexOf('.') + 1)) ?? `the BullMQ call's "${path}"`;
+
 /** Returns a function that validates a call of one of the rules. Its schema is built on first use. */
 function createParser<Call>(tag: 'op' | 'query', rules: Rules): (call: unknown) => Call {
   let schema: z.ZodType | undefined;
@@ -33,7 +45,7 @@ function createParser<Call>(tag: 'op' | 'query', rules: Rules): (call: unknown) 
     schema ??= build();
     return validateInput(schema, call, {
       code: 'wrongShape',
-      describePath: path => `the BullMQ call's "${path}"`,
+      describePath,
       noun: 'field',
       hint: 'See the limits in docs/reference/bullmq.md.',
     }) as Call;

@@ -74,10 +74,13 @@ export function getClaimCapacity(
   const capacity = getReadyCapacity(state, queue, nowMs);
   const delayed = state.table.queue(queue)?.bull?.firstDelayed;
   if (delayed === undefined || wallMs === undefined || capacity.count > 0) return capacity;
-  const dueAtMs = nowMs + delayed.startsAtMs - wallMs;
+  const dueAtMs = nowMs + Math.min(delayed.startsAtMs - wallMs, delayCheckMaxMs);
   if (dueAtMs <= nowMs) return { count: 1, opensAtMs: undefined };
   return { count: 0, opensAtMs: Math.min(dueAtMs, capacity.opensAtMs ?? dueAtMs) };
 }
+
+/** A longer wait could miss a step of the wall clock, or overflow a timer. */
+const delayCheckMaxMs = 60_000;
 
 type ClaimCapacity = { readonly count: number; readonly opensAtMs: number | undefined };
 
