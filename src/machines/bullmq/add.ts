@@ -8,7 +8,7 @@ import type { JobRecord } from '../jobs/job.ts';
 import { needsQueues } from '../jobs/permissions.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { isSameJob, releaseIfChildrenEnded, setLink } from './children.ts';
-import { findKey, putKey, takeKey } from './deduplication.ts';
+import { findHolder, findKey, putKey, takeKey } from './deduplication.ts';
 import { emit, emitRemoval } from './events.ts';
 import { followedOperation, followJobChanges } from './follow.ts';
 import {
@@ -22,7 +22,7 @@ import {
 } from './job-view.ts';
 import { delayJob, insertJob, takeNextId } from './placement.ts';
 import { type DeduplicationKey, type NewBullJob, newBullJobCodec } from './records.ts';
-import { dropJob } from './removal.ts';
+import { dropJob, hasDependents } from './removal.ts';
 import { ensureQueue, type JobRef, toRefKey } from './state.ts';
 
 /** `id` is set if it differs from the request's: a generated ID, or that of the original job. */
@@ -149,9 +149,10 @@ function deduplicate(draft: Draft, request: NewBullJob, id: string): string | un
       'deduplicatedJobId',
       droppedId,
     );
-  const holder = getJob(draft, { queue, id: key.jobId });
+  const holder = findHolder(draft, key);
   const delayedHolder = holder && getBullState(holder) === 'delayed' ? holder : undefined;
-  if (options.replaces && delayedHolder !== undefined) {
+  const hasTtl = options.ttlMs > 0 && !options.keepsLast;
+  if (options.replaces && delayedHolder && !hasDependents(draft, delayedHolder)) {
     dropJob(draft, delayedHolder, { keepsKey: true });
     emitRemoval(draft, delayedHolder);
     announce(id, key.jobId);
@@ -160,7 +161,7 @@ function deduplicate(draft: Draft, request: NewBullJob, id: string): string | un
   }
   if (options.keepsLast && holder?.state === 'claimed')
     putKey(draft, { ...key, endsAtMs: 0, next: { ...request, id } });
-  else if (options.extends && options.ttlMs > 0 && !options.replaces && key.next === undefined)
+  else if (hasTtl && options.extends && !options.replaces && key.next === undefined)
     takeKey(draft, request, key.jobId);
   announce(key.jobId, id);
   if (options.reschedules && delayedHolder !== undefined)

@@ -24,6 +24,12 @@ export function takeKey(draft: Draft, { queue, deduplication }: NewBullJob, jobI
   putKey(draft, { queue, id, jobId, endsAtMs, next: undefined });
 }
 
+/** A key with a time limit can outlive its job, whose ID an unrelated job may then take. */
+export function findHolder(draft: Draft, key: DeduplicationKey): JobRecord | undefined {
+  const job = getJob(draft, { queue: key.queue, id: key.jobId });
+  return job?.bull?.spec.deduplicationId === key.id ? job : undefined;
+}
+
 function findHeldKey(draft: Draft, { queue, bull }: JobRecord): DeduplicationKey | undefined {
   const id = bull?.spec.deduplicationId;
   const key = id === undefined ? undefined : findKey(draft, { queue, id });
