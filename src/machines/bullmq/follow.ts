@@ -98,7 +98,7 @@ function followFinish(draft: Draft, job: JobRecord): void {
   const retention = workerRetention ?? (job.state === 'done' ? keepCompleted : keepFailed);
   // A later change of the same transaction may have retried or removed the job.
   const current = draft.get(jobsSlot).table.get(job.number);
-  if (retention !== undefined && current?.state === job.state)
+  if (retention !== undefined && current?.sortKey === job.sortKey)
     applyRetention(draft, current, retention);
 }
 

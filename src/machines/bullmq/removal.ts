@@ -54,18 +54,21 @@ const evictionsPerJobMax = 1000;
 
 /** Applies the retention options of a job that has just finished. */
 export function applyRetention(draft: Draft, job: JobRecord, retention: BullRetention): void {
+  if (retention.count !== 0) evictOldest(draft, job, retention);
+  else if (!hasDependents(draft, job)) dropJob(draft, job, { keepsKey: true });
+}
+
+function evictOldest(draft: Draft, job: JobRecord, retention: BullRetention): void {
   const { count = Number.POSITIVE_INFINITY, ageMs, limit = evictionsPerJobMax } = retention;
   const { table } = draft.get(jobsSlot);
   if (job.state === 'ready') return;
-  if (count === 0) {
-    if (!hasDependents(draft, job)) dropJob(draft, job, { keepsKey: true });
-    return;
-  }
   const { finishedAtMs } = getBullFields(table, job);
   for (let evicted = 0; evicted < evictionsPerJobMax; evicted += 1) {
     const jobs = table.queue(job.queue)?.getJobs(job.state);
     const oldest = table.get(jobs?.first?.[1] ?? 0);
     if (jobs === undefined || oldest === undefined || hasDependents(draft, oldest)) return;
+    // The parent of a job that finished later in this transaction has not got its result yet.
+    if (oldest.sortKey > job.sortKey) return;
     const isOld =
       ageMs !== undefined && getBullFields(table, oldest).finishedAtMs <= finishedAtMs - ageMs;
     if (jobs.size <= count && !(isOld && evicted < limit)) return;
