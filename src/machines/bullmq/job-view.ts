@@ -1,4 +1,4 @@
-import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { type ByteString, decodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, optional, text } from '../../common/codec/codecs.ts';
 import type { Draft } from '../contract/draft.ts';
@@ -8,7 +8,9 @@ import {
   getJobId,
   type JobRecord,
   type JobState,
+  payloadMaxBytes,
   progressMaxBytes,
+  resultMaxBytes,
   updateJob,
 } from '../jobs/job.ts';
 import type { JobTable } from '../jobs/job-table.ts';
@@ -58,7 +60,9 @@ export function getBullId(table: JobTable, job: JobRecord): string {
   if (job.bull !== undefined) return job.bull.spec.id;
   let id = getJobId(job);
   // A BullMQ job may have the same ID in this queue.
-  while (table.queue(job.queue)?.bull?.findNumber(id) !== undefined) id += `#${job.number}`;
+  const index = table.queue(job.queue)?.bull;
+  for (let suffix = job.number; index?.findNumber(id) !== undefined; suffix += 1)
+    id = `${getJobId(job)}#${suffix}`;
   return id;
 }
 
@@ -124,8 +128,12 @@ export const jobViewCodec = fields({
 });
 export type JobView = ValueOf<typeof jobViewCodec>;
 
+/** Each invalid byte decodes to three, so the text could exceed the limit of the bytes. */
+const toText = (bytes: ByteString, maxBytes: number): string =>
+  3 * bytes.length <= maxBytes ? decodeUtf8(bytes) : truncateUtf8(decodeUtf8(bytes), maxBytes);
+
 export const getResult = ({ run: { result } }: JobRecord): string =>
-  result === undefined ? 'null' : decodeUtf8(result);
+  result === undefined ? 'null' : toText(result, resultMaxBytes);
 
 export const countAttemptsMade = ({ run }: JobRecord): number =>
   run.attempt - Number(run.claim !== undefined);
@@ -136,9 +144,9 @@ export function toJobView(table: JobTable, job: JobRecord): JobView {
     state: getBullState(job),
     // The lock's token lets its holder settle the job, so readers do not get it.
     bull: { ...getBullFields(table, job), lock: undefined },
-    data: decodeUtf8(job.payload),
+    data: toText(job.payload, payloadMaxBytes),
     attemptsMade: countAttemptsMade(job),
-    progress: progress && decodeUtf8(progress),
+    progress: progress && toText(progress, progressMaxBytes),
     result: job.state === 'done' ? getResult(job) : undefined,
   };
 }

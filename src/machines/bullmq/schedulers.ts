@@ -217,7 +217,7 @@ export const resume = followedOperation({
     if (scheduler?.nextAtMs !== lastAtMs) return { jobId: undefined };
     changeState(draft, { unattended: unattended.without(toRefKey(ref)) });
     const { wallMs } = draft.at;
-    const { everyMs, limit = Number.POSITIVE_INFINITY, endsAtMs = wallMs } = scheduler.timing;
+    const { everyMs, limit = Number.MAX_SAFE_INTEGER, endsAtMs = wallMs } = scheduler.timing;
     const jobCount = (scheduler.job.scheduler?.count ?? 1) + 1;
     if (jobCount > limit || wallMs > endsAtMs || (everyMs ?? nextAtMs) === undefined)
       return { jobId: undefined };
