@@ -1,5 +1,7 @@
 import { ByteReader } from '../../common/codec/byte-reader.ts';
 import { toBuffer } from '../../common/codec/byte-string.ts';
+import { emptyStream } from '../bullmq/event-stream.ts';
+import { type BullmqState, bullmqSlot } from '../bullmq/state.ts';
 import type { States } from '../contract/draft.ts';
 import { compactToRevision, type KeysState, keysSlot, newestRevision } from '../kv/state.ts';
 import { type CallRecords, dropCallResults } from './call-records.ts';
@@ -15,14 +17,19 @@ type ErasableState = {
 };
 
 /**
- * Removes the copies of deleted data from the state: the key history, and the results that are
- * cached for retries. The records of the writes stay, so a retry never takes effect again. It learns
- * only that its outcome is unknown.
+ * Removes the copies of deleted data from the state: the key history, BullMQ's events, and the
+ * results that are cached for retries. The records of the writes stay, so a retry never takes effect
+ * again. It learns only that its outcome is unknown.
  */
 export function eraseCopies(state: ErasableState): void {
   const { sessions, idempotency, calls, states } = state;
   const keys = states[keysSlot.name] as KeysState;
-  state.states = { ...states, [keysSlot.name]: compactToRevision(keys, newestRevision(keys)) };
+  const bullmq = states[bullmqSlot.name] as BullmqState;
+  state.states = {
+    ...states,
+    [keysSlot.name]: compactToRevision(keys, newestRevision(keys)),
+    [bullmqSlot.name]: { ...bullmq, stream: emptyStream(bullmq.stream.events.end) },
+  };
   // A session's results are objects that a snapshot may normalise, so their content cannot decide.
   for (const session of sessions.byId.values()) {
     for (const sequence of session.cachedResults.keys()) dropResult(sessions, session, sequence);
