@@ -5,6 +5,7 @@ const jobMutant = withFocus('jobs');
 const sdkMutant = withFocus('gateway');
 
 const lifecycle = 'machines/jobs/lifecycle.ts';
+const timers = 'machines/jobs/timers.ts';
 const workerOperations = 'machines/jobs/worker-operations.ts';
 const configure = 'machines/jobs/configure.ts';
 const groups = 'machines/jobs/groups.ts';
@@ -33,10 +34,11 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'an expired lease does not count as an attempt',
     inFile(
-      lifecycle,
+      timers,
       "else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });",
       "else if (timesOutAtMs <= nowMs) failAttempt(draft, job, { end: 'timedOut' });\n  else releaseJob(draft, job);",
     ),
+    inFile(timers, '  moveToTerminal,\n', '  moveToTerminal,\n  releaseJob,\n'),
   ),
   jobMutant(
     'the ready count of a queue never drops to zero',
@@ -56,7 +58,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'the limit on due jobs per entry is exceeded',
-    inFile(lifecycle, 'while (count < limit) {', 'while (count < 2 * limit) {'),
+    inFile(timers, 'while (count < limit) {', 'while (count < 2 * limit) {'),
   ),
   jobMutant(
     'a released job moves to the back of the queue',
@@ -96,7 +98,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a job heartbeat renews the lease but not its expiry timer',
-    inFile(lifecycle, 'dueAtMs: claimDeadlineMs(renewedClaim), run', 'run'),
+    inFile(lifecycle, 'dueAtMs: claimDeadlineMs(renewedClaim, job), run', 'run'),
   ),
   jobMutant(
     'job leases use wall-clock time',
@@ -206,7 +208,7 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'a job starts as soon as one of its parents completes',
     inFile(
-      lifecycle,
+      timers,
       'if (pendingParents.length === 0)\n      transition(',
       'if (pendingParents.length >= 0) transition(',
     ),

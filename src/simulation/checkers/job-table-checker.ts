@@ -55,7 +55,7 @@ function findTimerMismatch(jobs: readonly JobRecord[], table: JobTable): string 
   const jobsWithTimers = jobs.filter(
     job => job.dueAtMs > 0 || (isWaiting(job) && job.expiresAtMs > 0),
   );
-  const scheduledJobs = jobs.filter(job => job.startsAtMs > 0);
+  const scheduledJobs = jobs.filter(job => job.startsAtMs > 0 && job.bull === undefined);
   const heapSizes = [table.deadlines.size, table.dates.size];
   const doSizesMatch = isDeepStrictEqual(heapSizes, [jobsWithTimers.length, scheduledJobs.length]);
   return doSizesMatch

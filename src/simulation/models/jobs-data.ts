@@ -1,8 +1,10 @@
 import type { DeduplicationKey } from '../../machines/jobs/deduplication-table.ts';
+import type { JobChange } from '../../machines/jobs/events.ts';
 import type { GroupRules, GroupWindow } from '../../machines/jobs/group-rules.ts';
 import type { Attempt, JobRecord, JobRun, JobState } from '../../machines/jobs/job.ts';
 import type { LogLine } from '../../machines/jobs/job-log.ts';
 import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
+import { getRank, terminalStates, updateBullFields } from './jobs-bull.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
 
 /** The state of the jobs model. It has no indexes; every lookup scans all jobs. */
@@ -21,6 +23,10 @@ export type JobsData = {
   readonly groupWindows: ReadonlyMap<string, GroupWindow>;
   /** Every line ever logged, by job number. Reads apply the limits. */
   readonly logs: ReadonlyMap<number, readonly LogLine[]>;
+  /** By job number, the index of the oldest log line that BullMQ has not trimmed. */
+  readonly firstLines: ReadonlyMap<number, number>;
+  /** The changes that the BullMQ model has not followed yet, oldest first. */
+  readonly changes: readonly JobChange[];
 };
 
 export const getJobsData = (draft: ModelDraft): JobsData => draft.get('jobs');
@@ -39,8 +45,8 @@ export const listJobs = (draft: ModelDraft): readonly JobRecord[] => [
 export const findJob = (draft: ModelDraft, id: string): JobRecord | undefined =>
   listJobs(draft).find(({ name, number }) => (name ?? `j-${number}`) === id);
 
-export function putJob(draft: ModelDraft, job: JobRecord): void {
-  const { jobs, keys } = getJobsData(draft);
+export function putJob(draft: ModelDraft, job: JobRecord, progress?: JobChange['progress']): void {
+  const { jobs, keys, changes } = getJobsData(draft);
   const isHeld = {
     throttle: true,
     unfinished: !isFinished(job),
@@ -49,22 +55,24 @@ export function putJob(draft: ModelDraft, job: JobRecord): void {
   draft.change<JobsData>('jobs', {
     jobs: withKey(jobs, job.number, job),
     keys: keys.filter(key => key.job !== job.number || isHeld[key.mode]),
+    changes: [...changes, { before: jobs.get(job.number), after: job, progress }],
   });
 }
 
 export function dropJob(draft: ModelDraft, { number }: JobRecord): void {
-  const { jobs, keys, logs } = getJobsData(draft);
+  const { jobs, keys, logs, changes } = getJobsData(draft);
   draft.change<JobsData>('jobs', {
     jobs: withKey(jobs, number, undefined),
     keys: keys.filter(key => key.job !== number || key.mode === 'throttle'),
     logs: withKey(logs, number, undefined),
+    changes: [...changes, { before: jobs.get(number), after: undefined, progress: undefined }],
   });
 }
 
 /** Returns the newest lines of a job's log that fit into 1,000 lines and 64 KiB. */
 export function readLog(draft: ModelDraft, number: number) {
   const all = getJobsData(draft).logs.get(number) ?? [];
-  let lines = all.slice(-1000);
+  let lines = all.slice(getJobsData(draft).firstLines.get(number) ?? 0).slice(-1000);
   while (lines.reduce((sum, { text }) => sum + text.length, 0) > 65_536) lines = lines.slice(1);
   return { lines, dropped: all.length - lines.length };
 }
@@ -73,11 +81,10 @@ export function readLog(draft: ModelDraft, number: number) {
 export const sortInQueueOrder = (jobs: readonly JobRecord[]): readonly JobRecord[] =>
   jobs.toSorted((a, b) => {
     const isReady = a.state === 'ready' && b.state === 'ready';
-    return (isReady ? b.priority - a.priority : 0) || a.sortKey - b.sortKey;
+    return (isReady ? getRank(a) - getRank(b) : 0) || a.sortKey - b.sortKey;
   });
 
 const dayMs = 86_400_000;
-const terminalStates: readonly JobState[] = ['done', 'dead', 'cancelled', 'expired'];
 export const isFinished = ({ state }: JobRecord): boolean => terminalStates.includes(state);
 export const isWaiting = ({ state }: JobRecord): boolean =>
   ['blocked', 'scheduled', 'ready', 'failed'].includes(state);
@@ -98,7 +105,7 @@ export function transitionJob(
   const position = changes.sortKey ?? findKeptPosition(draft, job, changes) ?? draft.nextToken();
   const { keepMs = 7 * dayMs } = getQueueSettings(draft, job.queue);
   const isTerminal = isFinished(changes as JobRecord);
-  const retainedUntilMs = isTerminal ? nowMs + keepMs : 0;
+  const retainedUntilMs = isTerminal && !isKeptUntilRemoved(draft, job) ? nowMs + keepMs : 0;
   // A finished job stays readable for ten seconds even when the retention count is exceeded.
   const exceedsRetentionCount =
     isTerminal &&
@@ -110,8 +117,15 @@ export function transitionJob(
   const expiresAtMs = isTerminal ? retainedUntilMs : job.expiresAtMs;
   const firstChildToNotify = isTerminal && listChildren(draft, job).length > 0 ? 1 : 0;
   const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextChildToNotify: firstChildToNotify };
-  putJob(draft, { ...job, ...defaults, ...changes, sortKey: position, changedAtMs: wallMs });
+  const bull = updateBullFields(job, { run: job.run, ...changes }, wallMs);
+  putJob(draft, { ...job, ...defaults, ...changes, bull, sortKey: position, changedAtMs: wallMs });
   forgetIdleGroup(draft, job);
+}
+
+/** Our own retention covers a job that BullMQ added only if the queue's settings ask for it. */
+function isKeptUntilRemoved(draft: ModelDraft, { bull, queue }: JobRecord): boolean {
+  const { keep, keepMs } = getQueueSettings(draft, queue);
+  return bull?.spec.isAdopted === false && (keep ?? keepMs) === undefined;
 }
 
 /** Whether the job has run and waits to run again. */
@@ -159,7 +173,7 @@ export function applyRetention(draft: ModelDraft, job: JobRecord): void {
   const retainedJobs = listByState(draft, queue, state);
   const [oldestJob] = retainedJobs;
   if (oldestJob !== undefined && retainedJobs.length > getRetentionLimit(draft, queue, state))
-    deleteIfUnreferenced(draft, oldestJob);
+    deleteIfUnreferenced(draft, isKeptUntilRemoved(draft, oldestJob) ? job : oldestJob);
   const remainingJob = getJobsData(draft).jobs.get(job.number);
   if (remainingJob?.dueAtMs === job.dueAtMs)
     putJob(draft, { ...remainingJob, dueAtMs: remainingJob.expiresAtMs });
@@ -193,6 +207,21 @@ export function endAttempt(
   return { ...run, claim: undefined, attempts: [...run.attempts, attempt].slice(-20) };
 }
 
+/** Returns the job's run record as if its current attempt had not started. */
+export const undoAttempt = ({ run }: JobRecord): JobRun => ({
+  ...run,
+  attempt: run.attempt - 1,
+  claim: undefined,
+});
+
+/** Returns the job with the error details of its current attempt. */
+export function withDetails(job: JobRecord, details: Attempt['error']): JobRecord {
+  if (!details) return job;
+  const { trace, errors = [] } = job.notes ?? {};
+  const error = { token: job.run.token, details };
+  return { ...job, notes: { trace, errors: [...errors, error].slice(-5) } };
+}
+
 /** Fails an attempt. The job is retried with backoff, or becomes dead after its last attempt. */
 export function failJob(
   draft: ModelDraft,
@@ -200,14 +229,9 @@ export function failJob(
   end: 'failed' | 'leaseExpired' | 'timedOut',
   { error, details, isFinal = false, delayMs }: Partial<FailureOptions> = {},
 ): void {
-  const { trace, errors = [] } = held.notes ?? {};
-  const notes = details && {
-    trace,
-    errors: [...errors, { token: held.run.token, details }].slice(-5),
-  };
-  const job = { ...held, notes: notes || held.notes };
+  const job = withDetails(held, details);
   const run = endAttempt(draft, job, end, error);
-  if (isFinal || run.attempt === job.rules.maxAttempts)
+  if (isFinal || run.attempt >= job.rules.maxAttempts)
     transitionJob(draft, job, { state: 'dead', run });
   else {
     const retryDelayMs = delayMs ?? computeBackoffMs(job);

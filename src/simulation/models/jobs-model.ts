@@ -2,6 +2,8 @@ import { defaultRetryRules, type JobRecord } from '../../machines/jobs/job.ts';
 import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { addAll, endedUnsuccessfully } from './jobs-add.ts';
+import { awaitsClaim } from './jobs-bull.ts';
+import { claimJobs, getClaimEndMs, stallJob } from './jobs-claim.ts';
 import {
   applyRetention,
   dropJob,
@@ -9,10 +11,7 @@ import {
   failJob,
   findJob,
   getJobsData,
-  getQueueSettings,
-  groupKey,
   isFinished,
-  isReadyOrClaimed,
   isWaiting,
   type JobsData,
   listChildren,
@@ -20,10 +19,11 @@ import {
   putJob,
   sortInQueueOrder,
   transitionJob,
+  undoAttempt,
 } from './jobs-data.ts';
 import { dropEndedWindows, extensionOperations } from './jobs-extensions.ts';
 import { randomJob, randomOperation } from './jobs-generators.ts';
-import { countGroupClaim, groupOperations, mayGroupClaim } from './jobs-groups.ts';
+import { groupOperations } from './jobs-groups.ts';
 import { jobsQueries } from './jobs-reads.ts';
 import type { MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft, withKey } from './model-draft.ts';
@@ -32,99 +32,13 @@ type OperationOf<Op extends Operation['op']> = Extract<Operation, { readonly op:
 type SettleRequest = OperationOf<'jobs.settle'>['words'][number];
 type JobAction = OperationOf<'jobs.steer'>['action'];
 
-/** Returns the next job to claim from a queue, or undefined if none is available. */
-function findNextJob(draft: ModelDraft, queue: string): JobRecord | undefined {
-  const queueJobs = listJobs(draft).filter(job => job.queue === queue);
-  const claimedJobs = queueJobs.filter(({ state }) => state === 'claimed');
-  const { isPaused, concurrency, groupConcurrency, rate } = getQueueSettings(draft, queue);
-  if (isPaused || claimedJobs.length >= (concurrency ?? Number.POSITIVE_INFINITY)) return undefined;
-  const { window } = getJobsData(draft).queues.get(queue) ?? {};
-  const isRateExhausted = rate !== undefined && window !== undefined && window.count >= rate.count;
-  if (isRateExhausted && window.sinceMs + rate.perMs > draft.at.nowMs) return undefined;
-  const eligibleJobs = queueJobs.filter(job => {
-    const { state, group } = job;
-    const runningCount = claimedJobs.filter(item => item.group === group).length;
-    if (!mayGroupClaim(draft, job)) return false;
-    return state === 'ready' && runningCount < (groupConcurrency ?? Number.POSITIVE_INFINITY);
-  });
-  const topPriority = Math.max(...eligibleJobs.map(({ priority }) => priority));
-  const topPriorityJobs = sortInQueueOrder(
-    eligibleJobs.filter(({ priority }) => priority === topPriority),
-  );
-  const getGroupOrder = (job: JobRecord): number =>
-    getJobsData(draft).lastServed.get(groupKey(job)) ??
-    topPriorityJobs.find(({ group }) => group === job.group)?.sortKey ??
-    0;
-  return topPriorityJobs.toSorted((a, b) => getGroupOrder(a) - getGroupOrder(b))[0];
-}
-
-function claimJobs(
-  draft: ModelDraft,
-  request: OperationOf<'jobs.claim'>['takers'][number],
-): number[] {
-  const { id, queues, max } = request;
-  if (listJobs(draft).some(({ run }) => run.claim?.id === id)) return [];
-  const tokens: number[] = [];
-  for (const queue of queues) {
-    while (tokens.length < max) {
-      const job = findNextJob(draft, queue);
-      if (job === undefined) break;
-      tokens.push(claimJob(draft, job, request));
-    }
-  }
-  return tokens;
-}
-
-function claimJob(
-  draft: ModelDraft,
-  job: JobRecord,
-  { id, worker, leaseMs }: OperationOf<'jobs.claim'>['takers'][number],
-): number {
-  const { nowMs, wallMs: startedAtMs } = draft.at;
-  const token = draft.nextToken();
-  const { rules, run, sortKey, queue } = job;
-  const durationMs = leaseMs ?? rules.leaseMs;
-  const leaseEndsAtMs = nowMs + durationMs;
-  const timesOutAtMs = rules.timeoutMs && nowMs + rules.timeoutMs;
-  const claim = {
-    id,
-    worker,
-    startedAtMs,
-    leaseMs: durationMs,
-    leaseEndsAtMs,
-    timesOutAtMs,
-    place: sortKey,
-  };
-  const dueAtMs = Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
-  const claimedRun = { ...run, attempt: run.attempt + 1, token, claim };
-  transitionJob(draft, job, { state: 'claimed', sortKey: token, dueAtMs, run: claimedRun });
-  countGroupClaim(draft, job);
-  const { lastServed, queues } = getJobsData(draft);
-  const otherJobs = listJobs(draft).filter(
-    item => item.queue === queue && item.group !== job.group && isReadyOrClaimed(item),
-  );
-  if (otherJobs.length > 0) {
-    draft.change<JobsData>('jobs', { lastServed: withKey(lastServed, groupKey(job), token) });
-  }
-  const queueConfig = queues.get(queue);
-  const { rate } = queueConfig?.settings ?? {};
-  if (queueConfig === undefined || rate === undefined) return token;
-  const isWindowOpen =
-    queueConfig.window !== undefined && queueConfig.window.sinceMs + rate.perMs > nowMs;
-  const window = isWindowOpen
-    ? { sinceMs: queueConfig.window?.sinceMs ?? 0, count: (queueConfig.window?.count ?? 0) + 1 }
-    : { sinceMs: nowMs, count: 1 };
-  draft.change<JobsData>('jobs', { queues: withKey(queues, queue, { ...queueConfig, window }) });
-  return token;
-}
-
 function applySettle(draft: ModelDraft, job: JobRecord, request: SettleRequest): void {
-  const { claim, attempt } = job.run;
+  const { claim } = job.run;
   if (claim === undefined) return;
   if (request.type === 'fail' || request.type === 'failWithDetails')
     failJob(draft, job, 'failed', request);
   else if (request.type === 'postpone') {
-    const run = { ...job.run, attempt: attempt - 1, claim: undefined };
+    const run = undoAttempt(job);
     transitionJob(draft, job, {
       state: 'scheduled',
       dueAtMs: draft.at.nowMs + request.delayMs,
@@ -136,17 +50,12 @@ function applySettle(draft: ModelDraft, job: JobRecord, request: SettleRequest):
       run: { ...endAttempt(draft, job, 'done'), result: request.result },
     });
   } else if (request.type === 'release') {
-    const run = { ...job.run, attempt: attempt - 1, claim: undefined };
+    const run = undoAttempt(job);
     transitionJob(draft, job, { state: 'ready', sortKey: claim.place, run });
   } else {
-    const leaseEndsAtMs = draft.at.nowMs + claim.leaseMs;
-    const dueAtMs = Math.min(leaseEndsAtMs, claim.timesOutAtMs ?? leaseEndsAtMs);
-    const progress = request.progress ?? job.run.progress;
-    putJob(draft, {
-      ...job,
-      dueAtMs,
-      run: { ...job.run, progress, claim: { ...claim, leaseEndsAtMs } },
-    });
+    const renewed = { ...claim, leaseEndsAtMs: draft.at.nowMs + claim.leaseMs };
+    const run = { ...job.run, progress: request.progress ?? job.run.progress, claim: renewed };
+    putJob(draft, { ...job, dueAtMs: getClaimEndMs(job, renewed), run }, request.progress);
   }
 }
 
@@ -238,7 +147,7 @@ function findNextDueJob(draft: ModelDraft): JobRecord | undefined {
     .filter(job => getDeadline(job) <= nowMs)
     .sort((a, b) => getDeadline(a) - getDeadline(b) || a.number - b.number);
   const [startingJob] = listJobs(draft)
-    .filter(job => job.startsAtMs > 0 && job.startsAtMs <= wallMs)
+    .filter(job => job.startsAtMs > 0 && job.startsAtMs <= wallMs && !awaitsClaim(job))
     .sort((a, b) => a.startsAtMs - b.startsAtMs || a.number - b.number);
   return overdueJob ?? startingJob;
 }
@@ -262,16 +171,21 @@ function notifyChildren(draft: ModelDraft, parent: JobRecord): void {
 function runDueTimers(draft: ModelDraft): void {
   dropEndedWindows(draft);
   notifyAllChildren(draft);
-  const { nowMs } = draft.at;
   for (let job = findNextDueJob(draft); job !== undefined; job = findNextDueJob(draft)) {
-    const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
-    const isExpired = job.expiresAtMs > 0 && job.expiresAtMs <= nowMs;
-    if (isFinished(job)) applyRetention(draft, job);
-    else if (!isWaiting(job))
-      failJob(draft, job, timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired');
-    else transitionJob(draft, job, { state: isExpired ? 'expired' : 'ready' });
+    fireTimer(draft, job);
     notifyAllChildren(draft);
   }
+}
+
+function fireTimer(draft: ModelDraft, job: JobRecord): void {
+  const { nowMs } = draft.at;
+  const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
+  const isExpired = job.expiresAtMs > 0 && job.expiresAtMs <= nowMs;
+  if (isFinished(job)) applyRetention(draft, job);
+  else if (isWaiting(job)) transitionJob(draft, job, { state: isExpired ? 'expired' : 'ready' });
+  else if (timesOutAtMs <= nowMs) failJob(draft, job, 'timedOut');
+  else if (job.bull?.lock === undefined) failJob(draft, job, 'leaseExpired');
+  else stallJob(draft, job, job.bull.lock.stallsMax);
 }
 
 function notifyAllChildren(draft: ModelDraft): void {
@@ -295,6 +209,8 @@ export const jobsModel: MachineModel<'jobs'> = {
     groupRules: new Map(),
     groupWindows: new Map(),
     logs: new Map(),
+    firstLines: new Map(),
+    changes: [],
   }),
   operations: {
     ...extensionOperations,

@@ -1,6 +1,7 @@
 /* The reference models. For a new state machine, write a model and export it here. */
 
 export { authModel } from './auth-model.ts';
+export { bullmqModel } from './bullmq-model.ts';
 export { customModel } from './custom-model.ts';
 export { etcdModel } from './etcd-model.ts';
 export { jobsModel } from './jobs-model.ts';

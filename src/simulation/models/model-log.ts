@@ -18,6 +18,7 @@ import {
   type Transaction,
   type TransactionResult,
 } from '../../machines/runtime/transaction.ts';
+import { followJobs } from './bullmq-follow.ts';
 import { CallModel, type ModelCall } from './call-model.ts';
 import { toCanonicalJson } from './canonical.ts';
 import type { CustomData } from './custom-model.ts';
@@ -127,7 +128,10 @@ export class ModelLog {
   #runDueTimers(entry: Entry): readonly ModelStep[] {
     const before = this.#createDraft(entry);
     const after = this.#createDraft(entry);
-    for (const model of models) model.due(after);
+    for (const model of models) {
+      model.due(after);
+      followJobs(after);
+    }
     if (after.states === before.states) return [];
     this.#currentStates = { states: after.states, token: after.token };
     return [{ isLeaderTick: false, before, after }];

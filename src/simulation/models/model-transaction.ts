@@ -1,5 +1,6 @@
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
+import { followJobs } from './bullmq-follow.ts';
 import { type EntryContext, ModelAborted, ModelDraft, type ModelStates } from './model-draft.ts';
 import { models } from './models.ts';
 
@@ -42,6 +43,7 @@ export function runModelTransaction(
     if (!(error instanceof ModelAborted)) throw error;
     return { type: 'aborted', place: results.length, reason: error.reason };
   }
+  followJobs(draft);
   return { type: 'done', succeeded, answers: results } as TransactionResult;
 }
 

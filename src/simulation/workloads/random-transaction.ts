@@ -1,4 +1,5 @@
 import { authSlot } from '../../machines/auth/state.ts';
+import { bullmqSlot } from '../../machines/bullmq/state.ts';
 import { customSlot } from '../../machines/custom/state.ts';
 import { type Condition, machines, type Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
@@ -11,14 +12,16 @@ import { sampleMachine } from '../models/sample-machine.ts';
 
 /**
  * Picks the reference model of a random state machine available at this feature level. Excludes
- * services, which have their own workload, and auth, since simulated clients have no credentials.
- * Custom state machines are included at any level if the run has loaded the sample machine.
+ * services and BullMQ, which have their own workloads, and auth, since simulated clients have no
+ * credentials. Custom state machines are included at any level if the run has loaded the sample
+ * machine.
  */
 function randomModel(random: Random, { draft }: GeneratorContext, level: number) {
   const hasSampleMachine = getCustomData(draft).definitions.includes(sampleMachine);
   const supportedModels = models.filter(
     model =>
       model.name !== servicesSlot.name &&
+      model.name !== bullmqSlot.name &&
       model.name !== authSlot.name &&
       (model.name === customSlot.name
         ? hasSampleMachine

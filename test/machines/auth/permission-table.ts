@@ -45,6 +45,7 @@ const everyone = `${monitors} gateway roleless`;
 const servers = 'anonymous server';
 const readWrite = ['keys:read:app/', 'keys:write:app/'];
 const allQueues = { queue: undefined };
+const change = (type: string) => ({ change: { type } });
 const etcdStep = (fields: object) => ({ steps: [{ ...defaultInput, ...fields }] });
 
 export const permissionTable = {
@@ -102,6 +103,27 @@ export const permissionTable = {
     row('schedules.put', writers, ['queues:manage:app/', 'queues:manage:b/', 'queues:submit:b/'], {
       queue: 'b/q',
     }),
+    row('bullmq.add', writers, ['queues:submit:app/']),
+    row('bullmq.add', writers, ['queues:submit:app/', 'queues:submit:b/'], {
+      jobs: [{ queue: 'b/q', parent: { queue: 'app/q', id: 'x' } }],
+    }),
+    row('bullmq.fetch bullmq.move bullmq.extend bullmq.recover bullmq.advance', writers, [
+      'queues:work:app/',
+    ]),
+    row('bullmq.remove bullmq.steerMany bullmq.unschedule', writers, ['queues:manage:app/'], {
+      scope: 'job',
+    }),
+    row('bullmq.schedule', writers, ['queues:submit:app/', 'queues:manage:app/']),
+    row('bullmq.resume', servers),
+    ...['pause', 'concurrency', 'rate', 'resetWindow', 'trimEvents'].map(type =>
+      row('bullmq.configure', writers, ['queues:manage:app/'], change(type)),
+    ),
+    row('bullmq.configure', writers, ['queues:work:app/'], change('client')),
+    // Either of two actions allows these. test/machines/bullmq checks which.
+    row('bullmq.update bullmq.steer', writers),
+    ...['meta', 'closeWindow', 'releaseKey', 'publish'].map(type =>
+      row('bullmq.configure', writers, [], change(type)),
+    ),
     row('custom.call', writers, ['machines:write:app-']),
     row('custom.remove', admins, ['cluster:admin']),
     row('custom.activate custom.checkpoint custom.stage custom.install', servers),
@@ -156,6 +178,11 @@ export const permissionTable = {
     row('jobs.activity jobs.groupRules', monitors, ['queues:read:app/'], {
       queues: ['app/q', 'app/r'],
     }),
+    ...[
+      'bullmq.job bullmq.state bullmq.queue bullmq.priorities bullmq.delayed bullmq.range',
+      'bullmq.children bullmq.logs bullmq.metrics bullmq.clients bullmq.key',
+      'bullmq.scheduler bullmq.schedulers',
+    ].map(names => row(names, readers, ['queues:read:app/'])),
     row('services.list services.get services.instances', `${readers} server`, ['services:read']),
     row('services.decisions services.volumes services.routes', `${readers} server`, [
       'services:read',
@@ -174,8 +201,8 @@ export const permissionTable = {
     row('journal', readers, ['journal:read']),
     row('keys', readers, ['keys:read:app/']),
     row('keys', readers, ['locks:read:app/'], { start: '\0lock\0app/l', end: '\0lock\0app/l\0' }),
-    row('jobs jobs.details', readers, ['queues:read:app/']),
-    row('jobs jobs.details', readers, ['queues:read'], allQueues),
+    row('jobs jobs.details bullmq', readers, ['queues:read:app/']),
+    row('jobs jobs.details bullmq', readers, ['queues:read'], allQueues),
     row('services', `${readers} server`, ['services:read']),
   ],
 };

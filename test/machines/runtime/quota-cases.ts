@@ -157,6 +157,7 @@ export const quotaCases: readonly Case[] = [
         quotaBytes: 8_000_000,
         usedBytes: 1_035_130,
         authBytes: 0,
+        bullmqBytes: 0,
         customBytes: 0,
         etcdBytes: 0,
         historyBytes: 1_000_000,

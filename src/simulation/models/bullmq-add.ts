@@ -1,0 +1,136 @@
+import type { DeduplicationKey, NewBullJob } from '../../machines/bullmq/records.ts';
+import type { JobRecord } from '../../machines/jobs/job.ts';
+import {
+  emit,
+  findJob,
+  findKey,
+  getFields,
+  getResult,
+  getState,
+  isSame,
+  putKey,
+  putLink,
+  putQueue,
+  type Request,
+  withFields,
+} from './bullmq-data.ts';
+import { followJobs } from './bullmq-follow.ts';
+import {
+  delayJob,
+  emitRemoval,
+  hasTimeLimit,
+  insertJob,
+  isNeeded,
+  releaseIfDone,
+  removeJob,
+  requireRoom,
+  takeId,
+  takeKey,
+} from './bullmq-lifecycle.ts';
+import { putJob } from './jobs-data.ts';
+import type { ModelDraft } from './model-draft.ts';
+
+type Outcome = { readonly code: number; readonly id: string | undefined };
+
+export function add(draft: ModelDraft, { atMs, jobs, isFlow }: Request<'add'>) {
+  const outcomes = jobs.map(request => {
+    const outcome = addJob(draft, request, atMs);
+    const parent = request.parent && findJob(draft, request.parent);
+    if (!isFlow && parent && outcome.code === 0) releaseIfDone(draft, parent, atMs);
+    followJobs(draft, atMs);
+    return outcome;
+  });
+  for (const { parent: ref } of isFlow ? jobs : []) {
+    const parent = ref && findJob(draft, ref);
+    if (ref === undefined || parent === undefined) continue;
+    const hasRefusedChild = jobs.some(
+      (job, index) => job.parent && isSame(job.parent, ref) && outcomes[index]?.code !== 0,
+    );
+    if (!hasRefusedChild) releaseIfDone(draft, parent, atMs);
+  }
+  return { jobs: outcomes };
+}
+
+function addJob(draft: ModelDraft, request: NewBullJob, atMs: number): Outcome {
+  const { queue, parent } = request;
+  if (parent !== undefined && !findJob(draft, parent)) return { code: -5, id: undefined };
+  const generatedId = takeId(draft, queue);
+  const id = request.id ?? generatedId;
+  const existingJob = findJob(draft, { queue, id });
+  if (existingJob !== undefined)
+    return { code: addAgain(draft, existingJob, request), id: undefined };
+  const originalId = deduplicate(draft, request, id, atMs);
+  if (originalId !== undefined) return { code: 0, id: originalId };
+  requireRoom(draft, queue);
+  insertJob(draft, request, id);
+  link(draft, request, id);
+  return { code: 0, id: request.id === undefined ? id : undefined };
+}
+
+function link(draft: ModelDraft, { queue, parent: ref }: NewBullJob, id: string): void {
+  const parent = ref && findJob(draft, ref);
+  const child = findJob(draft, { queue, id });
+  if (parent === undefined || child === undefined) return;
+  putQueue(draft, parent.queue);
+  const value = child.state === 'done' ? getResult(child) : undefined;
+  putLink(
+    draft,
+    parent,
+    { queue, id },
+    { status: value === undefined ? 'unprocessed' : 'processed', value },
+  );
+}
+
+/** A job that exists only takes the request's parent. Returns BullMQ's code. */
+function addAgain(draft: ModelDraft, job: JobRecord, request: NewBullJob): number {
+  const { spec } = getFields(draft, job);
+  const { parent } = request;
+  if (parent !== undefined) {
+    if (spec.parent && !isSame(spec.parent, parent) && findJob(draft, spec.parent)) return -7;
+    putJob(draft, withFields(draft, job, { spec: { ...spec, parent } }));
+    link(draft, request, spec.id);
+  }
+  emit(draft, job.queue, 'duplicated', { jobId: spec.id });
+  return 0;
+}
+
+/** Returns the ID of the job that the request duplicates, if it is not to be added. */
+function deduplicate(
+  draft: ModelDraft,
+  request: NewBullJob,
+  id: string,
+  atMs: number,
+): string | undefined {
+  const { queue, deduplication: options, timestampMs, delayMs } = request;
+  const key = options && findKey(draft, { queue, id: options.id });
+  if (options === undefined || key === undefined) {
+    takeKey(draft, request, id);
+    return undefined;
+  }
+  const announce = (jobId: string, deduplicatedJobId: string): void =>
+    emit(draft, queue, 'deduplicated', { jobId, deduplicationId: key.id, deduplicatedJobId });
+  const holder = findHolder(draft, key);
+  const isDelayed = holder !== undefined && getState(holder) === 'delayed';
+  const hasTtl = hasTimeLimit(request);
+  if (options.replaces && isDelayed && !isNeeded(draft, holder)) {
+    removeJob(draft, holder, { atMs, keepsKey: true });
+    emitRemoval(draft, holder);
+    announce(id, key.jobId);
+    takeKey(draft, request, id);
+    if (hasTtl && !options.extends) putKey(draft, { ...key, jobId: id, next: undefined });
+    return undefined;
+  }
+  if (options.keepsLast && holder?.state === 'claimed')
+    putKey(draft, { ...key, endsAtMs: 0, next: { ...request, id } });
+  if (hasTtl && options.extends && !options.replaces && key.next === undefined)
+    takeKey(draft, request, key.jobId);
+  announce(key.jobId, id);
+  if (options.reschedules && isDelayed) delayJob(draft, holder, { atMs: timestampMs, delayMs });
+  return key.jobId;
+}
+
+/** A key with a time limit can outlive its job, whose ID an unrelated job may then have. */
+function findHolder(draft: ModelDraft, { queue, id, jobId }: DeduplicationKey) {
+  const job = findJob(draft, { queue, id: jobId });
+  return job?.bull?.spec.deduplicationId === id ? job : undefined;
+}
