@@ -349,7 +349,7 @@ export const jobMutants: readonly Mutant[] = [
     'jobs SDK: a claim that arrived while the event loop was blocked is discarded',
     inFile(
       'sdk/http/http-exchange.ts',
-      'timer = setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));',
+      'timer = realTimers.setTimeout(onTimeout, Math.min(lateMs, lateTimerGraceMaxMs));',
       'if (lateMs > 0 && lateTimerGraceMaxMs > 0) onTimeout();',
     ),
   ),

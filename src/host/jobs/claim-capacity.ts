@@ -22,13 +22,13 @@ export class ClaimCapacity {
     this.#listener = listener;
   }
 
-  /** Counts the claimable jobs of a queue. If the queue is rate-limited, sets a timer to retry. */
+  /** Counts the claimable jobs of a queue. Sets a timer for the end of a rate limit or a delay. */
   count(queue: string): number {
     if (this.isPausedForDiskSpace()) return 0;
-    const { applyLoop, timers } = this.#context;
+    const { applyLoop, host, timers } = this.#context;
     const state = applyLoop.state.states[jobsSlot.name] as JobsState;
     const nowMs = logTimeNow(this.#context);
-    const { count, opensAtMs } = getClaimCapacity(state, queue, nowMs);
+    const { count, opensAtMs } = getClaimCapacity(state, queue, nowMs, host.wallNow());
     if (count === 0 && opensAtMs !== undefined) {
       this.#rateLimitTimer?.cancel();
       const atMs = Math.min(opensAtMs, this.#rateLimitTimer?.atMs ?? opensAtMs);
