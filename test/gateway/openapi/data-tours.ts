@@ -185,4 +185,9 @@ export async function tourQueues(api: CheckedGateway): Promise<void> {
     return fires.length > 0;
   });
   await api.call('DELETE /v1/schedules/{id}', { path });
+  const operations = [{ op: 'bullmq.configure', queue: 'b', change: { type: 'pause' } }];
+  const queries = [{ query: 'bullmq.queue', queue: 'b' }];
+  await api.call('POST /v1/bullmq/write', { body: { operations } });
+  await api.call('POST /v1/bullmq/read', { body: { queries } });
+  await api.call('POST /v1/bullmq/events', { body: { queue: 'b', after: 0, waitMs: 1000 } });
 }
