@@ -32,6 +32,7 @@ import {
   queueNameCodec,
   ruleOverridesCodec,
   terminalStates,
+  updateJob,
 } from './job.ts';
 import { cancelJob } from './lifecycle.ts';
 import { needsSubmit } from './permissions.ts';
@@ -129,7 +130,9 @@ export function overwriteJob(draft: Draft, jobNumber: number, spec: NewJob): voi
   const { table, configured } = draft.get(jobsSlot);
   const queueConfig = configured.get(spec.queue);
   const job = createJob(draft, jobNumber, spec, { queueConfig, flow: undefined });
-  replaceJob(draft, table.get(jobNumber), job);
+  const before = table.get(jobNumber);
+  // A BullMQ parent may wait for the job.
+  replaceJob(draft, before, updateJob(job, { bull: before?.bull }));
   checkCapacity(draft);
 }
 

@@ -42,7 +42,8 @@ function addOnce(draft: ModelDraft, { deduplication, ...request }: Request, inde
   dropEndedWindows(draft);
   const held = findKey(draft, request.queue, id);
   if (held?.mode === 'debounce' && mode === 'debounce') {
-    putJob(draft, buildJob(draft, request, held.job, undefined));
+    const { bull } = getJobsData(draft).jobs.get(held.job) ?? {};
+    putJob(draft, { ...buildJob(draft, request, held.job, undefined), bull });
   }
   const number = held?.job ?? addJob(draft, request, index);
   const { jobs, keys } = getJobsData(draft);
