@@ -7,6 +7,13 @@ import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import { addEffects } from '../../src/machines/runtime/effects-envelope.ts';
 import { totalMachineBytes } from '../../src/machines/runtime/memory-usage.ts';
 import { sessionsMemoryBytes } from '../../src/machines/runtime/sessions.ts';
+import {
+  addBullJobs,
+  deduplicateBy,
+  fetchBullJob,
+  finishBullJob,
+  newBullJob,
+} from '../fixtures/bullmq-operations.ts';
 import { putKey, txn } from '../fixtures/commands.ts';
 import { ServicesHarness } from '../fixtures/services-harness.ts';
 import { addJob, claimJobs, createBatch, stateFillers } from '../fixtures/state-fillers.ts';
@@ -60,6 +67,15 @@ const workloads: Readonly<Record<string, Grow>> = {
     log.do(addJob(`j${step}`), claimJobs(`c${step}`, 1));
     log.do({ op: 'jobs.finish', id: `j${step}`, token: log.state.token, result: undefined });
   },
+  'completed BullMQ jobs with deduplication keys': (log, step) => {
+    const deduplication = deduplicateBy(`key ${step}`, { ttlMs: 86_400_000 });
+    log.do(
+      addBullJobs(newBullJob(`j${step}`, { deduplication })),
+      fetchBullJob(),
+      finishBullJob(`j${step}`),
+    );
+  },
+  'BullMQ queues': (log, step) => log.do(addBullJobs(newBullJob('j', { queue: `q${step}` }))),
   'service instances': (log, step) => {
     log.renewNodes(['n0', 'n1', 'n2']);
     log.deploy(1000, `d${step}`);
@@ -90,6 +106,8 @@ for (const [kind, grow] of Object.entries(workloads)) {
       const log = createLog();
       const heapBytesBefore = heapBytes();
       for (let step = 0; estimate(log) < 8 * mebibyte; step += 1) grow(log, step);
+      // BullMQ's events have a fixed limit instead of an estimate.
+      if (kind.includes('BullMQ')) log.run({ type: 'erase' });
       const ratio = (heapBytes() - heapBytesBefore) / estimate(log);
       t.log(`heap / estimate: ${ratio.toFixed(2)}`);
       // Some estimates include memory that only a leader uses, or optional fields.

@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { type Codec, decode, encode } from '../../src/common/codec/codec.ts';
 import type { Entry } from '../../src/consensus/state/types.ts';
 import { isAuthOperation } from '../../src/machines/auth/state.ts';
 import { QueryRefused } from '../../src/machines/contract/machine.ts';
@@ -34,6 +33,7 @@ import { sampleMachine } from '../../src/simulation/models/sample-machine.ts';
 import { forEachSeed } from '../common/codec/mutate-bytes.ts';
 import { generateValue } from '../common/codec/random-reader.ts';
 import { transactCommand } from '../fixtures/commands.ts';
+import { distortWithin, pick, roundTrip } from './distort.ts';
 import { followerContext } from './machine-harness.ts';
 import { changes, conditions, type NamedCodec, operations, queries } from './runtime/generators.ts';
 import { LogHarness } from './runtime/log-harness.ts';
@@ -42,54 +42,6 @@ import { LogHarness } from './runtime/log-harness.ts';
  * An exception during apply stops every replica. Operations are applied here even if admission
  * would reject them, because logs of earlier releases can contain them.
  */
-
-const extremeNumbers = [0, 1, 10, 86_400_000, 2 ** 32, 2 ** 52, Number.MAX_SAFE_INTEGER] as const;
-const extremeStrings = [
-  '',
-  '\0',
-  '__proto__',
-  'j-9999999999999999',
-  '😀'.repeat(25),
-  ...[100, 128, 200, 768, 1024].map(length => 'x'.repeat(length)),
-  'ÿ'.repeat(1024),
-] as const;
-
-const pick = <Item>(items: readonly Item[], random: Random): Item =>
-  items[random.below(items.length)] ?? assert.fail('nothing to pick');
-
-/** Replaces one leaf with a boundary value, or repeats the elements of one list. */
-function distort(value: unknown, random: Random): unknown {
-  if (typeof value === 'string') return random.pick(extremeStrings);
-  if (typeof value === 'boolean') return !value;
-  if (typeof value !== 'object' || value === null) return random.pick(extremeNumbers);
-  const entries = Object.entries(value);
-  if (entries.length === 0 || value instanceof Uint8Array) return value;
-  const [key, child] = pick(entries, random);
-  if (!Array.isArray(value)) return { ...value, [key]: distort(child, random) };
-  return random.chance(0.2)
-    ? [...value, ...value]
-    : value.with(Number(key), distort(child, random));
-}
-
-/**
- * Encodes and decodes a value. Returns undefined if the codec rejects the value, in which case no
- * server can receive it.
- */
-function roundTrip<Value>(codec: Codec<Value>, value: Value): Value | undefined {
-  try {
-    return decode(codec, encode(codec, value));
-  } catch {
-    return undefined;
-  }
-}
-
-function distortWithin<Value>(codec: Codec<Value>, original: Value, random: Random): Value {
-  let value = original;
-  for (let attempts = random.pick([0, 0, 2, 10]); attempts > 0; attempts -= 1) {
-    value = roundTrip(codec, distort(value, random) as Value) ?? value;
-  }
-  return value;
-}
 
 const samplesByCodec = new Map<NamedCodec, object[]>();
 /**
