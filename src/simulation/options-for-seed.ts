@@ -236,9 +236,13 @@ function withJobs(options: SimulationOptions): SimulationOptions {
   if (!isEnabledForSeed) return options;
   const { workload, timings } = options;
   const ttlMs = workload.ttlMs === 0 ? timings.electionTimeoutMs : workload.ttlMs;
-  // The salt 453 was picked for the same reason.
+  // The salts 453 and 5024 were picked for the same reason.
   const hasJobExtensions = new Random(mixSeed(options.seed, 453)).chance(0.4);
-  return { ...options, workload: { ...workload, hasJobs: true, hasJobExtensions, ttlMs } };
+  const hasBullmq = new Random(mixSeed(options.seed, 5024)).chance(0.3);
+  return {
+    ...options,
+    workload: { ...workload, hasJobs: true, hasJobExtensions, hasBullmq, ttlMs },
+  };
 }
 
 /**

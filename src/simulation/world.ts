@@ -18,6 +18,7 @@ import { assertDatesFollowClock } from './faults/final-clock-step.ts';
 import { assertHashesAgree, assertRepaired } from './faults/final-hashes.ts';
 import { ForeignCluster } from './faults/foreign-cluster.ts';
 import { findLatestLeader, SimulatedOperator } from './faults/operator.ts';
+import { BullmqWorkload } from './workloads/bullmq.ts';
 import { SimulatedClient } from './workloads/client.ts';
 import { JobWorkload } from './workloads/jobs.ts';
 import { SimulatedLeaseHolder } from './workloads/lease-holder.ts';
@@ -77,7 +78,7 @@ export class World {
   readonly #watchers: readonly SimulatedWatcher[];
   readonly #pipelines: readonly SimulatedPipeline[];
   readonly #leaseHolders: readonly SimulatedLeaseHolder[];
-  readonly #jobWorkloads: readonly JobWorkload[];
+  readonly #jobWorkloads: readonly (BullmqWorkload | JobWorkload)[];
   readonly #serviceWorkloads: readonly ServiceWorkload[];
   readonly #random: Random;
   readonly #faultInjector: FaultInjector;
@@ -140,7 +141,7 @@ export class World {
     ): Instance[] =>
       Array.from({ length: count }, (_, index) => new WorkloadClass(index, this.#servers, env));
     const { watcherCount, pipelineDepth, ttlMs, holderCount } = options.workload;
-    const { hasStore, hasJobs, hasServices } = options.workload;
+    const { hasStore, hasJobs, hasBullmq, hasServices } = options.workload;
     this.#clients = createMany(options.clients.count, SimulatedClient);
     this.#extension = extension;
     this.#extraClients = extension?.createClients(this.#servers, env) ?? [];
@@ -149,7 +150,10 @@ export class World {
     this.#watchers = createMany(watcherCount, SimulatedWatcher);
     this.#storeReaders = createMany(hasStore ? 1 : 0, SimulatedStoreReader);
     this.#pipelines = createMany(pipelineDepth > 0 ? 1 : 0, SimulatedPipeline);
-    this.#jobWorkloads = createMany(hasJobs ? 1 : 0, JobWorkload);
+    this.#jobWorkloads = [
+      ...createMany(hasBullmq ? 1 : 0, BullmqWorkload),
+      ...createMany(hasJobs ? 1 : 0, JobWorkload),
+    ];
     this.#serviceWorkloads = createMany(hasServices ? 1 : 0, ServiceWorkload);
   }
 
@@ -341,9 +345,7 @@ export class World {
     await this.#assertReadable();
     await this.#assertLeasesExpire();
     await this.#assertLevelRises();
-    for (const workload of this.#jobWorkloads) {
-      await workload.drain(runUntil);
-    }
+    for (const workload of this.#jobWorkloads) await workload.drain(runUntil);
     await assertDatesFollowClock(this.#servers, this.#env, runUntil);
     await this.#assertWatchersCatchUp();
     await this.#assertForeignClusterHealthy();

@@ -1,5 +1,6 @@
 import type { JobRecord } from '../../machines/jobs/job.ts';
 import { assertInvariant } from '../core/failure.ts';
+import { getRank } from '../models/jobs-bull.ts';
 import type { JobsData } from '../models/jobs-data.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import type { ModelStep } from '../models/model-log.ts';
@@ -16,7 +17,7 @@ const isNeverClaimed = ({ state, run, sortKey, number }: JobRecord): boolean =>
   state === 'ready' && run.token === 0 && sortKey === number;
 
 const hasClaimPrecedence = (a: JobRecord, b: JobRecord): boolean =>
-  a.priority > b.priority || (a.priority === b.priority && a.number < b.number);
+  getRank(a) < getRank(b) || (getRank(a) === getRank(b) && a.number < b.number);
 
 /**
  * Checks the job queue's guarantees against the simulator's drift-free clock. These checks also
@@ -30,6 +31,8 @@ export class JobChecker {
   readonly #completionTokens = new Map<number, number>();
   /** Fencing tokens of the claims that were delivered to a worker. */
   readonly #deliveredTokens = new Set<number>();
+  /** Numbers of the completed jobs that BullMQ has retried, which may complete again. */
+  readonly #retriedJobs = new Set<number>();
   /** Numbers of all jobs ever committed. */
   readonly #committedJobs = new Set<number>();
 
@@ -52,7 +55,7 @@ export class JobChecker {
   checkCompletion(number: number, token: number): void {
     const priorToken = this.#completionTokens.get(number) ?? token;
     assertInvariant(
-      priorToken === token,
+      priorToken === token || this.#retriedJobs.has(number),
       `job ${number} is completed under the tokens ${priorToken} and ${token}`,
     );
     this.#completionTokens.set(number, token);
@@ -66,16 +69,12 @@ export class JobChecker {
     for (const job of previousJobs.values()) {
       const change: JobChange = { previous: job, current: currentJobs.get(job.number) };
       if (change.current === job) continue;
-      // A completed job's record may change to notify dependent jobs, but its attempts and result
-      // must stay the same.
-      const isRunUnchanged = change.current === undefined || change.current.run === job.run;
-      assertInvariant(
-        job.state !== 'done' || isRunUnchanged,
-        `job ${job.number} changed after it completed`,
-      );
+      this.#checkCompleted(change);
       this.#checkExpiry(change, appendedAtMs);
       const wasTakenFromWorker =
-        isLeaderTick && job.run.claim !== undefined && this.#deliveredTokens.has(job.run.token);
+        isLeaderTick &&
+        job.run.claim !== undefined &&
+        (this.#deliveredTokens.has(job.run.token) || job.bull?.lock !== undefined);
       assertInvariant(
         !wasTakenFromWorker,
         `the leader took job ${job.number} from a worker that had received it`,
@@ -83,10 +82,26 @@ export class JobChecker {
       this.#checkClaim(change, before, after);
     }
     for (const job of currentJobs.values()) {
-      if (job === previousJobs.get(job.number)) continue;
       this.#committedJobs.add(job.number);
-      this.#recordLease(job, appendedAtMs);
+      if (job.run.claim !== previousJobs.get(job.number)?.run.claim)
+        this.#recordLease(job, appendedAtMs);
     }
+  }
+
+  /** A completed job's record may change, but only a BullMQ retry changes its attempts or result. */
+  #checkCompleted({ previous, current }: JobChange): void {
+    if (previous.state !== 'done' || current === undefined) return;
+    if (current.bull !== undefined && current.sortKey !== previous.sortKey) {
+      this.#retriedJobs.add(previous.number);
+      return;
+    }
+    const { state, run } = current;
+    assertInvariant(
+      state === 'done' &&
+        run.attempts === previous.run.attempts &&
+        run.result === previous.run.result,
+      `job ${previous.number} changed after it completed`,
+    );
   }
 
   /** Checks that a claim does not expire before its lease ends, even on the fastest clock. */
@@ -94,7 +109,8 @@ export class JobChecker {
     const lastAttempt = current?.run.attempts.at(-1);
     const hasLeaseExpired =
       lastAttempt?.end === 'leaseExpired' && lastAttempt.token === previous.run.token;
-    if (!hasLeaseExpired || previous.run.claim === undefined) return;
+    const hasStalled = (current?.bull?.stallCount ?? 0) > (previous.bull?.stallCount ?? 0);
+    if (!(hasLeaseExpired || hasStalled) || previous.run.claim === undefined) return;
     const tooEarlyByMs = (this.#earliestExpiryByToken.get(previous.run.token) ?? 0) - appendedAtMs;
     assertInvariant(
       tooEarlyByMs <= 0,
@@ -118,7 +134,7 @@ export class JobChecker {
       jobWithSameClaim === undefined,
       `claim ${claim.id} was served twice: jobs ${jobWithSameClaim?.number} and ${previous.number}`,
     );
-    if (!isNeverClaimed(previous)) return;
+    if (!isNeverClaimed(previous) || claim.place !== previous.sortKey) return;
     const skippedJob = allJobs.find(
       job =>
         job.queue === previous.queue &&
@@ -143,6 +159,7 @@ export class JobChecker {
   /** Checks that every job with an acknowledged completion is still done or was deleted. */
   check(draft: ModelDraft): void {
     for (const [number, token] of this.#completionTokens) {
+      if (this.#retriedJobs.has(number)) continue;
       const job = getJobs(draft).get(number);
       const isStillDone = job === undefined || (job.state === 'done' && job.run.token === token);
       assertInvariant(

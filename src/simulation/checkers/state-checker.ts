@@ -2,8 +2,10 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { JournalEntry } from '../../host/core/journal-reader.ts';
 import type { ConsistencyOptions, ReadGuarantee } from '../../host/core/read-barrier.ts';
+import { type BullmqState, bullmqSlot } from '../../machines/bullmq/state.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import type { JobsState } from '../../machines/jobs/state.ts';
+import type { States } from '../../machines/contract/draft.ts';
+import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { omitClockFields, toCanonicalJson } from '../models/canonical.ts';
 import { getJournalData } from '../models/journal-model.ts';
@@ -12,6 +14,7 @@ import { getLeases } from '../models/leases-model.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import { ModelLog, type ModelStep, serializeResults } from '../models/model-log.ts';
 import { runModelQuery } from '../models/model-transaction.ts';
+import { findBullmqMismatch, findBullmqViolation } from './bullmq-checker.ts';
 import { ClockChecker } from './clock-checker.ts';
 import { JobChecker } from './job-checker.ts';
 import { findJobTableMismatch } from './job-table-checker.ts';
@@ -191,14 +194,19 @@ export class StateChecker {
     assertInvariant(actual === expected, `${description} returned ${actual}, expected ${expected}`);
   }
 
-  /** Checks a server's job table against the model at the same log index. */
-  checkJobs(serverName: string, jobs: JobsState, index: number): void {
+  /** Checks a server's jobs against the models at the same log index. */
+  checkJobs(serverName: string, states: States, index: number): void {
     const state = this.#modelLog.at(index);
     assertInvariant(
       state !== undefined,
       `${serverName} has applied entry ${index}, which was never committed`,
     );
-    const mismatch = findJobTableMismatch(jobs, state);
+    const jobs = states[jobsSlot.name] as JobsState;
+    const bullmq = states[bullmqSlot.name] as BullmqState;
+    const mismatch =
+      findJobTableMismatch(jobs, state) ??
+      findBullmqMismatch(bullmq, state) ??
+      findBullmqViolation(bullmq, jobs);
     assertInvariant(
       mismatch === undefined,
       `the job table of ${serverName} is wrong at index ${index}: ${mismatch}`,

@@ -12,7 +12,7 @@ import {
 import { type CreatedHost, createHost } from '../../host/create-host.ts';
 import type { QueryReply } from '../../host/queries.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import { defaultJobsMaxBytes, type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import { defaultJobsMaxBytes } from '../../machines/jobs/state.ts';
 import { defaultHistoryLimits } from '../../machines/kv/state.ts';
 import { isStale } from '../../machines/runtime/machine-calls.ts';
 import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
@@ -119,11 +119,10 @@ export class SimulatedProcess implements ProcessLifetime {
     return this.#options.disk.archive;
   }
 
-  /** Checks this server's job table against the reference model. */
+  /** Checks this server's jobs against the reference models. */
   checkJobs(): void {
     const { states, appliedIndex } = this.host.applyLoop.state;
-    const jobs = states[jobsSlot.name] as JobsState;
-    this.#options.env.checker.stateChecker.checkJobs(this.#options.id, jobs, appliedIndex);
+    this.#options.env.checker.stateChecker.checkJobs(this.#options.id, states, appliedIndex);
   }
 
   checkDivergence(): void {

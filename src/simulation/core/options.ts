@@ -105,6 +105,8 @@ export type Workload = {
   readonly hasJobs: boolean;
   /** Whether the job producer also deduplicates, logs and deletes jobs. */
   readonly hasJobExtensions?: boolean;
+  /** Whether BullMQ's clients share the queues of the job producers and workers. */
+  readonly hasBullmq?: boolean;
   /** Whether to deploy services, with one agent per server. */
   readonly hasServices: boolean;
 };

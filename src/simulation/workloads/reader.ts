@@ -4,6 +4,7 @@ import type { KeyReadResult } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { getWorkloadLevel } from '../core/options.ts';
 import { mixSeed, Random } from '../core/random.ts';
+import { randomBullmqQuery } from '../models/bullmq-generators.ts';
 import { getRevision } from '../models/keys-data.ts';
 import { randomKey } from './key-write.ts';
 import { randomQuery } from './random-transaction.ts';
@@ -57,7 +58,10 @@ export class SimulatedReader {
     const { stateChecker, committedCount } = checker;
     const { ttlMs } = options.workload;
     const context = { holder: 'reader', value: 'v', ttlMs, draft: stateChecker.latest };
-    const { name, query } = randomQuery(this.#queryRandom, context, getWorkloadLevel(options));
+    const { name, query } =
+      options.workload.hasBullmq && this.#queryRandom.chance(0.5)
+        ? randomBullmqQuery(this.#queryRandom, context)
+        : randomQuery(this.#queryRandom, context, getWorkloadLevel(options));
     const minIndex = this.#queryRandom.chance(0.3)
       ? this.#queryRandom.below(committedCount + 1)
       : 0;
