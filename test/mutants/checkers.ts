@@ -37,6 +37,7 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
   keys: 'machines',
   etcd: 'etcd',
   jobs: 'machines',
+  bullmq: 'machines',
   services: 'machines',
   agentAccess: 'agentAccess',
   discovery: 'discovery',

@@ -23,6 +23,7 @@ export type Mutant = {
     | 'keys'
     | 'etcd'
     | 'jobs'
+    | 'bullmq'
     | 'services'
     | 'fleet'
     | 'textFiles'

@@ -3,6 +3,7 @@ import { agentAccessMutants } from './agent-access-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
 import { authMutants } from './auth-mutants.ts';
 import { backupMutants } from './backup-mutants.ts';
+import { bullmqMutants } from './bullmq-mutants.ts';
 import { clockMutants } from './clock-mutants.ts';
 import { coreMutants } from './core-mutants.ts';
 import { credentialMutants } from './credential-mutants.ts';
@@ -57,6 +58,7 @@ export const mutants: readonly Mutant[] = [
   ...hostMutants,
   ...identityMutants,
   ...jobMutants,
+  ...bullmqMutants,
   ...keyMutants,
   ...etcdMutants,
   ...etcdAuthMutants,

@@ -3,6 +3,9 @@ import { administrationCases } from '../../machines/auth/administration-cases.ts
 import { enforcementCases } from '../../machines/auth/enforcement-cases.ts';
 import { passwordCases } from '../../machines/auth/password-cases.ts';
 import { permissionCases } from '../../machines/auth/permission-cases.ts';
+import { bullmqCases } from '../../machines/bullmq/bullmq-cases.ts';
+import { checkBullmq } from '../../machines/bullmq/bullmq-check.ts';
+import { robustnessCases } from '../../machines/bullmq/robustness-cases.ts';
 import { customCases } from '../../machines/custom/custom-cases.ts';
 import { checkDrafts } from '../../machines/custom/draft-check.ts';
 import { patchCases } from '../../machines/custom/patch-cases.ts';
@@ -101,6 +104,12 @@ export const checkers: readonly Checker[] = [
   { name: 'aborted transactions', focus: 'keys', run: () => checkAborts(300) },
   { name: 'restored keys', focus: 'keys', run: () => checkRestores(300) },
   { name: 'large job batches', focus: 'jobs', cases: () => jobsCases },
+  { name: 'BullMQ rules', focus: 'bullmq', cases: () => [...bullmqCases, ...robustnessCases] },
+  {
+    name: 'BullMQ model',
+    focus: 'bullmq',
+    cases: () => numberedCases('seed', 100, seed => checkBullmq(1, seed)),
+  },
   { name: 'jobs model', focus: 'jobs', run: () => checkJobs(100) },
   {
     ...{ name: 'services under uneven load', focus: 'services' },

@@ -1,0 +1,188 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+/** Defines a mutant of one file under `src/machines`. */
+const define = (name: string, file: string, from: string, to: string): Mutant =>
+  withFocus('bullmq')(`BullMQ: ${name}`, inFile(`machines/${file}.ts`, from, to));
+
+const lockMutants: readonly Mutant[] = [
+  define(
+    'any token unlocks a job',
+    'bullmq/fetch',
+    '? codes.ok : codes.wrongLock',
+    '? codes.ok : codes.ok',
+  ),
+  define('an expired lock still holds', 'bullmq/fetch', ' && claim.leaseEndsAtMs > nowMs', ''),
+  define(
+    'a job is recovered while its lock holds',
+    'bullmq/fetch',
+    ' && leaseEndsAtMs <= draft.at.nowMs',
+    '',
+  ),
+  define(
+    'a locked job is removed',
+    'bullmq/remove-operation',
+    'isLocked(job, draft.at.nowMs) || ',
+    '',
+  ),
+  define(
+    'readers get the token of a lock',
+    'bullmq/job-view',
+    '{ ...getBullFields(table, job), lock: undefined }',
+    'getBullFields(table, job)',
+  ),
+  define(
+    'a stalled job is retried without limit',
+    'jobs/bull-lifecycle',
+    'stallCount > stallsMax &&',
+    'false &&',
+  ),
+  define(
+    'a worker exceeds its rate limit',
+    'bullmq/rate-limit',
+    'window.count >= rate.count',
+    'window.count > rate.count',
+  ),
+  define(
+    "claims of our own API do not count in BullMQ's rate window",
+    'bullmq/follow',
+    '    countNativeClaim(draft, after.queue);\n',
+    '',
+  ),
+  define(
+    'a delayed job runs early',
+    'jobs/bull-lifecycle',
+    'delayed && delayed.startsAtMs <= atMs ?',
+    'delayed ?',
+  ),
+];
+
+const flowMutants: readonly Mutant[] = [
+  define(
+    'a parent runs after its first child',
+    'bullmq/children',
+    "if (!hasChildren(draft, parent, 'unprocessed')) releaseParent",
+    'releaseParent',
+  ),
+  define(
+    'a parent completes before a child that was added while it ran',
+    'bullmq/move',
+    "to.type === 'completed' && hasChildren(draft, job, 'unprocessed')",
+    'false',
+  ),
+  define(
+    'a worker of our own API runs a parent that must fail',
+    'jobs/worker-operations',
+    'if (!failIfDeferred(draft, job)) ',
+    '',
+  ),
+  define(
+    'the links of a removed parent stay',
+    'bullmq/removal',
+    '  forgetChildren(draft, job);\n',
+    '',
+  ),
+  define(
+    'retention removes a finished job that another job needs',
+    'bullmq/removal',
+    'if (!hasDependents(draft, job)) dropJob',
+    'dropJob',
+  ),
+  define(
+    'retention removes an older job that another job needs',
+    'bullmq/removal',
+    ' || hasDependents(draft, oldest)',
+    '',
+  ),
+  define(
+    'retention removes a child before its parent has the result',
+    'bullmq/removal',
+    '    if (oldest.sortKey > job.sortKey) return;\n',
+    '',
+  ),
+  define(
+    'a duplicate replaces a job that another job needs',
+    'bullmq/add',
+    ' && !hasDependents(draft, delayedHolder)',
+    '',
+  ),
+];
+
+const duplicateMutants: readonly Mutant[] = [
+  define(
+    'a job with a taken ID is added again',
+    'bullmq/add',
+    'if (existingJob !== undefined)',
+    'if (false)',
+  ),
+  define(
+    'a generated ID can be taken',
+    'bullmq/placement',
+    'while (getJob(draft, { queue, id: String(lastId) }) !== undefined) lastId += 1;',
+    '',
+  ),
+  define(
+    'a job does not take its deduplication key',
+    'bullmq/add',
+    'if (key === undefined) {\n    takeKey(draft, request, id);',
+    'if (key === undefined) {',
+  ),
+  define(
+    'a finished job keeps its deduplication key',
+    'bullmq/follow',
+    '  passOnKey(draft, job, atMs);\n',
+    '',
+  ),
+  define(
+    'an unrelated job counts as the holder of a key',
+    'bullmq/deduplication',
+    'job?.bull?.spec.deduplicationId === key.id ? job : undefined',
+    'job',
+  ),
+  define(
+    'a repeated request advances a scheduler twice',
+    'bullmq/schedulers',
+    ' || startedId !== toScheduledJobId(ref.id, scheduler.nextAtMs)',
+    '',
+  ),
+  define(
+    'the leader advances a scheduler that a worker will advance',
+    'bullmq/schedulers',
+    'unattended.has(toRefKey(ref)) ?',
+    'true ?',
+  ),
+];
+
+const boundaryMutants: readonly Mutant[] = [
+  define(
+    "a child needs no grant on its parent's queue",
+    'bullmq/add',
+    '(parent ? [queue, parent.queue] : queue)',
+    'queue',
+  ),
+  define(
+    "removing a flow needs no grant on its children's queues",
+    'bullmq/remove-operation',
+    "      needsQueues('manage', queues, needs.hiddenQueue),\n",
+    '',
+  ),
+  define(
+    'erase keeps the event stream',
+    'runtime/erase',
+    'emptyStream(bullmq.stream.events.end)',
+    'bullmq.stream',
+  ),
+  define(
+    'a restored cluster reissues job IDs',
+    'bullmq/machine',
+    'Math.max(record.lastId, floor)',
+    'record.lastId',
+  ),
+];
+
+/** Mutants of the state machine behind the BullMQ backend. */
+export const bullmqMutants: readonly Mutant[] = [
+  ...lockMutants,
+  ...flowMutants,
+  ...duplicateMutants,
+  ...boundaryMutants,
+];
