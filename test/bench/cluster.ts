@@ -1,5 +1,6 @@
 import { exitWithError } from '../../src/cli/support/fail.ts';
 import { benchZones } from '../zones/run.ts';
+import { benchBullMq } from './bullmq.ts';
 import { benchLatency } from './comparison/latency.ts';
 import { benchRegression } from './comparison/regression.ts';
 import { benchFailover } from './failover.ts';
@@ -17,6 +18,7 @@ import { benchSimulatedScale } from './simulated-scale.ts';
  */
 
 const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>> = {
+  bullmq: benchBullMq,
   failover: benchFailover,
   jobs: benchJobs,
   latency: benchLatency,

@@ -50,7 +50,11 @@ function parseOptions(
 }
 
 /** Measures the rows, and updates `results/NAME` after each. A failed row sets the exit code. */
-export async function runGroups(name: string, { runs, groups }: Selection): Promise<void> {
+export async function runGroups(
+  name: string,
+  { runs, groups }: Selection,
+  render = renderReport,
+): Promise<void> {
   const folder = join('results', name);
   mkdirSync(folder, { recursive: true });
   const delays = await measureDelays();
@@ -63,7 +67,7 @@ export async function runGroups(name: string, { runs, groups }: Selection): Prom
     writeFileSync(join(folder, 'results.json'), `${JSON.stringify({ command, results })}\n`);
   };
   for (const group of groups) await runGroup(group, runs, onResult);
-  writeFileSync(join(folder, 'report.md'), renderReport({ name, command, runs, delays, results }));
+  writeFileSync(join(folder, 'report.md'), render({ name, command, runs, delays, results }));
   console.log(join(folder, 'report.md'));
 }
 
