@@ -3,7 +3,12 @@ import { count, enumeration, fields, list, optional } from '../../common/codec/c
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { needs } from '../contract/permission.ts';
-import { bullIdCodec, bullNameCodec, estimateBullBytes } from '../jobs/bull-fields.ts';
+import {
+  bullIdCodec,
+  bullNameCodec,
+  bullOverheadBytes,
+  estimateBullBytes,
+} from '../jobs/bull-fields.ts';
 import { promoteDueJobs, stallJob } from '../jobs/bull-lifecycle.ts';
 import { getClaimCapacity, getQueueSettings } from '../jobs/configure.ts';
 import {
@@ -100,7 +105,9 @@ function claimJob(draft: Draft, job: JobRecord, request: FetchRequest, atMs: num
   assignJob(draft, locked, { id: `bullmq-${job.number}`, worker, leaseMs });
   followJobChanges(draft);
   const view = toJobView(table, table.get(job.number) ?? locked);
-  const bytes = estimateBullBytes(view.bull) + job.payload.length + (view.progress?.length ?? 0);
+  // The limit is on user data, so the memory that the stored record takes does not count.
+  const textBytes = estimateBullBytes(view.bull) - bullOverheadBytes;
+  const bytes = textBytes + job.payload.length + (view.progress?.length ?? 0);
   const fits = draft.resultBytes + bytes <= resultBudgetBytes;
   if (fits) draft.addResultBytes(bytes);
   const cursor = getCursor(draft);

@@ -92,7 +92,7 @@ export const bullFieldsCodec = fields({
 });
 export type BullFields = ValueOf<typeof bullFieldsCodec>;
 
-const bullOverheadBytes = 450;
+export const bullOverheadBytes = 450;
 
 export const estimateBullBytes = (bull: BullFields): number => {
   const { id, name, options, parent, scheduler, deduplicationId } = bull.spec;
