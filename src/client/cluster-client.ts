@@ -238,7 +238,7 @@ export class ClusterClient {
 
   /** Watches a state machine. Each change is delivered once and in order, even across failover. */
   watch<Name extends WatchName>(
-    watch: Omit<WatchOptions<Name>, 'directory' | 'token'>,
+    watch: Omit<WatchOptions<Name>, 'directory' | 'token' | 'firstServerId'>,
   ): ClusterWatch<Name> {
     this.#argumentChecks?.watch(watch);
     const { onEnd = error => process.emitWarning(error) } = watch;
@@ -246,6 +246,8 @@ export class ClusterClient {
       ...watch,
       onEnd,
       token: this.#forwardedToken,
+      // These events wake workers, and a follower learns of a commit one message later.
+      firstServerId: watch.machine === 'bullmq' ? this.leader : undefined,
       directory: this.#selectedLink.directory,
     });
   }

@@ -1,6 +1,7 @@
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { z } from 'zod';
+import { EventPoller } from '../api/bullmq/event-poller.ts';
 import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
 import { createCheckedClient, listSeedServers } from '../client/create-client.ts';
 import { JobClaims } from '../client/jobs/claims.ts';
@@ -264,6 +265,7 @@ function createContext(options: GatewayOptions, client: ClusterClient): GatewayC
     denials: new DenialLog(line => options.onWarning?.(line)),
     slowRequests,
     watches,
+    eventPoller: new EventPoller(),
     streams,
     lockWaiters,
     claims,

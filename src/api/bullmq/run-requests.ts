@@ -8,13 +8,7 @@ import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { validateInput } from '../core/validate.ts';
 import { boundedNameSchema } from '../jobs/job-fields.ts';
-import {
-  type BullOperation,
-  type BullQuery,
-  type EventPage,
-  type EventPoll,
-  pollMaxMs,
-} from './requests.ts';
+import { type BullOperation, type BullQuery, pollMaxMs } from './requests.ts';
 
 /* Runs the BullMQ backend's requests, in a gateway or in a client that uses gRPC. */
 
@@ -79,47 +73,3 @@ export const eventPollSchema = z.strictObject({
   waitMs: z.int().min(0).max(pollMaxMs),
   names: z.array(z.string()).max(20).optional(),
 });
-
-/** Resolves with the first matching events, or without any after `waitMs` or once `signal` aborts. */
-export function pollEvents(
-  client: Pick<ClusterClient, 'watch'>,
-  { queue, after, waitMs, names }: EventPoll,
-  signal: AbortSignal,
-): Promise<EventPage> {
-  return new Promise((resolve, reject) => {
-    let through = after;
-    const close = (): void => {
-      watch.close();
-      clearTimeout(timer);
-      signal.removeEventListener('abort', giveUp);
-    };
-    const end = (page: EventPage): void => {
-      close();
-      resolve(page);
-    };
-    const giveUp = (): void => end({ events: [], through, isCompacted: false });
-    const watch = client.watch({
-      machine: 'bullmq',
-      filter: { queue },
-      after,
-      onChanges(changes, cursor) {
-        through = Math.max(through, cursor);
-        const events = changes.flatMap(({ cursor, atMs, fields }) => {
-          if (names === undefined) return { cursor, atMs, fields };
-          const [, name = ''] = fields;
-          const kept = name === 'delayed' ? fields : fields.slice(0, 2);
-          return names.includes(name) ? { cursor, atMs, fields: kept } : [];
-        });
-        if (events.length > 0) end({ events, through, isCompacted: false });
-      },
-      onEnd(error) {
-        close();
-        if (error.oldest === undefined) reject(error);
-        else resolve({ events: [], through: error.oldest, isCompacted: true });
-      },
-    });
-    const timer = setTimeout(giveUp, waitMs);
-    signal.addEventListener('abort', giveUp);
-    if (signal.aborted) giveUp();
-  });
-}

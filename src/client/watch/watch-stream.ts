@@ -15,6 +15,8 @@ export type WatchSpec<Name extends WatchName> = {
   /** The state machine to watch: `keys`, `journal`, `jobs` or `services`. */
   readonly machine: Name;
   readonly token?: ForwardedToken;
+  /** The server to try first. By default a random one, which spreads the load. */
+  readonly firstServerId?: string | undefined;
   /** Selects the changes to deliver. */
   readonly filter: WatchFilter<Name>;
   /** The watch delivers the changes after this revision. Required. */
@@ -71,7 +73,10 @@ export class GrpcWatchStream<Name extends WatchName> {
   constructor(options: StreamOptions<Name>) {
     this.#options = options;
     this.#deliveredRevision = options.after;
-    this.#serverIndex = Math.floor(Math.random() * options.directory.connections.length);
+    const { connections } = options.directory;
+    const firstIndex = connections.findIndex(({ id }) => id === options.firstServerId);
+    this.#serverIndex =
+      firstIndex >= 0 ? firstIndex : Math.floor(Math.random() * connections.length);
     // Without the cluster ID, a server of another cluster with the same name could serve the watch.
     options.directory.identify().then(
       () => {

@@ -1,11 +1,6 @@
 import { z } from 'zod';
 import { operationsPerRequestMax, queriesPerRequestMax } from '../../api/bullmq/requests.ts';
-import {
-  eventPollSchema,
-  parseOperations,
-  pollEvents,
-  runQueries,
-} from '../../api/bullmq/run-requests.ts';
+import { eventPollSchema, parseOperations, runQueries } from '../../api/bullmq/run-requests.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
@@ -49,8 +44,8 @@ export const bullmqRoutes: readonly Route[] = [
     path: '/v1/bullmq/events',
     permission: 'queues:read',
     body: jsonBody(eventPollSchema, '{"queue":"mail","after":0,"waitMs":0}'),
-    async handle(ctx, { client }, { body }) {
-      ctx.body = await pollEvents(client, body, disconnectSignal(ctx, body.waitMs));
+    async handle(ctx, { client, eventPoller }, { body }) {
+      ctx.body = await eventPoller.poll(client, body, disconnectSignal(ctx, body.waitMs));
     },
   }),
 ];

@@ -1,3 +1,4 @@
+import type { EventPoller } from '../../api/bullmq/event-poller.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { JobClaims } from '../../client/jobs/claims.ts';
 import type { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
@@ -37,6 +38,7 @@ export type GatewayContext = {
   readonly denials: DenialLog;
   readonly slowRequests: SlowRequestLog;
   readonly watches: WatchHub;
+  readonly eventPoller: EventPoller;
   readonly streams: StreamLimiter;
   /** Requests waiting for a lock at this gateway. */
   readonly lockWaiters: LockWaiters;

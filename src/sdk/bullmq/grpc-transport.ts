@@ -1,5 +1,6 @@
+import { EventPoller } from '../../api/bullmq/event-poller.ts';
 import type { EventPage, EventPoll } from '../../api/bullmq/requests.ts';
-import { parseOperations, pollEvents, runQueries } from '../../api/bullmq/run-requests.ts';
+import { parseOperations, runQueries } from '../../api/bullmq/run-requests.ts';
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
 import type { Attempt } from '../session/attempt.ts';
@@ -13,6 +14,7 @@ export class GrpcBullTransport implements BullTransport {
   readonly concurrencyMax = Number.POSITIVE_INFINITY;
   readonly retriesItself = true;
   readonly #cluster: ClusterClient;
+  readonly #poller = new EventPoller();
 
   constructor(cluster: ClusterClient) {
     this.#cluster = uncheckedClient(cluster);
@@ -30,7 +32,7 @@ export class GrpcBullTransport implements BullTransport {
   }
 
   poll(poll: EventPoll, { signal }: Attempt): Promise<EventPage> {
-    return pollEvents(this.#cluster, poll, signal);
+    return this.#poller.poll(this.#cluster, poll, signal);
   }
 
   /** The client belongs to the caller. */

@@ -1,0 +1,148 @@
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import type { ClusterError } from '../../common/errors/cluster-error.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
+import type { EventPage, EventPoll } from './requests.ts';
+
+type Events = EventPage['events'];
+export type WatchingClient = Pick<ClusterClient, 'token'> & {
+  watch(options: Parameters<typeof ClusterClient.prototype.watch<'bullmq'>>[0]): { close(): void };
+};
+
+/** A watch that no poll uses is closed beyond any of these limits. The next poll opens another. */
+const idleMaxMs = 1000;
+const idleWatchesMax = 256;
+const bufferMaxLength = 256 * 1024;
+
+/**
+ * Answers long polls for events. A poll leaves its watch open for the next one, because opening a
+ * watch costs more than the write that ends the poll.
+ */
+export class EventPoller {
+  readonly #idleWatches = new Map<EventWatch, NodeJS.Timeout>();
+
+  /** Resolves with the first matching events, or without any after `waitMs` or once `signal` aborts. */
+  async poll(client: WatchingClient, poll: EventPoll, signal: AbortSignal): Promise<EventPage> {
+    const watch = this.#takeWatch(client, poll) ?? new EventWatch(client, poll);
+    try {
+      return await watch.read(poll, signal);
+    } finally {
+      if (signal.aborted || this.#idleWatches.size >= idleWatchesMax) watch.close();
+      if (watch.isOpen) this.#keepWatch(watch);
+    }
+  }
+
+  #keepWatch(watch: EventWatch): void {
+    const close = (): void => {
+      this.#idleWatches.delete(watch);
+      watch.close();
+    };
+    this.#idleWatches.set(watch, realTimers.setTimeout(close, idleMaxMs).unref());
+  }
+
+  /** Takes the idle watch that is closest to the poll's cursor without being past it. */
+  #takeWatch({ token }: WatchingClient, { queue, after }: EventPoll): EventWatch | undefined {
+    let best: EventWatch | undefined;
+    for (const watch of this.#idleWatches.keys()) {
+      // The server has authorized the watch only for the token that opened it.
+      const fits = watch.isOpen && watch.token === token && watch.queue === queue;
+      if (fits && watch.readCursor <= after && watch.readCursor > (best?.readCursor ?? -1))
+        best = watch;
+    }
+    if (best === undefined) return undefined;
+    realTimers.clearTimeout(this.#idleWatches.get(best));
+    this.#idleWatches.delete(best);
+    return best;
+  }
+}
+
+/** A watch on the events of a queue, which one poll at a time reads. */
+class EventWatch {
+  readonly token: string | undefined;
+  readonly queue: string;
+  isOpen = true;
+  /** The buffer holds all events after this cursor, up to `#through`. */
+  readCursor: number;
+  #through: number;
+  #buffer: Events[] = [];
+  #bufferLength = 0;
+  #reader: { onEvents(): void; onEnd(error: ClusterError): void } | undefined;
+  readonly #watch: { close(): void };
+
+  constructor(client: WatchingClient, { queue, after }: EventPoll) {
+    this.token = client.token;
+    this.queue = queue;
+    this.readCursor = after;
+    this.#through = after;
+    this.#watch = client.watch({
+      machine: 'bullmq',
+      filter: { queue },
+      after,
+      onChanges: (events, through) => this.#receive(events, through),
+      onEnd: error => {
+        this.close();
+        this.#reader?.onEnd(error);
+      },
+    });
+  }
+
+  read(poll: EventPoll, signal: AbortSignal): Promise<EventPage> {
+    return new Promise((resolve, reject) => {
+      const stop = (): void => {
+        this.#reader = undefined;
+        realTimers.clearTimeout(timer);
+        signal.removeEventListener('abort', giveUp);
+      };
+      const end = (events: Events): void => {
+        stop();
+        resolve({ events, through: Math.max(poll.after, this.#through), isCompacted: false });
+      };
+      const giveUp = (): void => end([]);
+      const timer = realTimers.setTimeout(giveUp, poll.waitMs);
+      signal.addEventListener('abort', giveUp);
+      this.#reader = {
+        onEvents: () => {
+          const events = selectEvents(this.#takeEvents(), poll);
+          if (events.length > 0 || signal.aborted) end(events);
+        },
+        onEnd: error => {
+          stop();
+          if (error.oldest === undefined) reject(error);
+          // A watch that lagged behind the poll may have lost only events that the poll skips.
+          else if (error.oldest <= poll.after) end([]);
+          else resolve({ events: [], through: error.oldest, isCompacted: true });
+        },
+      };
+      this.#reader.onEvents();
+    });
+  }
+
+  close(): void {
+    this.isOpen = false;
+    this.#buffer = [];
+    this.#watch.close();
+  }
+
+  #receive(events: Events, through: number): void {
+    this.#through = Math.max(this.#through, through);
+    if (events.length > 0) this.#buffer.push(events);
+    this.#reader?.onEvents();
+    if (this.#buffer.length === 0) return;
+    for (const { fields } of events) for (const field of fields) this.#bufferLength += field.length;
+    if (this.#bufferLength > bufferMaxLength) this.close();
+  }
+
+  #takeEvents(): Events {
+    this.readCursor = this.#through;
+    this.#bufferLength = 0;
+    return this.#buffer.splice(0).flat();
+  }
+}
+
+const selectEvents = (events: Events, { after, names }: EventPoll): Events =>
+  events.flatMap(({ cursor, atMs, fields }) => {
+    if (cursor <= after) return [];
+    if (names === undefined) return { cursor, atMs, fields };
+    const [, name = ''] = fields;
+    const kept = name === 'delayed' ? fields : fields.slice(0, 2);
+    return names.includes(name) ? { cursor, atMs, fields: kept } : [];
+  });
