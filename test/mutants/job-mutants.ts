@@ -311,7 +311,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: a worker prefetches from a rate-limited queue',
-    inFile('sdk/jobs/worker/queue-limits.ts', 'queue.rate === null && ', ''),
+    inFile('sdk/jobs/worker/queue-limits.ts', 'queue.rate === null &&', ''),
   ),
   mutant(
     'claims join a client entry below feature level 13',

@@ -1,3 +1,4 @@
+import type { NotedJob } from '../../client/read/job-notes.ts';
 import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
@@ -5,12 +6,13 @@ import { type Attempt, getJobId } from '../../machines/jobs/job.ts';
 import { dateMaxMs } from '../../machines/runtime/input-rules.ts';
 import type { ClaimedJob, QueryResult } from '../../machines/runtime/registry.ts';
 import type { AddResult } from './add-operation.ts';
+import { parseErrorDetails, toTraceBody } from './job-notes.ts';
 import { toRetryPolicyBody } from './retry-policy.ts';
 
 /* Response bodies for jobs. Payloads, progress and results keep their original JSON bytes. */
 
-type ListedJob = QueryResult<'jobs.list'>['jobs'][number];
-type JobDetails = NonNullable<QueryResult<'jobs.get'>['found']>;
+type ListedJob = QueryResult<'jobs.list'>['jobs'][number] & NotedJob;
+type JobDetails = NonNullable<QueryResult<'jobs.get'>['found']> & NotedJob;
 
 /**
  * Formats a Unix time in milliseconds as an ISO date, capped at year 9999. Releases up to 0.3.0
@@ -33,6 +35,7 @@ export const toJobSummary = (job: ListedJob) => ({
   starts_at: job.startsAtMs === undefined ? null : formatDate(job.startsAtMs),
   due_in_ms: job.dueInMs ?? null,
   payload_bytes: job.payloadBytes,
+  ...(job.notes?.lastFailure && { last_failure: job.notes.lastFailure }),
 });
 
 /** A job in the response of `GET /v1/jobs`. */
@@ -44,7 +47,11 @@ const toJobDetails = ({ rules, run, after, ...job }: JobDetails) => ({
   lease_ms: run.claim?.leaseMs ?? rules.leaseMs,
   after: after.map(toParentBody),
   token: run.claim === undefined ? null : run.token,
-  attempts: run.attempts.map(toAttemptBody),
+  attempts: run.attempts.map(attempt => ({
+    ...toAttemptBody(attempt),
+    ...parseErrorDetails(job.notes?.errors.find(({ token }) => token === attempt.token)?.details),
+  })),
+  ...toTraceBody(job.notes?.trace),
 });
 
 /** Serializes all details of a job to JSON. */
@@ -87,7 +94,7 @@ const toAttemptBody = ({ token, worker, startedAtMs, endedAtMs, end, error }: At
  * Returns the fields of a claimed job that are sent to the worker. The payload and progress are
  * left out, because they are appended as raw JSON.
  */
-export const toClaimedJob = (job: ClaimedJob) => ({
+export const toClaimedJob = (job: ClaimedJob & NotedJob) => ({
   id: getJobId(job),
   token: job.run.token,
   queue: job.queue,
@@ -99,6 +106,7 @@ export const toClaimedJob = (job: ClaimedJob) => ({
   lease_ms: job.run.claim?.leaseMs ?? job.rules.leaseMs,
   timeout_ms: job.rules.timeoutMs ?? null,
   added_at: formatDate(job.addedAtMs),
+  ...toTraceBody(job.notes?.trace),
 });
 
 export const serializeClaimedJob = (job: ClaimedJob): string =>

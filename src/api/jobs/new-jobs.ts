@@ -18,6 +18,7 @@ import {
   millisecondsSchema,
   queueNameSchema,
 } from './job-fields.ts';
+import { traceSchema } from './job-notes.ts';
 import { retryPolicyFields, toRetryPolicy } from './retry-policy.ts';
 
 /* Validates new jobs, whether they are added directly, by a schedule or in a transaction. */
@@ -46,6 +47,7 @@ const newJobSchema = z
       .optional(),
     ifDead: z.enum(['wait', 'cancel', 'run']).optional(),
     deduplication: deduplicationSchema.optional(),
+    trace: traceSchema.optional(),
   })
   .refine(({ delayMs, runAt }) => delayMs === undefined || runAt === undefined, {
     path: ['runAt'],
@@ -130,6 +132,7 @@ export function toNewJob(body: NewJobBody, readPayload: PayloadReader, label = '
   }
   return {
     name: id,
+    trace: body.trace && JSON.stringify(body.trace),
     deduplication: deduplication && toDeduplication(deduplication),
     delayMs: body.delayMs ?? deduplication?.debounceMs ?? 0,
     startsAtMs: body.runAt ?? 0,

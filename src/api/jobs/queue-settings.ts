@@ -2,6 +2,8 @@ import { z } from 'zod';
 import { defaultRetainedCounts } from '../../machines/jobs/lifecycle.ts';
 import { retainedJobsMax } from '../../machines/runtime/input-rules.ts';
 import type { Operation, QueryResult } from '../../machines/runtime/registry.ts';
+import type { Transaction } from '../../machines/runtime/transaction.ts';
+import type { GroupRules } from './group-rules.ts';
 import { integerBetween, millisecondsSchema } from './job-fields.ts';
 import { retryPolicyFields, toRetryPolicy, toRetryPolicyBody } from './retry-policy.ts';
 
@@ -16,14 +18,19 @@ const keepSchema = z.strictObject({
   expired: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.expired),
 });
 
+const rateSchema = z.strictObject({
+  count: integerBetween(1, settingValueMax),
+  perMs: millisecondsSchema(1),
+});
+
 export const queueSettingsSchema = z
   .strictObject({
     paused: z.boolean({ error: 'expected true or false' }).nullish(),
     concurrency: integerBetween(1, settingValueMax).nullish(),
     groupConcurrency: integerBetween(1, settingValueMax).nullish(),
-    rate: z
-      .strictObject({ count: integerBetween(1, settingValueMax), perMs: millisecondsSchema(1) })
-      .nullish(),
+    groupOrdered: z.boolean({ error: 'expected true or false' }).nullish(),
+    rate: rateSchema.nullish(),
+    groupRate: rateSchema.nullish(),
     maxJobs: integerBetween(1, settingValueMax).nullish(),
     keep: keepSchema.nullish(),
     keepMs: millisecondsSchema(1).nullish(),
@@ -33,6 +40,7 @@ export const queueSettingsSchema = z
 type Settings = z.output<typeof queueSettingsSchema>;
 /** Queue settings to change. `null` resets a setting; omitted settings are unchanged. */
 export type QueueSettingsInput = z.input<typeof queueSettingsSchema>;
+type PlainSetting = Exclude<keyof Settings, 'groupOrdered' | 'groupRate'>;
 type ConfigureOperation = Extract<Operation, { readonly op: 'jobs.configure' }>;
 
 /** Maps each API setting to its fields in the `jobs.configure` operation. */
@@ -45,10 +53,24 @@ const operationFieldsBySetting = {
   keep: ['keep'],
   keepMs: ['keepMs'],
   defaults: ['priority', 'rules'],
-} as const satisfies Readonly<Record<keyof Settings, ConfigureOperation['unset']>>;
+} as const satisfies Readonly<Record<PlainSetting, ConfigureOperation['unset']>>;
 
-/** Builds the operation. Null settings are reset, and omitted settings are unchanged. */
-export function toConfigureOperation(queue: string, body: Settings): ConfigureOperation {
+/**
+ * Builds the transaction. Null settings are reset, and omitted settings are unchanged. Only the group
+ * rules need feature level 13.
+ */
+export function toConfigureTransaction(queue: string, body: Settings): Transaction {
+  const { groupOrdered, groupRate } = body;
+  const success: Operation[] = [toConfigureOperation(queue, body)];
+  if (groupOrdered !== undefined || groupRate !== undefined) {
+    const isOrdered = groupOrdered === null ? false : groupOrdered;
+    const rate = { rate: groupRate ?? undefined, removesRate: groupRate === null };
+    success.push({ op: 'jobs.configureGroups', queue, isOrdered, ...rate });
+  }
+  return { compare: [], success, failure: [] };
+}
+
+function toConfigureOperation(queue: string, body: Settings): ConfigureOperation {
   const settings = {
     isPaused: body.paused || undefined,
     concurrency: body.concurrency ?? undefined,
@@ -60,7 +82,7 @@ export function toConfigureOperation(queue: string, body: Settings): ConfigureOp
     priority: body.defaults?.priority,
     rules: body.defaults ? toRetryPolicy(body.defaults) : undefined,
   };
-  const providedNames = (Object.keys(operationFieldsBySetting) as (keyof Settings)[]).filter(
+  const providedNames = (Object.keys(operationFieldsBySetting) as PlainSetting[]).filter(
     name => body[name] !== undefined,
   );
   const fields: ConfigureOperation['unset'] = providedNames.flatMap(
@@ -76,6 +98,17 @@ export function toConfigureOperation(queue: string, body: Settings): ConfigureOp
 
 type QueueInfo = QueryResult<'jobs.queues'>['queues'][number];
 
+const toRateBody = (rate: GroupRules['rate']) =>
+  rate === undefined ? null : { count: rate.count, per_ms: rate.perMs };
+
+/** A gateway up to 0.4.0 sends neither field. */
+export const toGroupRulesBody = (
+  rules: GroupRules | undefined,
+): { group_ordered?: boolean; group_rate?: ReturnType<typeof toRateBody> } => ({
+  group_ordered: rules?.isOrdered ?? false,
+  group_rate: toRateBody(rules?.rate),
+});
+
 export function toSettingsBody(settings: QueueInfo['settings']) {
   const { isPaused = false, concurrency, groupConcurrency, rate, maxJobs } = settings ?? {};
   const { keep, keepMs, priority, rules } = settings ?? {};
@@ -83,7 +116,7 @@ export function toSettingsBody(settings: QueueInfo['settings']) {
     paused: isPaused,
     concurrency: concurrency ?? null,
     group_concurrency: groupConcurrency ?? null,
-    rate: rate === undefined ? null : { count: rate.count, per_ms: rate.perMs },
+    rate: toRateBody(rate),
     max_jobs: maxJobs ?? null,
     keep: keep ?? null,
     keep_ms: keepMs ?? null,
@@ -91,14 +124,13 @@ export function toSettingsBody(settings: QueueInfo['settings']) {
   };
 }
 
-export const toQueueBody = ({
-  name,
-  counts,
-  oldestReadyAtMs: oldestReadyMs,
-  settings,
-}: QueueInfo) => ({
+export const toQueueBody = (
+  { name, counts, oldestReadyAtMs: oldestReadyMs, settings }: QueueInfo,
+  groupRules: GroupRules | undefined,
+) => ({
   queue: name,
   jobs: counts,
   oldest_ready_at: oldestReadyMs === undefined ? null : new Date(oldestReadyMs).toISOString(),
   ...toSettingsBody(settings),
+  ...toGroupRulesBody(groupRules),
 });

@@ -9,6 +9,7 @@ import {
   millisecondsSchema,
   jobTokenSchema as token,
 } from './job-fields.ts';
+import { errorDetailsFields, serializeErrorDetails } from './job-notes.ts';
 
 /** The request schema for each action that a worker can take on a claimed job. */
 export const settleSchemas = {
@@ -17,6 +18,7 @@ export const settleSchemas = {
     .strictObject({
       token,
       error: errorTextSchema,
+      ...errorDetailsFields,
       retry: z.boolean({ error: 'expected true or false' }).default(true),
       delayMs: millisecondsSchema(0).optional(),
     })
@@ -25,6 +27,7 @@ export const settleSchemas = {
       error: 'but "retry" is false, so there is no retry to delay',
     }),
   release: z.strictObject({ token }),
+  postpone: z.strictObject({ token, delayMs: millisecondsSchema(1) }),
   heartbeat: z.strictObject({ token, progress: anyJsonSchema.optional() }),
 };
 export type WorkerAction = keyof typeof settleSchemas;
@@ -34,6 +37,7 @@ export const settleRequestSchema = z.discriminatedUnion('action', [
   settleSchemas.complete.safeExtend({ action: z.literal('complete'), id: existingJobIdSchema }),
   settleSchemas.fail.safeExtend({ action: z.literal('fail'), id: existingJobIdSchema }),
   settleSchemas.release.safeExtend({ action: z.literal('release'), id: existingJobIdSchema }),
+  settleSchemas.postpone.safeExtend({ action: z.literal('postpone'), id: existingJobIdSchema }),
   settleSchemas.heartbeat.safeExtend({ action: z.literal('heartbeat'), id: existingJobIdSchema }),
 ]);
 export type SettleRequest = z.output<typeof settleRequestSchema>;
@@ -53,8 +57,14 @@ export function toSettleInput(
       return { type: 'complete', id, token, result: readJson('result', resultMaxBytes) };
     case 'fail': {
       const { error, retry, delayMs } = request;
-      return { type: 'fail', id, token, error: encodeUtf8(error), isFinal: !retry, delayMs };
+      const failure = { id, token, error: encodeUtf8(error), isFinal: !retry, delayMs };
+      const details = serializeErrorDetails(request);
+      return details === undefined
+        ? { type: 'fail', ...failure }
+        : { type: 'failWithDetails', details, ...failure };
     }
+    case 'postpone':
+      return { type: 'postpone', id, token, delayMs: request.delayMs };
     case 'release':
       return { type: 'release', id, token };
     case 'heartbeat':

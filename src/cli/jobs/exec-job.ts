@@ -85,7 +85,9 @@ export async function execJob(command: string, job: Job, signal: AbortSignal): P
     signal.removeEventListener('abort', terminate);
   });
   if (exitFailure !== undefined) {
-    throw new Error(`${exitFailure}: ${stderr.text.trim().slice(-errorMaxLength)}`);
+    const message = `${exitFailure}: ${stderr.text.trim().slice(-errorMaxLength)}`;
+    // The stack of this process says nothing about the command, so the attempt stores none.
+    throw Object.assign(new Error(message), { stack: undefined });
   }
   if (!stdout.isTruncated) return parseResult(stdout.text);
   throw new UnrecoverableError(

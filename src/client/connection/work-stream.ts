@@ -19,7 +19,7 @@ export type WorkMessage = Pick<WorkRequest, 'want' | 'settle' | 'settleFollows' 
 export type WorkListener = {
   /** Called on each new connection to a leader. The listener must resend its pending claims. */
   opened(): void;
-  replied(id: string, jobs: Uint8Array | undefined): void;
+  replied(id: string, jobs: Uint8Array | undefined, notes?: WorkReply['jobNotes']): void;
   /**
    * Called when the claim request `id` is denied. Without an ID, the client's own credentials were
    * denied and the stream is closed.
@@ -162,7 +162,7 @@ export class WorkStream {
     this.#resetIdleTimer();
   }
 
-  #onReply({ id, jobs, ended, refused, streamKey }: WorkReply): void {
+  #onReply({ id, jobs, ended, refused, streamKey, jobNotes }: WorkReply): void {
     if (ended !== null) {
       this.#leaderHint = ended.leader;
       this.#scheduleReconnect();
@@ -175,7 +175,7 @@ export class WorkStream {
       this.#listener.opened();
     }
     if (refused) this.#listener.denied?.(refusalError(refused), id);
-    else if (id !== '') this.#listener.replied(id, jobs);
+    else if (id !== '') this.#listener.replied(id, jobs, jobNotes);
   }
 
   #resetIdleTimer(): void {

@@ -13,7 +13,8 @@ import { writeToken } from '../../transport/wire/access.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { closedError } from '../connection/no-leader-error.ts';
-import type { WorkMessage, WorkStream } from '../connection/work-stream.ts';
+import type { WorkListener, WorkMessage, WorkStream } from '../connection/work-stream.ts';
+import { attachJobNotes } from '../read/job-notes.ts';
 
 /** The jobs granted to a claim request; empty if none became available in time. */
 export type Claim = readonly ClaimedJob[];
@@ -169,7 +170,7 @@ class ClaimStream {
       signal.addEventListener('abort', cancel);
       this.#stream ??= client.openWork({
         opened: () => this.#resendAll(),
-        replied: (id, jobs) => this.#onReply(id, jobs),
+        replied: (...reply) => this.#onReply(...reply),
         denied: (error, id) => this.#onDenied(error, id),
       });
       if (write === undefined) this.#sendClaim(request, settleFollows);
@@ -277,13 +278,13 @@ class ClaimStream {
     this.#events.emit('answered');
   }
 
-  #onReply(id: string, bytes: Uint8Array | undefined): void {
+  #onReply(...[id, bytes, notes]: Parameters<WorkListener['replied']>): void {
     const pendingClaim = this.#pendingClaims.get(id);
     this.#pendingClaims.delete(id);
     clearTimeout(pendingClaim?.timer);
     try {
       const decodeClaim = (): QueryResult<'jobs.claimed'> =>
-        decodeQueryResult('jobs.claimed', bytes ?? emptyBytes);
+        attachJobNotes(decodeQueryResult('jobs.claimed', bytes ?? emptyBytes), notes);
       const claim = bytes === undefined ? [] : decodeOrThrow(decodeClaim).jobs;
       const { client = this.#client } =
         pendingClaim?.request ?? this.#abandonedRequests.get(id) ?? {};

@@ -11,6 +11,7 @@ import { MalformedMessage, requireCount } from '../../transport/wire/validate.ts
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
+import { attachJobNotes } from './job-notes.ts';
 
 export type ReadOptions = {
   /**
@@ -85,7 +86,7 @@ function parseQueryReply<Name extends QueryName>(name: Name, { answer }: QueryRe
     throw new MalformedMessage(`consistency is ${answer.consistency}, which is unknown`);
   }
   return {
-    answer: decodeQueryResult(name, answer.fields),
+    answer: attachJobNotes(decodeQueryResult(name, answer.fields), answer.jobNotes),
     view: {
       server: view.server,
       term: requireCount(view.term, 'term'),

@@ -1,4 +1,5 @@
 import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
+import { sendWithOptionalNotes } from '../../api/jobs/job-notes.ts';
 import { requireApplied } from '../../api/transaction-result.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
@@ -39,7 +40,9 @@ export async function sendTransaction(
 ): Promise<TransactResponse> {
   const refusal = isRemedyTransaction(transaction) ? undefined : takePendingRefusal(ctx.req);
   if (refusal !== undefined) throw refusal;
-  const response = await client.transact(transaction, { timeoutMs: deadlineMs, idempotency });
+  const response = await sendWithOptionalNotes(transaction, sent =>
+    client.transact(sent, { timeoutMs: deadlineMs, idempotency }),
+  );
   setWriteHeaders(ctx, response);
   if (!response.isReplay) ctx.state.logIndex = response.index;
   return response;

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { booleanParam, integerParam } from '../../api/core/fields.ts';
+import { type GroupRules, readGroupRules } from '../../api/jobs/group-rules.ts';
 import { queueBoundSchema, queueNameSchema, workerNameSchema } from '../../api/jobs/job-fields.ts';
 import type { QueueActivityBody, RateBody, WorkerBody } from '../../api/jobs/overview-body.ts';
 import { toQueueBody } from '../../api/jobs/queue-settings.ts';
@@ -61,40 +62,63 @@ async function listAllQueues(
     .describe(view.server, timeoutMs, { wantsQueues: true })
     .catch(() => undefined);
   const activityByQueue = new Map(description?.queues.map(activity => [activity.queue, activity]));
-  const queues = answer.queues.map(queue => {
+  const rules = await readRules(client, answer.queues, view, timeoutMs);
+  const queues = answer.queues.map((queue, index) => {
     const { rates = {}, waitingWorkers = 0 } = activityByQueue.get(queue.name) ?? {};
-    return toQueueWithActivity(queue, event => rates[event], waitingWorkers);
+    return toQueueWithActivity(
+      toQueueBody(queue, rules[index]),
+      event => rates[event],
+      waitingWorkers,
+    );
   });
   return { body: { queues, bytes: answer.bytes, bytes_max: answer.bytesMax }, view };
 }
+
+/** Reads the group rules of queues from the server that listed them. */
+const readRules = (
+  client: ClusterClient,
+  queues: readonly Queue[],
+  { server }: ReadView,
+  timeoutMs: number,
+): Promise<readonly GroupRules[]> =>
+  readGroupRules(
+    queues.map(({ name }) => name),
+    async fields =>
+      (await client.query('jobs.groupRules', fields, { consistency: 'local', server }, timeoutMs))
+        .answer,
+  );
 
 /** Adds the rates seen by the server that listed the queues. They are 0 if it does not respond. */
 async function describeQueues(
   client: ClusterClient,
   queues: readonly Queue[],
-  { server }: ReadView,
+  view: ReadView,
   timeoutMs: number,
 ): Promise<object[]> {
+  const { server } = view;
   const names = queues.map(({ name }) => name);
-  const read = await client
-    .query('jobs.activity', { queues: names }, { consistency: 'local', server }, timeoutMs)
-    .catch(() => undefined);
+  const [rules, read] = await Promise.all([
+    readRules(client, queues, view, timeoutMs),
+    client
+      .query('jobs.activity', { queues: names }, { consistency: 'local', server }, timeoutMs)
+      .catch(() => undefined),
+  ]);
   return queues.map((queue, index) => {
     const activity = read?.answer.queues[index];
     const getRate = (event: 'added' | 'claimed' | 'done'): Rate | undefined =>
       activity && { ...activity[event], lastMinute: activity[event].lastMinute / secondsPerMinute };
-    return toQueueWithActivity(queue, getRate, activity?.waiting ?? 0);
+    return toQueueWithActivity(toQueueBody(queue, rules[index]), getRate, activity?.waiting ?? 0);
   });
 }
 
 /** `getRate` returns jobs per second, over the last second and averaged over the last minute. */
 function toQueueWithActivity(
-  queue: Queue,
+  queue: ReturnType<typeof toQueueBody>,
   getRate: (event: 'added' | 'claimed' | 'done') => Rate | undefined,
   waitingWorkers: number,
 ): QueueActivityBody {
   return {
-    ...toQueueBody(queue),
+    ...queue,
     per_second: {
       added: toRateBody(getRate('added')),
       claimed: toRateBody(getRate('claimed')),

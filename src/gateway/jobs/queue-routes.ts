@@ -1,18 +1,23 @@
 import { z } from 'zod';
 import { booleanParam, integerParam } from '../../api/core/fields.ts';
+import { expectResult } from '../../api/core/operation-result.ts';
+import { readGroupRules } from '../../api/jobs/group-rules.ts';
 import { serializeDetailedJobEvent } from '../../api/jobs/job-events.ts';
 import { existingJobIdSchema, queueNameSchema } from '../../api/jobs/job-fields.ts';
 import {
   queueSettingsSchema,
-  toConfigureOperation,
+  toConfigureTransaction,
+  toGroupRulesBody,
   toSettingsBody,
 } from '../../api/jobs/queue-settings.ts';
 import { serializeJobEvent } from '../../api/watch-events.ts';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
+import type { GatewayContext } from '../http/context.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
-import { runOperation } from '../http/transact.ts';
+import { transact } from '../http/transact.ts';
 import type { WatchSubject } from '../watch/shared-watch.ts';
 
 const revisionSchema = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
@@ -27,15 +32,25 @@ const configureQueueRoute = route({
   isWrite: true,
   retryHint: 'The request is safe to retry: applying the same settings twice has no effect.',
   async handle(ctx, context, { params: { queue }, body, ...options }) {
-    const { answer, leader } = await runOperation(
-      ctx,
-      context,
-      toConfigureOperation(queue, body),
-      options,
-    );
-    ctx.body = { queue, ...toSettingsBody(answer.settings), leader };
+    const transaction = toConfigureTransaction(queue, body);
+    const { answers, leader } = await transact(ctx, context, transaction, options);
+    const { settings } = expectResult('jobs.configure', answers[0]);
+    const groupRules =
+      answers[1]?.op === 'jobs.configureGroups'
+        ? toGroupRulesBody(answers[1])
+        : await readUnchangedRules(context, queue, options.deadlineMs);
+    ctx.body = { queue, ...toSettingsBody(settings), ...groupRules, leader };
   },
 });
+
+/** The change has committed, so a failed read only leaves the rules out of the response. */
+const readUnchangedRules = ({ client }: GatewayContext, queue: string, timeoutMs: number) =>
+  readGroupRules([queue], async fields => {
+    return (await client.query('jobs.groupRules', fields, leaseReadOptions, timeoutMs)).answer;
+  }).then(
+    ([rules]) => toGroupRulesBody(rules),
+    () => ({}),
+  );
 
 /** Streams job state changes as server-sent events. */
 const jobEventsRoute = route({

@@ -97,17 +97,20 @@ const settle = (
     return runOperation(ctx, context, operation, { ...options, idempotency: undefined });
   });
 
+const exampleBodies: Partial<Record<WorkerAction, string>> = {
+  fail: '{"token":9,"error":"timed out"}',
+  postpone: '{"token":9,"delayMs":60000}',
+};
+
 const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
   route({
     method: 'post',
     path: `/v1/jobs/:id/${action}`,
     permission: 'queues:work',
     params: z.strictObject({ id: existingJobIdSchema }),
-    body: jsonBody<z.ZodType>(
-      settleSchemas[action],
-      action === 'fail' ? '{"token":9,"error":"timed out"}' : '{"token":9}',
-      { isLarge: true },
-    ),
+    body: jsonBody<z.ZodType>(settleSchemas[action], exampleBodies[action] ?? '{"token":9}', {
+      isLarge: true,
+    }),
     isWrite: true,
     retryHint,
     async handle(ctx, context, { params: { id }, body, bytes, ...options }) {
@@ -129,7 +132,7 @@ const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
 const notFoundOutcome: SettleOutcome = { type: 'notFound', state: undefined };
 
 /**
- * Completes, fails, releases or heartbeats a batch of jobs, with a separate result for each. With
+ * Applies workers' reports to a batch of jobs, with a separate result for each. With
  * `claim`, the same entry claims the worker's next jobs.
  */
 const settleJobsRoute = route({
@@ -244,5 +247,6 @@ export const jobWorkRoutes: readonly Route[] = [
     'fail',
     'The request is safe to retry: the same failure is counted only once.',
   ),
+  createJobActionRoute('postpone', 'The request is safe to retry: the job is postponed only once.'),
   createJobActionRoute('release', 'The request is safe to retry: the job is released only once.'),
 ];

@@ -1,6 +1,7 @@
 import { jobParityLevel } from '../../common/types.ts';
 import type { Permission } from '../../machines/contract/permission.ts';
 import { getQueueSettings } from '../../machines/jobs/configure.ts';
+import { getGroupRules } from '../../machines/jobs/groups.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import { addClaims } from '../../machines/runtime/claims-envelope.ts';
@@ -56,7 +57,8 @@ function listQueues(permission: Permission, state: JobsState): readonly string[]
   const { action, name } = permission;
   if (!name) return [];
   // A worker's report rarely makes a job claimable, unless it frees a slot of a limited queue.
-  return action === 'work' && getQueueSettings(state, name) === undefined ? [] : [name];
+  const isLimited = (getQueueSettings(state, name) ?? getGroupRules(state, name)) !== undefined;
+  return action === 'work' && !isLimited ? [] : [name];
 }
 
 /** An operation on several jobs has a list with one element for each. */

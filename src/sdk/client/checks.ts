@@ -120,21 +120,26 @@ export const exclusive =
 const jsonDepthMax = 100;
 
 /** Data that `JSON.stringify` does not corrupt. Undefined fields are left out, as usual. */
-export const json: Check = (value, path) => checkJson(value, [path]);
+export const json: Check = (value, path) => checkJson(value, [path], false);
 
-function checkJson(value: unknown, path: (string | number)[]): void {
+/** Like `json`, but accepts every value that defines its own JSON form, such as a URL or Buffer. */
+export const convertibleJson: Check = (value, path) => checkJson(value, [path], true);
+
+function checkJson(value: unknown, path: (string | number)[], trustsToJson: boolean): void {
   if (value === null || ['string', 'boolean'].includes(typeof value)) return;
   if (Number.isFinite(value)) return;
-  if (typeof value !== 'object') reject(path.join('.'), value, 'JSON data');
   const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
   if (type === 'Date' && Number.isFinite(Number(value))) return;
+  const hasToJson = typeof Object(value).toJSON === 'function';
+  if (hasToJson && trustsToJson && type !== 'Date') return;
+  if (typeof value !== 'object') reject(path.join('.'), value, 'JSON data');
   if (type !== 'Object' && type !== 'Array') {
     throw new InvalidArgumentError(`${path.join('.')} has the type ${type}, expected JSON data`);
   }
-  if (typeof Reflect.get(value, 'toJSON') !== 'function') checkMembers(value, path);
+  if (!hasToJson) checkMembers(value, path, trustsToJson);
 }
 
-function checkMembers(value: object, path: (string | number)[]): void {
+function checkMembers(value: object, path: (string | number)[], trustsToJson: boolean): void {
   if (path.length > jsonDepthMax) {
     throw new InvalidArgumentError(
       `${path[0]} is circular or has more than ${jsonDepthMax} levels`,
@@ -143,7 +148,7 @@ function checkMembers(value: object, path: (string | number)[]): void {
   const isArray = Array.isArray(value);
   for (const [name, member] of isArray ? value.entries() : Object.entries(value)) {
     path.push(name);
-    if (isArray || member !== undefined) checkJson(member, path);
+    if (isArray || member !== undefined) checkJson(member, path, trustsToJson);
     path.pop();
   }
 }

@@ -10,6 +10,7 @@ import {
   queryParametersSchema,
   runMachineQuery,
 } from '../../api/custom/run-query.ts';
+import { sendWithOptionalNotes } from '../../api/jobs/job-notes.ts';
 import { listSchema, readKeyPage } from '../../api/kv/key-page.ts';
 import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
@@ -96,7 +97,9 @@ export class GrpcTransport implements Transport {
   async transact(text: string, attempt: Attempt): Promise<TransactionResponseBody> {
     const body = validateInput(transactionSchema, JSON.parse(text));
     const transaction = parseTransaction(body, Buffer.from(text));
-    const response = await this.#cluster.transact(transaction, toTransactOptions(attempt, text));
+    const response = await sendWithOptionalNotes(transaction, sent =>
+      this.#cluster.transact(sent, toTransactOptions(attempt, text)),
+    );
     return toTransactionBody(body, response);
   }
 

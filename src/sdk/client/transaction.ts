@@ -1,3 +1,4 @@
+import { type AddTrace, sendTraced, withoutTrace } from '../trace-context.ts';
 import { type WriteOptions, writeFields } from './call-options.ts';
 import { arrayOf, expect, type FieldChecks, isRecord, object, optional } from './checks.ts';
 import { checkComparison, encodeComparison, type TxnComparison } from './comparisons.ts';
@@ -47,7 +48,7 @@ export const fencedWriteFields: FieldChecks = {
 };
 export const checkFencedWriteOptions = object(fencedWriteFields);
 
-const checkRequest = object(
+export const checkTransactionRequest = object(
   {
     compare: optional(arrayOf(checkComparison)),
     success: optional(arrayOf(checkOperation)),
@@ -66,15 +67,25 @@ export async function runTransaction<Success extends Operations, Failure extends
   request: TxnRequest<Success, Failure>,
   options: FencedWriteOptions,
 ): Promise<TxnResult<Success, Failure>> {
-  checkRequest(request, 'transaction: request');
+  checkTransactionRequest(request, 'transaction: request');
   checkFencedWriteOptions(options, 'transaction: options');
   const { compare = [], success = [], failure = [] } = request;
-  const encoded = {
-    compare: compare.map(encodeComparison),
-    success: success.map(encodeOperation),
-    failure: failure.map(encodeOperation),
+  const send = (addTrace: AddTrace): Promise<TransactionResponseBody> => {
+    const encode = (operation: TxnOperation): object =>
+      encodeOperation(
+        operation.op === 'addJobs' ? { ...operation, jobs: addTrace(operation.jobs) } : operation,
+      );
+    const branches = { success: success.map(encode), failure: failure.map(encode) };
+    return sendTransaction(
+      session,
+      { compare: compare.map(encodeComparison), ...branches },
+      options,
+    );
   };
-  const { succeeded, revision, results } = await sendTransaction(session, encoded, options);
+  // The caller may repeat its key in another trace, and the request must then be identical.
+  const { succeeded, revision, results } = await (options.idempotencyKey === undefined
+    ? sendTraced(send)
+    : send(withoutTrace));
   const branch: Operations = succeeded ? success : failure;
   return {
     succeeded,

@@ -14,7 +14,9 @@ import { removableState } from '../../api/jobs/removal.ts';
 import { retryPolicyFields } from '../../api/jobs/retry-policy.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import { assertArgument, optionsSchema, timeoutSchema } from '../../common/errors/arguments.ts';
+import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { jobStates, nameMaxBytes } from '../../machines/jobs/job.ts';
+import { convertibleJson } from '../client/checks.ts';
 import { findConnection } from '../client/connection.ts';
 import {
   backoffAdvice,
@@ -103,13 +105,18 @@ export const workerOptionsSchema = optionsSchema(
   workerAdvice,
 );
 
-/**
- * Rejects values that JSON cannot represent: `JSON.stringify` drops functions and symbols, and
- * turns a promise into `{}`.
- */
+/** Rejects values that JSON would lose, such as a Set, a promise or NaN, at any depth. */
 export const jsonValueSchema = z
   .custom(value => !['function', 'symbol'].includes(typeof value) && !(value instanceof Promise), {
     error: 'expected a JSON value, not a function, symbol or promise',
+  })
+  .superRefine((value, context) => {
+    try {
+      convertibleJson(value, 'value');
+    } catch (error) {
+      if (!(error instanceof InvalidArgumentError)) throw error;
+      context.addIssue({ code: 'custom', message: `which JSON cannot store: ${error.message}` });
+    }
   })
   .optional();
 
@@ -224,13 +231,15 @@ export const promoteAllSchema = optionsSchema({
   olderThanMs,
 });
 
+const rateNamesSchema = optionsSchema(
+  { count: deferredCheckSchema, perMs: deferredCheckSchema },
+  rateAdvice,
+).nullish();
 const settingNamesSchema = optionsSchema(
   {
     ...allowFieldNames(queueSettingsSchema.shape),
-    rate: optionsSchema(
-      { count: deferredCheckSchema, perMs: deferredCheckSchema },
-      rateAdvice,
-    ).nullish(),
+    rate: rateNamesSchema,
+    groupRate: rateNamesSchema,
     defaults: optionsSchema(
       { ...allowFieldNames(retryPolicyFields), backoff: backoffOptionsSchema },
       { ...queueAdvice, attempts: spellingAdvice.attempts },

@@ -34,7 +34,7 @@ export type {
 export type { Cluster } from './backend/create-backend.ts';
 export type { BullMqJobOptions } from './bullmq/options.ts';
 export type { Job } from './job.ts';
-export { JobEnded, RetryError, UnrecoverableError } from './job.ts';
+export { JobEnded, PostponeError, RetryError, UnrecoverableError } from './job.ts';
 export type { JobOptions, ScheduleOptions } from './job-options.ts';
 export {
   type FlowJob,

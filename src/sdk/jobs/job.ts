@@ -51,6 +51,25 @@ const retryOptionsSchema = optionsSchema({
   delayMs: z.custom(value => typeof value === 'number', { error: 'expected a number' }).nullish(),
 });
 
+/**
+ * Throw this from a handler to run the job again after `delayMs` milliseconds, without using an
+ * attempt. Requires feature level 13.
+ */
+export class PostponeError extends Error {
+  override readonly name = 'PostponeError';
+  readonly delayMs: number;
+
+  constructor(options: { readonly delayMs: number }) {
+    assertArgument('new PostponeError', 'options', postponeOptionsSchema, options);
+    super(`the job is postponed by ${options.delayMs} ms`);
+    this.delayMs = options.delayMs;
+  }
+}
+shareIdentity(PostponeError, 'PostponeError');
+const postponeOptionsSchema = optionsSchema({
+  delayMs: z.custom(Number.isFinite, { error: 'expected a finite number of milliseconds' }),
+});
+
 /** The abort reason of a handler's signal. */
 export class JobEnded extends Error {
   override readonly name = 'JobEnded';

@@ -10,6 +10,7 @@ import type { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { findDisallowed } from './allow-lists.ts';
 import type { UnaryHandler } from './handlers.ts';
+import { describeJobNotes } from './job-notes.ts';
 import { runAuthorizedQuery } from './read-access.ts';
 import { createRefusal, hostRejectionToRefusal } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
@@ -88,6 +89,7 @@ async function runQuery(
   const { leaseRemainingMs, staleMs } = result.guarantee;
   const consistency = writeConsistency(result.guarantee.consistency);
   const view = describeServerView(context, result.index);
+  const jobNotes = describeJobNotes(context.applyLoop.state, name, answer);
   return () => {
     const bytes = encodeQueryResult(name, answer);
     if (bytes.length > responseMaxBytes) {
@@ -101,6 +103,7 @@ async function runQuery(
         consistency,
         leaseRemainingMs,
         staleMs,
+        jobNotes,
       }),
     };
   };

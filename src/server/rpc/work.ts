@@ -15,6 +15,7 @@ import type { ServerContext } from '../core/server-context.ts';
 import { AuthorizedClaims } from './claim-access.ts';
 import { denyStream } from './end-stream.ts';
 import type { StreamHandler } from './handlers.ts';
+import { describeJobNotes } from './job-notes.ts';
 import { createRefusal, notLeaderRefusal } from './rejections.ts';
 import type { WorkStreams } from './work-streams.ts';
 
@@ -69,7 +70,7 @@ function connectToDispatcher(
   const connection = new AuthorizedClaims(context, {
     claimed: id => {
       try {
-        write({ id, jobs: encodeClaimedJobs(context, id) });
+        write(toClaimedReply(context, id));
       } catch (error) {
         // Send an empty reply instead of failing the stream, which other workers share. The claimed
         // jobs are retried when their leases expire.
@@ -116,8 +117,9 @@ function handleRequest(
   return undefined;
 }
 
-function encodeClaimedJobs({ applyLoop, queries }: ServerContext, claim: string): Buffer {
+function toClaimedReply({ applyLoop, queries }: ServerContext, claim: string): WorkReply {
   const { states } = applyLoop.state;
   const result = executeQuery(states, 'jobs.claimed', { claim }, queries.view());
-  return encodeQueryResult('jobs.claimed', result);
+  const jobNotes = describeJobNotes(applyLoop.state, 'jobs.claimed', result);
+  return { id: claim, jobs: encodeQueryResult('jobs.claimed', result), jobNotes };
 }

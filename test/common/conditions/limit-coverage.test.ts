@@ -23,6 +23,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Job payload',
     'Job result',
     'Job error or progress',
+    'Stack and causes of a job error; trace context',
     'Queue name, job type',
     'Job ID',
     'Queue `keep`',

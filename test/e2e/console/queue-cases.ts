@@ -17,8 +17,17 @@ export function addQueueTests({ consoleTest, api }: ConsoleSuite): void {
       );
       const { token } = (await claim('mailer-1', 'mail')).jobs[0] ?? {};
       await api('POST /v1/jobs/welcome-1/logs', { token, lines: ['connecting', `log ${markup}`] });
-      await api('POST /v1/jobs/welcome-1/fail', { token, error: `550 ${markup}`, retry: false });
-      await tab.follow('Queues', 'mail', 'welcome-1');
+      await api('POST /v1/jobs/welcome-1/fail', {
+        token,
+        error: `550 ${markup}`,
+        retry: false,
+        stack: 'at sendMail',
+        causes: [`refused ${markup}`],
+      });
+      await tab.follow('Queues', 'mail');
+      await tab.row('Jobs', `550 ${markup}`).waitFor();
+      await tab.follow('welcome-1');
+      await tab.see(`Caused by: refused ${markup}`, tab.panel(`Stack trace, token ${token}`));
       await tab.see(`"to": "${markup}"`, tab.panel('Payload'));
       await tab.see('"account": 12345678901234567890', tab.panel('Payload'));
       await tab.row('Attempts', `550 ${markup}`).waitFor();

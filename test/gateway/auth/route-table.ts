@@ -91,6 +91,7 @@ export const routeTable: readonly Row[] = [
   [writers, 'POST /v1/jobs/:id/heartbeat', { token: 1 }],
   [writers, 'POST /v1/jobs/:id/complete', { token: 1 }],
   [writers, 'POST /v1/jobs/:id/fail', { token: 1, error: 'e' }],
+  [writers, 'POST /v1/jobs/:id/postpone', { token: 1, delayMs: 1 }],
   [writers, 'POST /v1/jobs/:id/release', { token: 1 }],
   [writers, 'PATCH /v1/queues/:queue', { paused: true }],
   [writers, 'PUT /v1/schedules/:id', { cron: '0 8 * * *', payload: 1 }],

@@ -239,3 +239,13 @@ test('concurrent GET /v1/jobs/:id?wait= requests share one subscription to job e
   t.like(await app.get(`/v1/jobs/${job1.id}?wait=60`), { body: { state: 'done' } });
   t.is((await app.get('/v1/jobs/nobody?wait=60')).status, 404);
 });
+
+test('POST /v1/jobs/{id}/fail and /postpone reject oversized details and a missing delay', async t => {
+  const app = new InMemoryGateway();
+  await app.post('/v1/jobs', { payload: 1 });
+  const [job] = (await claim(app)) as [ClaimedJob];
+  const large = await settle(app, job, 'fail', { error: 'no', stack: 'x'.repeat(8192) });
+  t.regex(String(large.body['detail']), /"stack" and "causes" has \d+ bytes; the limit is 8192/);
+  t.regex(String((await settle(app, job, 'postpone')).body['detail']), /"delayMs"/);
+  t.like((await settle(app, job, 'postpone', { delayMs: 9 })).body, { state: 'scheduled' });
+});

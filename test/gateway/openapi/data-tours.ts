@@ -126,7 +126,13 @@ export async function tourMachinesAndTransactions(api: CheckedGateway): Promise<
 
 export async function tourJobs(api: CheckedGateway): Promise<void> {
   const path = ['job'];
-  const job = { id: 'job', queue: 'q', payload: { a: 1 }, backoff: { ms: 600_000 } };
+  const job = {
+    id: 'job',
+    queue: 'q',
+    payload: { a: 1 },
+    backoff: { ms: 600_000 },
+    trace: { a: 'b' },
+  };
   const act = async (action: string, fields: object = {}): Promise<void> => {
     const { token } = await claim(api, 'q');
     await api.call('POST /v1/jobs/{id}/heartbeat', { path, body: { token, progress: 1 } });
@@ -148,7 +154,10 @@ export async function tourJobs(api: CheckedGateway): Promise<void> {
     headers: { 'content-type': 'application/x-ndjson' },
   });
   await act('release');
-  await act('fail', { error: 'failed' });
+  await act('postpone', { delayMs: 600_000 });
+  await api.call('POST /v1/jobs/{id}/promote', { path });
+  await act('fail', { error: 'failed', stack: 'at a', causes: ['b'] });
+  await api.call('GET /v1/jobs');
   await api.call('POST /v1/jobs/{id}/promote', { path });
   await act('complete', { result: [1] });
   await api.call('GET /v1/jobs');

@@ -185,6 +185,12 @@ export const handlerRows: {
   context: {
     progress: reportsProgress(({ tools }) => tools.progress(50)),
     log: logsLine(({ tools }) => tools.log('a')),
+    complete: inHandler(({ tools, readJob }) =>
+      write(
+        () => tools.complete(8),
+        async () => (await readJob()).result === 8,
+      ),
+    ),
     dependencies: inHandler(({ tools }) => read(() => tools.dependencies(), [])),
   },
 };

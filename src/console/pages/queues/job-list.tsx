@@ -5,7 +5,7 @@ import type { JobSummary } from '../../model/job-types.ts';
 import { type Query, withQuery } from '../../state/location.ts';
 import { Empty, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name, Time } from '../../ui/values.tsx';
+import { Name, StateBadge, Time } from '../../ui/values.tsx';
 import { JobActions } from './job-actions.tsx';
 import { JobLink } from './links.tsx';
 
@@ -33,6 +33,19 @@ const columns: Column<JobSummary>[] = [
   { title: 'Changed', kind: 'number', isOptional: true, cell: job => <Time at={job.changed_at} /> },
   { title: 'Actions', kind: 'actions', cell: job => <JobActions job={job} /> },
 ];
+
+const errorColumn: Column<JobSummary> = {
+  title: 'Error',
+  kind: 'text',
+  cell: ({ last_failure: failure }) =>
+    failure?.error === null ? (
+      <StateBadge state={failure.end} />
+    ) : (
+      <bdi class="name">{failure?.error ?? none}</bdi>
+    ),
+};
+/** No worker holds a job that has failed, so its error takes that column. */
+const failureColumns = columns.map(column => (column.title === 'Worker' ? errorColumn : column));
 
 /** The API bounds the jobs that it scans for one page, so a page before the last can be empty. */
 const emptyPagesSkippedMax = 10;
@@ -62,7 +75,9 @@ export function JobList({
         {({ jobs, cursor }) => (
           <Table
             label="Jobs"
-            columns={columns}
+            columns={
+              filter['state'] === 'dead' || filter['state'] === 'failed' ? failureColumns : columns
+            }
             rows={jobs}
             getKey={({ id }) => id}
             empty={<Empty title={cursor === null ? emptyTitle : 'No jobs on this page'} />}

@@ -61,6 +61,9 @@ export function JobPage({ id }: { readonly id: string }) {
                 empty={<Empty title="No attempt has ended yet" />}
               />
             </Panel>
+            {details.attempts.toReversed().map(attempt => (
+              <ErrorDetails key={attempt.token} attempt={attempt} />
+            ))}
             <Log path={`${path}/logs`} />
           </>
         )}
@@ -109,6 +112,17 @@ function Summary({ job }: { readonly job: Job }) {
           ))}
       </div>
     </>
+  );
+}
+
+function ErrorDetails({ attempt }: { readonly attempt: Job['attempts'][number] }) {
+  const { stack, causes = [], error, ended_at: endedAt } = attempt;
+  if (stack === undefined && causes.length === 0) return null;
+  const text = [stack ?? error, ...causes].join('\n\nCaused by: ');
+  return (
+    <Panel title={`Stack trace, token ${attempt.token}`} note={`Failed at ${formatClock(endedAt)}`}>
+      <Code label={`Stack trace of the attempt with token ${attempt.token}`} text={text} />
+    </Panel>
   );
 }
 

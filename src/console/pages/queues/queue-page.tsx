@@ -21,6 +21,9 @@ const rateSeries = [
   { label: 'Done', getValue: ({ rates }: RateSample) => rates.done.last_second },
 ];
 
+const formatLimit = ({ count, per_ms: perMs }: NonNullable<Queue['rate']>): string =>
+  `${formatCount(count)} per ${formatDuration(perMs)}`;
+
 export function QueuePage({ name }: { readonly name: string }) {
   const path = encodePath`v1/queues/${name}`;
   const resource = useResource<Queue>(path, { intervalMs: 1000 });
@@ -81,10 +84,9 @@ function Activity({ queue }: { readonly queue: Queue }) {
             'Oldest ready job': <Time at={queue.oldest_ready_at} />,
             'Waiting workers': formatCount(queue.waiting_workers),
             Concurrency: queue.concurrency === null ? 'Unlimited' : formatCount(queue.concurrency),
-            'Rate limit':
-              limit === null
-                ? 'None'
-                : `${formatCount(limit.count)} per ${formatDuration(limit.per_ms)}`,
+            'Rate limit': limit === null ? 'None' : formatLimit(limit),
+            'Rate limit per group': queue.group_rate ? formatLimit(queue.group_rate) : undefined,
+            'Group order': queue.group_ordered ? 'Kept across retries' : undefined,
           }}
         />
       </Panel>

@@ -17,7 +17,7 @@ const remedyPathsByMethod: Readonly<Record<string, RegExp>> = {
     '/v1/auth/*',
   ),
   POST: matchPaths(
-    '/v1/jobs/(?:settle|held|bulk|*/(?:complete|fail|release|heartbeat|remove))',
+    '/v1/jobs/(?:settle|held|bulk|*/(?:complete|fail|postpone|release|heartbeat|remove))',
     '/v1/queues/*/clean',
     '/v1/leases/(?:*/)?keepalive',
     '/v1/locks/*/(?:renew|release)',

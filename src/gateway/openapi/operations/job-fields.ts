@@ -26,6 +26,11 @@ export const jobFields = {
   added_at: time,
 };
 
+export const trace = z
+  .record(z.string(), text)
+  .optional()
+  .describe('The trace context given when the job was added.');
+
 /** Null means that the default of the queue or cluster applies. */
 export const retryPolicyFields = {
   max_attempts: integer.nullable(),
@@ -60,5 +65,7 @@ export const jobInputs = {
   deduplication: 'Jobs of one queue with the same deduplication ID are duplicates.',
   throttleMs: 'Drop duplicates for this long, even after the job has finished.',
   debounceMs: 'Delay the job. A duplicate replaces it and restarts the delay.',
+  trace:
+    'Trace context headers, such as `traceparent`, of up to 1 KiB. Dropped below feature level 13.',
   olderThanMs: 'Select only jobs that have been in the state for this long.',
 };

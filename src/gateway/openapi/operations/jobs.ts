@@ -23,6 +23,7 @@ import {
   jobInputs,
   jobState,
   retryPolicyFields,
+  trace,
 } from './job-fields.ts';
 
 const summaryFields = {
@@ -44,6 +45,8 @@ const attempt = named(
     ended_at: time,
     end: attemptEnd,
     error: text.nullable(),
+    stack: text.optional().describe('Kept for the last five attempts that reported it.'),
+    causes: z.array(text).optional(),
   }),
 );
 const job = named(
@@ -52,11 +55,23 @@ const job = named(
     ...retryPolicyFields,
     ...summaryFields,
     after: z.array(parent),
+    trace,
     token: integer.nullable().describe('The token of the current claim.'),
     attempts: z.array(attempt).describe('The most recent attempts that have ended.'),
     payload: anyJson,
     progress: anyJson.optional(),
     result: anyJson.optional(),
+  }),
+);
+
+const summary = named(
+  'JobSummary',
+  z.object({
+    ...summaryFields,
+    last_failure: z
+      .object({ end: attemptEnd, error: text.nullable().describe('Its first 256 bytes.') })
+      .optional()
+      .describe('The last attempt of a `failed` or `dead` job.'),
   }),
 );
 
@@ -111,7 +126,7 @@ export const jobs: OperationGroup = {
       description: 'A page can be empty. Continue until `cursor` is null.',
       inputs: { worker: 'Select the jobs that this worker holds.' },
       responses: {
-        200: z.object({ jobs: z.array(named('JobSummary', z.object(summaryFields))), cursor }),
+        200: z.object({ jobs: z.array(summary), cursor }),
       },
     },
     'GET /v1/jobs/{id}': {

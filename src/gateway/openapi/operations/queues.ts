@@ -19,11 +19,14 @@ import { jobInputs, retryPolicyFields } from './job-fields.ts';
 const countBy = (states: readonly string[]) =>
   z.object(Object.fromEntries(states.map(state => [state, integer])));
 
+const rateLimit = z.object({ count: integer, per_ms: integer }).nullable();
 const settingsFields = {
   paused: flag,
   concurrency: integer.nullable(),
   group_concurrency: integer.nullable(),
-  rate: z.object({ count: integer, per_ms: integer }).nullable(),
+  group_ordered: flag.optional(),
+  rate: rateLimit,
+  group_rate: rateLimit.optional(),
   max_jobs: integer.nullable(),
   keep: countBy(terminalStates).nullable(),
   keep_ms: integer.nullable(),
@@ -102,6 +105,8 @@ export const queues: OperationGroup = {
         concurrency: 'The maximum number of claimed jobs.',
         groupConcurrency: 'The maximum number of claimed jobs per group.',
         rate: 'At most `count` claims in `perMs` milliseconds.',
+        groupOrdered: 'Run the jobs of each group one at a time, in order, also across retries.',
+        groupRate: 'Like `rate`, for each group.',
         maxJobs: 'Reject new jobs beyond this number.',
         keep: 'How many jobs to retain in each terminal state.',
         keepMs: 'How long to retain jobs in a terminal state.',

@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { readHeaders } from '../headers.ts';
 import type { OperationDescription, OperationGroup } from '../operation.ts';
 import { anyJson, flag, integer, leader, named, nextName, text, texts } from './fields.ts';
-import { jobFields, jobInputs, jobState } from './job-fields.ts';
+import { jobFields, jobInputs, jobState, trace } from './job-fields.ts';
 
 const claimedJob = named(
   'ClaimedJob',
@@ -13,6 +13,7 @@ const claimedJob = named(
     timeout_ms: integer.nullable(),
     payload: anyJson,
     progress: anyJson.optional(),
+    trace,
   }),
 );
 
@@ -57,6 +58,8 @@ export const workers: OperationGroup = {
     result: 'Any JSON value.',
     progress: 'Any JSON value.',
     error: 'The error message.',
+    stack: 'The stack trace. With `causes`, at most 8 KiB as JSON. Dropped below feature level 13.',
+    causes: 'The errors that caused this one, as text.',
     retry: 'False makes the job `dead`.',
     delayMs: 'The delay before the retry, instead of the backoff.',
   },
@@ -78,6 +81,11 @@ export const workers: OperationGroup = {
       'releaseJob',
       'Requeue a job without counting the attempt',
     ),
+    'POST /v1/jobs/{id}/postpone': {
+      ...settle('postponeJob', 'Delay a job without counting the attempt'),
+      description: 'Requires feature level 13.',
+      inputs: { delayMs: 'The job is ready again after this time.' },
+    },
     'POST /v1/jobs/{id}/heartbeat': settle(
       'heartbeatJob',
       'Renew a claim and report progress',
@@ -85,7 +93,7 @@ export const workers: OperationGroup = {
     ),
     'POST /v1/jobs/settle': {
       id: 'settleJobs',
-      summary: 'Complete, fail, release or renew several jobs',
+      summary: 'Complete, fail, release, postpone or renew several jobs',
       inputs: {
         action: 'What to do with the job.',
         claim:

@@ -6,6 +6,7 @@ import type { ClusterClientOptions } from '../../../client/cluster-client.ts';
 import type { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import type { Attempt, JobState } from '../../../machines/jobs/job.ts';
+import type { ClientSession } from '../../client/transport.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
 import type { AdminBackend } from './admin-backend.ts';
 
@@ -128,6 +129,8 @@ export type JobBackend = {
    */
   watch(queue: string, listener: EventListener, withDetails: boolean): () => void;
   readonly admin: AdminBackend;
+  /** Runs transactions with this backend's credentials. The caller must not close it. */
+  readonly session: ClientSession;
   /** Serializable address with which another thread can connect to the same cluster. */
   readonly address: BackendAddress;
   close(): void;

@@ -2,7 +2,8 @@ import pLimit from 'p-limit';
 import type { ResultFor } from '../../../api/core/operation-result.ts';
 import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
 import { validateInput } from '../../../api/core/validate.ts';
-import { toAddOperation } from '../../../api/jobs/add-operation.ts';
+import { expectAddResult, toAddOperation } from '../../../api/jobs/add-operation.ts';
+import { readGroupRules } from '../../../api/jobs/group-rules.ts';
 import {
   type JobBody,
   serializeJob,
@@ -10,16 +11,17 @@ import {
   toClaimedJob,
 } from '../../../api/jobs/job-body.ts';
 import { serializeDetailedJobEvent } from '../../../api/jobs/job-events.ts';
+import { sendWithOptionalNotes } from '../../../api/jobs/job-notes.ts';
 import { jobNotFoundProblem, wrongStateProblem } from '../../../api/jobs/job-problems.ts';
 import { type JobInput, parseNewJobs } from '../../../api/jobs/new-jobs.ts';
 import {
   type QueueSettingsInput,
   queueSettingsSchema,
-  toConfigureOperation,
+  toConfigureTransaction,
   toQueueBody,
 } from '../../../api/jobs/queue-settings.ts';
 import { type SettleRequest, toSettleInput } from '../../../api/jobs/settle-request.ts';
-import { requireAnswer } from '../../../api/transaction-result.ts';
+import { requireAnswer, requireApplied } from '../../../api/transaction-result.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import { JobClaims } from '../../../client/jobs/claims.ts';
 import { CompletionWaiters, type FoundJob } from '../../../client/jobs/completion-waiters.ts';
@@ -29,8 +31,21 @@ import { Backoff } from '../../../common/platform/backoff.ts';
 import { leaseReadOptions } from '../../../common/read-options.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
-import type { ClaimedJob, Operation } from '../../../machines/runtime/registry.ts';
-import { singleOperation } from '../../../machines/runtime/transaction.ts';
+import type {
+  ClaimedJob,
+  Operation,
+  QueryFields,
+  QueryName,
+  QueryResult,
+} from '../../../machines/runtime/registry.ts';
+import {
+  singleOperation,
+  type Transaction,
+  type TransactionResult,
+} from '../../../machines/runtime/transaction.ts';
+import { GrpcTransport } from '../../client/grpc-transport.ts';
+import type { ClientSession } from '../../client/transport.ts';
+import { Session } from '../../session/session.ts';
 import { waitAtMost } from '../time-limit.ts';
 import type { AdminBackend } from './admin-backend.ts';
 import {
@@ -62,11 +77,7 @@ const timeoutMarginMs = 100;
 export class GrpcBackend implements JobBackend {
   readonly admin: AdminBackend = createGrpcAdmin({
     execute: operation => this.#execute<Operation['op']>(operation) as never,
-    query: async (name, fields) => {
-      const read = (timeoutMs: number) =>
-        this.#client.query(name, fields, leaseReadOptions, timeoutMs);
-      return (await this.#read(this.#timeoutMs, read)).answer;
-    },
+    query: (name, fields) => this.#query(name, fields),
   });
   readonly #client: ClusterClient;
   readonly #claims: JobClaims;
@@ -75,6 +86,7 @@ export class GrpcBackend implements JobBackend {
 
   readonly #ownsClient: boolean;
   readonly #timeoutMs: number;
+  #session: ClientSession | undefined;
 
   /** With `ownsClient`, closing the backend also closes the client. */
   constructor(
@@ -86,6 +98,12 @@ export class GrpcBackend implements JobBackend {
     this.#ownsClient = ownsClient;
     this.#claims = new JobClaims(client);
     this.#completions = new CompletionWaiters(client);
+  }
+
+  get session(): ClientSession {
+    const options = { timeoutMs: this.#timeoutMs, onRetry: undefined };
+    this.#session ??= new Session(new GrpcTransport(this.#client), options);
+    return this.#session;
   }
 
   get address(): BackendAddress {
@@ -101,7 +119,10 @@ export class GrpcBackend implements JobBackend {
         isSingle,
       },
     );
-    return toAddedJobs(newJobs, await this.#execute(toAddOperation(newJobs)));
+    const { answers } = requireApplied(
+      await this.#transact(singleOperation(toAddOperation(newJobs))),
+    );
+    return toAddedJobs(newJobs, expectAddResult(answers[0]));
   }
 
   async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
@@ -160,19 +181,24 @@ export class GrpcBackend implements JobBackend {
   }
 
   async queue(name: string): Promise<QueueBody> {
-    const query = { queue: name };
-    const { answer } = await this.#read(this.#timeoutMs, timeoutMs =>
-      this.#client.query('jobs.queues', query, leaseReadOptions, timeoutMs),
-    );
-    const [queue] = answer.queues;
+    const [
+      {
+        queues: [queue],
+      },
+      [groupRules],
+    ] = await Promise.all([
+      this.#query('jobs.queues', { queue: name }),
+      readGroupRules([name], fields => this.#query('jobs.groupRules', fields)),
+    ]);
     if (queue === undefined) {
       throw new ClusterError('notUnderstood', 'the response does not contain the requested queue');
     }
-    return toQueueBody(queue);
+    return toQueueBody(queue, groupRules);
   }
 
   async configure(queue: string, settings: QueueSettingsInput): Promise<void> {
-    await this.#execute(toConfigureOperation(queue, validateInput(queueSettingsSchema, settings)));
+    const body = validateInput(queueSettingsSchema, settings);
+    requireApplied(await this.#transact(toConfigureTransaction(queue, body)));
   }
 
   async claim(
@@ -277,10 +303,21 @@ export class GrpcBackend implements JobBackend {
   async #execute<Op extends Operation['op']>(
     operation: Operation & { readonly op: Op },
   ): Promise<ResultFor<Op>> {
-    const { result } = await this.#client.transact(singleOperation(operation), {
-      timeoutMs: this.#timeoutMs,
-    });
-    return requireAnswer(operation.op, result);
+    return requireAnswer(operation.op, await this.#transact(singleOperation(operation)));
+  }
+
+  async #transact(transaction: Transaction): Promise<TransactionResult> {
+    const send = (sent: Transaction) => this.#client.transact(sent, { timeoutMs: this.#timeoutMs });
+    return (await sendWithOptionalNotes(transaction, send)).result;
+  }
+
+  async #query<Name extends QueryName>(
+    name: Name,
+    fields: QueryFields<Name>,
+  ): Promise<QueryResult<Name>> {
+    const read = (timeoutMs: number) =>
+      this.#client.query(name, fields, leaseReadOptions, timeoutMs);
+    return (await this.#read(this.#timeoutMs, read)).answer;
   }
 }
 

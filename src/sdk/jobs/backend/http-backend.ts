@@ -8,6 +8,7 @@ import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { parseGatewayUrl } from '../../../common/addresses.ts';
 import { isIdempotencyFull } from '../../../common/errors/cluster-error.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
+import type { ClientSession } from '../../client/transport.ts';
 import { firstAttemptMaxMs } from '../../session/retry.ts';
 import type { RequestOptions } from '../../session/session.ts';
 import type { AdminBackend } from './admin-backend.ts';
@@ -69,6 +70,10 @@ export class HttpBackend implements JobBackend {
     // Each claim that awaits a late response listens to it.
     if (this.#closed !== undefined) setMaxListeners(0, this.#closed);
     this.admin = createHttpAdmin(this.#calls);
+  }
+
+  get session(): ClientSession {
+    return this.#calls.clientSession;
   }
 
   /** A getter, so that logging the backend does not print its token. */

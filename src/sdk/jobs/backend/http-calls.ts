@@ -1,4 +1,6 @@
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { createHttpTransport } from '../../client/http-transport.ts';
+import type { ClientSession } from '../../client/transport.ts';
 import { GatewayPool, type GatewayRequest } from '../../session/gateway-pool.ts';
 import { type RequestOptions, Session } from '../../session/session.ts';
 import { onAbort } from '../../session/signals.ts';
@@ -15,13 +17,17 @@ const deadlineMaxMs = 5000;
 /** Runs the requests of one queue, worker or listener on a session with its options. */
 export class HttpCalls {
   readonly session: Session<GatewayPool>;
+  /** For the calls of `gossip-raft/client`. It uses the same gateway as `session`. */
+  readonly clientSession: ClientSession;
   readonly #options: RequestOptions;
 
   constructor(urls: readonly string[], options: BackendOptions) {
     const { requestTimeoutMs = defaultRequestTimeoutMs, signal, token, ca, onRetry } = options;
     const isSingleAttempt = requestTimeoutMs === 0;
     const timeoutMs = isSingleAttempt ? attemptMaxMs : requestTimeoutMs;
-    this.session = new Session(new GatewayPool(urls, { token, ca }), { timeoutMs, onRetry });
+    const pool = new GatewayPool(urls, { token, ca });
+    this.session = new Session(pool, { timeoutMs, onRetry });
+    this.clientSession = new Session(createHttpTransport(pool), { timeoutMs, onRetry });
     this.#options = { signal: signal && withCodedReason(signal), isSingleAttempt, attemptMaxMs };
   }
 

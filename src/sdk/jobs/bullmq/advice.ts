@@ -18,7 +18,11 @@ const automaticLease = 'leases are renewed automatically; set "leaseMs"';
 const manualClaim = 'pass a handler to the Worker, or use POST /v1/jobs/claim';
 const readd = 'jobs are immutable; use queue.remove(id) and queue.add()';
 const dependencies = "use dependencies() from the handler's second argument";
-const common = { ...connection, telemetry: metrics, skipVersionCheck: 'remove it' };
+const common = {
+  ...connection,
+  telemetry: 'remove it; jobs carry the active OpenTelemetry context',
+  skipVersionCheck: 'remove it',
+};
 
 export const queueAdvice = {
   ...common,
@@ -63,7 +67,7 @@ export const jobAdvice = {
   removeDependencyOnFailure: ifDead,
   continueParentOnFailure: ifDead,
   keepLogs: 'remove it; a job log keeps its newest 1,000 lines, up to 64 KiB',
-  stackTraceLimit: 'only error messages are stored; write the stack with job.log()',
+  stackTraceLimit: 'remove it; queue.get(id) returns the stacks of the last five failed attempts',
   sizeLimit: 'remove it; a payload is limited to 1 MiB',
   timestamp: 'use "runAt"',
   timeout: 'use "timeoutMs"',
@@ -143,7 +147,7 @@ export const unsupportedQueueMembers = {
 export const unsupportedWorkerMembers = {
   getNextJob: manualClaim,
   processJob: manualClaim,
-  rateLimit: `throw new RetryError(message, { delayMs }), or ${limiter}`,
+  rateLimit: `throw new PostponeError({ delayMs }), or ${limiter}`,
   cancelJob: 'use queue.cancel(id)',
   cancelAllJobs: 'use worker.close({ graceMs: 0 })',
   extendJobLocks: automaticLease,
@@ -161,7 +165,7 @@ export const unsupportedJobMembers = {
   moveToCompleted: 'return from the handler',
   moveToFailed: 'throw from the handler; an UnrecoverableError prevents retries',
   discard: 'throw an UnrecoverableError from the handler',
-  moveToDelayed: 'throw new RetryError(message, { delayMs }), which uses an attempt',
+  moveToDelayed: 'throw new PostponeError({ delayMs })',
   moveToWait: 'throw new RetryError(message, { delayMs: 0 }), which uses an attempt',
   moveToWaitingChildren: 'add the next step as a job with "after"',
   removeChildDependency: ifDead,

@@ -5,6 +5,7 @@ import { assertArgument } from '../../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
+import { sendTraced } from '../../trace-context.ts';
 import {
   assertRequestFields,
   clusterSchema,
@@ -114,7 +115,7 @@ export class FlowProducer {
       return { id, children, index: jobs.push(toJobInput(queue, { ...job, id, after })) - 1 };
     };
     const roots = flows.map((flow, index) => place(flow, getPath(index), 1));
-    const added = await this.#backend.add(jobs);
+    const added = await sendTraced(addTrace => this.#backend.add(addTrace(jobs)));
     const toNode = ({ index, children }: Placed): FlowNode => {
       const { type = '', payload: data } = jobs[index] as JobInput;
       const job = toQueuedJob(this.#backend, added[index] as AddedJob, { type, data });

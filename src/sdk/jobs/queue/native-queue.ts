@@ -10,6 +10,7 @@ import { assertArgument } from '../../../common/errors/arguments.ts';
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
+import { sendTraced } from '../../trace-context.ts';
 import {
   assertDefaultJobOptions,
   assertJobId,
@@ -42,7 +43,13 @@ import { type BullMqJobOptions, isObject, translateJobOptions } from '../bullmq/
 import { type BullMqJobType, toJobStates } from '../bullmq/states.ts';
 import { type JobOptions, type ScheduleOptions, toJobInput, withDefaults } from '../job-options.ts';
 import { type QueuedJob, toQueuedJob } from './job-handle.ts';
-import { readDependencies, readFinishedJob, readJob, unlessMissing } from './job-reads.ts';
+import {
+  applyToOwnJob,
+  readDependencies,
+  readFinishedJob,
+  readJob,
+  unlessMissing,
+} from './job-reads.ts';
 import { StoredJob } from './stored-job.ts';
 
 export type BulkJob<Data, Type extends string = string> = JobOptions & {
@@ -72,7 +79,7 @@ export type QueueOptions = AccessOptions & {
    */
   readonly defaultJobOptions?: Omit<
     BullMqJobOptions,
-    'id' | 'jobId' | 'runAt' | 'after' | 'ifDead' | 'deduplication'
+    'id' | 'jobId' | 'runAt' | 'after' | 'ifDead' | 'deduplication' | 'trace'
   >;
 };
 
@@ -154,9 +161,8 @@ export class NativeQueue<Data, Result, Type extends string> {
   }
 
   #add(jobs: readonly BulkJob<Data>[]): Promise<readonly AddedJob[]> {
-    return this.#backend.add(
-      jobs.map(job => toJobInput(this.name, withDefaults(job, this.#defaults))),
-    );
+    const inputs = jobs.map(job => toJobInput(this.name, withDefaults(job, this.#defaults)));
+    return sendTraced(addTrace => this.#backend.add(addTrace(inputs)));
   }
 
   /** Returns the job as `GET /v1/jobs/{id}` does, or undefined if it does not exist. */
@@ -230,13 +236,13 @@ export class NativeQueue<Data, Result, Type extends string> {
   /** Cancels a job. Its token is invalid immediately, and its worker notices within a second. */
   async cancel(id: string): Promise<void> {
     assertJobId('Queue.cancel', id);
-    await this.#backend.applyAction(id, 'cancel');
+    await applyToOwnJob(this.#backend, this.name, id, 'cancel');
   }
 
   /** Requeues a job that ended without success. */
   async retry(id: string): Promise<void> {
     assertJobId('Queue.retry', id);
-    await this.#backend.applyAction(id, 'retry');
+    await applyToOwnJob(this.#backend, this.name, id, 'retry');
   }
 
   /** Requeues all jobs in a state, and returns their number. */
@@ -254,7 +260,7 @@ export class NativeQueue<Data, Result, Type extends string> {
   /** Makes a delayed job ready to run now. */
   async promote(id: string): Promise<void> {
     assertJobId('Queue.promote', id);
-    await this.#backend.applyAction(id, 'promote');
+    await applyToOwnJob(this.#backend, this.name, id, 'promote');
   }
 
   /** Makes all jobs in a state ready to run now, and returns their number. */

@@ -1,6 +1,7 @@
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
 import { firstAttemptMaxMs } from '../../session/retry.ts';
 import type { HoldState, JobBackend, JobToken } from '../backend/backend.ts';
+import { readCompletion } from './read-completion.ts';
 
 export type HeldJob = JobToken & {
   readonly leaseMs: number;
@@ -17,7 +18,11 @@ export type RenewerCommand =
   | { readonly type: 'begin'; readonly jobs: readonly HeldJob[] }
   | { readonly type: 'end'; readonly tokens: readonly number[] };
 /** Notifies the worker that it no longer holds a job. */
-export type LeaseLoss = { readonly token: number; readonly standing: Exclude<HoldState, 'held'> };
+export type LeaseLoss = { readonly token: number } & (
+  | { readonly standing: Exclude<HoldState, 'held'> }
+  /** A transaction has completed the job under this token. */
+  | { readonly standing: 'completed'; readonly result: unknown }
+);
 
 export type RenewerMessage = LeaseLoss | LeaseRenewals | 'ready';
 
@@ -33,6 +38,8 @@ const trustedLeaseFraction = 0.8;
 /** A request moves to another connection after this fraction of a lease, in time to renew it. */
 const attemptLeaseFraction = 0.2;
 const attemptMinMs = 500;
+/** Limits how long the check for a completion delays the abort of a job that is really lost. */
+const completionReadMaxMs = 400;
 
 type TrackedLease = HeldJob & { renewsAtMs: number; lostAtMs: number; readonly sinceMs: number };
 
@@ -122,8 +129,9 @@ export class LeaseRenewer {
     const requests = jobs.map(({ id, token }) => ({ action: 'heartbeat', id, token }) as const);
     const results = await this.#backend.settle(requests, computeAttemptMs(jobs));
     for (const [index, job] of jobs.entries()) {
-      const { accepted, cancelled } = results[index] ?? { accepted: false, cancelled: false };
+      const { accepted, cancelled, state } = results[index] ?? {};
       if (accepted) this.#setDeadlines(job, sentAtMs);
+      else if (state === 'done') this.#reportEnded(job);
       else this.#reportLost(job, cancelled ? 'cancelled' : 'lost');
     }
     const tokens = jobs.filter((_, index) => results[index]?.accepted).map(({ token }) => token);
@@ -134,11 +142,23 @@ export class LeaseRenewer {
     const statuses = await this.#backend.checkHeld(jobs, computeAttemptMs(jobs));
     for (const [index, job] of jobs.entries()) {
       const status = statuses[index] ?? 'lost';
-      if (status !== 'held') this.#reportLost(job, status);
+      if (status === 'lost') this.#reportEnded(job);
+      else if (status !== 'held') this.#reportLost(job, status);
     }
   }
 
-  #reportLost({ token }: TrackedLease, status: LeaseLoss['standing']): void {
+  /** Reports a claim that has ended. If its own handler completed the job, it is not lost. */
+  #reportEnded(job: TrackedLease): void {
+    const { token } = job;
+    if (!this.#jobs.delete(token)) return;
+    const report = (completion?: { readonly result: unknown }): void =>
+      this.#onLost(
+        completion ? { token, standing: 'completed', ...completion } : { token, standing: 'lost' },
+      );
+    readCompletion(this.#backend, job, completionReadMaxMs).then(report, () => report());
+  }
+
+  #reportLost({ token }: TrackedLease, status: Exclude<HoldState, 'held'>): void {
     if (this.#jobs.delete(token)) this.#onLost({ token, standing: status });
   }
 }

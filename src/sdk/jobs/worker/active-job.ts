@@ -55,7 +55,7 @@ export class ActiveJob<Data = unknown, Result = unknown, Type extends string = s
     this.#link = link;
   }
 
-  /** Reports progress: any JSON value of up to 4 KiB. */
+  /** Reports progress: any JSON value of up to 4 KiB. Awaiting it is optional. */
   updateProgress(value: unknown): Promise<void> {
     this.progress = value;
     return this.#link.progress(value);

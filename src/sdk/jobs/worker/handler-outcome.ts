@@ -1,18 +1,21 @@
 import { inspect } from 'node:util';
 import { serializeWithinLimit } from '../../../api/core/raw-json.ts';
+import type { ErrorDetails } from '../../../api/jobs/job-notes.ts';
 import { decodeUtf8, truncateUtf8 } from '../../../common/codec/byte-string.ts';
 import { durationMaxMs, errorMaxBytes, resultMaxBytes } from '../../../machines/jobs/job.ts';
+import { convertibleJson } from '../../client/checks.ts';
 import { isError } from '../../is-error.ts';
-import { RetryError, UnrecoverableError } from '../job.ts';
+import { PostponeError, RetryError, UnrecoverableError } from '../job.ts';
+import { describeErrorDetails } from './error-details.ts';
 
 /*
  * Converts the value that a job handler returns or throws into a report for the cluster. None of
- * these functions throws.
+ * the functions that return an outcome throws.
  */
 
 export type FailedOutcome = {
   readonly error: Error;
-  readonly request: {
+  readonly request: ErrorDetails & {
     readonly action: 'fail';
     readonly error: string;
     readonly retry: boolean;
@@ -22,18 +25,26 @@ export type FailedOutcome = {
 /** `request` goes to the cluster; `result` or `error` goes to the worker's listeners. */
 export type HandlerOutcome<Result> =
   | FailedOutcome
+  | { readonly request: { readonly action: 'postpone'; readonly delayMs: number } }
   | {
       readonly result: Result;
       readonly request: { readonly action: 'complete'; readonly result: unknown };
     };
 
+/**
+ * Returns a plain copy of a result, so that its getters and toJSON methods do not run again when the
+ * request is batched or retried. Throws if the result is too large or JSON would lose part of it.
+ */
+export function toStoredResult(result: unknown): unknown {
+  const json = serializeWithinLimit(result, { maxBytes: resultMaxBytes, fieldName: '"result"' });
+  // Programs for 0.4.0 rely on a lone function, symbol or NaN completing the job without a result.
+  if (typeof result === 'object') convertibleJson(result, 'result');
+  return json === undefined ? undefined : JSON.parse(decodeUtf8(json));
+}
+
 export function outcomeFromResult<Result>(result: Result): HandlerOutcome<Result> {
   try {
-    // Send a plain copy of the result, so that its getters and toJSON methods do not run again when
-    // the request is batched or retried.
-    const json = serializeWithinLimit(result, { maxBytes: resultMaxBytes, fieldName: '"result"' });
-    const plainResult: unknown = json === undefined ? undefined : JSON.parse(decodeUtf8(json));
-    return { result, request: { action: 'complete', result: plainResult } };
+    return { result, request: { action: 'complete', result: toStoredResult(result) } };
   } catch (thrownValue) {
     return unstorableResultOutcome(thrownValue);
   }
@@ -47,6 +58,28 @@ export function unstorableResultOutcome(thrownValue: unknown): FailedOutcome {
   const { error, request } = outcomeFromError(thrownValue);
   const message = toStorableText(`the result cannot be stored: ${request.error}`);
   return { error, request: { action: 'fail', error: message, retry: false } };
+}
+
+/** Returns the outcome of a handler that threw, with the stack and causes of its error. */
+export function outcomeFromThrow(thrownValue: unknown): HandlerOutcome<never> {
+  const { error, request } = outcomeFromError(thrownValue);
+  try {
+    if (thrownValue instanceof PostponeError) {
+      const delayMs = Math.max(1, clampDelay(thrownValue.delayMs) ?? 1);
+      return { request: { action: 'postpone', delayMs } };
+    }
+    const details = describeErrorDetails(thrownValue, describeThrownValue);
+    return { error, request: { ...request, ...details } };
+  } catch {
+    // A getter or a proxy trap threw.
+    return { error, request };
+  }
+}
+
+/** Fails an attempt whose postponement the cluster has refused. The retry keeps the delay. */
+export function refusedPostponementOutcome(refusal: Error, delayMs: number): FailedOutcome {
+  const message = toStorableText(`the job cannot be postponed: ${refusal.message}`);
+  return { error: refusal, request: { action: 'fail', error: message, retry: true, delayMs } };
 }
 
 export function outcomeFromError(thrownValue: unknown): FailedOutcome {

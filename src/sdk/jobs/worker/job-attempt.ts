@@ -1,24 +1,31 @@
 import { type EventEmitter, once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
+import { isUnsupported } from '../../../api/jobs/job-notes.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
 import { Backoff } from '../../../common/platform/backoff.ts';
 import { isError } from '../../is-error.ts';
+import { runInTrace } from '../../trace-context.ts';
 import { jsonValueSchema } from '../argument-schemas.ts';
 import type { DeliveredJob, JobBackend, SettleResult } from '../backend/backend.ts';
 import { JobEnded } from '../job.ts';
 import { readDependencies } from '../queue/job-reads.ts';
+import type { LeaseLoss } from '../renewal/lease-renewer.ts';
+import { readCompletion } from '../renewal/read-completion.ts';
 import { ActiveJob, type AttemptLink } from './active-job.ts';
 import { awaitHandler } from './await-handler.ts';
 import {
+  type FailedOutcome,
   type HandlerOutcome,
-  outcomeFromError,
   outcomeFromResult,
+  outcomeFromThrow,
+  refusedPostponementOutcome,
   unstorableResultOutcome,
 } from './handler-outcome.ts';
 import { LogWriter } from './log-writer.ts';
 import type { SettleBatcher } from './settle-batcher.ts';
+import { TransactionalCompletion } from './transactional-completion.ts';
 import type { WorkerReporter } from './worker-reporter.ts';
 import type { Processor, WorkerEvents } from './worker-types.ts';
 
@@ -33,6 +40,8 @@ export type ClaimedJob = {
   run(onHandlerEnded: () => void): Promise<void>;
   /** Returns the job to its queue without counting the attempt. */
   release(): Promise<void>;
+  /** Called when the worker no longer holds the job. */
+  endLease(leaseLoss: LeaseLoss): void;
 };
 
 /** The parts of a worker that its attempts share. */
@@ -50,6 +59,7 @@ export type AttemptContext<Data, Result, Type extends string> = {
   readonly closed: AbortSignal;
 };
 
+const completionReadMaxMs = 5000;
 const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
 
 /** Runs the handler for one claimed job and reports its progress, log and outcome. */
@@ -60,17 +70,24 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   readonly #context: AttemptContext<Data, Result, Type>;
   /** Created by the first log line. */
   #logWriter: LogWriter | undefined;
+  readonly #completion: TransactionalCompletion;
 
   constructor(context: AttemptContext<Data, Result, Type>, body: DeliveredJob) {
     this.#context = context;
     this.body = body;
+    this.#completion = new TransactionalCompletion(context.backend, body);
   }
 
   async run(onHandlerEnded: () => void): Promise<void> {
     const { worker, backend, reporter, abortGraceMs } = this.#context;
     const { signal } = this.controller;
     const link: AttemptLink<Result> = {
-      progress: value => this.#sendProgress(job, value),
+      progress: value => {
+        const sent = this.#sendProgress(job, value);
+        // Handlers often do not await progress, and an unhandled rejection would end the process.
+        sent.catch(error => reporter.reportError(error));
+        return sent;
+      },
       log: line => this.#getLogWriter().write(line),
       outcome: undefined,
     };
@@ -79,23 +96,31 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     reporter.notify(() => worker.emit('active', job));
     const limits = { timeoutMs: this.body.timeout_ms, abortGraceMs };
     const outcome = await awaitHandler(() => this.#callHandler(job, link), this.controller, limits);
-    link.outcome = outcome;
+    if (outcome !== undefined && ('result' in outcome || 'error' in outcome))
+      link.outcome = outcome;
     this.isHandling = false;
     onHandlerEnded();
     // A reader of the finished job should find its whole log.
     if (this.#logWriter !== undefined && !signal.aborted) {
       await Promise.race([this.#logWriter.flushed, once(signal, 'abort')]);
     }
-    if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, job);
+    if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, job, link);
     const reason = signal.reason as JobEnded;
-    if (reason.reason === 'closed') await this.#settleInterrupted();
+    if (reason.reason === 'closed' && this.#completion.committed === undefined)
+      await this.#settleInterrupted();
     if (outcome === undefined && !worker.emit('stuck', job, reason)) {
       reporter.warn(
         `the handler of job ${this.body.id} ignored its abort signal (${reason.reason}) and may still ` +
           'be running. Make it return when the signal aborts.',
       );
     }
-    worker.emit('ended', job, reason);
+    this.#reportEnded(job, link, reason);
+  }
+
+  endLease(leaseLoss: LeaseLoss): void {
+    if (leaseLoss.standing === 'completed') this.#completion.committed ??= leaseLoss;
+    if (this.#completion.committed !== undefined) return;
+    this.controller.abort(new JobEnded(leaseLoss.standing === 'cancelled' ? 'cancelled' : 'lost'));
   }
 
   async release(): Promise<void> {
@@ -106,15 +131,20 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     job: ActiveJob<Data, Result, Type>,
     { progress, log }: AttemptLink<Result>,
   ): Promise<HandlerOutcome<Result>> {
-    const { worker, handler, passesSignal, backend } = this.#context;
+    const { worker, handler, passesSignal, backend, reporter } = this.#context;
     const { signal } = this.controller;
     const dependencies = <Value>() => readDependencies<Value>(backend, this.body.id);
-    const context = { signal, progress, log, dependencies };
+    const complete = this.#completion.createFunction(error => reporter.reportError(error));
+    const context = { signal, progress, log, dependencies, complete };
     const args = passesSignal ? [job, context, signal] : [job, context];
     try {
-      return outcomeFromResult(await Reflect.apply(handler, worker, args));
+      const result = await runInTrace(this.body.trace, () => Reflect.apply(handler, worker, args));
+      // The worker's own report must not overtake a transaction that the handler did not await.
+      for (const call of this.#completion.pendingCalls) await call;
+      return outcomeFromResult(result);
     } catch (thrownValue) {
-      return outcomeFromError(thrownValue);
+      await Promise.allSettled(this.#completion.pendingCalls);
+      return outcomeFromThrow(thrownValue);
     }
   }
 
@@ -126,7 +156,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       const result = await batcher.submit({ action: 'heartbeat', id, token, progress });
       if (result.accepted) reporter.notify(() => worker.emit('progress', job, progress));
     } catch (error) {
-      // Handlers often do not await progress; a cancelled request must not crash the process.
+      // Closing the worker cancels the request, which is not an error.
       if (!closed.aborted) throw error;
     }
   }
@@ -145,18 +175,46 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   async #settle(
     outcome: HandlerOutcome<Result>,
     job: ActiveJob<Data, Result, Type>,
+    link: AttemptLink<Result>,
   ): Promise<void> {
-    const { worker } = this.#context;
+    if (this.#completion.committed !== undefined) return this.#reportCompleted(job, link);
+    const { worker, backend } = this.#context;
     const { id, token } = this.body;
     const response = await this.#sendUntilAnswered({ id, token, ...outcome.request });
-    if (response === undefined) worker.emit('ended', job, this.controller.signal.reason);
-    else if (isError(response)) {
-      if ('error' in outcome) throw response;
-      await this.#settle(unstorableResultOutcome(response), job);
-    } else if (!response.accepted) {
-      worker.emit('ended', job, new JobEnded(response.cancelled ? 'cancelled' : 'lost'));
+    if (response === undefined) return this.#reportEnded(job, link, this.controller.signal.reason);
+    if (isError(response)) return this.#settle(toFallbackOutcome(outcome, response), job, link);
+    if (!response.accepted) {
+      // The handler may have completed the job through a client of its own.
+      if (response.state === 'done')
+        this.#completion.committed ??= await readCompletion(
+          backend,
+          this.body,
+          completionReadMaxMs,
+        );
+      this.#reportEnded(job, link, new JobEnded(response.cancelled ? 'cancelled' : 'lost'));
     } else if ('error' in outcome) worker.emit('failed', job, outcome.error);
-    else worker.emit('completed', job, outcome.result);
+    else if ('result' in outcome) worker.emit('completed', job, outcome.result);
+    else worker.emit('postponed', job, outcome.request.delayMs);
+  }
+
+  /** Reports an attempt whose outcome the cluster did not accept from the worker. */
+  #reportEnded(
+    job: ActiveJob<Data, Result, Type>,
+    link: AttemptLink<Result>,
+    reason: JobEnded,
+  ): void {
+    if (this.#completion.committed !== undefined) this.#reportCompleted(job, link);
+    else this.#context.worker.emit('ended', job, reason);
+  }
+
+  /** Reports a job that a transaction has completed. A later error of its handler cannot fail it. */
+  #reportCompleted(job: ActiveJob<Data, Result, Type>, link: AttemptLink<Result>): void {
+    const { worker, reporter } = this.#context;
+    const { outcome } = link;
+    const result = this.#completion.committed?.result as Result;
+    if (outcome !== undefined && 'error' in outcome) reporter.reportError(outcome.error);
+    link.outcome = { result };
+    worker.emit('completed', job, result);
   }
 
   async #sendUntilAnswered(request: SettleRequest): Promise<SettleResult | Error | undefined> {
@@ -175,7 +233,9 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       return await this.#context.batcher.submit(request);
     } catch (error) {
       const isInvalid =
-        !(error instanceof ClusterError) || clusterErrors[error.code].status === 400;
+        !(error instanceof ClusterError) ||
+        clusterErrors[error.code].status === 400 ||
+        (request.action === 'postpone' && isUnsupported(error));
       if (isInvalid) return error as Error;
       this.#context.reporter.reportError(error);
       return undefined;
@@ -192,4 +252,13 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       await this.#trySend({ action: 'fail', id, token, error: interruptedMessage, retry: false });
     else await this.release();
   }
+}
+
+/** Returns the failure to report in place of an outcome that the cluster has refused. */
+function toFallbackOutcome<Result>(outcome: HandlerOutcome<Result>, refusal: Error): FailedOutcome {
+  const { request } = outcome;
+  if (request.action === 'fail') throw refusal;
+  return request.action === 'postpone'
+    ? refusedPostponementOutcome(refusal, request.delayMs)
+    : unstorableResultOutcome(refusal);
 }

@@ -51,8 +51,7 @@ export class JobPool {
       release: job => this.#release(job),
     });
     this.#renewer = new LeaseRenewerHandle(backend, {
-      onLost: ({ token, standing }) =>
-        this.#jobs.get(token)?.controller.abort(new JobEnded(standing)),
+      onLost: leaseLoss => this.#jobs.get(leaseLoss.token)?.endLease(leaseLoss),
       onThreadFailure: onError,
     });
   }

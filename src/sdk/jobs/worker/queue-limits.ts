@@ -47,4 +47,8 @@ export class QueueLimits {
 }
 
 const isUnlimited = (queue: QueueBody): boolean =>
-  queue.rate === null && queue.concurrency === null && queue.group_concurrency === null;
+  queue.rate === null &&
+  queue.concurrency === null &&
+  queue.group_concurrency === null &&
+  !queue.group_ordered &&
+  !queue.group_rate;

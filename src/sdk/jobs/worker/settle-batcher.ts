@@ -16,7 +16,7 @@ type PendingSettle = {
 };
 
 /**
- * Batches a worker's job reports (complete, fail, release, heartbeat) from one event-loop iteration
+ * Batches a worker's job reports (complete, fail, heartbeat and others) from one event-loop iteration
  * into one backend call, which also carries the worker's next claim.
  */
 export class SettleBatcher {
@@ -66,8 +66,20 @@ export class SettleBatcher {
       // Retry individually, so that one invalid request does not fail the others. The backend has
       // already retried an outage, and a second rejection would hide an unknown outcome.
       const isOutage = isTransient(error) && error.code !== 'overloaded';
-      if (batch.length === 1 || isOutage) for (const { reject } of batch) reject(error);
-      else await Promise.all(batch.map(pending => this.#sendBatch([pending])));
+      const retries = batch.length > 1 ? batch : withoutErrorDetails(batch);
+      if (retries.length === 0 || isOutage) for (const { reject } of batch) reject(error);
+      else await Promise.all(retries.map(pending => this.#sendBatch([pending])));
     }
   }
 }
+
+/**
+ * Returns the failure reports that have details, without them. An older gateway or the memory quota
+ * may refuse the details, which must not cost the report.
+ */
+const withoutErrorDetails = (batch: readonly PendingSettle[]): PendingSettle[] =>
+  batch.flatMap(({ request, ...pending }) => {
+    if (request.action !== 'fail') return [];
+    const { stack, causes, ...plain } = request;
+    return (stack ?? causes) === undefined ? [] : [{ ...pending, request: plain }];
+  });

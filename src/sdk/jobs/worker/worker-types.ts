@@ -3,11 +3,12 @@ import type { Untyped } from '../../untyped.ts';
 import type { Dependency } from '../backend/admin-backend.ts';
 import type { Job, JobEnded } from '../job.ts';
 import type { ActiveJob } from './active-job.ts';
+import type { CompleteJob } from './transactional-completion.ts';
 
 export type HandlerContext = {
   /** Aborts with a JobEnded if the job is cancelled, lost or timed out, or the worker closes. */
   readonly signal: AbortSignal;
-  /** Reports progress: any JSON value of up to 4 KiB. */
+  /** Reports progress: any JSON value of up to 4 KiB. Awaiting it is optional. */
   readonly progress: (value: unknown) => Promise<void>;
 };
 
@@ -25,6 +26,12 @@ export type ProcessorContext = HandlerContext & {
   readonly log: (line: string) => Promise<number>;
   /** Returns the states and results of the jobs that this job ran after, in the order given. */
   readonly dependencies: <Value = Untyped>() => Promise<Dependency<Value>[]>;
+  /**
+   * Runs a transaction like `client.transaction`, whose `success` branch also completes this job with
+   * `result`. If the worker has lost the job, that branch has no effect and the call rejects. Once it
+   * has succeeded, the handler's return value is not used.
+   */
+  readonly complete: CompleteJob;
 };
 
 /** Processes a job. The return value becomes the job's result; throwing fails the attempt. */
@@ -67,6 +74,8 @@ export type WorkerEvents<Data, Result, Type extends string> = {
   completed: [job: ActiveJob<Data, Result, Type>, result: Result];
   /** The cluster has committed a failed attempt, whether or not the job will be retried. */
   failed: [job: ActiveJob<Data, Result, Type>, error: Error];
+  /** The cluster has committed a postponement, which used no attempt. */
+  postponed: [job: ActiveJob<Data, Result, Type>, delayMs: number];
   /** The attempt was aborted: the job was cancelled, lost or timed out, or the worker closed. */
   ended: [job: ActiveJob<Data, Result, Type>, reason: JobEnded];
   /** A handler ignored its abort signal and its slot was freed. `ended` follows. */

@@ -1,0 +1,92 @@
+import { z } from 'zod';
+import type { ByteString } from '../../common/codec/byte-string.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { errorDetailsMaxBytes, traceMaxBytes } from '../../machines/jobs/notes.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import type { Transaction } from '../../machines/runtime/transaction.ts';
+import { serializeWithinLimit } from '../core/raw-json.ts';
+import { toAddOperation } from './add-operation.ts';
+
+/* A job's diagnostic data: its trace context, and the stacks and causes of its errors. */
+
+/** The headers of a trace context, such as `traceparent`. It is stored as JSON. */
+export const traceSchema = z
+  .record(z.string(), z.string({ error: 'expected a string' }), {
+    error: 'expected an object such as {"traceparent":"00-..."}',
+  })
+  .refine(trace => Buffer.byteLength(JSON.stringify(trace)) <= traceMaxBytes, {
+    error: `expected at most ${traceMaxBytes} bytes as JSON`,
+  });
+
+export const errorDetailsFields = {
+  stack: z.string({ error: 'expected a string' }).optional(),
+  causes: z
+    .array(z.string({ error: 'expected a string' }), { error: 'expected an array of strings' })
+    .optional(),
+};
+const errorDetailsSchema = z.object(errorDetailsFields);
+export type ErrorDetails = z.output<typeof errorDetailsSchema>;
+
+/** Returns undefined if there are no details. Throws `tooLarge`. */
+export const serializeErrorDetails = ({ stack, causes }: ErrorDetails): ByteString | undefined =>
+  (stack ?? causes) === undefined
+    ? undefined
+    : serializeWithinLimit(
+        { stack, causes },
+        { maxBytes: errorDetailsMaxBytes, fieldName: 'the JSON of "stack" and "causes"' },
+      );
+
+export const parseErrorDetails = (json: Uint8Array | undefined): ErrorDetails =>
+  (json && parseStored(errorDetailsSchema, Buffer.from(json).toString())) ?? {};
+
+/** Returns the `trace` member of a job's response, if the job has a trace context. */
+export function toTraceBody(json: string | undefined): {
+  readonly trace?: Readonly<Record<string, string>>;
+} {
+  const trace = json === undefined ? undefined : parseStored(traceSchema, json);
+  return trace === undefined ? {} : { trace };
+}
+
+/** A gRPC client can store notes of any shape. Responses omit those of another shape. */
+function parseStored<Value>(schema: z.ZodType<Value>, json: string): Value | undefined {
+  try {
+    return schema.parse(JSON.parse(json));
+  } catch {
+    return undefined;
+  }
+}
+
+/** Whether the cluster is below a request's feature level, or its server cannot decode it. */
+export const isUnsupported = (error: unknown): boolean =>
+  error instanceof ClusterError &&
+  ['level', 'notUnderstood', 'invalidOperation'].includes(error.code);
+
+/**
+ * Sends a transaction. Below feature level 13, sends it again without trace contexts and error
+ * details, which must not keep jobs from being added or reported.
+ */
+export function sendWithOptionalNotes<Response>(
+  transaction: Transaction,
+  send: (transaction: Transaction) => Promise<Response>,
+): Promise<Response> {
+  const { compare, success, failure } = transaction;
+  if (!success.some(hasNotes) && !failure.some(hasNotes)) return send(transaction);
+  return send(transaction).catch((error: unknown) => {
+    if (!isUnsupported(error)) throw error;
+    return send({ compare, success: success.map(removeNotes), failure: failure.map(removeNotes) });
+  });
+}
+
+const hasNotes = (operation: Operation): boolean =>
+  operation.op === 'jobs.addTraced' ||
+  (operation.op === 'jobs.settle' && operation.words.some(word => 'details' in word));
+
+function removeNotes(operation: Operation): Operation {
+  if (operation.op === 'jobs.addTraced')
+    return toAddOperation(operation.jobs.map(job => ({ ...job, trace: undefined })));
+  if (operation.op !== 'jobs.settle') return operation;
+  const words = operation.words.map(word =>
+    word.type === 'failWithDetails' ? ({ ...word, type: 'fail' } as const) : word,
+  );
+  return { ...operation, words };
+}

@@ -1,0 +1,31 @@
+import type { JobNotes__Output as WireNotes } from '../../transport/generated/gossipraft/JobNotes.ts';
+
+/** Diagnostic data that a reply carries beside a job. Releases up to 0.4.0 send none. */
+export type NotedJob = {
+  readonly notes?: {
+    /** The trace context of the call that added the job. */
+    readonly trace: string | undefined;
+    /** JSON with a stack and causes, by the token of the failed attempt. */
+    readonly errors: readonly { readonly token: number; readonly details: Uint8Array }[];
+    /** In a listing, how the last attempt of a `failed` or `dead` job ended. */
+    readonly lastFailure: { readonly end: string; readonly error: string | null } | undefined;
+  };
+};
+
+type Numbered = { readonly number: number };
+
+/** Adds `notes` to the jobs of a freshly decoded query result that have any. */
+export function attachJobNotes<Result>(
+  result: Result,
+  wireNotes: readonly WireNotes[] = [],
+): Result {
+  if (wireNotes.length === 0) return result;
+  const { found, jobs = found ? [found] : [] } = result as { found?: Numbered; jobs?: Numbered[] };
+  const jobsByNumber = new Map(jobs.map(job => [job.number, job]));
+  for (const { job, trace, errors, lastFailure: failure } of wireNotes) {
+    const lastFailure = failure ? { end: failure.end, error: failure.error ?? null } : undefined;
+    const noted: NotedJob = { notes: { trace, errors, lastFailure } };
+    Object.assign(jobsByNumber.get(job) ?? {}, noted);
+  }
+  return result;
+}

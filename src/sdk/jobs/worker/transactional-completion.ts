@@ -1,0 +1,70 @@
+import type { TxnOperation } from '../../client/operations.ts';
+import {
+  checkTransactionRequest,
+  type FencedWriteOptions,
+  runTransaction,
+  type TxnRequest,
+  type TxnResult,
+} from '../../client/transaction.ts';
+import type { DeliveredJob, JobBackend } from '../backend/backend.ts';
+import { toStoredResult } from './handler-outcome.ts';
+
+/** Completes the handler's job in a transaction. See `ProcessorContext`. */
+export type CompleteJob = <
+  const Success extends readonly TxnOperation[] = [],
+  const Failure extends readonly TxnOperation[] = [],
+>(
+  result: unknown,
+  request?: TxnRequest<Success, Failure>,
+  options?: FencedWriteOptions,
+) => Promise<TxnResult<Success, Failure>>;
+
+/** Tracks whether a transaction has completed the job of one attempt. */
+export class TransactionalCompletion {
+  /** Set once such a transaction is known to have committed. */
+  committed: { readonly result: unknown } | undefined;
+  readonly #backend: JobBackend;
+  readonly #job: DeliveredJob;
+  readonly #pendingCalls = new Set<Promise<unknown>>();
+
+  constructor(backend: JobBackend, job: DeliveredJob) {
+    this.#backend = backend;
+    this.#job = job;
+  }
+
+  /** The calls of `complete` that have not ended. */
+  get pendingCalls(): readonly Promise<unknown>[] {
+    return [...this.#pendingCalls];
+  }
+
+  /** A failure also goes to `onError`, so an unawaited call causes no unhandled rejection. */
+  createFunction(onError: (error: unknown) => void): CompleteJob {
+    return (result, request = {}, options = {}) => {
+      const call = this.#complete(result, request, options);
+      this.#pendingCalls.add(call);
+      const forget = (): boolean => this.#pendingCalls.delete(call);
+
+      call.then(forget, error => {
+        forget();
+        onError(error);
+      });
+      return call as never;
+    };
+  }
+
+  async #complete(
+    result: unknown,
+    request: TxnRequest<readonly TxnOperation[], readonly TxnOperation[]>,
+    options: FencedWriteOptions,
+  ): Promise<unknown> {
+    checkTransactionRequest(request, 'complete: request');
+    const { id, token } = this.#job;
+    const completion = { op: 'completeJob', id, token, result: toStoredResult(result) } as const;
+    // It comes last, so that the handler's operations keep their positions.
+    const success = [...(request.success ?? []), completion];
+    const response = await runTransaction(this.#backend.session, { ...request, success }, options);
+    if (!response.succeeded) return response;
+    this.committed = { result };
+    return { ...response, results: response.results.slice(0, -1) };
+  }
+}

@@ -1,0 +1,60 @@
+import type * as OpenTelemetry from '@opentelemetry/api';
+import { RequestProblem } from '../api/core/problem.ts';
+import requireOpenTelemetry from './require-opentelemetry.cts';
+
+/* Carries a trace context from the call that adds a job to its handler. */
+
+type Trace = Readonly<Record<string, string>>;
+
+/** OpenTelemetry stores its registrations under this key. Until it exists, there is no context. */
+const registryKey = Symbol.for('opentelemetry.js.api.1');
+/** The limit of the jobs machine, which `gossip-raft/client` does not load. */
+const traceMaxBytes = 1024;
+
+let loaded: { readonly api: typeof OpenTelemetry | undefined } | undefined;
+
+function findApi(): typeof OpenTelemetry | undefined {
+  if (!Reflect.has(globalThis, registryKey)) return undefined;
+  loaded ??= { api: (requireOpenTelemetry as () => typeof OpenTelemetry | undefined)() };
+  return loaded.api;
+}
+
+/** Returns the active context. If it is too large, drops its largest headers, such as `baggage`. */
+function captureTrace(): Trace | undefined {
+  const api = findApi();
+  if (api === undefined) return undefined;
+  const carrier: Record<string, string> = {};
+  api.propagation.inject(api.context.active(), carrier);
+  const headers = Object.entries(carrier).sort(([, a], [, b]) => a.length - b.length);
+  for (; headers.length > 0; headers.pop()) {
+    const trace = Object.fromEntries(headers);
+    if (Buffer.byteLength(JSON.stringify(trace)) <= traceMaxBytes) return trace;
+  }
+  return undefined;
+}
+
+/** Gives jobs the active trace context, unless they have their own. */
+export type AddTrace = <Job extends { readonly trace?: Trace | undefined }>(
+  jobs: readonly Job[],
+) => readonly Job[];
+
+export const withoutTrace: AddTrace = jobs => jobs;
+
+/** Runs a request that adds jobs. For gateways up to 0.4.0, repeats it without the trace context. */
+export function sendTraced<Result>(send: (addTrace: AddTrace) => Promise<Result>): Promise<Result> {
+  const trace = captureTrace();
+  if (trace === undefined) return send(withoutTrace);
+  const addTrace: AddTrace = jobs => jobs.map(job => ({ ...job, trace: job.trace ?? trace }));
+  return send(addTrace).catch((error: unknown) => {
+    const isUnknownField = error instanceof RequestProblem && error.message.includes('"trace"');
+    if (!isUnknownField) throw error;
+    return send(withoutTrace);
+  });
+}
+
+/** Runs a function in a job's trace context, so that its spans continue the producer's trace. */
+export function runInTrace<Result>(trace: Trace | undefined, run: () => Result): Result {
+  const api = trace && findApi();
+  if (api === undefined) return run();
+  return api.context.with(api.propagation.extract(api.ROOT_CONTEXT, trace), run);
+}

@@ -1,0 +1,58 @@
+import { toBuffer } from '../../common/codec/byte-string.ts';
+import type { JobRecord } from '../../machines/jobs/job.ts';
+import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import type { QueryName, QueryResult } from '../../machines/runtime/registry.ts';
+import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
+import type { JobNotes } from '../../transport/generated/gossipraft/JobNotes.ts';
+
+/** A listing shows this much of an error message. */
+const listedErrorMaxBytes = 256;
+
+/**
+ * Returns the notes that accompany the result of a query. The encodings of the job queries are
+ * fixed, so the reply carries the notes beside them, where older clients ignore them.
+ */
+export function describeJobNotes(
+  { states }: ReplicatedState,
+  name: QueryName,
+  result: unknown,
+): JobNotes[] {
+  const describe = (
+    jobs: readonly ({ readonly number: number } | undefined)[],
+    select: (job: JobRecord) => JobNotes | undefined,
+  ): JobNotes[] =>
+    jobs.flatMap(listed => {
+      const job = listed && (states[jobsSlot.name] as JobsState).table.get(listed.number);
+      const notes = job && select(job);
+      return job && notes ? [{ job: job.number, ...notes }] : [];
+    });
+  switch (name) {
+    case 'jobs.get':
+      return describe([(result as QueryResult<'jobs.get'>).found], selectAll);
+    case 'jobs.claimed':
+      return describe((result as QueryResult<'jobs.claimed'>).jobs, selectTrace);
+    case 'jobs.list':
+      return describe((result as QueryResult<'jobs.list'>).jobs, selectLastFailure);
+    default:
+      return [];
+  }
+}
+
+const selectTrace = ({ notes }: JobRecord): JobNotes | undefined =>
+  notes?.trace === undefined ? undefined : { trace: notes.trace };
+
+const selectAll = (job: JobRecord): JobNotes | undefined =>
+  job.notes && {
+    errors: job.notes.errors.map(({ token, details }) => ({ token, details: toBuffer(details) })),
+    ...selectTrace(job),
+  };
+
+function selectLastFailure({ state, run }: JobRecord): JobNotes | undefined {
+  const attempt = state === 'dead' || state === 'failed' ? run.attempts.at(-1) : undefined;
+  if (attempt === undefined) return undefined;
+  const { end, error } = attempt;
+  // A cut inside a character leaves bytes that the streaming decoder holds back.
+  const start = error && toBuffer(error).subarray(0, listedErrorMaxBytes);
+  const message = start && new TextDecoder().decode(start, { stream: true });
+  return { lastFailure: { end, ...(message && { error: message }) } };
+}

@@ -1,0 +1,25 @@
+import { createRequire } from 'node:module';
+import { type Context, context, propagation, ROOT_CONTEXT, trace } from '@opentelemetry/api';
+
+const require = createRequire(import.meta.url);
+
+/** Registers the context manager and the W3C propagators, as OpenTelemetry's Node.js SDK does. */
+export function registerOpenTelemetry(): void {
+  const { AsyncLocalStorageContextManager } = require('@opentelemetry/context-async-hooks');
+  const core = require('@opentelemetry/core');
+  const propagators = [new core.W3CTraceContextPropagator(), new core.W3CBaggagePropagator()];
+  context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
+  propagation.setGlobalPropagator(new core.CompositePropagator({ propagators }));
+}
+
+/** Runs a function inside a span of the trace whose ID repeats `digit`. */
+export function inTrace<Result>(digit: string, run: () => Result, user = 'ada'): Result {
+  const span = { traceId: digit.repeat(32), spanId: digit.repeat(16), traceFlags: 1 };
+  const baggage = propagation.createBaggage({ user: { value: user } });
+  const active: Context = propagation.setBaggage(trace.setSpanContext(ROOT_CONTEXT, span), baggage);
+  return context.with(active, run);
+}
+
+/** Returns the first digit of the active trace's ID, and the user in its baggage. */
+export const describeActiveTrace = (): string =>
+  `${trace.getSpanContext(context.active())?.traceId[0]} ${propagation.getActiveBaggage()?.getEntry('user')?.value}`;
