@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { WorkStream } from '../../src/client/connection/work-stream.ts';
 import { connect, Queue, Worker } from '../../src/sdk/jobs/index.ts';
+import { startCluster } from '../../src/testing/index.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -77,23 +78,37 @@ for (const transport of ['gRPC', 'HTTP']) {
   );
 }
 
-test.serial('POST /v1/jobs/settle claims the next job, and does not wait for one', async t => {
-  const claim = { worker: 'w', queues: ['plain'] };
-  await request(
-    'POST',
-    '/v1/jobs',
-    [1, 2].map(payload => ({ queue: 'plain', payload })),
-  );
-  type Jobs = { readonly id: string; readonly token: number }[];
-  const complete = async (held: unknown, next: object = claim) => {
-    const jobs = (held as Jobs).map(({ id, token }) => ({ id, token, action: 'complete' }));
-    return (await request('POST', '/v1/jobs/settle', { jobs, claim: next })).body;
-  };
-  const { jobs } = (await request('POST', '/v1/jobs/claim', claim)).body;
-  t.regex(String((await complete(jobs, { ...claim, waitMs: 1 }))['detail']), /waitMs/);
-  const first = await complete(jobs);
-  t.like(first, { jobs: [{ accepted: true }], claimed: [{ payload: 2 }] });
-  const second = await complete(first['claimed']);
-  t.like(second, { jobs: [{ accepted: true }] });
-  t.deepEqual(second['claimed'], []);
-});
+test.serial(
+  "POST /v1/jobs/settle claims the next job without waiting, also at a server's own gateway",
+  async t => {
+    const cluster = await startCluster({ servers: 1 });
+    t.teardown(() => cluster.stop());
+    const request = async (method: string, path: string, content: object) => {
+      const options = {
+        method,
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify(content),
+      };
+      const response = await fetch(`${cluster.endpoints[0]}${path}`, options);
+      return { body: (await response.json()) as Record<string, unknown> };
+    };
+    const claim = { worker: 'w', queues: ['plain'] };
+    await request(
+      'POST',
+      '/v1/jobs',
+      [1, 2].map(payload => ({ queue: 'plain', payload })),
+    );
+    type Jobs = { readonly id: string; readonly token: number }[];
+    const complete = async (held: unknown, next: object = claim) => {
+      const jobs = (held as Jobs).map(({ id, token }) => ({ id, token, action: 'complete' }));
+      return (await request('POST', '/v1/jobs/settle', { jobs, claim: next })).body;
+    };
+    const { jobs } = (await request('POST', '/v1/jobs/claim', claim)).body;
+    t.regex(String((await complete(jobs, { ...claim, waitMs: 1 }))['detail']), /waitMs/);
+    const first = await complete(jobs);
+    t.like(first, { jobs: [{ accepted: true }], claimed: [{ payload: 2 }] });
+    const second = await complete(first['claimed']);
+    t.like(second, { jobs: [{ accepted: true }] });
+    t.deepEqual(second['claimed'], []);
+  },
+);

@@ -36,7 +36,7 @@ import {
 import { prepareSnapshot, takeSnapshot } from './take-snapshot.ts';
 import { watch } from './watch.ts';
 import { createWorkHandler } from './work.ts';
-import { WorkStreams } from './work-streams.ts';
+import { getWorkStreams } from './work-streams.ts';
 
 /**
  * Creates the gRPC services for clients: the current API, and stubs that reject clients of release
@@ -68,7 +68,7 @@ export function createClientHandlers(
     check: request => checkVersion?.(request) ?? refuseIfWrongCluster(context.cluster(), request),
     onError: context.onRequestError,
   };
-  const workStreams = new WorkStreams();
+  const workStreams = getWorkStreams(context);
   return {
     OpenSession: wrapUnary(guard, openSession(context)),
     PutEntries: wrapBidiStream(guard, putEntries(context, workStreams)),

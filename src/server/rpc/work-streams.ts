@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { AttachedWork__Output as AttachedWork } from '../../transport/generated/gossipraft/AttachedWork.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WorkRequest__Output as WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
+import type { ServerContext } from '../core/server-context.ts';
 import type { StreamHandler } from './handlers.ts';
 
 /**
@@ -32,4 +33,13 @@ export class WorkStreams {
     for (const { streamKey, request } of work)
       if (request !== null) this.#handlersByKey.get(streamKey)?.reject(request, refusal);
   }
+}
+
+const streamsByServer = new WeakMap<ServerContext, WorkStreams>();
+
+/** Network and local calls share them: an embedded gateway writes locally and claims over gRPC. */
+export function getWorkStreams(context: ServerContext): WorkStreams {
+  const streams = streamsByServer.get(context) ?? new WorkStreams();
+  streamsByServer.set(context, streams);
+  return streams;
 }
