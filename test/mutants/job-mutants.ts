@@ -338,6 +338,14 @@ export const jobMutants: readonly Mutant[] = [
     ),
   ),
   sdkMutant(
+    "jobs SDK: another worker's completion counts as this worker's",
+    inFile('sdk/jobs/renewal/read-completion.ts', ' && attempt.token === token', ''),
+  ),
+  sdkMutant(
+    'jobs SDK: a queue changes the job of another queue',
+    inFile('api/jobs/job-problems.ts', 'job.queue === queue', 'job.queue'),
+  ),
+  sdkMutant(
     'jobs SDK: a bulk retry is repeated after an unknown outcome',
     inFile('sdk/jobs/backend/http-admin.ts', 'isRepeatable: false', 'isRepeatable: true'),
   ),

@@ -10,6 +10,21 @@ export const jobNotFoundProblem = (id: string): RequestProblem =>
     'GET /v1/jobs lists the jobs.',
   );
 
+/** Throws `jobNotFound` unless the job exists and belongs to `queue`. */
+export function requireJobInQueue(
+  id: string,
+  job: { readonly queue: string } | undefined,
+  queue: string,
+): void {
+  if (job === undefined) throw jobNotFoundProblem(id);
+  if (job.queue === queue) return;
+  throw new RequestProblem(
+    'jobNotFound',
+    `the job ${JSON.stringify(id)} belongs to the queue ${JSON.stringify(job.queue)}, not to ${JSON.stringify(queue)}`,
+    "Nothing was changed. Use the job's own queue.",
+  );
+}
+
 /** The error for a worker whose claim token does not match the job's current claim. */
 export const staleTokenProblem = (id: string, isCancelled: boolean): RequestProblem =>
   new RequestProblem(

@@ -14,9 +14,11 @@ import {
   formatAllowedStates,
   jobNotFoundProblem,
   partialBulkError,
+  requireJobInQueue,
   wrongStateProblem,
 } from '../../api/jobs/job-problems.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
+import { leaseReadOptions } from '../../common/read-options.ts';
 import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
 import { jobStates, parentsMax } from '../../machines/jobs/job.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
@@ -146,9 +148,19 @@ const jobActionRoute = (method: 'post' | 'delete', path: string, action: AdminAc
     path,
     permission: 'queues:manage',
     params: jobParamsSchema,
+    query: z.strictObject({ queue: queueNameSchema.optional() }),
     isWrite: true,
     retryHint: "Check the job's state with GET /v1/jobs/{id}.",
-    async handle(ctx, context, { params: { id }, ...options }) {
+    async handle(ctx, context, { params: { id }, query: { queue }, ...options }) {
+      if (queue !== undefined) {
+        const read = await context.client.query(
+          'jobs.get',
+          { id },
+          leaseReadOptions,
+          options.deadlineMs,
+        );
+        requireJobInQueue(id, read.answer.found, queue);
+      }
       const operation = { op: 'jobs.steer', action, ids: [id] } as const;
       const { answer, leader } = await runOperation(ctx, context, operation, options);
       const [{ type, state } = { type: 'notFound', state: undefined }] = answer.outcomes;

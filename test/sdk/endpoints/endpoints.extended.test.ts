@@ -38,6 +38,7 @@ const jobsRows: Record<keyof typeof Jobs, Entry> = {
   InvalidArgumentError: local,
   JobEnded: local,
   RequestProblem: local,
+  PostponeError: local,
   RetryError: local,
   UnrecoverableError: local,
 };

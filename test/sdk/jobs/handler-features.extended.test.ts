@@ -92,8 +92,7 @@ testBackends(
 
 testBackends('an unawaited progress that fails is an error event', async (t, fixture) => {
   const worker = fixture.work(({ data }, { progress }) => {
-    // biome-ignore lint/nursery/noFloatingPromises: The test is about an unawaited call.
-    progress(data === 'large' ? 'x'.repeat(5000) : new Set());
+    void progress(data === 'large' ? 'x'.repeat(5000) : new Set());
   });
   for (const [data, message] of [
     ['large', /limit is 4096/],

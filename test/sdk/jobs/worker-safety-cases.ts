@@ -8,6 +8,7 @@ import type { JobBackend } from '../../../src/sdk/jobs/backend/backend.ts';
 import { HttpBackend } from '../../../src/sdk/jobs/backend/http-backend.ts';
 import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
 import { LeaseRenewerHandle } from '../../../src/sdk/jobs/renewal/lease-renewer-handle.ts';
+import { readCompletion } from '../../../src/sdk/jobs/renewal/read-completion.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { respond, withMockGateways } from '../client/mock-gateways.ts';
@@ -37,6 +38,36 @@ async function closeWorker(maxAttempts: number, when: 'unstarted' | 'running'): 
 }
 
 export const workerSafetyCases: readonly Case[] = [
+  {
+    title: "a job that another worker has completed does not count as this worker's completion",
+    run: async () => {
+      const job = { attempts: [{ token: 2, end: 'done' }], result: 7 };
+      const backend = { get: async () => job } as unknown as JobBackend;
+      assert.deepEqual(await readCompletion(backend, { id: 'a', token: 2 }, 1000), { result: 7 });
+      assert.equal(await readCompletion(backend, { id: 'a', token: 1 }, 1000), undefined);
+    },
+  },
+  {
+    title:
+      'a queue does not cancel the job of another queue through a gateway that cannot check it',
+    run: async () => {
+      const requests: string[] = [];
+      const gateway: RequestListener = ({ method, url = '' }, response) => {
+        requests.push(`${method} ${url}`);
+        const isRefused = url.includes('queue=');
+        const body = isRefused
+          ? { code: 'badParameter' }
+          : { queue: 'own', max_attempts: 1, leader: 'n0' };
+        response.writeHead(isRefused ? 400 : 200).end(JSON.stringify(body));
+      };
+      await withMockGateway(gateway, async url => {
+        await assert.rejects(new Queue(url, 'other').cancel('a'), { code: 'jobNotFound' });
+        assert.ok(!requests.includes('DELETE /v1/jobs/a'));
+        await new Queue(url, 'own').cancel('a');
+        assert.equal(requests.at(-1), 'DELETE /v1/jobs/a');
+      });
+    },
+  },
   {
     title: 'closing a worker fails a started job with maxAttempts 1 instead of releasing it',
     run: async () => assert.deepEqual(await closeWorker(1, 'running'), ['fail']),

@@ -103,6 +103,7 @@ const eventNames = [...jobStates, 'removed', progressEventName];
 const changeState = (id: string, summary: string): OperationDescription => ({
   id,
   summary,
+  inputs: { queue: 'Fail with `jobNotFound` unless the job is in this queue.' },
   responses: { 200: z.object({ id: text, state: jobState, leader }) },
   errors: ['jobNotFound', 'wrongState'],
 });

@@ -102,7 +102,8 @@ export type JobBackend = {
   add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]>;
   /** Reads a job. Resolves with undefined if the job does not exist. */
   get(id: string, limits: JobReadLimits): Promise<JobBody | undefined>;
-  applyAction(id: string, action: Exclude<AdminAction, 'remove'>): Promise<void>;
+  /** With `queue`, rejects with `jobNotFound` if the job belongs to another queue. */
+  applyAction(id: string, action: Exclude<AdminAction, 'remove'>, queue?: string): Promise<void>;
   queue(name: string): Promise<QueueBody>;
   configure(queue: string, settings: QueueSettingsInput): Promise<void>;
   /** Waits for jobs. Returns an empty array if `waitMs` passes or `signal` aborts first. */

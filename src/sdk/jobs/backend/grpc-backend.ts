@@ -12,7 +12,11 @@ import {
 } from '../../../api/jobs/job-body.ts';
 import { serializeDetailedJobEvent } from '../../../api/jobs/job-events.ts';
 import { sendWithOptionalNotes } from '../../../api/jobs/job-notes.ts';
-import { jobNotFoundProblem, wrongStateProblem } from '../../../api/jobs/job-problems.ts';
+import {
+  jobNotFoundProblem,
+  requireJobInQueue,
+  wrongStateProblem,
+} from '../../../api/jobs/job-problems.ts';
 import { type JobInput, parseNewJobs } from '../../../api/jobs/new-jobs.ts';
 import {
   type QueueSettingsInput,
@@ -171,7 +175,12 @@ export class GrpcBackend implements JobBackend {
     throw new ClusterError('noLeader', 'no leader responded before the deadline');
   }
 
-  async applyAction(id: string, action: Exclude<AdminAction, 'remove'>): Promise<void> {
+  async applyAction(
+    id: string,
+    action: Exclude<AdminAction, 'remove'>,
+    queue?: string,
+  ): Promise<void> {
+    if (queue !== undefined) requireJobInQueue(id, await this.#findJob(id, this.#timeoutMs), queue);
     const { outcomes } = await this.#execute({ op: 'jobs.steer', action, ids: [id] });
     const [{ type, state } = { type: 'notFound', state: undefined }] = outcomes;
     if (type === 'notFound') throw jobNotFoundProblem(id);

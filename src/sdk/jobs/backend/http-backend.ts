@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import type { ClaimedBody, JobBody } from '../../../api/jobs/job-body.ts';
+import { requireJobInQueue } from '../../../api/jobs/job-problems.ts';
 import type { JobInput } from '../../../api/jobs/new-jobs.ts';
 import type { QueueSettingsInput } from '../../../api/jobs/queue-settings.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
@@ -114,13 +115,28 @@ export class HttpBackend implements JobBackend {
     }
   }
 
-  async applyAction(id: string, action: Exclude<AdminAction, 'remove'>): Promise<void> {
+  async applyAction(
+    id: string,
+    action: Exclude<AdminAction, 'remove'>,
+    queue?: string,
+  ): Promise<void> {
     const path = jobPath(id);
-    await this.#calls.write(
-      action === 'cancel'
-        ? { method: 'DELETE', path, expects: 'leader' }
-        : { method: 'POST', path: `${path}/${action}`, expects: 'leader' },
-    );
+    const send = (query: string): Promise<unknown> =>
+      this.#calls.write(
+        action === 'cancel'
+          ? { method: 'DELETE', path: `${path}${query}`, expects: 'leader' }
+          : { method: 'POST', path: `${path}/${action}${query}`, expects: 'leader' },
+      );
+    try {
+      await send(queue === undefined ? '' : `?queue=${encodeURIComponent(queue)}`);
+    } catch (error) {
+      // Gateways up to 0.4.0 reject the parameter.
+      const isUnknownParameter = error instanceof RequestProblem && error.code === 'badParameter';
+      if (queue === undefined || !isUnknownParameter) throw error;
+      const job = await this.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
+      requireJobInQueue(id, job, queue);
+      await send('');
+    }
   }
 
   queue(name: string): Promise<QueueBody> {

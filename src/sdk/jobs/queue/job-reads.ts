@@ -1,6 +1,4 @@
-import { RequestProblem } from '../../../api/core/problem.ts';
 import type { JobBody } from '../../../api/jobs/job-body.ts';
-import { jobNotFoundProblem } from '../../../api/jobs/job-problems.ts';
 import { isTerminal } from '../../../machines/jobs/job.ts';
 import type { Dependency } from '../backend/admin-backend.ts';
 import type { JobBackend } from '../backend/backend.ts';
@@ -11,22 +9,6 @@ const finalReadMaxMs = 2000;
 
 export const readJob = (backend: JobBackend, id: string): Promise<JobBody | undefined> =>
   backend.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
-
-/** Cancels, retries or promotes a job. Rejects with `jobNotFound` unless it belongs to `queue`. */
-export async function applyToOwnJob(
-  backend: JobBackend,
-  queue: string,
-  id: string,
-  action: Parameters<JobBackend['applyAction']>[1],
-): Promise<void> {
-  const job = await readJob(backend, id);
-  if (job === undefined) throw jobNotFoundProblem(id);
-  if (job.queue !== queue) {
-    const detail = `the job ${JSON.stringify(id)} belongs to the queue ${JSON.stringify(job.queue)}, not to ${JSON.stringify(queue)}`;
-    throw new RequestProblem('jobNotFound', detail, `Call ${action} on that queue.`);
-  }
-  await backend.applyAction(id, action);
-}
 
 /** Returns the job once it is in a terminal state, or as it is after `waitMs`. */
 export async function readFinishedJob(

@@ -43,13 +43,7 @@ import { type BullMqJobOptions, isObject, translateJobOptions } from '../bullmq/
 import { type BullMqJobType, toJobStates } from '../bullmq/states.ts';
 import { type JobOptions, type ScheduleOptions, toJobInput, withDefaults } from '../job-options.ts';
 import { type QueuedJob, toQueuedJob } from './job-handle.ts';
-import {
-  applyToOwnJob,
-  readDependencies,
-  readFinishedJob,
-  readJob,
-  unlessMissing,
-} from './job-reads.ts';
+import { readDependencies, readFinishedJob, readJob, unlessMissing } from './job-reads.ts';
 import { StoredJob } from './stored-job.ts';
 
 export type BulkJob<Data, Type extends string = string> = JobOptions & {
@@ -236,13 +230,13 @@ export class NativeQueue<Data, Result, Type extends string> {
   /** Cancels a job. Its token is invalid immediately, and its worker notices within a second. */
   async cancel(id: string): Promise<void> {
     assertJobId('Queue.cancel', id);
-    await applyToOwnJob(this.#backend, this.name, id, 'cancel');
+    await this.#backend.applyAction(id, 'cancel', this.name);
   }
 
   /** Requeues a job that ended without success. */
   async retry(id: string): Promise<void> {
     assertJobId('Queue.retry', id);
-    await applyToOwnJob(this.#backend, this.name, id, 'retry');
+    await this.#backend.applyAction(id, 'retry', this.name);
   }
 
   /** Requeues all jobs in a state, and returns their number. */
@@ -260,7 +254,7 @@ export class NativeQueue<Data, Result, Type extends string> {
   /** Makes a delayed job ready to run now. */
   async promote(id: string): Promise<void> {
     assertJobId('Queue.promote', id);
-    await applyToOwnJob(this.#backend, this.name, id, 'promote');
+    await this.#backend.applyAction(id, 'promote', this.name);
   }
 
   /** Makes all jobs in a state ready to run now, and returns their number. */
