@@ -10,6 +10,9 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { operationPermission } from '../../machines/runtime/transaction.ts';
 
+/** Matches the operations of the machines that change jobs. */
+const jobOperationPattern = /^(?:jobs|bullmq)\./;
+
 export const encodeClaim = (takers: readonly ClaimRequest[]): Uint8Array =>
   encodeTick({ op: 'jobs.claim', takers });
 
@@ -43,7 +46,7 @@ export function estimateNewlyClaimable(
   const counts = new Map<string, number>();
   const items = commands.flatMap(command => (command.type === 'transact' ? command.items : []));
   for (const operation of items.flatMap(({ transaction }) => transaction.success)) {
-    if (!operation.op.startsWith(`${jobsSlot.name}.`)) continue;
+    if (!jobOperationPattern.test(operation.op)) continue;
     for (const queue of new Set(listQueues(operationPermission(states, operation), jobsState)))
       counts.set(queue, (counts.get(queue) ?? 0) + countAffectedJobs(operation));
   }
