@@ -40,6 +40,7 @@ export function createLeader(level = 2) {
         listLowReserves: () => (world.isDiskLow ? ['n0'] : []),
       }),
       now: () => 0,
+      wallNow: () => 1000,
     },
     requests: {
       onAdvance: (run: () => void) => {

@@ -147,7 +147,7 @@ export const unsupportedQueueMembers = {
 export const unsupportedWorkerMembers = {
   getNextJob: manualClaim,
   processJob: manualClaim,
-  rateLimit: `throw new PostponeError({ delayMs }), or ${limiter}`,
+  rateLimit: `throw a PostponeError or RetryError, or ${limiter}`,
   cancelJob: 'use queue.cancel(id)',
   cancelAllJobs: 'use worker.close({ graceMs: 0 })',
   extendJobLocks: automaticLease,
@@ -165,7 +165,7 @@ export const unsupportedJobMembers = {
   moveToCompleted: 'return from the handler',
   moveToFailed: 'throw from the handler; an UnrecoverableError prevents retries',
   discard: 'throw an UnrecoverableError from the handler',
-  moveToDelayed: 'throw new PostponeError({ delayMs })',
+  moveToDelayed: 'throw new PostponeError({ delayMs }), or a RetryError to use an attempt',
   moveToWait: 'throw new RetryError(message, { delayMs: 0 }), which uses an attempt',
   moveToWaitingChildren: 'add the next step as a job with "after"',
   removeChildDependency: ifDead,

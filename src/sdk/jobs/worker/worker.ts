@@ -205,4 +205,4 @@ export class Worker<
 }
 shareIdentity(Worker, 'Worker');
 rejectMembers(Worker.prototype, 'Worker', unsupportedWorkerMembers);
-rejectMembers(Worker, 'Worker', { RateLimitError: 'throw new PostponeError({ delayMs })' });
+rejectMembers(Worker, 'Worker', { RateLimitError: 'throw a PostponeError or RetryError' });
