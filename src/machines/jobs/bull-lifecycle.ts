@@ -32,8 +32,22 @@ export function failIfDeferred(draft: Draft, job: JobRecord): boolean {
   return true;
 }
 
-/** Requeues a job whose BullMQ worker has lost its lock. The attempt does not count. */
-export function stallJob(draft: Draft, job: JobRecord, stallsMax: number): void {
+/**
+ * Whether BullMQ's rules apply to an expired lease. They do for a job that BullMQ added, whichever
+ * worker holds it, because its default of one attempt would not survive a lost claim.
+ */
+export const stallsOnExpiry = ({ bull }: JobRecord): boolean =>
+  bull !== undefined && (bull.lock !== undefined || !bull.spec.isAdopted);
+
+/** BullMQ's default for `maxStalledCount`. */
+const defaultStallsMax = 1;
+
+/** Requeues a job whose worker has lost it. The attempt does not count. */
+export function stallJob(
+  draft: Draft,
+  job: JobRecord,
+  stallsMax = job.bull?.lock?.stallsMax ?? defaultStallsMax,
+): void {
   if (job.bull === undefined) return;
   const stallCount = job.bull.stallCount + 1;
   // A scheduler's job must start, because its worker then adds the next one.

@@ -1,5 +1,5 @@
 import type { Draft } from '../contract/draft.ts';
-import { stallJob } from './bull-lifecycle.ts';
+import { stallJob, stallsOnExpiry } from './bull-lifecycle.ts';
 import { isTerminalRecord, isWaiting, type JobRecord, updateJob } from './job.ts';
 import {
   cancelJob,
@@ -54,8 +54,7 @@ function fireJobTimer(draft: Draft, job: JobRecord): void {
   else if (isWaiting(job) && job.expiresAtMs > 0 && job.expiresAtMs <= nowMs) {
     moveToTerminal(draft, job, 'expired', job.run);
   } else if (isWaiting(job)) makeReady(draft, job);
-  else if (job.bull?.lock !== undefined && timesOutAtMs > nowMs)
-    stallJob(draft, job, job.bull.lock.stallsMax);
+  else if (timesOutAtMs > nowMs && stallsOnExpiry(job)) stallJob(draft, job);
   else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
 }
 

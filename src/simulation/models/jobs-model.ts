@@ -184,8 +184,9 @@ function fireTimer(draft: ModelDraft, job: JobRecord): void {
   if (isFinished(job)) applyRetention(draft, job);
   else if (isWaiting(job)) transitionJob(draft, job, { state: isExpired ? 'expired' : 'ready' });
   else if (timesOutAtMs <= nowMs) failJob(draft, job, 'timedOut');
-  else if (job.bull?.lock === undefined) failJob(draft, job, 'leaseExpired');
-  else stallJob(draft, job, job.bull.lock.stallsMax);
+  else if (job.bull?.lock !== undefined) stallJob(draft, job, job.bull.lock.stallsMax);
+  else if (job.bull?.spec.isAdopted === false) stallJob(draft, job, 1);
+  else failJob(draft, job, 'leaseExpired');
 }
 
 function notifyAllChildren(draft: ModelDraft): void {

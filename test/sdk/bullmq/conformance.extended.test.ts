@@ -318,7 +318,10 @@ both('a call beyond a limit fails alone and names the field and the limit', asyn
     .then(jobs => jobs.sort((a, b) => Number(a.id) - Number(b.id)));
 
   await fixture.untilState(small as Job, 'completed');
-  t.regex((await fixture.untilState(large as Job, 'failed')).failedReason, /return value.*65536 bytes/s);
+  t.regex(
+    (await fixture.untilState(large as Job, 'failed')).failedReason,
+    /return value.*65536 bytes/s,
+  );
 });
 
 overHttp('a worker is listed until it closes', async (t, fixture) => {

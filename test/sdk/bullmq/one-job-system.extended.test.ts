@@ -81,8 +81,23 @@ overHttp(
     await queue.upsertJobScheduler('pattern', { pattern: '* * * ? * *', limit: 2 });
 
     await until('five runs', async () => (await queue.getCompletedCount()) === 5);
-    t.deepEqual(types.toSorted(), ['interval', 'interval', 'interval', 'pattern', 'pattern']);
+    t.deepEqual(
+      types.toSorted((a, b) => a.localeCompare(b)),
+      ['interval', 'interval', 'interval', 'pattern', 'pattern'],
+    );
     t.is(await queue.count(), 0);
+  },
+);
+
+overHttp(
+  'a job with one attempt stalls instead of failing if our worker loses it',
+  async (t, fixture) => {
+    const job = await fixture.queue.add('any', {});
+    const claim = { worker: 'lost', queues: [fixture.queue.name], leaseMs: 100 };
+
+    t.is((await request('POST', '/v1/jobs/claim', claim)).status, 200);
+
+    t.like(await fixture.untilState(job, 'waiting'), { stalledCounter: 1, attemptsMade: 0 });
   },
 );
 
