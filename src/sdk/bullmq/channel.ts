@@ -19,12 +19,19 @@ import type { BullTransport } from './transport.ts';
 type Call = {
   readonly isWrite: boolean;
   readonly json: string;
+  /** How many ordinary calls it counts as. */
+  readonly weight: number;
   resolve(outcome: object): void;
   reject(error: unknown): void;
 };
 
 /** A request takes no further calls beyond this length. */
 const requestMaxLength = mebibyte;
+/** Every server blocks while it applies a request, so one holds few calls that touch many jobs. */
+const bulkWeight = 20;
+const isBulk = (operation: BullOperation): boolean =>
+  operation.op === 'bullmq.steerMany' ||
+  (operation.op === 'bullmq.configure' && operation.change.type === 'trimEvents');
 const waitingMaxLength = 256 * mebibyte;
 
 /**
@@ -44,7 +51,7 @@ export class Channel {
   write<Op extends BullOperation['op']>(
     operation: BullOperation & { readonly op: Op },
   ): Promise<Extract<BullResult, { readonly op: Op }>> {
-    return this.#enqueue(true, operation);
+    return this.#enqueue(true, operation, isBulk(operation) ? bulkWeight : 1);
   }
 
   read<Name extends BullQueryName>(
@@ -66,7 +73,7 @@ export class Channel {
     );
   }
 
-  #enqueue<Outcome>(isWrite: boolean, call: object): Promise<Outcome> {
+  #enqueue<Outcome>(isWrite: boolean, call: object, weight = 1): Promise<Outcome> {
     return new Promise<object>((resolve, reject) => {
       const json = JSON.stringify(call);
       if (this.#waitingLength > waitingMaxLength) {
@@ -74,7 +81,7 @@ export class Channel {
         throw new ClusterError('overloaded', message);
       }
       this.#waitingLength += json.length;
-      this.#waiting.push({ isWrite, json, resolve, reject });
+      this.#waiting.push({ isWrite, json, weight, resolve, reject });
       if (this.#isRunning) return;
       this.#isRunning = true;
       this.#sendSoon();
@@ -92,14 +99,16 @@ export class Channel {
 
   #takeBatch(): readonly Call[] {
     const isWrite = this.#waiting[0]?.isWrite;
-    const countMax = isWrite ? operationsPerRequestMax : queriesPerRequestMax;
+    const weightMax = isWrite ? operationsPerRequestMax : queriesPerRequestMax;
     let count = 0;
+    let weight = 0;
     let length = 0;
     for (const call of this.#waiting) {
       const isFull =
-        count === countMax || (count > 0 && length + call.json.length > requestMaxLength);
+        weight >= weightMax || (count > 0 && length + call.json.length > requestMaxLength);
       if (isFull || call.isWrite !== isWrite) break;
       count += 1;
+      weight += call.weight;
       length += call.json.length;
     }
     this.#waitingLength -= length;
