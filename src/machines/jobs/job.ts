@@ -206,12 +206,15 @@ export type JobRecord = {
   readonly bull: BullFields | undefined;
 };
 
+/** The fields that a job had before feature level 13. */
+export type BasicJobRecord = Omit<JobRecord, 'notes' | 'bull'>;
+
 /**
  * Returns a copy of the job with updates applied. Fields are listed explicitly because repeated
  * spreads create a new hidden class each time, which puts V8 on its slow path.
  */
 export const updateJob = (
-  job: JobRecord,
+  job: BasicJobRecord & Partial<JobRecord>,
   updates: { readonly [Name in keyof JobRecord]?: JobRecord[Name] | undefined },
 ): JobRecord => ({
   number: job.number,

@@ -8,6 +8,7 @@ import { DeduplicationTable, deduplicationKeyCodec } from './deduplication-table
 import type { JobEvent } from './events.ts';
 import { groupRulesCodec, groupWindowCodec, noGroupWindows } from './group-rules.ts';
 import {
+  type BasicJobRecord,
   defaultRetryRules,
   dependenciesCodec,
   initialRunState,
@@ -57,7 +58,7 @@ const areRulesEqual = (a: JobRules, b: JobRules): boolean =>
   a.backoff.maxMs === b.backoff.maxMs;
 
 /** Hand-written for speed, because a snapshot may contain a million jobs. */
-const jobCodec: Codec<JobRecord> = {
+const jobCodec: Codec<BasicJobRecord> = {
   write: (writer, job) => {
     writer.count(job.number);
     optionalIdCodec.write(writer, job.name);
@@ -97,14 +98,15 @@ const jobCodec: Codec<JobRecord> = {
     run: optionalRunCodec.read(reader) ?? initialRunState,
     flow: optionalFlowCodec.read(reader),
     nextChildToNotify: reader.count(),
-    notes: undefined,
-    bull: undefined,
   }),
 };
 
 type JobTableRow =
-  | { readonly is: 'job'; readonly job: JobRecord }
-  | ({ readonly is: 'extendedJob'; readonly job: JobRecord } & Pick<JobRecord, 'notes' | 'bull'>)
+  | { readonly is: 'job'; readonly job: BasicJobRecord }
+  | ({ readonly is: 'extendedJob'; readonly job: BasicJobRecord } & Pick<
+      JobRecord,
+      'notes' | 'bull'
+    >)
   | ({ readonly is: 'turn' } & GroupTurn);
 const rowCodec = oneOf<JobTableRow>('is', {
   job: { code: 1, shape: fields({ job: jobCodec }) },
@@ -125,7 +127,7 @@ export const table = persisted({
   restore: rows => {
     const table = new JobTable();
     for (const row of rows) {
-      if (row.is === 'job') table.replace(undefined, row.job);
+      if (row.is === 'job') table.replace(undefined, updateJob(row.job, {}));
       else if (row.is === 'extendedJob')
         table.replace(undefined, updateJob(row.job, { notes: row.notes, bull: row.bull }));
       else table.setTurn(row.queue, row.group, row.turn);
