@@ -85,6 +85,13 @@ export const routeTable: readonly Row[] = [
   [writers, 'POST /v1/queues/:queue/clean', { state: 'done' }],
   [writers, 'DELETE /v1/queues/:queue/deduplication/:id'],
   [writers, 'POST /v1/jobs/:id/promote'],
+  [
+    writers,
+    'POST /v1/bullmq/write',
+    { operations: [{ op: 'bullmq.recover', queue: 'q', stallsMax: 1 }] },
+  ],
+  [readers, 'POST /v1/bullmq/read', { queries: [{ query: 'bullmq.queue', queue: 'q' }] }],
+  [readers, 'POST /v1/bullmq/events', { queue: 'q', after: 0, waitMs: 1000 }],
   [writers, 'POST /v1/jobs/claim', { worker: 'w' }],
   [writers, 'POST /v1/jobs/settle', { jobs: [{ id: 'a', token: 1, action: 'complete' }] }],
   [readers, 'POST /v1/jobs/held', { jobs: [{ id: 'a', token: 1 }] }],

@@ -133,6 +133,7 @@ test('the Watch RPC stops sending while the client does not read, and delivers e
       notifyAdvanced = run;
       return () => undefined;
     },
+    awaitCommits: () => () => undefined,
   };
   const host = { view: () => ({ leader: undefined }) };
   const repair = { onDiverged: () => () => undefined };

@@ -34,7 +34,7 @@ function invoke(name: string): Promise<Reply> {
       writableLength: 0,
     });
     handle(call, (_: unknown, reply: Reply) => resolve(reply));
-    call.emit('data', { ...foreign, queries: [{ id: 1 }] });
+    call.emit('data', { ...foreign, queries: [{ id: 1 }], work: [] });
   });
 }
 
