@@ -75,8 +75,8 @@ const laterRemedies: ReadonlySet<Operation['op']> = new Set([
   'leases.checkpoint',
 ] as const);
 
-/** The changes to a BullMQ queue that only add data. */
-const bullmqAdditions: ReadonlySet<string> = new Set(['meta', 'publish', 'client']);
+/** The changes to a BullMQ queue that only add data. A worker must list itself before it works. */
+const bullmqAdditions: ReadonlySet<string> = new Set(['meta', 'publish']);
 
 /** Whether the operation is a remedy. Apply must pass the feature level of the entry. */
 export function isRemedy(operation: Operation, level = operationsLevel): boolean {
