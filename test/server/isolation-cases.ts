@@ -31,6 +31,7 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
   const handlers: Record<string, unknown> = createClientHandlers({
     cluster: () => cluster,
     host: { view: () => ({ role: 'leader', peers: [], timings: { heartbeatIntervalMs: 1000 } }) },
+    applyLoop: { state: { states: {} } },
     callers: new Set(),
     conditions: new ConditionMonitor(undefined),
     access: createOpenAccess(),
