@@ -44,6 +44,7 @@ testBackends('complete commits the result with keys and next jobs', async (t, fi
       { op: 'increment', key },
       { op: 'addJobs', jobs: [{ queue: next.name, payload: 2 }] },
     ] as const;
+    await t.throwsAsync(complete({ success }), { message: /looks like a transaction/ });
     t.false((await complete('early', { compare: [{ key, exists: true }], success })).succeeded);
     t.like(await complete('shipped', { success }), { results: [1, [{ state: 'ready' }]] });
     await complete('again', { success });
@@ -51,7 +52,7 @@ testBackends('complete commits the result with keys and next jobs', async (t, fi
   const events = recordEvents(worker);
   const { id } = await queue.add('a', 1);
   await until('the event', () => events.includes('completed shipped'));
-  t.regex(events.join('\n'), /^error .*\ncompleted shipped$/);
+  t.regex(events.join('\n'), /^error .*\nerror .*\ncompleted shipped$/);
   t.like(await queue.get(id), { state: 'done', result: 'shipped' });
   t.is((await getClient(fixture).kv.get(key))?.value, '1');
   t.like(await next.counts(), { ready: 1 });

@@ -1,3 +1,4 @@
+import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import type { TxnOperation } from '../../client/operations.ts';
 import {
   checkTransactionRequest,
@@ -19,6 +20,12 @@ export type CompleteJob = <
   options?: FencedWriteOptions,
 ) => Promise<TxnResult<Success, Failure>>;
 
+/** Stored as a result, a transaction would complete the job without its writes. */
+function resemblesTransaction(result: unknown): boolean {
+  const { success } = Object(result);
+  return Array.isArray(success) && success.some(item => typeof Object(item).op === 'string');
+}
+
 /** Tracks whether a transaction has completed the job of one attempt. */
 export class TransactionalCompletion {
   /** Set once such a transaction is known to have committed. */
@@ -39,7 +46,7 @@ export class TransactionalCompletion {
 
   /** A failure also goes to `onError`, so an unawaited call causes no unhandled rejection. */
   createFunction(onError: (error: unknown) => void): CompleteJob {
-    return (result, request = {}, options = {}) => {
+    return (result, request, options = {}) => {
       const call = this.#complete(result, request, options);
       this.#pendingCalls.add(call);
       const forget = (): boolean => this.#pendingCalls.delete(call);
@@ -54,9 +61,16 @@ export class TransactionalCompletion {
 
   async #complete(
     result: unknown,
-    request: TxnRequest<readonly TxnOperation[], readonly TxnOperation[]>,
+    given: TxnRequest<readonly TxnOperation[], readonly TxnOperation[]> | undefined,
     options: FencedWriteOptions,
   ): Promise<unknown> {
+    if (given === undefined && resemblesTransaction(result)) {
+      const message =
+        'complete: the first argument is the result, but it looks like a transaction; ' +
+        'call complete(result, request), with {} as the request if this is the result';
+      throw new InvalidArgumentError(message);
+    }
+    const request = given === undefined ? {} : given;
     checkTransactionRequest(request, 'complete: request');
     const { id, token } = this.#job;
     const completion = { op: 'completeJob', id, token, result: toStoredResult(result) } as const;
