@@ -94,8 +94,10 @@ export class Backend extends WorkerBackend implements IQueueBackend {
 
   /** `score` is the time at which the worker should fetch. */
   async waitForJob(timeoutSeconds: number): Promise<{ member: string; score: number } | null> {
-    const { lastFetch } = this;
+    const { lastFetch, unreportedDueAtMs } = this;
+    this.unreportedDueAtMs = undefined;
     if (lastFetch === undefined) return { member: '0', score: 0 };
+    if (unreportedDueAtMs !== undefined) return { member: '1', score: unreportedDueAtMs };
     const { cursor: after, blockedBy } = lastFetch;
     const waitMs = toCount(1000 * timeoutSeconds, pollMaxMs);
     const page = await this.#poll({ after, waitMs, names: wakingEvents[blockedBy ?? 'none'] });

@@ -1,7 +1,13 @@
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
-import { type KeysMap, type QueueBaseOptions, QueueKeys, type WorkerOptions } from 'bullmq';
+import {
+  ConnectionClosedError,
+  type KeysMap,
+  type QueueBaseOptions,
+  QueueKeys,
+  type WorkerOptions,
+} from 'bullmq';
 import type { BullOperation, BullQueryName, BullResult } from '../../api/bullmq/requests.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import { defaultPrefix, toQueueName } from '../../machines/bullmq/names.ts';
@@ -19,6 +25,13 @@ type WithoutQueue<Input> = Input extends unknown ? Omit<Input, 'queue'> : never;
 /** A crashed client stays in `getWorkers()` for this long. */
 const clientTtlMs = 60_000;
 
+/** BullMQ makes these calls by itself, and a closed worker or listener does not need them. */
+const isBackground = (operation: BullOperation): boolean =>
+  operation.op === 'bullmq.fetch' ||
+  operation.op === 'bullmq.recover' ||
+  operation.op === 'bullmq.extend' ||
+  (operation.op === 'bullmq.configure' && operation.change.type === 'client');
+
 /** The identity and the lifecycle of a backend. The classes above it add BullMQ's operations. */
 export class BaseBackend extends EventEmitter {
   readonly qualifiedName: string;
@@ -33,6 +46,7 @@ export class BaseBackend extends EventEmitter {
     `${hostname().slice(0, 64)}:${process.pid}:${randomUUID().slice(0, 8)}`;
   readonly #name: string;
   readonly #pendingCalls = new Set<Promise<unknown>>();
+  readonly #closed = new AbortController();
   #ready: Promise<void> | undefined;
   #listing: { readonly name: string; readonly timer: NodeJS.Timeout } | undefined;
 
@@ -103,6 +117,7 @@ export class BaseBackend extends EventEmitter {
       realTimers.setTimeout(resolve, force ? 1000 : 5000).unref(),
     );
     await Promise.race([Promise.allSettled(this.#pendingCalls), limit]);
+    this.#closed.abort(new ConnectionClosedError());
     this.emit('close');
   }
 
@@ -121,7 +136,8 @@ export class BaseBackend extends EventEmitter {
   protected write<Op extends BullOperation['op']>(
     operation: BullOperation & { readonly op: Op },
   ): Promise<Extract<BullResult, { readonly op: Op }>> {
-    return this.#track(this.channel.write<Op>(operation));
+    const abandoned = isBackground(operation) ? this.#closed.signal : undefined;
+    return this.#track(this.channel.write<Op>(operation, abandoned));
   }
 
   protected read<Name extends BullQueryName>(
@@ -140,8 +156,8 @@ export class BaseBackend extends EventEmitter {
 
   /** BullMQ hides connection errors of its background loops, so they are also emitted here. */
   protected translateError(error: unknown): unknown {
-    const isBackground = this.#listing !== undefined && this.closing === undefined;
-    if (isBackground && isTransient(error) && this.listenerCount('error') > 0)
+    const isRunning = this.#listing !== undefined && this.closing === undefined;
+    if (isRunning && isTransient(error) && this.listenerCount('error') > 0)
       this.emit('error', error);
     return toBullError(error);
   }

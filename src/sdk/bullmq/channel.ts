@@ -14,6 +14,7 @@ import { mebibyte } from '../../common/types.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
 import { isTransient } from '../session/retry.ts';
 import type { Session } from '../session/session.ts';
+import { onAbort } from '../session/signals.ts';
 import type { BullTransport } from './transport.ts';
 
 type Call = {
@@ -21,6 +22,8 @@ type Call = {
   readonly json: string;
   /** How many ordinary calls it counts as. */
   readonly weight: number;
+  /** Aborts when the outcome no longer matters. The call may still take effect. */
+  readonly abandoned: AbortSignal | undefined;
   resolve(outcome: object): void;
   reject(error: unknown): void;
 };
@@ -50,8 +53,9 @@ export class Channel {
 
   write<Op extends BullOperation['op']>(
     operation: BullOperation & { readonly op: Op },
+    abandoned?: AbortSignal,
   ): Promise<Extract<BullResult, { readonly op: Op }>> {
-    return this.#enqueue(true, operation, isBulk(operation) ? bulkWeight : 1);
+    return this.#enqueue(true, operation, isBulk(operation) ? bulkWeight : 1, abandoned);
   }
 
   read<Name extends BullQueryName>(
@@ -73,7 +77,12 @@ export class Channel {
     );
   }
 
-  #enqueue<Outcome>(isWrite: boolean, call: object, weight = 1): Promise<Outcome> {
+  #enqueue<Outcome>(
+    isWrite: boolean,
+    call: object,
+    weight = 1,
+    abandoned?: AbortSignal,
+  ): Promise<Outcome> {
     return new Promise<object>((resolve, reject) => {
       const json = JSON.stringify(call);
       if (this.#waitingLength > waitingMaxLength) {
@@ -81,7 +90,7 @@ export class Channel {
         throw new ClusterError('overloaded', message);
       }
       this.#waitingLength += json.length;
-      this.#waiting.push({ isWrite, json, weight, resolve, reject });
+      this.#waiting.push({ isWrite, json, weight, abandoned, resolve, reject });
       if (this.#isRunning) return;
       this.#isRunning = true;
       this.#sendSoon();
@@ -117,12 +126,19 @@ export class Channel {
 
   async #send(calls: readonly Call[]): Promise<void> {
     const texts = calls.map(({ json }) => json);
+    const { options, detach } = abortOnceAbandoned(calls);
     try {
       const outcomes = calls[0]?.isWrite
-        ? await this.#session.write({}, (transport, attempt) => transport.write(texts, attempt))
-        : await this.#session.read({}, (transport, attempt) => transport.read(texts, attempt));
+        ? await this.#session.write(options, (transport, attempt) =>
+            transport.write(texts, attempt),
+          )
+        : await this.#session.read(options, (transport, attempt) => transport.read(texts, attempt));
       await resolveInOrder(calls, outcomes);
     } catch (error) {
+      if (options.signal?.aborted) {
+        for (const call of calls) call.reject(call.abandoned?.reason);
+        return;
+      }
       if (calls.length > 1 && isRefusal(error)) {
         // One call may have caused it, and the others must not fail with it.
         await this.#send(calls.slice(0, calls.length >> 1));
@@ -132,6 +148,8 @@ export class Channel {
       // In an outage, each waiting request would take its whole time limit in turn.
       const failedCalls = isTransient(error) ? this.#takeAll() : [];
       for (const call of [...calls, ...failedCalls]) call.reject(error);
+    } finally {
+      detach();
     }
   }
 
@@ -139,6 +157,22 @@ export class Channel {
     this.#waitingLength = 0;
     return this.#waiting.splice(0);
   }
+}
+
+/** A request that nobody needs must not keep the process alive through an outage. */
+function abortOnceAbandoned(calls: readonly Call[]) {
+  const signals = calls.flatMap(({ abandoned }) => abandoned ?? []);
+  if (signals.length < calls.length) return { options: {}, detach: () => undefined };
+  const controller = new AbortController();
+  const unsubscribes = signals.map(signal =>
+    onAbort(signal, () => {
+      if (signals.every(({ aborted }) => aborted)) controller.abort(signal.reason);
+    }),
+  );
+  const detach = (): void => {
+    for (const unsubscribe of unsubscribes) unsubscribe();
+  };
+  return { options: { signal: controller.signal }, detach };
 }
 
 /** The caller of `add` resumes before a worker receives that job from the same request. */

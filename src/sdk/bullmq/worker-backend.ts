@@ -52,6 +52,8 @@ function toFailure(
 export class WorkerBackend extends JobBackend {
   /** The outcome of the last fetch. Later events tell a waiting worker when to fetch again. */
   protected lastFetch: Pick<Fetched, 'cursor' | 'blockedBy'> | undefined;
+  /** When to fetch again, if the last fetch could not tell the worker. */
+  protected unreportedDueAtMs: number | undefined;
 
   #toFetchRequest(token: string, name = this.options.name): FetchRequest {
     const { lockDuration = 30_000, limiter, maxStalledCount = 1, stalledInterval } = this.options;
@@ -171,7 +173,12 @@ export class WorkerBackend extends JobBackend {
       fetchNext,
       atMs: toCount(timestamp),
     });
-    return result[0] ? result : [];
+    if (result[0]) return result;
+    // BullMQ expects nothing here without a job, so the next wait reports the time.
+    const [, , waitMs = 0, dueAtMs = 0] = result as (number | undefined)[];
+    if (waitMs > 0) this.unreportedDueAtMs = Date.now() + waitMs;
+    else if (dueAtMs > 0) this.unreportedDueAtMs = dueAtMs;
+    return [];
   }
 
   async retryJob(

@@ -250,6 +250,17 @@ overHttp('a rate limit and the global concurrency hold jobs back', async (t, fix
   t.is((await fixture.take({ limiter })).name, 'b');
 });
 
+overHttp('an idle worker retries a job as soon as its backoff ends', async (t, fixture) => {
+  const fail = async (job: Job) => {
+    if (job.attemptsMade < 2) throw new Error('not yet');
+  };
+  fixture.work(fail, { drainDelay: 3600 });
+
+  const job = await fixture.queue.add('flaky', {}, { attempts: 3, backoff: 200 });
+
+  t.like(await fixture.untilState(job, 'completed'), { attemptsMade: 3 });
+});
+
 overHttp('a handler delays its job without using an attempt', async (t, fixture) => {
   fixture.work(async (job, token) => {
     if (job.attemptsStarted > 2) return;

@@ -85,6 +85,20 @@ test.serial("a token's grants limit the backend to their queues and actions", as
   }
 });
 
+test.serial('a worker that closes during an outage leaves no request running', async t => {
+  const cluster = await startCluster({ servers: 1 });
+  t.teardown(() => cluster.stop());
+  const worker = new BullFixture(t, cluster.endpoints[0] as string).work(null);
+  await worker.waitUntilReady();
+  await cluster.stop();
+  const fetching = t.throwsAsync(worker.getNextJob('token', { block: false }));
+
+  await worker.close(true);
+
+  // A request that had run to its time limit would have a `code`.
+  t.like(await fetching, { name: 'ConnectionClosedError', code: undefined });
+});
+
 test('createBackendFactory rejects anything but a client or a gateway URL, without quoting it', t => {
   for (const cluster of [undefined, { host: 'localhost' }, 'redis://user:secret@localhost']) {
     const { message } = t.throws(() => createBackendFactory(cluster as never), {
