@@ -62,7 +62,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a released job moves to the back of the queue',
-    inFile(lifecycle, 'claim?.place ?? draft.nextToken()', 'draft.nextToken()'),
+    inFile(lifecycle, 'job.run.claim?.place ?? draft.nextToken()', 'draft.nextToken()'),
   ),
   jobMutant(
     'a jobs snapshot includes changes made after it started',
