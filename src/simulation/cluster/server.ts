@@ -310,7 +310,8 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   suspend(): void {
     if (this.#process === undefined || this.isPaused) return;
     this.pause();
-    this.#clock.suspend(this.#env.now());
+    // A stalled process has already read its clock at the end of the stall, and it must not go back.
+    if (this.#process.now() <= this.#env.now()) this.#clock.suspend(this.#env.now());
   }
 
   setWallClock(stepMs?: number): void {
