@@ -34,6 +34,7 @@ export class Backend extends WorkerBackend implements IQueueBackend {
   #waits = new AbortController();
   /** The cursor at which a listener starts, unless it names an event. */
   #start: Promise<number> | undefined;
+  #listed: Promise<void> | undefined;
   /** The last event ID that `readEvents` received or returned, and the cursor it has reached since. */
   #position: { readonly id: string; readonly cursor: number } | undefined;
 
@@ -49,7 +50,10 @@ export class Backend extends WorkerBackend implements IQueueBackend {
   protected override async connect(): Promise<void> {
     const { name } = this.options;
     if (this.#role === 'worker') await this.listClient(this.clientName(name ? `:w:${name}` : ''));
-    if (this.#role === 'listener') await (this.#start ?? this.#readCursor());
+    if (this.#role !== 'listener') return;
+    await (this.#start ?? this.#readCursor());
+    // Our own API's changes emit events only in a queue that BullMQ is known to use.
+    await this.#listed;
   }
 
   async #readCursor(): Promise<number> {
@@ -63,7 +67,8 @@ export class Backend extends WorkerBackend implements IQueueBackend {
     const reading = this.#start.catch(() => {
       this.#start = undefined;
     });
-    await Promise.all([reading, this.listClient(name).catch(() => undefined)]);
+    this.#listed = this.listClient(name).catch(() => undefined);
+    await Promise.all([reading, this.#listed]);
   }
 
   override async disconnect(): Promise<void> {
