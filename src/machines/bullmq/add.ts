@@ -159,11 +159,12 @@ function deduplicate(draft: Draft, request: NewBullJob, id: string): string | un
     handOverKey(draft, key, request, id);
     return undefined;
   }
-  if (options.keepsLast && holder?.state === 'claimed')
-    putKey(draft, { ...key, endsAtMs: 0, next: { ...request, id } });
+  const isKept = options.keepsLast && holder?.state === 'claimed';
+  if (isKept) putKey(draft, { ...key, endsAtMs: 0, next: { ...request, id } });
   else if (hasTtl && options.extends && !options.replaces && key.next === undefined)
     takeKey(draft, request, key.jobId);
-  announce(key.jobId, id);
+  // BullMQ emits nothing for a replacement that comes too late.
+  if (!options.replaces || isKept || delayedHolder) announce(key.jobId, id);
   if (options.reschedules && delayedHolder !== undefined)
     delayJob(draft, delayedHolder, { atMs, delayMs });
   return key.jobId;

@@ -120,13 +120,17 @@ function deduplicate(
     if (hasTtl && !options.extends) putKey(draft, { ...key, jobId: id, next: undefined });
     return undefined;
   }
-  if (options.keepsLast && holder?.state === 'claimed')
-    putKey(draft, { ...key, endsAtMs: 0, next: { ...request, id } });
-  if (hasTtl && options.extends && !options.replaces && key.next === undefined)
-    takeKey(draft, request, key.jobId);
-  announce(key.jobId, id);
+  const isKept = options.keepsLast && holder?.state === 'claimed';
+  if (isKept) putKey(draft, { ...key, endsAtMs: 0, next: { ...request, id } });
+  if (extendsKey(request, key)) takeKey(draft, request, key.jobId);
+  if ([!options.replaces, isKept, isDelayed].includes(true)) announce(key.jobId, id);
   if (options.reschedules && isDelayed) delayJob(draft, holder, { atMs: timestampMs, delayMs });
   return key.jobId;
+}
+
+function extendsKey(request: NewBullJob, { next }: DeduplicationKey): boolean {
+  const { extends: isExtending = false, replaces } = request.deduplication ?? {};
+  return hasTimeLimit(request) && isExtending && !replaces && next === undefined;
 }
 
 /** A key with a time limit can outlive its job, whose ID an unrelated job may then have. */

@@ -208,6 +208,18 @@ overHttp('deduplication drops, replaces or keeps the last duplicate', async (t, 
   t.deepEqual(namesOf(await queue.getJobs(['waiting', 'delayed'])), ['last', 'new']);
 });
 
+overHttp('a replacement of a job that is not delayed emits no event', async (t, fixture) => {
+  const events = await fixture.listen();
+  const ids: string[] = [];
+  events.on('deduplicated', ({ deduplicatedJobId }) => ids.push(deduplicatedJobId));
+
+  for (const replace of [true, true, false])
+    await fixture.queue.add('any', {}, { deduplication: { id: 'a', replace } });
+
+  await until('an event', () => ids.length > 0);
+  t.deepEqual(ids, ['3']);
+});
+
 overHttp(
   'a scheduler runs up to its limit, and redefining it leaves one job',
   async (t, fixture) => {
