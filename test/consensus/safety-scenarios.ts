@@ -110,6 +110,19 @@ const leases: readonly Scenario[] = [
 
 const acknowledgements: readonly Scenario[] = [
   {
+    title: 'a vote for this server in an earlier term does not elect it',
+    holds: () => {
+      const server = replica({ term: 2, terms: [1] });
+      const self = nodeId('n0');
+      fireElectionTimer(server, 1000);
+      receiveFacts(server, 1000, nextFact('n1', { term: 2, support: self }));
+      receiveFacts(server, 1001, nextFact('n2', { term: 2, vote: self }));
+      const roleAfterOldVote = server.role;
+      receiveFacts(server, 1002, nextFact('n2', { term: 3, vote: self }));
+      return roleAfterOldVote === 'candidate' && server.role === 'leader';
+    },
+  },
+  {
     title: 'an acknowledgement from a later term deposes the leader and commits nothing',
     holds: () => {
       const server = replica({ terms: [1] });
