@@ -159,7 +159,7 @@ export class Channel {
   }
 }
 
-/** A request that nobody needs must not keep the process alive through an outage. */
+/** Aborts a request once all its calls are abandoned, so that a process can exit during an outage. */
 function abortOnceAbandoned(calls: readonly Call[]) {
   const signals = calls.flatMap(({ abandoned }) => abandoned ?? []);
   if (signals.length < calls.length) return { options: {}, detach: () => undefined };

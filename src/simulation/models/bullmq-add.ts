@@ -123,9 +123,16 @@ function deduplicate(
   const isKept = options.keepsLast && holder?.state === 'claimed';
   if (isKept) putKey(draft, { ...key, endsAtMs: 0, next: { ...request, id } });
   if (extendsKey(request, key)) takeKey(draft, request, key.jobId);
-  if ([!options.replaces, isKept, isDelayed].includes(true)) announce(key.jobId, id);
+  if (!isLateReplacement(request, holder)) announce(key.jobId, id);
   if (options.reschedules && isDelayed) delayJob(draft, holder, { atMs: timestampMs, delayMs });
   return key.jobId;
+}
+
+/** Whether the request asks for a replacement that can neither happen now nor be kept for later. */
+function isLateReplacement({ deduplication }: NewBullJob, holder: JobRecord | undefined): boolean {
+  if (!deduplication?.replaces) return false;
+  if (deduplication.keepsLast && holder?.state === 'claimed') return false;
+  return holder === undefined || getState(holder) !== 'delayed';
 }
 
 function extendsKey(request: NewBullJob, { next }: DeduplicationKey): boolean {
