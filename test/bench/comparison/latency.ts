@@ -22,7 +22,7 @@ import {
 } from './key-rows.ts';
 import { leaseRow } from './lease-row.ts';
 import { restartGroup } from './restart-group.ts';
-import type { Group } from './row.ts';
+import { type Group, withWarmUp } from './row.ts';
 import { parseSelection, runGroups } from './run-groups.ts';
 
 const keyGroup: Group<EtcdSystem> = {
@@ -33,7 +33,9 @@ const keyGroup: Group<EtcdSystem> = {
   ],
   rows: [
     ...[leaderPutRow, followerPutRow, watchRow, lockRow, etcd3PutsRow, h2loadPutsRow],
-    ...[createHttpRow('/put_all', singlePut), kubernetesRow],
+    // No earlier row warms up the gateway.
+    withWarmUp(createHttpRow('/put_all', singlePut), 10_000),
+    kubernetesRow,
   ],
 };
 

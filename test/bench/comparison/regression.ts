@@ -11,17 +11,17 @@ import { type QueueTarget, startGossipRaft as startQueue } from '../queue-target
 import { type EtcdSystem, startGossipRaft } from './etcd-systems.ts';
 import { createAddRow, createWorkerRow } from './job-rows.ts';
 import { createHttpRow, h2loadPutsRow } from './key-rows.ts';
-import { type Group, onceSchedule } from './row.ts';
+import { type Group, onceSchedule, withWarmUp } from './row.ts';
 import { parseSelection, runGroups } from './run-groups.ts';
 
 const release = '0.4.0';
-const putAllRow = createHttpRow('/put_all', singlePut);
+/** V8 needs this long at full load to optimize a new server. A group's first row pays for it. */
+const compilationMs = 30_000;
 
 const keyGroup: Group<EtcdSystem> = {
   start: async scope => [await startGossipRaft(scope), await startGossipRaft(scope, release)],
   rows: [
-    // The first row also warms up the code that all rows share.
-    { ...putAllRow, schedule: { ...putAllRow.schedule, warmUpMs: 10_000 } },
+    withWarmUp(createHttpRow('/put_all', singlePut), compilationMs),
     createHttpRow('/put_all', singlePut, 256),
     createHttpRow('Key writes', { type: 'write' }),
     createHttpRow('Lease reads', { type: 'read', consistency: 'lease' }),
@@ -34,7 +34,7 @@ const keyGroup: Group<EtcdSystem> = {
 
 const jobGroup: Group<QueueTarget> = {
   start: async scope => [await startQueue(scope), await startQueue(scope, release)],
-  rows: [createWorkerRow(50), createAddRow(1, 64), createAddRow(100, 8)],
+  rows: [withWarmUp(createWorkerRow(50), compilationMs), createAddRow(1, 64), createAddRow(100, 8)],
 };
 
 const failoverGroup: Group<FailoverTarget> = {

@@ -45,13 +45,18 @@ export type Group<System extends NamedSystem = NamedSystem> = {
 };
 
 export const loneSchedule: Schedule = { warmUpMs: 2000, turnsPerRun: 3, turnMs: 300 };
-export const loadSchedule: Schedule = { warmUpMs: 3000, turnsPerRun: 2, turnMs: 700 };
+export const loadSchedule: Schedule = { warmUpMs: 3000, turnsPerRun: 4, turnMs: 700 };
 export const onceSchedule: Schedule = { warmUpMs: 0, turnsPerRun: 1, turnMs: 0 };
 /** For long rows that hardly depend on the delays of `--cloud`. */
 export const largeStateSchedule: Schedule = {
   ...onceSchedule,
   ...(hasCloudDelays && { runsMax: 1 }),
 };
+
+export const withWarmUp = <System>(row: Row<System>, warmUpMs: number): Row<System> => ({
+  ...row,
+  schedule: { ...row.schedule, warmUpMs },
+});
 
 export const loadClients = 64;
 
@@ -87,18 +92,18 @@ export const createRateTurn =
   };
 
 /**
- * Adapts work that takes a count and reports a rate. The rate of one call sizes the next, and a
- * call lasts at most about a second, because the rate of a cold system soon changes.
+ * Adapts work that takes a count and reports a rate. The rate of one call sizes the next. The calls
+ * of a long turn start at a second and then double, because the rate of a cold system soon changes.
  */
 export function createCountedTurn(countMin: number, run: (count: number) => Promise<Sample>): Turn {
   let perSecond = 0;
   return async durationMs => {
-    const callCount = Math.ceil(durationMs / 1000);
-    for (let call = 1; ; call += 1) {
-      const count = Math.round((perSecond * durationMs) / callCount / 1000);
-      const sample = await run(Math.max(countMin, count));
+    for (let spentMs = 0; ; ) {
+      const callMs = Math.min(durationMs - spentMs, Math.max(1000, spentMs));
+      const sample = await run(Math.max(countMin, Math.round((perSecond * callMs) / 1000)));
       perSecond = sample.value;
-      if (call >= callCount) return sample;
+      spentMs += callMs;
+      if (spentMs >= durationMs) return sample;
     }
   };
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
@@ -49,61 +49,72 @@ function parseOptions(
   }
 }
 
-/** Measures the rows, and updates `results/NAME` after each. A failed row sets the exit code. */
+/** Measures the rows, and updates `results/NAME` after each group. A failed row sets the exit code. */
 export async function runGroups(
   name: string,
   { runs, groups }: Selection,
   render = renderReport,
 ): Promise<void> {
   const folder = join('results', name);
+  rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   const delays = await measureDelays();
   const command = `npm run bench -- ${process.argv.slice(2).map(quote).join(' ')}`;
   const results: RowResult[] = [];
-  const onResult = (result: RowResult): void => {
-    results.push(result);
-    print(`${process.uptime().toFixed(0).padStart(3)} s ${result.name}`, formatSummary(result));
-    if (result.problem !== undefined) process.exitCode = 1;
+  for (const group of groups) {
+    results.push(...(await runGroup(group, runs)));
     writeFileSync(join(folder, 'results.json'), `${JSON.stringify({ command, results })}\n`);
-  };
-  for (const group of groups) await runGroup(group, runs, onResult);
-  writeFileSync(join(folder, 'report.md'), render({ name, command, runs, delays, results }));
+    writeFileSync(join(folder, 'report.md'), render({ name, command, runs, delays, results }));
+  }
+  if (results.some(({ problem }) => problem !== undefined)) process.exitCode = 1;
   console.log(join(folder, 'report.md'));
 }
 
 const quote = (arg: string): string => (/^[\w-]+$/.test(arg) ? arg : `'${arg}'`);
 
-async function runGroup(
-  group: Group,
-  runs: number,
-  onResult: (result: RowResult) => void,
-): Promise<void> {
-  const scope = new TeardownScope();
-  const started = group.start(scope);
-  try {
-    for (const row of group.rows) {
-      const { name, unit } = row;
-      try {
-        onResult({ name, unit, sides: await runRow(row, await started, runs) });
-      } catch (error) {
-        onResult({ name, unit, sides: [], problem: (error as Error).message });
+/** Each run starts its own systems, because two clusters of one build can differ by a fifth. */
+async function runGroup(group: Group, runs: number): Promise<RowResult[]> {
+  const results = group.rows.map(({ name, unit }): RowResult => ({ name, unit, sides: [] }));
+  for (let run = 0; run < runs; run += 1) {
+    const scope = new TeardownScope();
+    let started: Promise<readonly NamedSystem[]> | undefined;
+    try {
+      for (const [index, row] of group.rows.entries()) {
+        const result = results[index] as RowResult;
+        if (result.problem !== undefined || run >= (row.schedule.runsMax ?? runs)) continue;
+        started ??= group.start(scope);
+        results[index] = await started
+          .then(systems => runRow(row, systems, run))
+          .then(sides => addRun(result, sides))
+          .catch((error: Error) => ({ ...result, sides: [], problem: error.message }));
+        const time = process.uptime().toFixed(0).padStart(4);
+        print(`${time} s, run ${run + 1}: ${row.name}`, formatSummary(results[index]));
       }
+    } finally {
+      await scope.end();
     }
-  } finally {
-    await scope.end();
   }
+  return results;
 }
 
+const addRun = (result: RowResult, sides: readonly Side[]): RowResult => ({
+  ...result,
+  sides: sides.map(({ name, runs }, index) => ({
+    name,
+    runs: [...(result.sides[index]?.runs ?? []), ...runs],
+  })),
+});
+
+/** Measures one run of a row. The order alternates, because one turn can slow down the next. */
 async function runRow(
   row: Row<NamedSystem>,
   systems: readonly NamedSystem[],
-  requestedRuns: number,
+  run: number,
 ): Promise<readonly Side[]> {
-  const { warmUpMs, turnsPerRun, turnMs, runsMax = requestedRuns } = row.schedule;
-  const runs = Math.min(requestedRuns, runsMax);
+  const { warmUpMs, turnsPerRun, turnMs } = row.schedule;
   const scope = new TeardownScope();
   try {
-    const sides: { name: string; turn: Turn; runs: Sample[][] }[] = [];
+    const sides: { name: string; turn: Turn; samples: Sample[] }[] = [];
     for (const system of systems) {
       const fail = (cause: Error): never => {
         throw new Error(`${system.name}: ${cause.message}`, { cause });
@@ -111,16 +122,14 @@ async function runRow(
       const prepared = await Promise.resolve(row.prepare(system, scope)).catch(fail);
       if (prepared === undefined) continue;
       const turn: Turn = durationMs => prepared(durationMs).catch(fail);
-      if (warmUpMs > 0) await turn(warmUpMs);
-      sides.push({ name: system.name, turn, runs: Array.from({ length: runs }, () => []) });
+      sides.push({ name: system.name, turn, samples: [] });
     }
-    for (let round = 0; round < runs * turnsPerRun; round += 1) {
-      // The order alternates, because one turn's deferred work can slow down the next.
-      for (const side of round % 2 === 0 ? sides : sides.toReversed()) {
-        side.runs[Math.floor(round / turnsPerRun)]?.push(await side.turn(turnMs));
-      }
+    const order = (round: number) => ((run + round) % 2 === 0 ? sides : sides.toReversed());
+    if (warmUpMs > 0) for (const side of order(0)) await side.turn(warmUpMs);
+    for (let round = 0; round < turnsPerRun; round += 1) {
+      for (const side of order(round)) side.samples.push(await side.turn(turnMs));
     }
-    return sides.map(side => ({ name: side.name, runs: side.runs }));
+    return sides.map(({ name, samples }) => ({ name, runs: [samples] }));
   } finally {
     await scope.end();
   }
