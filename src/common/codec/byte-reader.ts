@@ -7,14 +7,17 @@ export class MalformedBytes extends Error {
 
 /** Strings up to this size are checked for pure ASCII, which is cheaper than using TextDecoder. */
 const asciiFastPathMaxBytes = 64;
+/**
+ * Recent short ASCII strings, by a hash of their bytes. Server IDs, queue names and content types
+ * recur in every message, and comparing one is cheaper than creating it again.
+ */
+const recentStrings = new Array<string>(1024).fill('');
 const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /** Decodes the output of a ByteWriter. Throws MalformedBytes for invalid input. */
 export class ByteReader {
   readonly #bytes: Buffer;
   #offset = 0;
-  /** The last short ASCII string. Rows often repeat one, such as a content type. */
-  #lastAscii = '';
 
   constructor(bytes: Uint8Array) {
     this.#bytes = asBuffer(bytes);
@@ -85,14 +88,8 @@ export class ByteReader {
     if (sizeBytes > maxBytes)
       throw this.#malformedError(`oversized string (${sizeBytes} bytes, limit ${maxBytes})`);
     this.#requireBytes(sizeBytes);
-    if (sizeBytes === this.#lastAscii.length && this.#continuesWith(this.#lastAscii)) {
-      this.#offset += sizeBytes;
-      return this.#lastAscii;
-    }
-    if (sizeBytes <= asciiFastPathMaxBytes && this.#isAscii(sizeBytes)) {
-      this.#lastAscii = this.latin1(sizeBytes);
-      return this.#lastAscii;
-    }
+    const ascii = sizeBytes <= asciiFastPathMaxBytes ? this.#readAscii(sizeBytes) : undefined;
+    if (ascii !== undefined) return ascii;
     try {
       return utf8Decoder.decode(this.raw(sizeBytes));
     } catch (error) {
@@ -113,11 +110,22 @@ export class ByteReader {
     return true;
   }
 
-  #isAscii(sizeBytes: number): boolean {
+  /** Returns undefined, and reads nothing, unless all the bytes are ASCII. */
+  #readAscii(sizeBytes: number): string | undefined {
+    let slot = 0;
     for (let offset = this.#offset; offset < this.#offset + sizeBytes; offset += 1) {
-      if ((this.#bytes[offset] ?? 0) >= 0x80) return false;
+      const byte = this.#bytes[offset] ?? 0;
+      if (byte >= 0x80) return undefined;
+      slot = (31 * slot + byte) & (recentStrings.length - 1);
     }
-    return true;
+    const recent = recentStrings[slot] ?? '';
+    if (recent.length === sizeBytes && this.#continuesWith(recent)) {
+      this.#offset += sizeBytes;
+      return recent;
+    }
+    const text = this.latin1(sizeBytes);
+    recentStrings[slot] = text;
+    return text;
   }
 
   #requireBytes(sizeBytes: number): void {

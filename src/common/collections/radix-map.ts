@@ -134,12 +134,12 @@ export class RadixMap<Item> {
   }
 
   #increaseHeight(): void {
-    const parent = createNode(this.#writeToken);
     if (this.#size > 0) {
+      const parent = createNode(this.#writeToken);
       parent.slots[0] = this.#root;
       parent.count = 1;
+      this.#root = parent;
     }
-    this.#root = parent;
     this.#height += 1;
     assert(this.#height <= heightMax, 'radix map keys must be below 2^53');
   }

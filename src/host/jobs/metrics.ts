@@ -30,6 +30,9 @@ type RateTransition = (typeof rateTransitions)[number];
 const replayThresholdMs = 10_000;
 const trackedQueuesMax = 1000;
 
+const isReplayed = (atMs: number, wallNowMs: number): boolean =>
+  wallNowMs - atMs > replayThresholdMs;
+
 /** Ring buffer of per-second counts for the last minute. */
 class RateCounter {
   readonly #counts = new Array<number>(secondsPerMinute + 1).fill(0);
@@ -82,6 +85,8 @@ export class JobMeter {
   readonly #state: ReplicatedState;
   readonly #clock: Clock;
   readonly #recordersByQueue = new Map<string, QueueMetricsRecorder>();
+  /** The last key of `#recordersByQueue`. */
+  #newestQueue: string | undefined;
   #staleTokenCount = 0;
   /** Index of the next job event to count. */
   #eventCursor = 0;
@@ -100,7 +105,7 @@ export class JobMeter {
   }
 
   applied({ wallMs }: Pick<Entry, 'wallMs'>, items: readonly AppliedItem[]): void {
-    if (this.#isReplayed(wallMs)) return;
+    if (isReplayed(wallMs, this.#clock.wallNow())) return;
     for (const { result } of items) {
       for (const answer of result.type === 'done' ? result.answers : []) {
         if (answer.op !== 'jobs.settle') continue;
@@ -112,11 +117,15 @@ export class JobMeter {
   /** Counts the job events applied since the last call. */
   collect(): void {
     const { events } = this.#jobsState;
-    for (let index = Math.max(this.#eventCursor, events.first); index < events.end; index += 1) {
-      const event = events.get(index);
-      if (event !== undefined && event.progress === undefined) this.#record(event);
-    }
+    const start = Math.max(this.#eventCursor, events.first);
     this.#eventCursor = events.end;
+    if (start >= events.end) return;
+    const [wallNowMs, nowSeconds] = [this.#clock.wallNow(), this.#currentSecond];
+    for (let index = start; index < events.end; index += 1) {
+      const event = events.get(index);
+      if (event !== undefined && event.progress === undefined)
+        this.#record(event, wallNowMs, nowSeconds);
+    }
   }
 
   activity(): readonly QueueActivity[] {
@@ -157,17 +166,13 @@ export class JobMeter {
     return Math.floor(this.#clock.monotonicNow() / 1000);
   }
 
-  #isReplayed(atMs: number): boolean {
-    return this.#clock.wallNow() - atMs > replayThresholdMs;
-  }
-
-  #record({ queue, number, state, attempt, atMs }: JobEvent): void {
+  #record(event: JobEvent, wallNowMs: number, nowSeconds: number): void {
+    const { queue, number, state, attempt, atMs } = event;
     const job = this.#jobsState.table.get(number);
     const isNewJob = number > this.#newestJobNumber && job?.addedAtMs === atMs;
     this.#newestJobNumber = Math.max(this.#newestJobNumber, number);
-    if (this.#isReplayed(atMs)) return;
+    if (isReplayed(atMs, wallNowMs)) return;
     const recorder = this.#getRecorder(queue);
-    const nowSeconds = this.#currentSecond;
     if (isNewJob) recorder.record('added', nowSeconds);
     recorder.record(state, nowSeconds);
     if (job === undefined) return;
@@ -180,6 +185,8 @@ export class JobMeter {
 
   #getRecorder(queue: string): QueueMetricsRecorder {
     const recorder = this.#recordersByQueue.get(queue) ?? new QueueMetricsRecorder();
+    if (queue === this.#newestQueue) return recorder;
+    this.#newestQueue = queue;
     // Reinsert the queue to keep the map in least-recently-used order.
     this.#recordersByQueue.delete(queue);
     this.#recordersByQueue.set(queue, recorder);

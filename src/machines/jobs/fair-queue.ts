@@ -60,7 +60,11 @@ export class FairQueue {
 
   /** Returns the next job, considering only eligible groups. */
   next(isEligible: (group: string) => boolean): number | undefined {
-    for (const [, group] of this.#roundRobinOrder.entries()) {
+    // The first group is usually eligible, and finding it costs much less than an iterator.
+    const [firstTurn = 0, firstGroup] = this.#roundRobinOrder.first ?? [];
+    if (firstGroup === undefined) return undefined;
+    if (isEligible(firstGroup)) return this.#groups.get(firstGroup)?.jobs.first?.[1];
+    for (const [, group] of this.#roundRobinOrder.entries(firstTurn + 1)) {
       if (isEligible(group)) return this.#groups.get(group)?.jobs.first?.[1];
     }
     return undefined;
@@ -70,9 +74,10 @@ export class FairQueue {
   #reorder(group: string, groupQueue: GroupQueue, lastClaimToken: number | undefined): void {
     const roundRobinPosition = lastClaimToken ?? groupQueue.jobs.first?.[0] ?? 0;
     if (groupQueue.jobs.size > 0 && roundRobinPosition === groupQueue.turn) return;
-    if (groupQueue.turn > 0) this.#roundRobinOrder.delete(groupQueue.turn);
-    groupQueue.turn = roundRobinPosition;
+    // Insert before deleting, because a map that becomes empty discards its nodes.
     if (groupQueue.jobs.size > 0) this.#roundRobinOrder.set(roundRobinPosition, group);
     else this.#groups.delete(group);
+    if (groupQueue.turn > 0) this.#roundRobinOrder.delete(groupQueue.turn);
+    groupQueue.turn = roundRobinPosition;
   }
 }

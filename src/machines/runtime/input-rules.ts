@@ -20,6 +20,7 @@ export const lockNameMaxLength = 256;
 export const contentTypeMaxLength = 256;
 /** The characters that an HTTP header value can carry. */
 export const headerValuePattern = /^[\t\x20-\x7e\x80-\xff]+$/;
+const printableAsciiPattern = /^[\x20-\x7e]+$/;
 /** The last millisecond of the year 9999. RFC 3339 cannot represent later dates. */
 export const dateMaxMs = 253_402_300_799_999;
 /** Names with a special meaning in URL paths or JavaScript objects. */
@@ -29,6 +30,7 @@ const routeReservedIds: ReadonlySet<string> = new Set(['events']);
 
 export function findStringProblem(text: string, maxBytes: number): string | undefined {
   if (text === '') return 'expected a name';
+  if (text.length <= maxBytes && printableAsciiPattern.test(text)) return undefined;
   if (Buffer.byteLength(text) > maxBytes) return `expected at most ${maxBytes} bytes`;
   if (!text.isWellFormed()) return 'which contains an unpaired surrogate';
   return /\p{Cc}/u.test(text) ? 'which contains a control character' : undefined;

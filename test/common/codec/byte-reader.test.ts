@@ -18,6 +18,12 @@ test('ByteReader tells a repeated string from similar ones', t => {
   t.true(reader.isAtEnd);
 });
 
+test('ByteReader tells apart strings that share a slot in its cache', t => {
+  // 'Aa' and 'BB' have equal hashes, and so do '' and NUL.
+  const texts = ['Aa', 'BB', 'Aa', 'AaAa', 'BBBB', 'AaBB', '\0', '', '\0\0', '\0'];
+  for (const text of [...texts, ...texts]) t.is(createReader([text]).utf8(10), text);
+});
+
 test('ByteReader applies the size limit to a repeated string', t => {
   const reader = createReader(['abc', 'abc']);
   reader.utf8(3);
