@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import type { Etcd3 } from 'etcd3';
 import { startKubeApiServer } from '../../fixtures/kube-apiserver.ts';
 import type { TeardownScope } from '../../fixtures/teardown-scope.ts';
-import { buildGrpcCall, encodePut } from '../etcd-target.ts';
+import { buildGrpcCall, encodeField, encodePut } from '../etcd-target.ts';
 import { sendAll } from '../http-load.ts';
 import { readCpuTimeUs } from '../queue-targets.ts';
 import { value, type Workload } from '../target.ts';
@@ -127,6 +127,19 @@ export const h2loadPutsRow: Row<EtcdSystem> = {
   prepare: async system => {
     const [leader] = await system.listEndpoints();
     const request = buildGrpcCall(`http://${leader}`, 'Put', encodePut(key, value));
+    return createHttpTurn(system.servers, request, loadClients);
+  },
+};
+
+export const h2loadRangesRow: Row<EtcdSystem> = {
+  name: 'etcd API ranges, 64 clients of h2load',
+  unit: 'per second',
+  schedule: loadSchedule,
+  prepare: async (system, scope) => {
+    const [leader = '', follower] = await system.listEndpoints();
+    if (follower === undefined) return undefined;
+    await connectEtcd3(scope, leader).put(key).value(value);
+    const request = buildGrpcCall(`http://${leader}`, 'Range', encodeField(1, Buffer.from(key)));
     return createHttpTurn(system.servers, request, loadClients);
   },
 };

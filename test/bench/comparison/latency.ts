@@ -15,6 +15,7 @@ import {
   etcd3PutsRow,
   followerPutRow,
   h2loadPutsRow,
+  h2loadRangesRow,
   kubernetesRow,
   leaderPutRow,
   lockRow,
@@ -33,6 +34,7 @@ const keyGroup: Group<EtcdSystem> = {
   ],
   rows: [
     ...[leaderPutRow, followerPutRow, watchRow, lockRow, etcd3PutsRow, h2loadPutsRow],
+    h2loadRangesRow,
     // No earlier row warms up the gateway.
     withWarmUp(createHttpRow('/put_all', singlePut), 10_000),
     kubernetesRow,

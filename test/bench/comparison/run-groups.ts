@@ -18,12 +18,15 @@ export function parseSelection(
 ): Selection & { readonly flags: readonly string[] } {
   const values = parseOptions(args, {
     runs: { type: 'string' },
+    // An alias of `--runs`.
+    rounds: { type: 'string' },
     rows: { type: 'string' },
     ...Object.fromEntries(flagNames.map(name => [name, { type: 'boolean' }])),
   });
-  const runs = Number(values['runs'] ?? 3);
+  const runsText = values['runs'] ?? values['rounds'] ?? 3;
+  const runs = Number(runsText);
   if (!(Number.isInteger(runs) && runs > 0))
-    throw new StartupError(`--runs ${values['runs']}: expected a positive integer`);
+    throw new StartupError(`--runs ${runsText}: expected a positive integer`);
   const names = allGroups.flatMap(({ rows }) => rows.map(({ name }) => name));
   const selected = String(values['rows'] ?? '')
     .split('|')
