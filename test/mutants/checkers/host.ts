@@ -1,5 +1,6 @@
 import { editGuardCases } from '../../cli/run/edit-guard-cases.ts';
 import { admissionCases } from '../../host/core/admission-cases.ts';
+import { boundedReadCases } from '../../host/core/bounded-read-cases.ts';
 import { featureLevelCases } from '../../host/core/feature-level-cases.ts';
 import { leaseReadCases } from '../../host/core/lease-read-cases.ts';
 import { quotaManagerCases } from '../../host/core/quota-manager-cases.ts';
@@ -29,6 +30,7 @@ export const checkers: readonly Checker[] = [
   { name: 'state hashes', modules: ['host', 'machines'], cases: () => hashCases },
   { name: 'state comparison', modules: ['host'], cases: () => verifierCases },
   { name: 'journal retention', modules: ['host'], cases: () => retentionCases },
+  { name: 'bounded reads', modules: ['host'], cases: () => boundedReadCases },
   { name: 'lease reads', modules: ['host'], cases: () => leaseReadCases },
   {
     name: 'lease checkpoints',
