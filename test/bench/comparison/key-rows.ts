@@ -123,6 +123,7 @@ export const etcd3PutsRow: Row<EtcdSystem> = {
 export const h2loadPutsRow: Row<EtcdSystem> = {
   name: 'etcd API puts, 64 clients of h2load',
   unit: 'per second',
+  programs: ['h2load'],
   schedule: loadSchedule,
   prepare: async system => {
     const [leader] = await system.listEndpoints();
@@ -134,6 +135,7 @@ export const h2loadPutsRow: Row<EtcdSystem> = {
 export const h2loadRangesRow: Row<EtcdSystem> = {
   name: 'etcd API ranges, 64 clients of h2load',
   unit: 'per second',
+  programs: ['h2load'],
   schedule: loadSchedule,
   prepare: async (system, scope) => {
     const [leader = '', follower] = await system.listEndpoints();
@@ -147,6 +149,7 @@ export const h2loadRangesRow: Row<EtcdSystem> = {
 export const kubernetesRow: Row<EtcdSystem> = {
   name: 'Kubernetes object creation, 64 clients',
   unit: 'per second',
+  programs: ['h2load', 'kube-apiserver'],
   schedule: loadSchedule,
   prepare: async (system, scope) => {
     const endpoints = await system.listEndpoints();
@@ -169,6 +172,7 @@ export const createHttpRow = (
 ): Row<EtcdSystem> => ({
   name: `${name}, ${clients} clients`,
   unit: 'per second',
+  programs: ['h2load'],
   schedule: loadSchedule,
   prepare: async system => {
     const request = await system.buildHttpRequest(workload);

@@ -22,6 +22,8 @@ export type Row<System> = {
   readonly name: string;
   readonly unit: 'ms' | 's' | 'per second';
   readonly schedule: Schedule;
+  /** The programs that the row itself runs, such as its load generator. */
+  readonly programs?: readonly string[];
   /** Returns undefined if the row does not apply to the system. `scope` ends with the row. */
   prepare(system: System, scope: TeardownScope): Promise<Turn | undefined> | Turn | undefined;
 };

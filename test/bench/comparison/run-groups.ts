@@ -1,5 +1,5 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
@@ -38,7 +38,19 @@ export function parseSelection(
   const groups = allGroups
     .map(group => ({ ...group, rows: group.rows.filter(({ name }) => selected.includes(name)) }))
     .filter(({ rows }) => rows.length > 0);
+  assertInstalled(groups);
   return { runs, groups, flags: flagNames.filter(name => values[name] === true) };
+}
+
+function assertInstalled(groups: readonly Group[]): void {
+  const folders = (process.env['PATH'] ?? '').split(delimiter);
+  for (const { name, programs = [] } of groups.flatMap(({ rows }) => rows)) {
+    const missing = programs.find(file => !folders.some(path => existsSync(join(path, file))));
+    if (missing === undefined) continue;
+    throw new StartupError(
+      `the row "${name}" needs ${missing} on the PATH. Install it (see docs/benchmarks/README.md), or select other rows with --rows`,
+    );
+  }
 }
 
 function parseOptions(
@@ -48,7 +60,8 @@ function parseOptions(
   try {
     return parseArgs({ args, options }).values;
   } catch (error) {
-    throw new StartupError((error as Error).message);
+    const names = Object.keys(options ?? {}).map(name => `--${name}`);
+    throw new StartupError(`${(error as Error).message}\nOptions: ${names.join(', ')}`);
   }
 }
 
@@ -59,13 +72,13 @@ export async function runGroups(
   render = renderReport,
 ): Promise<void> {
   const folder = join('results', name);
-  rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true });
   const delays = await measureDelays();
   const command = `npm run bench -- ${process.argv.slice(2).map(quote).join(' ')}`;
   const results: RowResult[] = [];
+  const interrupted = rejectOnInterrupt();
   for (const group of groups) {
-    results.push(...(await runGroup(group, runs)));
+    results.push(...(await runGroup(group, runs, interrupted)));
     writeFileSync(join(folder, 'results.json'), `${JSON.stringify({ command, results })}\n`);
     writeFileSync(join(folder, 'report.md'), render({ name, command, runs, delays, results }));
   }
@@ -73,10 +86,24 @@ export async function runGroups(
   console.log(join(folder, 'report.md'));
 }
 
+/** Lets the caller stop its systems and delete their data. A second signal ends the process. */
+function rejectOnInterrupt(): Promise<never> {
+  const interrupted = new Promise<never>((_, reject) => {
+    for (const signal of ['SIGINT', 'SIGTERM'])
+      process.once(signal, () => reject(new StartupError(`interrupted by ${signal}`)));
+  });
+  interrupted.catch(() => undefined);
+  return interrupted;
+}
+
 const quote = (arg: string): string => (/^[\w-]+$/.test(arg) ? arg : `'${arg}'`);
 
 /** Each run starts its own systems, because two clusters of one build can differ by a fifth. */
-async function runGroup(group: Group, runs: number): Promise<RowResult[]> {
+async function runGroup(
+  group: Group,
+  runs: number,
+  interrupted: Promise<never>,
+): Promise<RowResult[]> {
   const results = group.rows.map(({ name, unit }): RowResult => ({ name, unit, sides: [] }));
   for (let run = 0; run < runs; run += 1) {
     const scope = new TeardownScope();
@@ -86,14 +113,16 @@ async function runGroup(group: Group, runs: number): Promise<RowResult[]> {
         const result = results[index] as RowResult;
         if (result.problem !== undefined || run >= (row.schedule.runsMax ?? runs)) continue;
         started ??= group.start(scope);
-        results[index] = await started
-          .then(systems => runRow(row, systems, run))
+        const measured = started
+          .then(systems => runRow(row, systems, run, scope))
           .then(sides => addRun(result, sides))
           .catch((error: Error) => ({ ...result, sides: [], problem: error.message }));
+        results[index] = await Promise.race([interrupted, measured]);
         const time = process.uptime().toFixed(0).padStart(4);
         print(`${time} s, run ${run + 1}: ${row.name}`, formatSummary(results[index]));
       }
     } finally {
+      await started?.catch(() => undefined);
       await scope.end();
     }
   }
@@ -113,9 +142,12 @@ async function runRow(
   row: Row<NamedSystem>,
   systems: readonly NamedSystem[],
   run: number,
+  groupScope: TeardownScope,
 ): Promise<readonly Side[]> {
   const { warmUpMs, turnsPerRun, turnMs } = row.schedule;
   const scope = new TeardownScope();
+  // An interruption does not wait for the row.
+  groupScope.teardown(() => scope.end());
   try {
     const sides: { name: string; turn: Turn; samples: Sample[] }[] = [];
     for (const system of systems) {
