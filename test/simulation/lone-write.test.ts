@@ -104,8 +104,13 @@ test('a write that another soon follows costs a batch and a report per follower'
   t.deepEqual(costs, { messages: 4, notices: 0, facts: 4, timers: 1, syncs: 3 });
 });
 
-test('an isolated write adds a delayed commit notice per follower', async t => {
+test('writes that are 25 ms apart need no commit notices', async t => {
   const costs = await (await CountedCluster.start()).measureCosts(25);
+  t.like(costs, { messages: 4, notices: 0, facts: 4, syncs: 3 });
+});
+
+test('an isolated write adds a delayed commit notice per follower', async t => {
+  const costs = await (await CountedCluster.start()).measureCosts(55);
   t.deepEqual(costs, { messages: 6, notices: 2, facts: 6, timers: 2, syncs: 3 });
 });
 

@@ -196,8 +196,7 @@ function commitUpdateDeadline(replica: Replica, puller: Puller): number {
   if (commit.index <= sentCommitIndex) return Number.POSITIVE_INFINITY;
   // In a busy tree, the next batch is about to carry the position to every follower anyway.
   const isBusyTree = usesTree(replica) && log.lastIndex > commit.index;
-  if (isBusyTree) return sentAt + timings.heartbeatIntervalMs / 4;
-  return awaitsCommits ? sentAt : sentAt + timings.heartbeatIntervalMs / 20;
+  return awaitsCommits && !isBusyTree ? sentAt : sentAt + timings.heartbeatIntervalMs / 4;
 }
 
 /** Returns when a held batch or a commit position must next be sent to a follower. */

@@ -16,7 +16,7 @@ import { parseSelection, runGroups } from './run-groups.ts';
 
 const release = '0.4.0';
 /** V8 needs this long at full load to optimize a new server. A group's first row pays for it. */
-const compilationMs = 30_000;
+const compilationMs = 20_000;
 
 const keyGroup: Group<EtcdSystem> = {
   start: async scope => [await startGossipRaft(scope), await startGossipRaft(scope, release)],
