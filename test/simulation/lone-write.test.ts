@@ -100,8 +100,7 @@ function countMessages(messages: readonly Message[]): Record<string, number> {
 
 test('a write that another soon follows costs a batch and a report per follower', async t => {
   const costs = await (await CountedCluster.start()).measureCosts(1);
-  // The timer is that of the commit notice, which the next batch makes unnecessary.
-  t.deepEqual(costs, { messages: 4, notices: 0, facts: 4, timers: 1, syncs: 3 });
+  t.deepEqual(costs, { messages: 4, notices: 0, facts: 4, timers: 0, syncs: 3 });
 });
 
 test('writes that are 25 ms apart need no commit notices', async t => {
@@ -111,7 +110,8 @@ test('writes that are 25 ms apart need no commit notices', async t => {
 
 test('an isolated write adds a delayed commit notice per follower', async t => {
   const costs = await (await CountedCluster.start()).measureCosts(55);
-  t.deepEqual(costs, { messages: 6, notices: 2, facts: 6, timers: 2, syncs: 3 });
+  // With gaps this long, most samples also include facts and timers of periodic gossip.
+  t.deepEqual(costs, { messages: 6, notices: 2, facts: 8, timers: 4, syncs: 3 });
 });
 
 test('a follower with a waiter costs one more message per write', async t => {

@@ -94,18 +94,19 @@ export const createRateTurn =
   };
 
 /**
- * Adapts work that takes a count and reports a rate. The rate of one call sizes the next. The calls
- * of a long turn start at a second and then double, because the rate of a cold system soon changes.
+ * Adapts work that takes a count and reports a rate. The rate of one call sizes the next. The first
+ * calls last at most a second, and that limit then doubles, because the rate of a cold system soon changes.
  */
 export function createCountedTurn(countMin: number, run: (count: number) => Promise<Sample>): Turn {
-  let perSecond = 0;
+  let [perSecond, spentMs] = [0, 0];
   return async durationMs => {
-    for (let spentMs = 0; ; ) {
-      const callMs = Math.min(durationMs - spentMs, Math.max(1000, spentMs));
+    for (let leftMs = durationMs; ; ) {
+      const callMs = Math.min(leftMs, Math.max(1000, spentMs));
       const sample = await run(Math.max(countMin, Math.round((perSecond * callMs) / 1000)));
       perSecond = sample.value;
       spentMs += callMs;
-      if (spentMs >= durationMs) return sample;
+      leftMs -= callMs;
+      if (leftMs <= 0) return sample;
     }
   };
 }

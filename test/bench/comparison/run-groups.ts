@@ -8,6 +8,9 @@ import { measureDelays } from './delays.ts';
 import { formatSummary, type RowResult, renderReport, type Side } from './report.ts';
 import type { Group, NamedSystem, Row, Sample, Turn } from './row.ts';
 
+/** The warm-up alternates too, because a server that has been idle for long is slow at first. */
+const warmUpTurnMaxMs = 3000;
+
 export type Selection = { readonly runs: number; readonly groups: readonly Group[] };
 
 /** Parses `--runs`, `--rows` and the given flags, and drops the rows that are not selected. */
@@ -160,7 +163,10 @@ async function runRow(
       sides.push({ name: system.name, turn, samples: [] });
     }
     const order = (round: number) => ((run + round) % 2 === 0 ? sides : sides.toReversed());
-    if (warmUpMs > 0) for (const side of order(0)) await side.turn(warmUpMs);
+    const warmUpTurns = Math.ceil(warmUpMs / warmUpTurnMaxMs);
+    for (let round = 0; round < warmUpTurns; round += 1) {
+      for (const side of order(round)) await side.turn(warmUpMs / warmUpTurns);
+    }
     for (let round = 0; round < turnsPerRun; round += 1) {
       for (const side of order(round)) side.samples.push(await side.turn(turnMs));
     }
