@@ -3,6 +3,7 @@ import type { Entry, MonotonicMs, WallMs } from '../../../src/consensus/state/ty
 import { Snapshotter } from '../../../src/host/core/snapshotter.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import { entry } from '../../storage/crash-points.ts';
+import { snapshotterCases } from './snapshotter-cases.ts';
 
 const entryBytes = 100;
 
@@ -43,3 +44,6 @@ test('Snapshotter takes the next snapshot only after the log has grown by the si
   t.deepEqual(await collectSnapshotIndexes(0, 20 * entryBytes), [5, 25, 45]);
   t.deepEqual(await collectSnapshotIndexes(30 * entryBytes, 10 * entryBytes), [30, 40, 50, 60]);
 });
+
+for (const { title, run } of snapshotterCases)
+  test(title, t => t.notThrowsAsync(async () => run()));

@@ -4,6 +4,7 @@ import { boundedReadCases } from '../../host/core/bounded-read-cases.ts';
 import { featureLevelCases } from '../../host/core/feature-level-cases.ts';
 import { leaseReadCases } from '../../host/core/lease-read-cases.ts';
 import { quotaManagerCases } from '../../host/core/quota-manager-cases.ts';
+import { snapshotterCases } from '../../host/core/snapshotter-cases.ts';
 import { upgradingCases } from '../../host/core/upgrading-cases.ts';
 import { executorCases } from '../../host/custom/executor-cases.ts';
 import { managerCases } from '../../host/custom/manager-cases.ts';
@@ -31,6 +32,7 @@ export const checkers: readonly Checker[] = [
   { name: 'state comparison', modules: ['host'], cases: () => verifierCases },
   { name: 'journal retention', modules: ['host'], cases: () => retentionCases },
   { name: 'bounded reads', modules: ['host'], cases: () => boundedReadCases },
+  { name: 'snapshot capture', modules: ['host'], cases: () => snapshotterCases },
   { name: 'lease reads', modules: ['host'], cases: () => leaseReadCases },
   {
     name: 'lease checkpoints',
