@@ -135,10 +135,10 @@ test('a server sends a new commit index in an empty batch to a follower that rep
   receive(source, 30, { type: 'pullEntries', pullId: 1, prev: at(1, 2), ...flow }, puller);
   const effects = receiveFacts(source, 32, { ...leaderFact(1, 4), commit: at(1, 2) });
   t.false(sentMessages(effects).some(({ type }) => type === 'pullBatch'));
-  t.is(nextDeadline(source), monotonicMs(35));
-  const [commitUpdate] = sentMessages(stepAt(source, 35, { type: 'tick' }));
+  t.is(nextDeadline(source), monotonicMs(55));
+  const [commitUpdate] = sentMessages(stepAt(source, 55, { type: 'tick' }));
   t.like(commitUpdate, { type: 'pullBatch', to: 'n2', entries: [] });
-  t.true(nextDeadline(source) > 35);
+  t.true(nextDeadline(source) > 55);
 });
 
 test('a follower appends nothing when it receives the same batch of log entries twice', t => {
