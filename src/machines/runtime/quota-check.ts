@@ -60,7 +60,7 @@ function reclaimHistory(draft: Draft, availableBytes: number): void {
 }
 
 /** The multiple of the quota up to which an operation may grow the state. */
-function getQuotaFactor(draft: Draft, operation: Operation, level: number): number {
+export function getQuotaFactor(draft: Draft, operation: Operation, level: number): number {
   switch (operation.op) {
     case 'jobs.finish':
       return hasLargeOutput(operation) ? jobOutputQuotaFactor : unlimitedFactor;

@@ -167,7 +167,7 @@ export const formatOperation = (operation: Operation): string =>
 export const isAudited = ({ op }: Operation): boolean =>
   getRule(operationRules, op).isAudited ?? false;
 
-const isExclusive = ({ op }: Operation): boolean =>
+export const isExclusive = ({ op }: Operation): boolean =>
   getRule(operationRules, op).isExclusive ?? false;
 
 export const operationPermission = (states: States, operation: Operation): Permission =>

@@ -1,0 +1,24 @@
+import { existsSync } from 'node:fs';
+import test from 'ava';
+import { describeOperationRules } from './operation-rules.ts';
+import { listRecordedReleases } from './release-files.ts';
+
+/* These rules are replicated behaviour. Change one only from a new feature level on. */
+
+const name = 'operation-rules.tsv';
+const releases = listRecordedReleases().filter(release => existsSync(release.path(name)));
+
+test('every release from 0.5.0 on pins the rules of its operations', t => {
+  const unpinned = listRecordedReleases()
+    .filter(release => !existsSync(release.path(name)))
+    .map(({ version }) => version);
+  t.deepEqual(unpinned, ['0.3.0', '0.4.0']);
+});
+
+for (const release of releases) {
+  test(`every operation of release ${release.version} has the same rules at each of its feature levels`, t => {
+    const lines = release.readLines(name);
+    const [heading = [], ...samples] = lines.map(line => line.split('\t'));
+    t.deepEqual(describeOperationRules(samples, Number(heading[1])), lines);
+  });
+}
