@@ -1,7 +1,7 @@
 import { Command } from 'commander';
+import { supportedFeatureLevel } from '../common/feature-levels.ts';
 import { version } from '../common/platform/package.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
-import { supportedFeatureLevel } from '../machines/runtime/transaction.ts';
 import { addAuthCommands } from './auth/commands.ts';
 import { addBackupCommands } from './backup/commands.ts';
 import { addClusterCommands } from './cluster/commands.ts';

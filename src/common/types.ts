@@ -75,19 +75,6 @@ export const membersMax = 255;
  */
 export const counterMax = 2 ** 52;
 
-/** The feature level at which every cluster starts. */
-export const initialFeatureLevel = 1;
-/** The feature level that introduced non-voting members. */
-export const nonVoterLevel = 8;
-/** The feature level that introduced state hashes, journal trimming and per-call retry records. */
-export const operationsLevel = 9;
-/** The feature level that introduced kept volumes, update policies and services without fencing. */
-export const safeServicesLevel = 11;
-/** The feature level that introduced imported revisions, large etcd lease IDs and passwords. */
-export const etcdParityLevel = 12;
-/** The feature level that introduced claims inside a client's entry, and BullMQ's job model. */
-export const jobParityLevel = 13;
-
 export const mebibyte = 1024 * 1024;
 
 /** Histogram bucket bounds for the steps of the write path, shared by servers and gateways. */

@@ -1,6 +1,6 @@
 import { readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
 import { isSnapshotName } from '../../src/storage/snapshot/snapshot-file.ts';
 import { runCli } from '../fixtures/cli-runner.ts';

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import * as currentSdk from '../../src/sdk/client.ts';
 import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
 import { freePorts } from '../fixtures/free-ports.ts';

@@ -1,6 +1,6 @@
 import { basename } from 'node:path';
 import test from 'ava';
-import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { readSources } from '../architecture/sources.ts';
 import { captureAll, readPage } from './pages.ts';
 

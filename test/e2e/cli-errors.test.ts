@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 

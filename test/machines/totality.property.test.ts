@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import type { Entry } from '../../src/consensus/state/types.ts';
 import { isAuthOperation } from '../../src/machines/auth/state.ts';
 import { QueryRefused } from '../../src/machines/contract/machine.ts';
@@ -24,7 +25,7 @@ import {
   type WatchName,
 } from '../../src/machines/runtime/registry.ts';
 import { decodeResult, encodeResult } from '../../src/machines/runtime/result.ts';
-import { operationCodec, supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { operationCodec } from '../../src/machines/runtime/transaction.ts';
 import { validateTransaction } from '../../src/server/validation/transaction.ts';
 import { Random } from '../../src/simulation/core/random.ts';
 import { ModelLog } from '../../src/simulation/models/model-log.ts';

@@ -6,7 +6,7 @@ const accessMutant = withFocus('access');
 export const accessMutants: readonly Mutant[] = [
   accessMutant(
     'backup grant: it is accepted below feature level 9',
-    inFile('machines/auth/grant.ts', 'return operationsLevel;', 'return 0;'),
+    inFile('machines/auth/grant.ts', 'return featureLevels.backupGrant;', 'return 0;'),
   ),
   accessMutant(
     'backup grant: it counts as admin',

@@ -75,7 +75,7 @@ export const agentAccessMutants: readonly Mutant[] = [
   mutant(
     'exec is granted below its feature level',
     'machines/auth/grant.ts',
-    'return safeServicesLevel',
+    'return featureLevels.serviceExec',
     'return 0',
   ),
   mutant(

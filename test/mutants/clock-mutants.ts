@@ -90,8 +90,8 @@ export const clockMutants: readonly Mutant[] = [
     'every long stall restarts the node leases',
     inFile(
       'host/services/node-monitor.ts',
-      'clockStepLevel && instances.size > 0',
-      'clockStepLevel && instances.size < 0',
+      'featureLevels.clockSteps && instances.size > 0',
+      'featureLevels.clockSteps && instances.size < 0',
     ),
   ),
   mutant(

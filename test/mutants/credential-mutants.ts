@@ -71,7 +71,11 @@ export const credentialMutants: readonly Mutant[] = [
   ),
   mutant(
     'token use: it is proposed below its feature level',
-    inFile('host/auth/propose-record.ts', 'applyLoop.state.level < operationsLevel', 'false'),
+    inFile(
+      'host/auth/propose-record.ts',
+      'applyLoop.state.level < featureLevels.usageRecords',
+      'false',
+    ),
   ),
   mutant(
     'token use: a late report moves it back',

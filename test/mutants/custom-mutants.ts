@@ -67,7 +67,7 @@ export const customMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'custom: a grant on machines reaches servers that cannot decode it',
-    inFile('machines/auth/grant.ts', '? customLevel : 0', '? 0 : 0'),
+    inFile('machines/auth/grant.ts', '? featureLevels.customMachines : 0', '? 0 : 0'),
   ),
   mutant(
     'custom: a version starts although a member lacks it',

@@ -87,7 +87,11 @@ export const etcdMutants: readonly Mutant[] = [
   ),
   etcdMutant(
     'etcd lease numbers: they change below their feature level',
-    inFile('machines/etcd/lease-base.ts', 'draft.level < etcdParityLevel', 'etcdParityLevel < 0'),
+    inFile(
+      'machines/etcd/lease-base.ts',
+      'draft.level < featureLevels.largeLeaseIds',
+      'featureLevels.largeLeaseIds < 0',
+    ),
   ),
   etcdMutant(
     'etcd lease numbers: a later base replaces the first',

@@ -17,7 +17,7 @@ export const fencingMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'a database is exempt from fencing while the cluster still gives it up with its node',
-    inFile(fencing, 'if (fleet.level < safeServicesLevel)', 'if (fleet.level < 0)'),
+    inFile(fencing, 'if (fleet.level < featureLevels.unfencedServices)', 'if (fleet.level < 0)'),
   ),
   serviceMutant(
     'a database is exempt from fencing during a move',

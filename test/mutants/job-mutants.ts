@@ -283,7 +283,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'progress events are published below their feature level',
-    inFile(lifecycle, 'draft.level >= jobExtensionsLevel', 'draft.level >= 0'),
+    inFile(lifecycle, 'draft.level >= featureLevels.jobExtensions', 'draft.level >= 0'),
   ),
   mutant(
     'missed scheduled runs fire despite the skip policy',
@@ -315,7 +315,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'claims join a client entry below feature level 13',
-    inFile('host/jobs/commands.ts', 'level < jobParityLevel || ', ''),
+    inFile('host/jobs/commands.ts', 'level < featureLevels.claimsInEntry || ', ''),
   ),
   mutant(
     'claims join a client entry while the disk reserve is low',

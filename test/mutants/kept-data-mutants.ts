@@ -12,7 +12,7 @@ export const keptDataMutants: readonly Mutant[] = [
     'kept data: a removal forgets where the volumes are',
     inFile(
       'machines/services/scheduling-rules.ts',
-      'level >= safeServicesLevel) keep',
+      'level >= featureLevels.keptVolumes) keep',
       'level < 0) keep',
     ),
   ),

@@ -225,7 +225,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: proposed below the feature level',
-    inFile(checkpointer, 'level >= checkpointFeatureLevel', 'level >= 1'),
+    inFile(checkpointer, 'level >= featureLevels.leaseCheckpoints', 'level >= 1'),
   ),
   mutant(
     'lease checkpoint: deadlines are stored below the feature level',

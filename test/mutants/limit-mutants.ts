@@ -56,7 +56,7 @@ export const limitMutants: readonly Mutant[] = [
   limitMutant(
     'new quota exemptions apply at every level',
     remedies,
-    'level < operationsLevel',
+    'level < featureLevels.maintenanceRemedies',
     'level < 0',
   ),
   limitMutant(
@@ -68,7 +68,7 @@ export const limitMutants: readonly Mutant[] = [
   limitMutant(
     'a full table keeps a certificate valid',
     'machines/auth/certificates.ts',
-    'certificate.isRevoked && draft.level >= operationsLevel',
+    'certificate.isRevoked && draft.level >= featureLevels.maintenanceRemedies',
     'false',
   ),
   limitMutant(

@@ -136,7 +136,7 @@ export const memberMutants: readonly Mutant[] = [
     'a non-voter is accepted while a member runs an older version',
     inFile(
       admission,
-      'commandLevel >= nonVoterLevel || hasNonVoters(',
+      'commandLevel >= featureLevels.nonVoters || hasNonVoters(',
       'commandLevel > 0 || hasNonVoters(',
     ),
   ),

@@ -77,6 +77,10 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   mutant(
     'quota: the leader sets it before all members support it',
-    inFile(manager, 'state.level < quotaLevel', 'state.level < quotaLevel - 1'),
+    inFile(
+      manager,
+      'state.level < featureLevels.memoryQuota',
+      'state.level < featureLevels.memoryQuota - 1',
+    ),
   ),
 ];

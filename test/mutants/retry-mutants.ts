@@ -41,7 +41,7 @@ export const retryMutants: readonly Mutant[] = [
     'retries: slots are used below their feature level',
     inFile(
       deduplication,
-      'state.level < operationsLevel ? undefined',
+      'state.level < featureLevels.sharedRetryRecords ? undefined',
       'state.level < 0 ? undefined',
     ),
   ),
@@ -63,11 +63,19 @@ export const retryMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'retries: a full idempotency table refuses job reports',
-    inFile(deduplication, 'level >= operationsLevel && isJobReport', 'level < 0 && isJobReport'),
+    inFile(
+      deduplication,
+      'level >= featureLevels.sharedRetryRecords && isJobReport',
+      'level < 0 && isJobReport',
+    ),
   ),
   machineMutant(
     "retries: one owner's sessions evict those of others",
-    inFile(runtime, 'state.level >= operationsLevel) makeRoom', 'state.level < 0) makeRoom'),
+    inFile(
+      runtime,
+      'state.level >= featureLevels.sharedRetryRecords) makeRoom',
+      'state.level < 0) makeRoom',
+    ),
   ),
   sdkMutant(
     'retries: the SDK reuses a slot without a new sequence number',

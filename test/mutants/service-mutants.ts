@@ -25,7 +25,11 @@ const watchdog = 'orchestrator/watchdog/watchdog.ts';
 export const serviceMutants: readonly Mutant[] = [
   serviceMutant(
     'a deploy restarts exited instances below its feature level',
-    inFile(restartExited, 'fleet.level < safeServicesLevel', 'fleet.level < safeServicesLevel - 1'),
+    inFile(
+      restartExited,
+      'fleet.level < featureLevels.updatePolicies',
+      'fleet.level < featureLevels.updatePolicies - 1',
+    ),
   ),
   serviceMutant(
     'a deploy restarts instances that still run',

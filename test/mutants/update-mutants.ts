@@ -70,11 +70,19 @@ export const updateMutants: readonly Mutant[] = [
   ),
   updateMutant(
     'update: it is monitored below its feature level',
-    inFile(begin, 'fleet.level < safeServicesLevel', 'fleet.level > safeServicesLevel'),
+    inFile(
+      begin,
+      'fleet.level < featureLevels.updatePolicies',
+      'fleet.level > featureLevels.updatePolicies',
+    ),
   ),
   updateMutant(
     'update: messages are reworded below their feature level',
-    inFile('machines/services/wording.ts', '>= safeServicesLevel', '>= safeServicesLevel - 1'),
+    inFile(
+      'machines/services/wording.ts',
+      '>= featureLevels.updatePolicies',
+      '>= featureLevels.updatePolicies - 1',
+    ),
   ),
   updateMutant(
     'update: an unhealthy instance that nothing restarts is stopped early',

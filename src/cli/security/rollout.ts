@@ -1,6 +1,6 @@
 import type { MemberView } from '../../client/cluster/member-view.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
-import { authFeatureLevel } from '../../machines/auth/state.ts';
 
 /**
  * The security settings in the operator's local configuration and TLS files. CAs are identified by
@@ -63,8 +63,10 @@ function findMemberBlockers(local: LocalSecurityState, member: RolloutMember): s
   const { reachable, security, commandLevel = 0, isFollowing } = member;
   if (!reachable) return ['cannot be reached'];
   if (security === undefined) return ['does not support TLS; upgrade it'];
-  if (commandLevel < authFeatureLevel) {
-    return [`is at feature level ${commandLevel}, below ${authFeatureLevel}; upgrade all servers`];
+  if (commandLevel < featureLevels.auth) {
+    return [
+      `is at feature level ${commandLevel}, below ${featureLevels.auth}; upgrade all servers`,
+    ];
   }
   if (security.mode !== local.mode) return [`is in mode "${security.mode}", not "${local.mode}"`];
   if (security.isRevoked || member.hasRevokedCertificate)

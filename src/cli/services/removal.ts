@@ -1,5 +1,5 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { isHostData } from '../../machines/services/volumes/volume.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printNotice, printResult } from '../support/print.ts';
@@ -25,7 +25,7 @@ export const removeServices = (
 async function describeKeptVolumes(backend: ServiceBackend, name: string): Promise<string> {
   // The removal has succeeded, and servers of 0.4.0 do not know this request.
   const copies = await backend.listVolumes(name).catch(() => undefined);
-  const oldLevelNote = `below feature level ${safeServicesLevel}, the next deploy starts on empty volumes, and servers of 0.4.0 delete the old ones`;
+  const oldLevelNote = `below feature level ${featureLevels.keptVolumes}, the next deploy starts on empty volumes, and servers of 0.4.0 delete the old ones`;
   if (copies === undefined) return `warning: cannot list the volumes of ${name}; ${oldLevelNote}`;
   if (copies.length === 0) return `warning: ${oldLevelNote}`;
   const names = [...new Set(copies.map(copy => copy.name))].join(', ');

@@ -1,4 +1,5 @@
-import { type MemberChange, type NodeId, nonVoterLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import type { MemberChange, NodeId } from '../../common/types.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
 import type { Config, Member } from '../../consensus/state/types.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
@@ -24,7 +25,7 @@ export async function changeMembers(
     // Releases up to 0.3.0 refuse `setVoter` as malformed, which would not tell the caller why.
     if (!hasVoterChange || reply.refused?.reason !== 'REFUSAL_INVALID') return reply;
     if (!(await lacksNonVoters(connection, attemptMs))) return reply;
-    const detail = `non-voting members need feature level ${nonVoterLevel}: upgrade ${connection.id}`;
+    const detail = `non-voting members need feature level ${featureLevels.nonVoters}: upgrade ${connection.id}`;
     return { refused: { ...reply.refused, reason: 'REFUSAL_UNSAFE' as const, detail } };
   };
   await calls.callLeader(timeoutMs, send, { isChange: true });
@@ -34,7 +35,7 @@ export async function changeMembers(
 async function lacksNonVoters(connection: ServerConnection, timeoutMs: number): Promise<boolean> {
   const reply = await connection.describe(timeoutMs, {}).catch(() => undefined);
   const [ownEntry] = reply?.description?.facts ?? [];
-  return ownEntry !== undefined && readFact(ownEntry.fact).commandLevel < nonVoterLevel;
+  return ownEntry !== undefined && readFact(ownEntry.fact).commandLevel < featureLevels.nonVoters;
 }
 
 /** With `force`, the leader admits the server even if its memory budget is too small. */

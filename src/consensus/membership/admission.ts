@@ -1,4 +1,4 @@
-import { nonVoterLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { compareConfigIds } from '../state/position.ts';
 import { hasNonVoters } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
@@ -45,7 +45,7 @@ const isReadyToJoin = (replica: Replica, config: Config, fact: Fact, now: Monoto
   hasMachines(replica, fact) &&
   hasEnoughMemory(replica, fact) &&
   // A cluster can bootstrap with non-voters, before its feature level has been raised.
-  (fact.commandLevel >= nonVoterLevel || !hasNonVoters(config.members));
+  (fact.commandLevel >= featureLevels.nonVoters || !hasNonVoters(config.members));
 
 /**
  * Whether the leader has applied all entries appended before a joining server appeared. Those
@@ -85,13 +85,13 @@ export function checkNonVoterSupport(
   config: Config,
   members: readonly Member[],
 ): string | undefined {
-  const isSupported = commandLevel >= nonVoterLevel || hasNonVoters(config.members);
+  const isSupported = commandLevel >= featureLevels.nonVoters || hasNonVoters(config.members);
   if (isSupported || !hasNonVoters(members)) return undefined;
   const remedies = config.members.flatMap(({ id }) => {
     const level = id === identity.id ? identity.commandLevel : facts.get(id)?.fact.commandLevel;
     if (level === undefined) return [`start or remove ${id}, whose version is unknown`];
-    return level < nonVoterLevel ? [`upgrade ${id}, which supports level ${level}`] : [];
+    return level < featureLevels.nonVoters ? [`upgrade ${id}, which supports level ${level}`] : [];
   });
   const remedy = remedies.join('; ') || 'the leader is about to raise it, so try again';
-  return `non-voting members need feature level ${nonVoterLevel}, but the cluster is at level ${commandLevel}: ${remedy}`;
+  return `non-voting members need feature level ${featureLevels.nonVoters}, but the cluster is at level ${commandLevel}: ${remedy}`;
 }

@@ -1,8 +1,9 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
 import { Aborted, Draft, type States } from '../../machines/contract/draft.ts';
-import { etcdFeatureLevel, getEtcdState, getKeysState } from '../../machines/etcd/state.ts';
+import { getEtcdState, getKeysState } from '../../machines/etcd/state.ts';
 import type { Step } from '../../machines/etcd/steps.ts';
 import { runSteps, type TxnOutcome } from '../../machines/etcd/txn.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
@@ -83,7 +84,7 @@ export class EtcdMember {
   async whenReady(): Promise<void> {
     const deadlineMs = performance.now() + requestTimeoutMs;
     while (!this.isReady) {
-      const isUpgraded = this.context.applyLoop.state.level >= etcdFeatureLevel;
+      const isUpgraded = this.context.applyLoop.state.level >= featureLevels.etcdApi;
       if (performance.now() < deadlineMs && !this.#isClosed) await wait(readyPollMs);
       else if (!this.hasLeader) throw etcdError('noLeader');
       else throw isUpgraded ? etcdError('timedOut') : this.#levelError();
@@ -190,8 +191,8 @@ export class EtcdMember {
   }
 
   #levelError(): EtcdError {
-    const members = this.context.host.view().membersBelow(etcdFeatureLevel).join(', ');
-    const problem = `the etcd API needs feature level ${etcdFeatureLevel} on all members`;
+    const members = this.context.host.view().membersBelow(featureLevels.etcdApi).join(', ');
+    const problem = `the etcd API needs feature level ${featureLevels.etcdApi} on all members`;
     return new EtcdError('unavailable', `etcdserver: ${problem}; upgrade or start ${members}`);
   }
 }

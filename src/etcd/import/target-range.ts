@@ -2,7 +2,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { etcdParityLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Item } from '../../machines/kv/item.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import type { KeyBounds } from '../../machines/kv/reserved.ts';
@@ -12,7 +12,7 @@ const timeoutMs = 30_000;
 const pageKeys = 10_000;
 const linearizable = { consistency: 'quorum' } as const;
 
-const oldCluster = `the cluster is below feature level ${etcdParityLevel}; upgrade all servers`;
+const oldCluster = `the cluster is below feature level ${featureLevels.etcdImport}; upgrade all servers`;
 /** Why the cluster refuses `etcd.import`, by error code. Servers up to 0.4.0 cannot decode it. */
 const obstacles: Partial<Record<ClusterError['code'], string>> = {
   level: oldCluster,

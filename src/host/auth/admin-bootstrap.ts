@@ -1,4 +1,5 @@
-import { authFeatureLevel, getAuthState } from '../../machines/auth/state.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import { getAuthState } from '../../machines/auth/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 
@@ -33,7 +34,7 @@ export class AdminBootstrap {
     const { host, applyLoop, requests } = this.#context;
     const digest = this.pending;
     if (digest === undefined || this.#isProposalInFlight) return;
-    if (host.view().role !== 'leader' || applyLoop.state.level < authFeatureLevel) return;
+    if (host.view().role !== 'leader' || applyLoop.state.level < featureLevels.auth) return;
     const clearInFlight = (): void => {
       this.#isProposalInFlight = false;
     };

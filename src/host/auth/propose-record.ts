@@ -1,4 +1,4 @@
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { HostContext } from '../core/host-context.ts';
@@ -13,7 +13,7 @@ export function proposeRecord(
   operation: Extract<Operation, { op: 'auth.recordTokenUse' | 'auth.recordBackup' }>,
 ): Promise<boolean> {
   // A member below this level would stop at the entry.
-  if (applyLoop.state.level < operationsLevel) return Promise.resolve(false);
+  if (applyLoop.state.level < featureLevels.usageRecords) return Promise.resolve(false);
   // The space that is left on a full disk is reserved for remedies.
   if (diskStatus().level === 'full') return Promise.resolve(false);
   const operations = [operation];

@@ -1,6 +1,6 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { View } from '../../consensus/index.ts';
 import { getGossipTimeoutMs } from '../../consensus/state/topology.ts';
-import { quotaLevel } from '../../machines/contract/memory-estimate.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from './host-context.ts';
 import { isCurrentLeader } from './leadership.ts';
@@ -53,7 +53,7 @@ export class QuotaManager {
     this.#cancelTimer = undefined;
     // Wait until the cluster's feature level supports quotas, because an older member would halt on
     // a `setQuota` entry.
-    if (view.role !== 'leader' || state.level < quotaLevel) return;
+    if (view.role !== 'leader' || state.level < featureLevels.memoryQuota) return;
     this.#cancelTimer = timers.after(pollIntervalMs, () => this.#poll());
     // Until an entry of this term is applied, the log may hold a newer quota than the state.
     if (this.#isProposalInFlight || !isCurrentLeader(this.#context)) return;

@@ -1,6 +1,6 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { formatBytes } from '../../common/format-bytes.ts';
-import { operationsLevel } from '../../common/types.ts';
 import { getOwnerId } from '../../machines/auth/caller.ts';
 import { getAuthState } from '../../machines/auth/state.ts';
 import { isIdempotencyTableFull } from '../../machines/runtime/idempotency-keys.ts';
@@ -46,7 +46,8 @@ export function checkIdempotencyKeys(state: ReplicatedState, nowMs: number): Con
   const { ownBytes, totalBytes } = measureShare(shares, caller ?? '', sinceMs);
   // Shares are not counted below feature level 9, so assume that the records arrived evenly.
   const youngShare = Math.min(1, limits.retentionMinMs / (nowMs - (table.oldestAtMs ?? nowMs)));
-  const usedBytes = level < operationsLevel ? table.sizeBytes * youngShare : totalBytes;
+  const usedBytes =
+    level < featureLevels.sharedRetryRecords ? table.sizeBytes * youngShare : totalBytes;
   const largest =
     caller === undefined ? '' : `, ${formatBytes(ownBytes)} of it by ${nameCaller(state, caller)}`;
   const usage = `idempotency records too young to evict use ${formatBytes(Math.round(usedBytes))} of ${formatBytes(maxBytes)}${largest}`;

@@ -1,9 +1,10 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Entry, RequestResult } from '../../consensus/state/types.ts';
 import { getOwnerId } from '../../machines/auth/caller.ts';
 import type { TransactionEffects } from '../../machines/contract/call-effects.ts';
 import type { MachineQueryContext } from '../../machines/contract/definition.ts';
 import { type Speculation, TransactionRun } from '../../machines/custom/compute-effects.ts';
-import { customLimits, effectsLevel } from '../../machines/custom/limits.ts';
+import { customLimits } from '../../machines/custom/limits.ts';
 import { customState } from '../../machines/custom/state.ts';
 import {
   type Command,
@@ -51,7 +52,7 @@ type Batch = {
 };
 
 /**
- * Proposes the commands of clients. From `effectsLevel` on, it first runs their calls of custom
+ * Proposes the commands of clients. From `featureLevels.customEffects` on, it first runs their calls of custom
  * state machines and adds the effects. A transaction that cannot run yet, or whose effects turn out
  * to be stale, waits in a queue. If leadership is lost, its client sends it to the next leader.
  */
@@ -99,7 +100,8 @@ export class CommandExecutor implements Proposer {
     callback: (result: RequestResult) => void,
   ): void {
     const { applyLoop, host } = this.#context;
-    const candidates = applyLoop.state.level < effectsLevel ? [] : listCandidates(commands);
+    const candidates =
+      applyLoop.state.level < featureLevels.customEffects ? [] : listCandidates(commands);
     if (candidates.length === 0 || host.view().role !== 'leader') {
       this.#proposer.propose(payloads, commands, callback);
       return;

@@ -1,7 +1,7 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { findDefinition, type MachineDefinition } from '../../machines/contract/definition.ts';
 import { listLabels, toLabel } from '../../machines/custom/define.ts';
-import { customLevel, effectsLevel } from '../../machines/custom/limits.ts';
 import {
   type ActiveMachine,
   type CustomState,
@@ -112,7 +112,8 @@ export class CustomMachineManager {
    */
   onStateChanged(): boolean {
     const { level } = this.#context.applyLoop.state;
-    const hasEffectsBegun = this.#level < effectsLevel && level >= effectsLevel;
+    const hasEffectsBegun =
+      this.#level < featureLevels.customEffects && level >= featureLevels.customEffects;
     this.#level = level;
     return this.#trackVersions() || (hasEffectsBegun && this.#state.records.size > 0);
   }
@@ -284,7 +285,8 @@ export class CustomMachineManager {
     for (const record of this.#listActive()) {
       // Servers of earlier releases take no turns.
       const hasTurn =
-        this.#level < effectsLevel || findNextToTry(record, this.#listMembers(), leader) === ownId;
+        this.#level < featureLevels.customEffects ||
+        findNextToTry(record, this.#listMembers(), leader) === ownId;
       if (hasTurn) this.#trials.runIfDue(record);
     }
   }
@@ -293,7 +295,7 @@ export class CustomMachineManager {
     if (this.#isProposed || !isCurrentLeader(this.#context)) return;
     const { level } = this.#context.applyLoop.state;
     const operation = this.#findActivation() ?? this.#findCheckpoint();
-    if (operation !== undefined && level >= customLevel) this.#propose(operation);
+    if (operation !== undefined && level >= featureLevels.customMachines) this.#propose(operation);
   }
 
   #updateRollout(name: string, members: readonly MemberMachines[]): Rollout {
@@ -321,7 +323,7 @@ export class CustomMachineManager {
 
   #findActivationStep(machine: string, version: number): Operation | undefined {
     const record = this.#state.records.get(machine);
-    if (this.#level >= effectsLevel) {
+    if (this.#level >= featureLevels.customEffects) {
       // Admitted commands would change the state after the migration has read it.
       if (!this.#services.executor.isSettled(machine)) return undefined;
       return this.#installer.findNextStep(this.#state, machine, version);
@@ -369,7 +371,7 @@ export class CustomMachineManager {
 
   /** A migration that passed its trial but failed in the log must not be proposed endlessly. */
   #checkMigrated({ machine, fromRevision }: Extract<Operation, { op: 'custom.activate' }>): void {
-    if (this.#level >= effectsLevel) return;
+    if (this.#level >= featureLevels.customEffects) return;
     const record = this.#state.records.get(machine);
     if (isActive(record) && record.revision === fromRevision) this.#trials.revoke(record);
   }

@@ -1,4 +1,4 @@
-import { jobParityLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Permission } from '../../machines/contract/permission.ts';
 import { getQueueSettings } from '../../machines/jobs/configure.ts';
 import { getGroupRules } from '../../machines/jobs/groups.ts';
@@ -29,7 +29,8 @@ export function appendClaims(
   level: number,
 ): readonly Uint8Array[] {
   const last = payloads.at(-1);
-  if (level < jobParityLevel || last === undefined) return [...payloads, encodeClaim(claims)];
+  if (level < featureLevels.claimsInEntry || last === undefined)
+    return [...payloads, encodeClaim(claims)];
   return [...payloads.slice(0, -1), addClaims(last, claims)];
 }
 

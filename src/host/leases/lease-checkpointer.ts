@@ -1,5 +1,5 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import {
-  checkpointFeatureLevel,
   keepAliveMarginMs,
   type LeasesState,
   leasesSlot,
@@ -119,7 +119,7 @@ export class LeaseCheckpointer {
   }
 
   get #isEnabled(): boolean {
-    return this.#context.applyLoop.state.level >= checkpointFeatureLevel;
+    return this.#context.applyLoop.state.level >= featureLevels.leaseCheckpoints;
   }
 
   /**

@@ -1,4 +1,4 @@
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Compactor } from '../core/compactor.ts';
 import type { Archive, CompactableLog, Observer } from '../core/environment.ts';
@@ -42,7 +42,7 @@ function stampEachTerm({ host, requests, applyLoop }: HostContext): void {
   requests.onAdvance(() => {
     const view = host.view();
     if (view.role !== 'leader' || view.term === stampedTerm) return;
-    if (applyLoop.state.level < operationsLevel) return;
+    if (applyLoop.state.level < featureLevels.journalTrim) return;
     stampedTerm = view.term;
     const tick = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] });
     requests.propose([tick], result => {

@@ -1,7 +1,7 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { loadLevelMax } from '../../common/types.ts';
 import type { Fact, NodeId } from '../../consensus/state/types.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
-import { clockStepLevel } from '../../machines/runtime/log-clock.ts';
 import { services } from '../../machines/services/machine.ts';
 import type { NodeStatus } from '../../machines/services/node.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
@@ -91,7 +91,7 @@ export class NodeMonitor {
     const { host, applyLoop } = this.#context;
     const { instances } = applyLoop.state.states[servicesSlot.name] as ServicesState;
     // `Timekeeper` extends these leases instead. Recurring restarts would never end a dead node's.
-    if (applyLoop.state.level >= clockStepLevel && instances.size > 0) return false;
+    if (applyLoop.state.level >= featureLevels.clockSteps && instances.size > 0) return false;
     return host.now() - this.#polledAtMs > stallThresholdMs;
   }
 

@@ -1,6 +1,7 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
-import { type ClockStep, clockStepLevel } from '../../machines/runtime/log-clock.ts';
+import type { ClockStep } from '../../machines/runtime/log-clock.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';
@@ -78,7 +79,7 @@ export class Timekeeper {
   }
 
   get #isEnabled(): boolean {
-    return this.#context.applyLoop.state.level >= clockStepLevel;
+    return this.#context.applyLoop.state.level >= featureLevels.clockSteps;
   }
 
   #poll(): void {

@@ -1,5 +1,5 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { operationsLevel } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { requireAtMost } from './invariants.ts';
@@ -56,7 +56,7 @@ function saveCertificate(draft: Draft, certificate: CertificateRecord): void {
     certificates = certificates.withoutAll(expiredCertificates.map(({ serial }) => serial));
   }
   // A full table must not keep a leaked certificate valid.
-  const isExempt = certificate.isRevoked && draft.level >= operationsLevel;
+  const isExempt = certificate.isRevoked && draft.level >= featureLevels.maintenanceRemedies;
   const countMax = isExempt ? authLimits.revokedCertificates : authLimits.certificates;
   requireAtMost(draft, certificates.size, countMax, 'unexpired certificates');
   updateAuth(draft, { certificates });

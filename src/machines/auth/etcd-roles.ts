@@ -1,6 +1,6 @@
 import { flag, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { etcdParityLevel } from '../../common/types.ts';
 import { operation } from '../contract/machine.ts';
 import { builtInRoles, formatGrant, type Grant, prefixMaxBytes } from './grant.ts';
 import { updateRights } from './invariants.ts';
@@ -16,7 +16,7 @@ import { authSlot, listValues, nameCodec } from './state.ts';
 /** Creates a role without grants. Unlike `putRole`, it aborts if the role exists. */
 export const addRole = operation({
   code: 20,
-  since: etcdParityLevel,
+  since: featureLevels.etcdUsers,
   input: { name: nameCodec },
   output: {},
   permission: needsAdmin,
@@ -40,7 +40,7 @@ const toKeyGrants = (access: KeyAccess): Grant[] =>
 /** Replaces a role's grants on one key prefix. Aborts if it grants none and the role has none. */
 export const setKeyAccess = operation({
   code: 21,
-  since: etcdParityLevel,
+  since: featureLevels.etcdUsers,
   input: { name: nameCodec, prefix: text({ max: prefixMaxBytes }), read: flag, write: flag },
   output: {},
   permission: needsAdmin,
@@ -67,7 +67,7 @@ export const setKeyAccess = operation({
 /** Takes a role from all users, and removes it. */
 export const purgeRole = operation({
   code: 22,
-  since: etcdParityLevel,
+  since: featureLevels.etcdUsers,
   input: { name: nameCodec },
   output: {},
   permission: needsAdmin,

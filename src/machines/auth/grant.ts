@@ -1,8 +1,7 @@
 import type { Codec } from '../../common/codec/codec.ts';
 import { enumeration, fields, text } from '../../common/codec/codecs.ts';
-import { operationsLevel, safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { type Action, actionsByResource, type Resource } from '../contract/permission.ts';
-import { customLevel } from '../custom/limits.ts';
 
 /** The right to perform one action on a resource. */
 export type Grant = {
@@ -36,9 +35,9 @@ export const supportsPrefix = (resource: string): boolean =>
 
 /** Returns the feature level that a server needs to decode the grants. */
 export function getGrantsLevel(grants: readonly Grant[]): number {
-  if (grants.some(({ action }) => action === 'exec')) return safeServicesLevel;
-  if (grants.some(({ action }) => action === 'backup')) return operationsLevel;
-  return grants.some(({ resource }) => resource === 'machines') ? customLevel : 0;
+  if (grants.some(({ action }) => action === 'exec')) return featureLevels.serviceExec;
+  if (grants.some(({ action }) => action === 'backup')) return featureLevels.backupGrant;
+  return grants.some(({ resource }) => resource === 'machines') ? featureLevels.customMachines : 0;
 }
 
 /** Formats a grant as `RESOURCE:ACTION[:PREFIX]`. */

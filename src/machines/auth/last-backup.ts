@@ -1,5 +1,5 @@
 import { count, optional } from '../../common/codec/codecs.ts';
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { hourMs } from '../../common/units.ts';
 import { operation } from '../contract/machine.ts';
 import { needsServer } from './permissions.ts';
@@ -11,7 +11,7 @@ export const defaultBackupMaxAgeMs = 26 * hourMs;
 /** Records that a backup is complete. */
 export const recordBackup = operation({
   code: 18,
-  since: operationsLevel,
+  since: featureLevels.usageRecords,
   input: {
     /** The age at which the backup is overdue, or 0 for never. If omitted, the last limit stays. */
     maxAgeMs: optional(count()),

@@ -1,5 +1,6 @@
 import { count, flag } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { changeFeed, derived, machine, persisted, persistedMap } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { leaseKey } from '../leases/lease-table.ts';
@@ -15,7 +16,6 @@ import { changeRole, putRole, removeRole } from './roles.ts';
 import {
   type AuthState,
   auditRecordCodec,
-  authFeatureLevel,
   authSlot,
   certificateCodec,
   invitationCodec,
@@ -41,7 +41,7 @@ import { addUser, changeUser, removeUser } from './users.ts';
 /** The access control state machine: users, roles, tokens, certificates and the audit trail. */
 export const auth = machine(authSlot, {
   code: 7,
-  since: authFeatureLevel,
+  since: featureLevels.auth,
   operations: {
     addUser,
     changeUser,

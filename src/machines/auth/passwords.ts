@@ -1,6 +1,6 @@
 import { flag } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { etcdParityLevel } from '../../common/types.ts';
 import { operation } from '../contract/machine.ts';
 import { requireAtMost, requireUser } from './invariants.ts';
 import { needsAdmin } from './permissions.ts';
@@ -14,7 +14,7 @@ import { addUser } from './users.ts';
  */
 export const setPassword = operation({
   code: 19,
-  since: etcdParityLevel,
+  since: featureLevels.etcdUsers,
   input: {
     ...passwordFields,
     hash: hashCodec,

@@ -14,9 +14,6 @@ import type { Draft, Slot, States } from '../contract/draft.ts';
 import { builtInRoles, type Grant, grantCodec } from './grant.ts';
 import { identityNameCodec, tokenIdCodec } from './principal.ts';
 
-/** The feature level that introduces users, roles and tokens. */
-export const authFeatureLevel = 5;
-
 /** Changing one of these limits requires a new feature level. */
 export const authLimits = {
   users: 1000,

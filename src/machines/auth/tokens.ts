@@ -1,6 +1,6 @@
 import { count, fields, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { operationsLevel } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { requireAtMost, requireUser, updateRights } from './invariants.ts';
@@ -69,7 +69,7 @@ export const revokeToken = operation({
  */
 export const recordTokenUse = operation({
   code: 17,
-  since: operationsLevel,
+  since: featureLevels.usageRecords,
   input: {
     uses: list(fields({ id: tokenIdCodec, ageMs: count() }), { max: authLimits.tokenUsesPerEntry }),
   },

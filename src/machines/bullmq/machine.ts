@@ -1,6 +1,6 @@
 import { count, fields, optional } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import { jobParityLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import {
   changeFeed,
   machine,
@@ -72,7 +72,7 @@ const changes = changeFeed({
  */
 export const bullmq = machine(bullmqSlot, {
   code: 10,
-  since: jobParityLevel,
+  since: featureLevels.bullmq,
   operations: {
     add,
     fetch,

@@ -7,9 +7,6 @@
  * with real heap use.
  */
 
-/** The feature level that introduces the memory quota. */
-export const quotaLevel = 4;
-
 /** Estimated size of a string that may need two bytes per character. */
 export const stringBytes = (text: string | undefined): number => (text ? 24 + 2 * text.length : 0);
 

@@ -1,8 +1,3 @@
-/** The feature level that introduces custom state machines. */
-export const customLevel = 6;
-/** The feature level from which the log holds the effects of user code, and apply runs none. */
-export const effectsLevel = 10;
-
 /** Limits of custom state machines. Apply checks most, so a change needs a new feature level. */
 export const customLimits = {
   /** Machines per server. */

@@ -1,5 +1,6 @@
 import { assert } from '../../common/assert.ts';
 import { count, fields, list, optional, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { staleEffectsReason } from '../contract/call-effects.ts';
 import { findDefinition, type MachineDefinition } from '../contract/definition.ts';
@@ -8,7 +9,7 @@ import { derived, machine, noLeases, noTimers, operation, query } from '../contr
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { hashValue } from './hash-value.ts';
-import { customLevel, customLimits, effectsLevel } from './limits.ts';
+import { customLimits } from './limits.ts';
 import { applyPatch } from './patch.ts';
 import { type Call, createState, runCommand, runQuery } from './run.ts';
 import { recordsSection, stagedSection } from './snapshot.ts';
@@ -65,7 +66,7 @@ function applyEffect(draft: Draft, record: ActiveMachine): Outcome {
   return { state, stamp: toStamp, result };
 }
 
-/** Below `effectsLevel`, every replica runs the command. */
+/** Below `featureLevels.customEffects`, every replica runs the command. */
 function runOnReplica(draft: Draft, record: ActiveMachine, call: Call): Outcome {
   const { nowMs, wallMs, index } = draft.at;
   const definition = getDefinition(draft.definitions, record);
@@ -81,7 +82,7 @@ const call = operation({
   apply: (draft, { machine, command, input, minVersion }) => {
     const record = requireActive(draft.get(customSlot), machine, minVersion);
     const { state, stamp, result } =
-      draft.level >= effectsLevel
+      draft.level >= featureLevels.customEffects
         ? applyEffect(draft, record)
         : runOnReplica(draft, record, { name: command, input });
     draft.addResultBytes(Buffer.byteLength(result ?? ''));
@@ -96,7 +97,7 @@ const formatActivation = (machine: string, version: number, isStart: boolean): s
   `MACHINE ${isStart ? 'START' : 'MIGRATE'} ${quoteToken(machine)} ${version}`;
 
 /**
- * Below `effectsLevel`, starts a machine from its initial state or, with `fromRevision`, migrates
+ * Below `featureLevels.customEffects`, starts a machine from its initial state or, with `fromRevision`, migrates
  * it from the previous version. The leader proposes it once every member has the code.
  */
 const activate = operation({
@@ -105,7 +106,7 @@ const activate = operation({
   output: {},
   permission: needs.server,
   apply: (draft, { machine, version, fromRevision }) => {
-    draft.require(draft.level < effectsLevel, 'machineChanged');
+    draft.require(draft.level < featureLevels.customEffects, 'machineChanged');
     const record = draft.get(customSlot).records.get(machine);
     const definition = getDefinition(draft.definitions, { name: machine, version });
     // The leader tried the migration on this revision. A failed migration must stay out of the log,
@@ -128,7 +129,7 @@ const patchPart = text({ max: customLimits.migrationPartBytes });
 /** Keeps the first `position` staged parts of a patch, and appends `part` if there is one. */
 const stage = operation({
   code: 5,
-  since: effectsLevel,
+  since: featureLevels.customEffects,
   input: { position: count(), part: optional(patchPart) },
   output: {},
   permission: needs.server,
@@ -147,7 +148,7 @@ const stage = operation({
  */
 const install = operation({
   code: 6,
-  since: effectsLevel,
+  since: featureLevels.customEffects,
   input: {
     machine: name,
     version,
@@ -245,7 +246,7 @@ const status = query({
 /** Stores and runs the state machines that users define. Their code is injected by the server. */
 export const custom = machine(customSlot, {
   code: 8,
-  since: customLevel,
+  since: featureLevels.customMachines,
   operations: { call, activate, checkpoint, remove, stage, install },
   conditions: {},
   queries: { read, status },

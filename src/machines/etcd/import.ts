@@ -1,8 +1,8 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { etcdParityLevel } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -42,7 +42,7 @@ export type ImportedKey = ValueOf<typeof importedKeyCodec>;
  */
 export const importOperation = operation({
   code: 6,
-  since: etcdParityLevel,
+  since: featureLevels.etcdImport,
   isExclusive: true,
   input: { revision: counterCodec, keys: list(importedKeyCodec, { max: importedKeysMax }) },
   output: { revision: count() },

@@ -1,4 +1,5 @@
-import { counterMax, etcdParityLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
+import { counterMax } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
 import { extendChecksum, initialChecksum } from '../journal/checksum.ts';
 import { etcdSlot } from './state.ts';
@@ -19,7 +20,7 @@ export function deriveLeaseBase(wallMs: number, addresses: readonly string[]): n
 
 /** Returns the cluster's base, which the first call chooses, or 0 below its feature level. */
 export function ensureLeaseBase(draft: Draft): number {
-  if (draft.level < etcdParityLevel) return 0;
+  if (draft.level < featureLevels.largeLeaseIds) return 0;
   const state = draft.get(etcdSlot);
   if (state.leaseBase !== undefined) return state.leaseBase;
   const addresses = state.endpoints.values().map(({ address }) => address);

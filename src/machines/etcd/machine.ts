@@ -1,4 +1,5 @@
 import { count, fields, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { machine, noTimers, operation, persisted, persistedMap } from '../contract/machine.ts';
@@ -8,7 +9,7 @@ import { appendRevision } from '../kv/history.ts';
 import { compactToRevision, keysSlot, newestRevision } from '../kv/state.ts';
 import { importOperation } from './import.ts';
 import { dropUnusedAliases, endAlias, grantOperation, revokeOperation } from './leases.ts';
-import { etcdFeatureLevel, etcdSlot } from './state.ts';
+import { etcdSlot } from './state.ts';
 import { txnOperation } from './txn.ts';
 
 const endpointFields = { member: text({ min: 1, max: 256 }), address: text({ min: 1, max: 300 }) };
@@ -70,7 +71,7 @@ const optionalCount = persisted({
 /** The operations on keys and leases whose meaning in etcd differs from ours. */
 export const etcd = machine(etcdSlot, {
   code: 9,
-  since: etcdFeatureLevel,
+  since: featureLevels.etcdApi,
   operations: {
     publish: publishOperation,
     compact: compactOperation,

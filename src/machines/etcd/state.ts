@@ -2,8 +2,6 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { Slot, States } from '../contract/draft.ts';
 import { type KeysState, keysSlot, oldestRevision } from '../kv/state.ts';
 
-export const etcdFeatureLevel = 7;
-
 /** The `host:port` at which a member serves the etcd API. */
 export type EtcdEndpoint = { readonly member: string; readonly address: string };
 

@@ -1,7 +1,7 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { jobParityLevel } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -19,7 +19,7 @@ import {
   deduplicationId,
   deduplicationModeCodec,
 } from './deduplication-table.ts';
-import { durationMaxMs, jobExtensionsLevel, jobStateCodec, queueNameCodec } from './job.ts';
+import { durationMaxMs, jobStateCodec, queueNameCodec } from './job.ts';
 import { traceCodec } from './notes.ts';
 import { needsSubmit } from './permissions.ts';
 import { jobsSlot, releaseDeduplicationKey } from './state.ts';
@@ -40,7 +40,7 @@ const deduplicatedJobFields = { ...newJobFields, deduplication: optional(dedupli
 /** Like `add`, but a job whose deduplication ID is in use returns the job that holds it. */
 export const addDeduplicated = operation({
   code: 9,
-  since: jobExtensionsLevel,
+  since: featureLevels.jobExtensions,
   input: { jobs: list(fields(deduplicatedJobFields), { max: jobsPerAddMax }) },
   output: { jobs: list(resultCodec, { max: jobsPerAddMax }) },
   permission: ({ jobs }, states) => needsSubmit(jobs, states),
@@ -58,7 +58,7 @@ export const addDeduplicated = operation({
 export const addTraced = operation({
   ...addDeduplicated,
   code: 14,
-  since: jobParityLevel,
+  since: featureLevels.jobNotes,
   input: {
     jobs: list(fields({ ...deduplicatedJobFields, trace: optional(traceCodec) }), {
       max: jobsPerAddMax,
@@ -111,7 +111,7 @@ function addWithKey(
 /** Frees a deduplication ID early. Its job is unaffected. */
 export const releaseDeduplication = operation({
   code: 10,
-  since: jobExtensionsLevel,
+  since: featureLevels.jobExtensions,
   input: { queue: queueNameCodec, id: deduplicationId },
   output: { wasHeld: flag },
   permission: ({ queue }) => needs.queue('manage', queue),

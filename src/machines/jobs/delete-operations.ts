@@ -1,10 +1,11 @@
 import { count, enumeration, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { jobCursorCodec, jobsPerActionMax, selectJobs, selector } from './admin-operations.ts';
-import { getJobId, type JobRecord, jobExtensionsLevel, jobIdCodec } from './job.ts';
+import { getJobId, type JobRecord, jobIdCodec } from './job.ts';
 import { dropIdleGroup, removeJob } from './lifecycle.ts';
 import { needsJobs } from './permissions.ts';
 import { jobsSlot } from './state.ts';
@@ -23,7 +24,7 @@ function tryDelete(draft: Draft, job: JobRecord): 'deleted' | 'claimed' | 'hasDe
 
 export const deleteJob = operation({
   code: 12,
-  since: jobExtensionsLevel,
+  since: featureLevels.jobExtensions,
   input: { id: jobIdCodec },
   output: { type: enumeration('deleted', 'claimed', 'hasDependents', 'notFound') },
   permission: ({ id }, states) => needsJobs('manage', [id], states),
@@ -40,7 +41,7 @@ export const deleteJob = operation({
  */
 export const clean = operation({
   code: 13,
-  since: jobExtensionsLevel,
+  since: featureLevels.jobExtensions,
   input: { ...selector, limit: count({ min: 1, max: jobsPerActionMax }) },
   output: { ids: list(jobIdCodec, { max: jobsPerActionMax }), next: optional(jobCursorCodec) },
   permission: ({ queue }) => needs.queue('manage', queue),

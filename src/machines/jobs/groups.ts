@@ -1,6 +1,6 @@
 import { fields, flag, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { jobParityLevel } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -21,7 +21,7 @@ const describeRules = (state: JobsState, queue: string): Omit<GroupRules, 'queue
 /** Changes a queue's group rules. An omitted field keeps its value. */
 export const configureGroups = operation({
   code: 15,
-  since: jobParityLevel,
+  since: featureLevels.groupRules,
   input: {
     queue: queueNameCodec,
     isOrdered: optional(flag),

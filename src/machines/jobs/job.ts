@@ -32,9 +32,6 @@ export const jobStateCodec = enumeration(...jobStates);
 export const terminalStates = ['done', 'dead', 'cancelled', 'expired'] as const;
 export type TerminalState = (typeof terminalStates)[number];
 
-/** The feature level that introduces deduplication, job logs, progress events and deletion. */
-export const jobExtensionsLevel = 6;
-
 export const nameMaxBytes = 100;
 export const customIdMaxBytes = 128;
 export const payloadMaxBytes = 1024 * 1024;

@@ -1,4 +1,5 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
 import { advanceBullFields } from './bull-job.ts';
 import { getQueueSettings, recordRateUsage } from './configure.ts';
@@ -10,7 +11,6 @@ import {
   isTerminal,
   type JobRecord,
   type JobRun,
-  jobExtensionsLevel,
   type TerminalState,
   updateJob,
 } from './job.ts';
@@ -167,7 +167,7 @@ export function renewClaim(draft: Draft, job: JobRecord, progress: ByteString | 
     result,
   };
   // A progress event advances the event cursor, which all replicas must agree on.
-  const published = draft.level >= jobExtensionsLevel ? progress : undefined;
+  const published = draft.level >= featureLevels.jobExtensions ? progress : undefined;
   replaceJob(
     draft,
     job,

@@ -1,7 +1,8 @@
 import { count, enumeration, fields, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { operation, query } from '../contract/machine.ts';
-import { jobExtensionsLevel, jobIdCodec } from './job.ts';
+import { jobIdCodec } from './job.ts';
 import { appendLines, logLineCodec, logMaxLines, logText } from './job-log.ts';
 import { needsJobs } from './permissions.ts';
 import { type JobsState, jobsSlot } from './state.ts';
@@ -12,7 +13,7 @@ import { type JobsState, jobsSlot } from './state.ts';
  */
 export const appendLog = operation({
   code: 11,
-  since: jobExtensionsLevel,
+  since: featureLevels.jobExtensions,
   input: { id: jobIdCodec, token: count({ min: 1 }), lines: list(logText, { max: logMaxLines }) },
   output: {
     type: enumeration('accepted', 'stale', 'notFound'),

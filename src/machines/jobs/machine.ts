@@ -1,4 +1,5 @@
 import { count } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { machine, noLeases, operation, persistedValue } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { addJobsOperation } from './add.ts';
@@ -54,7 +55,7 @@ const setSizeLimit = operation({
 /** The job queue state machine. */
 export const jobs = machine(jobsSlot, {
   code: 4,
-  since: 2,
+  since: featureLevels.jobs,
   operations: {
     add: addJobsOperation,
     claim: claimOperation,

@@ -11,8 +11,9 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { jobParityLevel, mebibyte } from '../../common/types.ts';
+import { mebibyte } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { condition, operation, query } from '../contract/machine.ts';
 import { failIfDeferred, promoteDueJobs } from './bull-lifecycle.ts';
@@ -176,7 +177,7 @@ export const settleOperation = operation({
   output: { outcomes: list(outcomeCodec, { max: jobsPerClaimMax }) },
   inputLevel: ({ words: requests }) =>
     requests.some(({ type }) => type === 'failWithDetails' || type === 'postpone')
-      ? jobParityLevel
+      ? featureLevels.jobNotes
       : 0,
   permission: ({ words: settleRequests }, states) =>
     needsJobs(

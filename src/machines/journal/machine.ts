@@ -9,8 +9,8 @@ import {
   optional,
 } from '../../common/codec/codecs.ts';
 import { storedBatchText } from '../../common/codec/stored-json.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { operationsLevel } from '../../common/types.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import {
   changeFeed,
@@ -75,7 +75,9 @@ const appendOperation = operation({
     const state = draft.get(journalSlot);
     const batch = { batchId, first: state.lastSeq + 1, last: state.lastSeq + count };
     const checksum =
-      draft.level < operationsLevel ? state.checksum : extendChecksum(state.checksum, data);
+      draft.level < featureLevels.journalTrim
+        ? state.checksum
+        : extendChecksum(state.checksum, data);
     draft.set(journalSlot, { ...state, lastSeq: batch.last, checksum });
     draft.onCommit(() => indexBatch(draft, batch));
     return batch;
@@ -97,7 +99,7 @@ function indexBatch(
 /** Drops the entries before a sequence number. Each server then deletes them from its files. */
 const trimOperation = operation({
   code: 2,
-  since: operationsLevel,
+  since: featureLevels.journalTrim,
   input: { before: count({ min: 1 }) },
   output: { trimmedCount: count(), firstKept: count(), lastSeq: count() },
   permission: needs.admin,
@@ -187,7 +189,7 @@ const hashCodec: Codec<BatchIdHash> = {
 /** The journal state machine: an append-only sequence of JSON objects. */
 export const journal = machine(journalSlot, {
   code: 1,
-  since: 1,
+  since: featureLevels.initial,
   operations: { append: appendOperation, trim: trimOperation },
   conditions: {},
   queries: { batch, entries: entriesQuery, firstWithin: firstWithinQuery },

@@ -1,5 +1,6 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
 import { machine } from '../contract/machine.ts';
 import { deleteLeaseKeys } from './change.ts';
@@ -53,7 +54,7 @@ import { keyChangeFeed } from './watch.ts';
 /** The key-value state machine, with MVCC history and locks. */
 export const keys = machine(keysSlot, {
   code: 2,
-  since: 1,
+  since: featureLevels.initial,
   operations: {
     put: putKey,
     delete: deleteRange,

@@ -36,8 +36,6 @@ export type LeasesState = {
   readonly aliases: AliasTable;
 };
 
-/** The feature level that introduces replicated deadlines. */
-export const checkpointFeatureLevel = 4;
 /**
  * Extra time that a checkpoint adds to a lease's replicated deadline, so that keep-alives within
  * that time need no log entry. It affects the replicated state and must be the same on all servers.

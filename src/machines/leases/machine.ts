@@ -1,6 +1,7 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import {
   condition,
   machine,
@@ -13,7 +14,6 @@ import {
 import { needs } from '../contract/permission.ts';
 import { aliasSection, bytesPerAlias, etcdLeaseIdCodec, restoreAliases } from './aliases.ts';
 import {
-  checkpointFeatureLevel,
   checkpointLeases,
   endLeases,
   getLease,
@@ -86,7 +86,7 @@ const expireOperation = operation({
 /** Advances the replicated clock, and records the keep-alives that a later leader must honour. */
 const checkpointOperation = operation({
   code: 4,
-  since: checkpointFeatureLevel,
+  since: featureLevels.leaseCheckpoints,
   input: { keptAlive: leaseIdsCodec },
   output: {},
   permission: needs.server,
@@ -177,7 +177,7 @@ const keepAliveQuery = query({
 /** The lease state machine. Keys and locks can be attached to a lease and are deleted with it. */
 export const leases = machine(leasesSlot, {
   code: 3,
-  since: 1,
+  since: featureLevels.initial,
   operations: {
     grant: grantOperation,
     revoke: revokeOperation,

@@ -53,7 +53,7 @@ export const leaderHooks: OperationHooks = {
   before: () => undefined,
   after: (draft, operation) => {
     // Audit only auth operations. Others can also run before the cluster reaches
-    // `authFeatureLevel`, when the auth state must stay empty.
+    // `featureLevels.auth`, when the auth state must stay empty.
     if (!isAuthOperation(operation) || !isAudited(operation)) return;
     appendAuditRecord(draft, 'leader', formatOperation(operation));
   },

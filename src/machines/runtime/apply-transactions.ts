@@ -1,4 +1,4 @@
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { formatDenial } from '../auth/principal.ts';
 import type { TransactionEffects } from '../contract/call-effects.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
@@ -48,7 +48,7 @@ export function applyTransactions(
 function limitResults(state: ReplicatedState, usedSession: Session | undefined): void {
   const { sessions } = state;
   const shareBytes = quotaShareBytes(state, 'results');
-  if (state.level >= operationsLevel) {
+  if (state.level >= featureLevels.sharedRetryRecords) {
     evictLargestOwnersResults(sessions, Math.min(shareBytes, sessions.limits.valuesMaxBytes));
     return;
   }

@@ -1,5 +1,6 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Command } from './command.ts';
-import { clockStepLevel, type LogClock } from './log-clock.ts';
+import type { LogClock } from './log-clock.ts';
 
 /**
  * Returns how far dates jump with an entry, apart from elapsed time. A new leader's later timestamp
@@ -11,5 +12,7 @@ export function measureClockStep(
   command: Command,
 ): number {
   if (command.type === 'setClock') return command.toMs - command.fromMs;
-  return term !== clock.term && level >= clockStepLevel ? Math.min(0, wallMs - clock.wallMs) : 0;
+  return term !== clock.term && level >= featureLevels.clockSteps
+    ? Math.min(0, wallMs - clock.wallMs)
+    : 0;
 }

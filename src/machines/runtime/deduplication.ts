@@ -2,7 +2,7 @@ import { type CallKey, formatCallExpiry, parseCallKey } from '../../common/call-
 import { toBuffer, toByteString } from '../../common/codec/byte-string.ts';
 import { decode, encode } from '../../common/codec/codec.ts';
 import { murmur3 } from '../../common/codec/murmur3.ts';
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
 import {
   addCallRecord,
@@ -66,7 +66,8 @@ export function checkIdempotency(
   const replay = findReplay(keys, idempotency, owner, clock);
   if (replay !== undefined) return replay;
   evictIdempotencyRecords(keys, clock.nowMs);
-  const call = state.level < operationsLevel ? undefined : parseCallKey(idempotency.key);
+  const call =
+    state.level < featureLevels.sharedRetryRecords ? undefined : parseCallKey(idempotency.key);
   if (call !== undefined) {
     const [requestHash] = murmur3(idempotency.fingerprint);
     return checkCall(state, { type: 'call', call, requestHash, caller: owner ?? '' }, transaction);
@@ -96,12 +97,16 @@ export function isRefusedAsFull(
   nowMs: number,
 ): boolean {
   if (idempotency === undefined || runsWithoutRecord(state, transaction)) return false;
-  if (state.level >= operationsLevel && parseCallKey(idempotency.key) !== undefined) return false;
+  if (
+    state.level >= featureLevels.sharedRetryRecords &&
+    parseCallKey(idempotency.key) !== undefined
+  )
+    return false;
   return !hasRoom(state, transaction, owner, nowMs);
 }
 
 const runsWithoutRecord = ({ level }: RecordingState, transaction: Transaction): boolean =>
-  level >= operationsLevel && isJobReport(transaction);
+  level >= featureLevels.sharedRetryRecords && isJobReport(transaction);
 
 function hasRoom(
   { level, idempotency: keys }: RecordingState,
@@ -109,7 +114,7 @@ function hasRoom(
   owner: string | undefined,
   nowMs: number,
 ): boolean {
-  if (level < operationsLevel) return !isIdempotencyTableFull(keys, nowMs);
+  if (level < featureLevels.sharedRetryRecords) return !isIdempotencyTableFull(keys, nowMs);
   return hasRoomForRecord(keys, { caller: owner ?? '', transaction, valueBytes: 0 }, nowMs);
 }
 
@@ -120,7 +125,8 @@ export function isResultTooLarge(
   transaction: Transaction,
   { resultBytes: valueBytes }: Draft,
 ): boolean {
-  if (plan.type !== 'key' || level < operationsLevel || valueBytes === 0) return false;
+  if (plan.type !== 'key' || level < featureLevels.sharedRetryRecords || valueBytes === 0)
+    return false;
   const request = { caller: plan.owner ?? '', transaction, valueBytes };
   return !hasRoomForRecord(keys, request, clock.nowMs);
 }
@@ -209,7 +215,7 @@ function recordKey(
   const encodedResult = encodeOwnedResult(result, owner);
   const record = { term, index, atMs, encodedResult };
   addIdempotencyRecord(keys, scopeIdempotency(idempotency, owner), record);
-  if (level >= operationsLevel) {
+  if (level >= featureLevels.sharedRetryRecords) {
     const times = { sinceMs: atMs - keys.limits.retentionMinMs, nowMs: atMs };
     addToShare(keys.shares, owner ?? '', bytesPerRecord + encodedResult.length, times);
   }

@@ -18,9 +18,6 @@ export type LogClock = {
 
 export const initialClock: LogClock = { nowMs: 0, term: 0, wallMs: 0 };
 
-/** The feature level that introduces `setClock`. */
-export const clockStepLevel = 9;
-
 /** A step of the leader's timestamps: one instant, as dated before and after the step. */
 export type ClockStep = { readonly fromMs: number; readonly toMs: number };
 

@@ -1,4 +1,4 @@
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { isAuthOperation } from '../auth/state.ts';
 import type { Operation } from './registry.ts';
 import type { Transaction } from './transaction.ts';
@@ -79,10 +79,10 @@ const laterRemedies: ReadonlySet<Operation['op']> = new Set([
 const bullmqAdditions: ReadonlySet<string> = new Set(['meta', 'publish']);
 
 /** Whether the operation is a remedy. Apply must pass the feature level of the entry. */
-export function isRemedy(operation: Operation, level = operationsLevel): boolean {
+export function isRemedy(operation: Operation, level = featureLevels.maintenanceRemedies): boolean {
   // Replacing a leaked token or certificate includes creating one. The auth tables are bounded.
   if (remedies.has(operation.op) || isAuthOperation(operation)) return true;
-  if (level < operationsLevel) return false;
+  if (level < featureLevels.maintenanceRemedies) return false;
   if (operation.op === 'bullmq.configure') return !bullmqAdditions.has(operation.change.type);
   if (operation.op === 'etcd.txn') return operation.steps.every(({ kind }) => kind !== 'put');
   return laterRemedies.has(operation.op);

@@ -1,5 +1,6 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
-import { initialFeatureLevel, mebibyte, operationsLevel } from '../../common/types.ts';
+import { featureLevels, supportedFeatureLevel } from '../../common/feature-levels.ts';
+import { mebibyte } from '../../common/types.ts';
 import { followClockStep } from '../schedules/clock-step.ts';
 import { leaderHooks } from './access-hooks.ts';
 import { applyTransactions } from './apply-transactions.ts';
@@ -18,7 +19,7 @@ import { findMissingCodeFor } from './required-code.ts';
 import { makeRoomForSession } from './session-shares.ts';
 import { createSessions, openSession } from './sessions.ts';
 import type { AppliedEntry, AppliedItem, ReplicatedState, StateLimits } from './state-types.ts';
-import { supportedFeatureLevel, transact } from './transaction.ts';
+import { transact } from './transaction.ts';
 
 export type { AppliedEntry, AppliedItem, ReplicatedState, StateLimits };
 
@@ -45,7 +46,7 @@ export const stateLimits: StateLimits = {
 
 export const createReplicatedState = (limits: StateLimits = stateLimits): ReplicatedState => ({
   appliedIndex: 0,
-  level: initialFeatureLevel,
+  level: featureLevels.initial,
   legacy: undefined,
   clock: initialClock,
   token: 0,
@@ -89,7 +90,7 @@ export function applyEntry(
   advanceTime(state, entry, measureClockStep(state, entry, command));
   switch (command.type) {
     case 'openSession':
-      if (state.level >= operationsLevel) makeRoomForSession(state.sessions);
+      if (state.level >= featureLevels.sharedRetryRecords) makeRoomForSession(state.sessions);
       openSession(state.sessions, entry.index).owner = command.owner;
       return [];
     case 'tick':
@@ -173,7 +174,7 @@ function applyBeforeUpgrade(
 
 /** Converts a legacy state to the current format at the last applied index. */
 export function upgradeIfLegacy(state: ReplicatedState): void {
-  if (state.legacy !== undefined) installUpgradedState(state, state.legacy, initialFeatureLevel);
+  if (state.legacy !== undefined) installUpgradedState(state, state.legacy, featureLevels.initial);
 }
 
 function installUpgradedState(state: ReplicatedState, legacy: LegacyState, level: number): void {

@@ -1,12 +1,12 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { findDefinition, type MachineDefinition } from '../contract/definition.ts';
 import type { States } from '../contract/draft.ts';
-import { effectsLevel } from '../custom/limits.ts';
 import { describeMissingCode } from '../custom/missing-code.ts';
 import { customState, type MachineVersion } from '../custom/state.ts';
 import type { Command } from './command.ts';
 import type { Operation } from './registry.ts';
 
-/* Below `effectsLevel`, apply runs user code, so a server cannot do without it. */
+/* Below `featureLevels.customEffects`, apply runs user code, so a server cannot do without it. */
 
 type State = {
   readonly level: number;
@@ -16,7 +16,7 @@ type State = {
 
 /** Describes an active custom state machine whose code apply needs but lacks, if there is one. */
 export function findMissingCode({ level, states, definitions }: State): string | undefined {
-  if (level >= effectsLevel) return undefined;
+  if (level >= featureLevels.customEffects) return undefined;
   for (const active of customState(states).versions) {
     const problem = describeIfMissing(definitions, active);
     if (problem !== undefined) return problem;
@@ -26,7 +26,7 @@ export function findMissingCode({ level, states, definitions }: State): string |
 
 /** Describes code that the command may run but that is not loaded, if there is any. */
 export function findMissingCodeFor(state: State, command: Command): string | undefined {
-  if (state.level >= effectsLevel) return undefined;
+  if (state.level >= featureLevels.customEffects) return undefined;
   if (command.type === 'tick') return findMissingCodeIn(state, command.operations);
   if (command.type !== 'transact') return undefined;
   for (const { transaction } of command.items) {

@@ -10,16 +10,8 @@ import {
   text,
   type Variant,
 } from '../../common/codec/codecs.ts';
-import {
-  etcdParityLevel,
-  jobParityLevel,
-  nonVoterLevel,
-  operationsLevel,
-  safeServicesLevel,
-} from '../../common/types.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
-import { quotaLevel } from '../contract/memory-estimate.ts';
 import { needs, type Permission } from '../contract/permission.ts';
 import { type Condition, machines, type Operation, type OperationResult } from './registry.ts';
 
@@ -147,18 +139,6 @@ export function requiredFeatureLevel({ compare, success, failure }: Transaction)
   }
   return level;
 }
-
-/** The highest feature level that this version supports. */
-export const supportedFeatureLevel = Math.max(
-  quotaLevel,
-  nonVoterLevel,
-  operationsLevel,
-  safeServicesLevel,
-  etcdParityLevel,
-  jobParityLevel,
-  ...machines.map(({ since }) => since),
-  ...[...operationRules.values(), ...conditionRules.values()].map(({ since }) => since),
-);
 
 /** Formats an operation as a line of logs.txt. */
 export const formatOperation = (operation: Operation): string =>

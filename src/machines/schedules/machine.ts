@@ -1,5 +1,6 @@
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft, Slot, States } from '../contract/draft.ts';
 import { machine, noLeases, noTimers, operation, persisted, query } from '../contract/machine.ts';
@@ -210,7 +211,7 @@ const getScheduleQuery = query({
 /** The state machine for recurring jobs. Each occurrence fires at most once. */
 export const schedules = machine(schedulesSlot, {
   code: 5,
-  since: 2,
+  since: featureLevels.jobs,
   operations: { put: putSchedule, remove: removeSchedule, fire },
   conditions: {},
   queries: { list: listSchedules, inQueue, get: getScheduleQuery },

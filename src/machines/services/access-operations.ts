@@ -1,6 +1,6 @@
 import { count, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { safeServicesLevel } from '../../common/types.ts';
 import { Aborted } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -17,7 +17,7 @@ export const programMaxBytes = 200;
  */
 const exec = operation({
   code: 70,
-  since: safeServicesLevel,
+  since: featureLevels.serviceExec,
   input: {
     deployment: serviceNameCodec,
     service: serviceNameCodec,
@@ -45,7 +45,7 @@ const exec = operation({
 /** An agent publishes its server's allow list. */
 const publishAllowList = operation({
   code: 71,
-  since: safeServicesLevel,
+  since: featureLevels.publishedAllowLists,
   input: allowListFields,
   output: {},
   permission: needs.server,

@@ -1,5 +1,5 @@
 import { flag, list } from '../../common/codec/codecs.ts';
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { Aborted } from '../contract/draft.ts';
 import { type QueryContext, QueryRefused, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -7,7 +7,6 @@ import { applyDeployment, deploymentSpecFields } from './deploy.ts';
 import { Fleet } from './fleet.ts';
 import { type Instance, type InstanceState, instanceCodec, isTerminating } from './instance.ts';
 import { markHealthy } from './lifecycle.ts';
-import { portsFeatureLevel } from './published-ports.ts';
 import { reconcile } from './reconcile.ts';
 import { decisionCodec, type ServicesState } from './state.ts';
 
@@ -35,9 +34,14 @@ export const dryRunQuery = query({
       lastToken += 1;
       return lastToken;
     };
-    const fleet = new Fleet(state, { nowMs, wallMs, term: 0 }, nextToken, safeServicesLevel);
+    const fleet = new Fleet(
+      state,
+      { nowMs, wallMs, term: 0 },
+      nextToken,
+      featureLevels.updatePolicies,
+    );
     try {
-      const isChanged = applyDeployment(fleet, spec, portsFeatureLevel);
+      const isChanged = applyDeployment(fleet, spec, featureLevels.udpAndPrivilegedPorts);
       // No time passes in a dry run, so a monitor period would never end.
       fleet.setUpdate(spec.name, undefined);
       const instancesBefore = listInstances(fleet, spec.name);

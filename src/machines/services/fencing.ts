@@ -1,4 +1,4 @@
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { type FleetView, getDesiredUnit, listInstances } from './fleet-view.ts';
 import { encodeMessage, type Instance, mayBeRunning } from './instance.ts';
 import type { Plan } from './state.ts';
@@ -22,7 +22,7 @@ const wantedStates: readonly Instance['state'][] = [...servingStates, 'starting'
 /** Whether the agent lets the instance run without a lease. */
 export function outlivesLease(fleet: FleetView, instance: Instance): boolean {
   // Below this level, the cluster takes the instances of a lost node for stopped.
-  if (fleet.level < safeServicesLevel)
+  if (fleet.level < featureLevels.unfencedServices)
     return getDesiredUnit(fleet, instance)?.unit.mayOverlap === true;
   return findExemption(fleet, instance) !== undefined;
 }

@@ -1,5 +1,6 @@
 import { count, fields, flag } from '../../common/codec/codecs.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import {
   changeFeed,
   derived,
@@ -52,7 +53,7 @@ function lastDecisionNumber(decisions: PersistentMap<Decision>): number {
 /** The orchestrator's state machine: deployments, instances, nodes and placement decisions. */
 export const services = machine(servicesSlot, {
   code: 6,
-  since: 3,
+  since: featureLevels.services,
   operations: {
     ...deploymentOperations,
     ...nodeOperations,

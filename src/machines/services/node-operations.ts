@@ -7,8 +7,8 @@ import {
   list,
   optional,
 } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { safeServicesLevel } from '../../common/types.ts';
 import { dayMs } from '../../common/units.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
@@ -206,7 +206,7 @@ function checkNodeLiveness(
 }
 
 function expireLease(fleet: Fleet, node: ServiceNode): void {
-  if (fleet.level < safeServicesLevel) markNodeLost(fleet, node);
+  if (fleet.level < featureLevels.unfencedServices) markNodeLost(fleet, node);
   // Some instances may still be running. `releaseFromLostNodes` evicts those that need not stay.
   else fleet.setNode({ ...node, isLost: true });
 }

@@ -1,5 +1,6 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, list } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { Aborted } from '../contract/draft.ts';
 import { query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
@@ -22,8 +23,6 @@ import {
 
 /** Lower ports are privileged. From level 7 on, each server's allow list decides about them. */
 const publishedPortMin = 1024;
-/** The feature level that adds UDP ports and privileged ports. */
-export const portsFeatureLevel = 7;
 
 /** Aborts if a published port is privileged or already taken, or if there are too many. */
 export function requirePortsAvailable(
@@ -40,7 +39,7 @@ export function requirePortsAvailable(
   );
   for (const published of units.flatMap(({ publishes }) => publishes)) {
     const port = formatPort(published);
-    if (published.port < publishedPortMin && level < portsFeatureLevel)
+    if (published.port < publishedPortMin && level < featureLevels.udpAndPrivilegedPorts)
       throw new Aborted(`lowPort ${port}`);
     // Ports conflict even on different addresses, because either may be a wildcard address.
     if (usedPorts.has(port)) throw new Aborted(`doublePort ${port}`);
@@ -56,7 +55,7 @@ const formatPort = ({ port, protocol }: PublishedPort): string =>
 /** Returns the feature level that the units' published ports need, or 0 if any level will do. */
 export const getPortsLevel = (units: readonly Unit[]): number =>
   units.some(({ publishes }) => publishes.some(({ protocol }) => protocol === 'udp'))
-    ? portsFeatureLevel
+    ? featureLevels.udpAndPrivilegedPorts
     : 0;
 
 /** The agent endpoints through which instances on other nodes are reached. */

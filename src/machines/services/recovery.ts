@@ -1,4 +1,4 @@
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { type FleetView, getDesiredUnit } from './fleet-view.ts';
 import { type Instance, isStable } from './instance.ts';
 import type { Unit } from './unit.ts';
@@ -18,7 +18,7 @@ export function planRecovery(
   const { nowMs, wallMs } = fleet.at;
   const unit = getDesiredUnit(fleet, instance)?.unit;
   if (state === 'unhealthy') return { dueAtMs, failures };
-  if (unit === undefined || fleet.level < safeServicesLevel)
+  if (unit === undefined || fleet.level < featureLevels.updatePolicies)
     return { dueAtMs: nowMs + (unit?.startMaxMs ?? 0), failures };
   return {
     dueAtMs: nowMs + Math.min(unit.startMaxMs, getRecoveryMaxMs(unit, instance)),

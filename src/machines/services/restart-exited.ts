@@ -1,4 +1,4 @@
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { type FleetView, getDesiredUnit, listInstances } from './fleet-view.ts';
 import { encodeMessage, type Instance } from './instance.ts';
 
@@ -11,7 +11,7 @@ const hasExited = ({ state, failures }: Instance): boolean =>
  * whether there were any.
  */
 export function restartExited(fleet: FleetView, deployment: string): boolean {
-  if (fleet.level < safeServicesLevel) return false;
+  if (fleet.level < featureLevels.updatePolicies) return false;
   const instances = listInstances(fleet, deployment).filter(
     instance =>
       hasExited(instance) && getDesiredUnit(fleet, instance)?.version === instance.version,

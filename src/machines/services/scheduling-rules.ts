@@ -1,5 +1,5 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { clearFailure, findUnmetDependency, recordProgress } from './dependencies.ts';
 import { type DesiredUnit, type FleetView, getDesiredUnit } from './fleet-view.ts';
 import { type Instance, isTerminating } from './instance.ts';
@@ -71,7 +71,7 @@ export function observeReport(fleet: FleetView, instance: Instance, report: Repo
 
 /** Drops what is recorded about a removed deployment, except from level 11 where its data is. */
 export function forgetDeployment(fleet: FleetView, deployment: string, level: number): void {
-  if (level >= safeServicesLevel) keepVolumes(fleet, deployment);
+  if (level >= featureLevels.keptVolumes) keepVolumes(fleet, deployment);
   else fleet.volumes.removeDeployment(deployment);
   fleet.progress = fleet.progress.without(deployment);
   fleet.setUpdate(deployment, undefined);

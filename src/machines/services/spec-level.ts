@@ -1,8 +1,8 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { smallDriverConfigMaxBytes, type Unit, volumesFeatureLevel } from './unit.ts';
+import { smallDriverConfigMaxBytes, type Unit } from './unit.ts';
 import { hasPolicies } from './updates/policy.ts';
 
 /* An agent below feature level 7 fails to start a unit whose specification has any other key. */
@@ -33,20 +33,20 @@ function parseContent({ content }: Unit): unknown {
 
 /** Returns the feature level that all agents need in order to read the units' specifications. */
 export function getSpecLevel(units: readonly Unit[]): number {
-  if (units.some(hasPolicies)) return safeServicesLevel;
+  if (units.some(hasPolicies)) return featureLevels.updatePolicies;
   const specs = listObjects(units.map(parseContent)).filter(spec => 'services' in spec);
   const services = specs.flatMap(spec => listObjects(spec['services']));
   const mounts = services.flatMap(service => listObjects(service['mounts']));
   const files = services.flatMap(service => listObjects(service['inlineFiles']));
   if (files.some(file => listObjects(file['entries']).some(entry => 'overwriteId' in entry)))
-    return safeServicesLevel;
+    return featureLevels.updatePolicies;
   const isNew =
     units.some(({ content }) => content.length > smallDriverConfigMaxBytes) ||
     hasOtherKey(specs, oldUnitKeys) ||
     hasOtherKey(services, oldServiceKeys) ||
     hasOtherKey(mounts, oldMountKeys) ||
     mounts.some(mount => mount['kind'] === 'external');
-  return isNew ? volumesFeatureLevel : 0;
+  return isNew ? featureLevels.volumes : 0;
 }
 
 /**

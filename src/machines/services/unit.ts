@@ -22,10 +22,8 @@ export const serviceNameCodec = text({ min: 1, max: nameMaxBytes });
 export const nodeNameCodec = serviceNameCodec;
 export const replicasMax = 1000;
 export const unitsPerDeploymentMax = 200;
-/** The feature level that adds volume tracking, dependencies between units and larger units. */
-export const volumesFeatureLevel = 7;
 export const driverConfigMaxBytes = 1024 * 1024;
-/** The limit of `content` below `volumesFeatureLevel`. */
+/** The limit of `content` below `featureLevels.volumes`. */
 export const smallDriverConfigMaxBytes = 64 * 1024;
 /** Limit on the `content` of all units of a deployment, if any is above the small limit. */
 export const deploymentMaxBytes = 3 * 1024 * 1024;

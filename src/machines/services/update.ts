@@ -1,17 +1,17 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
 import { releaseFromLostNodes } from './fencing.ts';
 import { Fleet } from './fleet.ts';
 import { evictInstance } from './lifecycle.ts';
 import { reconcile } from './reconcile.ts';
 import { servicesSlot } from './state.ts';
-import { volumesFeatureLevel } from './unit.ts';
 import { adoptExistingVolumes } from './volumes/adoption.ts';
 
 /** Applies a change to the services state, then reconciles the instances. */
 export function changeFleet<Result>(draft: Draft, change: (fleet: Fleet) => Result): Result {
   const state = draft.get(servicesSlot);
   const fleet = new Fleet(state, draft.at, () => draft.nextToken(), draft.level);
-  if (draft.level >= volumesFeatureLevel && !state.tracksVolumes)
+  if (draft.level >= featureLevels.volumes && !state.tracksVolumes)
     adoptExistingVolumes(fleet, state.decisions.values());
   const result = change(fleet);
   releaseFromLostNodes(fleet, (instance, reason) => evictInstance(fleet, instance, reason));

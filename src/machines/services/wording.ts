@@ -1,4 +1,4 @@
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 
 /*
  * Placement reasons and instance messages. They are replicated state, so changing one needs a new
@@ -73,4 +73,4 @@ export const originalWording: Wording = {
 };
 
 export const getWording = (featureLevel: number): Wording =>
-  featureLevel >= safeServicesLevel ? plainWording : originalWording;
+  featureLevel >= featureLevels.updatePolicies ? plainWording : originalWording;

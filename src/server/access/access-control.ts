@@ -1,10 +1,11 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { AdminBootstrap } from '../../host/auth/admin-bootstrap.ts';
 import { StateFreshness } from '../../host/auth/state-freshness.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import { type AuthContext, getOwnerId } from '../../machines/auth/caller.ts';
 import type { Denial, Principal } from '../../machines/auth/principal.ts';
-import { authFeatureLevel, getAuthState } from '../../machines/auth/state.ts';
+import { getAuthState } from '../../machines/auth/state.ts';
 import { needs, type Permission } from '../../machines/contract/permission.ts';
 import { attributeCommand } from '../../machines/runtime/attribution.ts';
 import { authorize } from '../../machines/runtime/authorize.ts';
@@ -105,7 +106,7 @@ export class AccessControl {
    * a feature level that supports it.
    */
   get isAttributing(): boolean {
-    return this.isEnabled && this.#context.applyLoop.state.level >= authFeatureLevel;
+    return this.isEnabled && this.#context.applyLoop.state.level >= featureLevels.auth;
   }
 
   /** Returns the principal of a caller that has passed `check`. */
@@ -248,7 +249,7 @@ export class AccessControl {
     const cause =
       this.#adminBootstrap.pending === undefined
         ? 'it has not caught up with a leader'
-        : `it has no admin token yet, which needs a leader and feature level ${authFeatureLevel} on all members`;
+        : `it has no admin token yet, which needs a leader and feature level ${featureLevels.auth} on all members`;
     return {
       reason: 'REFUSAL_UNVERIFIED',
       detail: `the server cannot verify the caller: ${cause}`,

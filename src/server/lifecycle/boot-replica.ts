@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { encodeAddress } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { mebibyte, nonVoterLevel } from '../../common/types.ts';
+import { featureLevels, supportedFeatureLevel } from '../../common/feature-levels.ts';
+import { mebibyte } from '../../common/types.ts';
 import { hashMembers, type LoadedConfiguration } from '../../config/load-configuration.ts';
 import { createReplica } from '../../consensus/index.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
@@ -13,7 +14,6 @@ import type {
   NodeId,
   Timings,
 } from '../../consensus/state/types.ts';
-import { supportedFeatureLevel } from '../../machines/runtime/transaction.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import { memoryBudgetBytes, tailBudgetBytes } from '../core/memory-budget.ts';
 import type { ServerOptions } from '../core/server-options.ts';
@@ -67,10 +67,11 @@ export function bootReplica(
 
 /** A new cluster stores its non-voters at once, in a format that older releases cannot read. */
 function assertHoldAllowsNonVoters(heldLevel: number, servers: readonly ListedServer[]): void {
-  if (heldLevel >= nonVoterLevel || !servers.some(({ staysNonVoter }) => staysNonVoter)) return;
+  if (heldLevel >= featureLevels.nonVoters || !servers.some(({ staysNonVoter }) => staysNonVoter))
+    return;
   throw new StartupError(
     `GOSSIP_RAFT_FEATURE_LEVEL is ${heldLevel}, but the configuration lists non-voters, which ` +
-      `need level ${nonVoterLevel}; raise or unset it`,
+      `need level ${featureLevels.nonVoters}; raise or unset it`,
   );
 }
 

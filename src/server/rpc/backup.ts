@@ -1,5 +1,5 @@
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
 import { BackupCounter, type BackupItem, splitIntoChunks } from '../../formats/backup-items.ts';
 import {
@@ -105,7 +105,7 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
         keys: keyCount,
         firstSeq,
         lastSeq,
-        canRecord: state.level >= operationsLevel,
+        canRecord: state.level >= featureLevels.usageRecords,
         ...(clusterId && { clusterId }),
       },
     });

@@ -1,4 +1,4 @@
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { PrepareSnapshotReply } from '../../transport/generated/gossipraft/PrepareSnapshotReply.ts';
@@ -33,9 +33,9 @@ export const prepareSnapshot =
     if (upgradeRefusal !== undefined) return reply({ refused: upgradeRefusal });
     const { level } = applyLoop.state;
     // A member below this level would stop at the entry.
-    if (erase && level < operationsLevel) {
+    if (erase && level < featureLevels.erasure) {
       const detail =
-        `erasing needs feature level ${operationsLevel}, but the cluster is at level ${level}; ` +
+        `erasing needs feature level ${featureLevels.erasure}, but the cluster is at level ${level}; ` +
         'upgrade every server, and release the level if it is held';
       return reply({ refused: createRefusal('REFUSAL_LEVEL', detail) });
     }

@@ -1,14 +1,10 @@
 import { assert } from '../../common/assert.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Config, Envelope, NodeId } from '../../consensus/state/types.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
-import {
-  authFeatureLevel,
-  type CertificateRecord,
-  getAuthState,
-  listValues,
-} from '../../machines/auth/state.ts';
+import { type CertificateRecord, getAuthState, listValues } from '../../machines/auth/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
@@ -149,7 +145,7 @@ export class MemberCertificates implements PeerSecurity {
     const ownCertificate = this.dial.store.current.tls?.own;
     const { host, applyLoop } = this.#context;
     const view = host.view();
-    if (ownCertificate === undefined || applyLoop.state.level < authFeatureLevel) return;
+    if (ownCertificate === undefined || applyLoop.state.level < featureLevels.auth) return;
     this.#mirror.update(this.dial.store.directory, this.#certificateRecords);
     if (view.role !== 'leader') {
       this.#presentToLeader(ownCertificate);

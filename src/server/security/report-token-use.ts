@@ -1,5 +1,5 @@
 import type { PeerAddress } from '../../common/addresses.ts';
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { RecordContext } from '../../host/auth/propose-record.ts';
 import { proposeTokenUses, type TokenUse } from '../../host/auth/record-token-use.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
@@ -21,7 +21,7 @@ export async function reportTokenUses(
 ): Promise<boolean> {
   const view = context.host.view();
   const { store } = security.dial;
-  if (context.applyLoop.state.level < operationsLevel || store.current.tls === undefined)
+  if (context.applyLoop.state.level < featureLevels.usageRecords || store.current.tls === undefined)
     return false;
   if (view.role === 'leader') return await proposeTokenUses(context, uses);
   const leader = peers.find(({ id }) => id === view.leader);

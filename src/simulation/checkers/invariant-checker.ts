@@ -1,5 +1,5 @@
 import { assert } from '../../common/assert.ts';
-import { nonVoterLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import {
   findRegressions,
   findViolations,
@@ -132,7 +132,8 @@ export class InvariantChecker {
       this.#checkConfig(replica.config);
       this.#recordRejoin(server, replica.config);
       assertInvariant(
-        replica.identity.commandLevel >= nonVoterLevel || !hasNonVoters(replica.config.members),
+        replica.identity.commandLevel >= featureLevels.nonVoters ||
+          !hasNonVoters(replica.config.members),
         `I14: ${id} has a configuration with non-voters, which its version does not support`,
       );
     }

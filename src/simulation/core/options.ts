@@ -1,22 +1,20 @@
-import { nonVoterLevel, operationsLevel } from '../../common/types.ts';
+import { featureLevels, supportedFeatureLevel } from '../../common/feature-levels.ts';
 import type { Limits, NodeId, Timings } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
-import { effectsLevel } from '../../machines/custom/limits.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
-import { supportedFeatureLevel } from '../../machines/runtime/transaction.ts';
 import { mixSeed, Random } from './random.ts';
 
 /** Returns the feature level that servers support initially. An upgrade adds one level. */
 export function getInitialLevel(options: SimulationOptions): number {
   const { machines, nonVoterCount = 0, changesVoters = false, upgradesAtMs } = options;
-  if (options.startsBeforeEffects) return effectsLevel - 1;
+  if (options.startsBeforeEffects) return featureLevels.customEffects - 1;
   if (machines !== undefined || nonVoterCount > 0) return supportedFeatureLevel;
   // With an upgrade, SDK writes are retried across the level that changes their records.
-  const callsLevel = operationsLevel - (upgradesAtMs.length > 0 ? 1 : 0);
+  const callsLevel = featureLevels.sharedRetryRecords - (upgradesAtMs.length > 0 ? 1 : 0);
   if (!changesVoters)
     return Math.max(hasSdkCalls(options) ? callsLevel : 0, getWorkloadLevel(options));
   // With an upgrade, the operator requests non-voters while some servers do not support them.
-  const level = upgradesAtMs.length > 0 ? nonVoterLevel - 1 : nonVoterLevel;
+  const level = upgradesAtMs.length > 0 ? featureLevels.nonVoters - 1 : featureLevels.nonVoters;
   return Math.max(level, getWorkloadLevel(options));
 }
 

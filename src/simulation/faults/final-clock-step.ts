@@ -1,5 +1,5 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { isMember } from '../../consensus/state/quorum.ts';
-import { clockStepLevel } from '../../machines/runtime/log-clock.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
@@ -12,7 +12,8 @@ export async function assertDatesFollowClock(
   runUntil: (endMs: number, isDone: () => boolean) => Promise<boolean>,
 ): Promise<void> {
   const leader = servers.find(({ isLeader }) => isLeader);
-  if (!options.faultKinds.includes('setClock') || (leader?.level ?? 0) < clockStepLevel) return;
+  if (!options.faultKinds.includes('setClock') || (leader?.level ?? 0) < featureLevels.clockSteps)
+    return;
   leader?.setWallClock();
   const timeoutMs = 1000 + 20 * options.timings.electionTimeoutMs;
   const haveFollowed = (): boolean => {

@@ -1,4 +1,5 @@
 import { assert } from '../../common/assert.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { type CallEffect, staleEffectsReason } from '../../machines/contract/call-effects.ts';
 import {
   findDefinition,
@@ -6,7 +7,7 @@ import {
   type MachineDefinition,
 } from '../../machines/contract/definition.ts';
 import { Aborted } from '../../machines/contract/draft.ts';
-import { customLimits, effectsLevel } from '../../machines/custom/limits.ts';
+import { customLimits } from '../../machines/custom/limits.ts';
 import { applyPatch } from '../../machines/custom/patch.ts';
 import {
   findFunction,
@@ -153,7 +154,8 @@ function createJson(draft: ModelDraft, machine: string, version: number): string
   return runOrAbort(() => guard(create));
 }
 
-const hasEffectsLevel = ({ at }: ModelDraft): boolean => (at.level ?? 0) >= effectsLevel;
+const hasEffectsLevel = ({ at }: ModelDraft): boolean =>
+  (at.level ?? 0) >= featureLevels.customEffects;
 
 /** The reference model of custom state machines. It runs their code on a full copy of the state. */
 export const customModel: MachineModel<'custom'> = {

@@ -1,5 +1,5 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
-import { jobParityLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { JobRecord } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Random } from '../core/random.ts';
@@ -115,9 +115,9 @@ function randomRequest(random: Random, context: GeneratorContext): Request {
   return { ...job, ...timing, name: undefined, deduplication };
 }
 
-/** Generates an operation that needs `jobExtensionsLevel`. */
+/** Generates an operation that needs `featureLevels.jobExtensions`. */
 export function randomExtension(random: Random, context: GeneratorContext): Operation {
-  if ((context.level ?? 0) >= jobParityLevel && random.chance(0.5))
+  if ((context.level ?? 0) >= featureLevels.jobNotes && random.chance(0.5))
     return randomGroupOperation(random, context);
   const roll = random.next();
   const queue = random.pick(queueNames);

@@ -1,5 +1,5 @@
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 import { ModelAborted } from './model-draft.ts';
@@ -78,7 +78,7 @@ export const journalModel: MachineModel<'journal'> = {
   },
   operation: (random, { value, draft, level = 0 }) => {
     const nonce = random.below(1e6);
-    if (level >= operationsLevel && nonce % appendsPerTrim === 0) {
+    if (level >= featureLevels.journalTrim && nonce % appendsPerTrim === 0) {
       // Include trims of every entry, and of one that does not exist yet.
       const before = Math.max(1, getJournalData(draft).lastSeq + 2 - random.below(12));
       return { op: 'journal.trim', before };

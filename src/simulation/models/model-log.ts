@@ -1,6 +1,6 @@
 import { parseCallKey } from '../../common/call-key.ts';
 import { encode } from '../../common/codec/codec.ts';
-import { operationsLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { hasClaims, readClaims } from '../../machines/runtime/claims-envelope.ts';
@@ -221,14 +221,15 @@ export class ModelLog {
 
   /** Returns the identity of an SDK write, unless it was recorded as an ordinary key. */
   #readCall({ idempotency }: CommandItem): ModelCall | undefined {
-    if (idempotency === undefined || this.level < operationsLevel) return undefined;
+    if (idempotency === undefined || this.level < featureLevels.sharedRetryRecords)
+      return undefined;
     const { key, fingerprint } = idempotency;
     const call = this.#idempotencyRecords.has(key) ? undefined : parseCallKey(key);
     return call && { ...call, fingerprint };
   }
 
   #hasRoom(transaction: Transaction): boolean {
-    const isShared = this.level >= operationsLevel;
+    const isShared = this.level >= featureLevels.sharedRetryRecords;
     const maxBytes =
       this.#idempotencyMaxBytes * (isShared && mayUseReserve(transaction) ? 1.25 : 1);
     if (isShared && isJobReport(transaction) && this.#shareBytes >= maxBytes / 2) return false;
@@ -241,7 +242,8 @@ export class ModelLog {
     if (idempotency === undefined) return undefined;
     const record = this.#idempotencyRecords.get(idempotency.key);
     if (record === undefined) {
-      const needsNoRecord = this.level >= operationsLevel && isJobReport(transaction);
+      const needsNoRecord =
+        this.level >= featureLevels.sharedRetryRecords && isJobReport(transaction);
       return needsNoRecord || this.#hasRoom(transaction) ? undefined : { type: 'idempotencyFull' };
     }
     const { fingerprint, ...originalOutcome } = record;
@@ -265,7 +267,7 @@ export class ModelLog {
     this.#idempotencyRecords.set(key, { fingerprint, result, term, index });
     const bytes = bytesPerRecord + encode(transactionResultCodec, result).length;
     this.#idempotencyBytes += bytes;
-    if (this.level >= operationsLevel) this.#shareBytes += bytes;
+    if (this.level >= featureLevels.sharedRetryRecords) this.#shareBytes += bytes;
     return {
       type: 'remembered',
       result,

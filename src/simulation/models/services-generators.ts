@@ -1,5 +1,5 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { noPolicyChange } from '../../machines/services/state.ts';
@@ -146,7 +146,7 @@ export function randomServiceOperation(random: Random, context: GeneratorContext
   if (randomFraction < 0.55 && instance !== undefined) return randomReport(random, instance);
   if (randomFraction < 0.75) return randomRenewal(random, context);
   if (randomFraction < 0.78) return randomAgentOperation(random, context);
-  if (randomFraction > 0.97 && (context.draft.at.level ?? 0) >= safeServicesLevel)
+  if (randomFraction > 0.97 && (context.draft.at.level ?? 0) >= featureLevels.keptVolumes)
     return randomInventoryOperation(random, random.pick(deploymentNames));
   return randomUserOperation(random, context);
 }

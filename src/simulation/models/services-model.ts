@@ -1,5 +1,6 @@
 import { encode } from '../../common/codec/codec.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { Aborted } from '../../machines/contract/draft.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { requireIndependent } from '../../machines/services/dependencies.ts';
@@ -13,7 +14,7 @@ import {
   reconcileWithVolumes,
 } from '../../machines/services/scheduling-rules.ts';
 import { defaultPolicy, initialBalance, type Plan } from '../../machines/services/state.ts';
-import { type Unit, unitCodec, volumesFeatureLevel } from '../../machines/services/unit.ts';
+import { type Unit, unitCodec } from '../../machines/services/unit.ts';
 import { beginUpdates } from '../../machines/services/updates/begin.ts';
 import { withoutPolicies } from '../../machines/services/updates/policy.ts';
 import { chooseRollbackTarget } from '../../machines/services/updates/rollback-target.ts';
@@ -46,7 +47,7 @@ function updateAndReconcile<Result>(
   change: (services: ServicesDraft) => Result,
 ): Result {
   const fleet = new ServicesDraft(draft);
-  if ((draft.at.level ?? 0) >= volumesFeatureLevel && !fleet.view.volumes.isEnabled)
+  if ((draft.at.level ?? 0) >= featureLevels.volumes && !fleet.view.volumes.isEnabled)
     adoptExistingVolumes(fleet.view, []);
   try {
     const result = change(fleet);

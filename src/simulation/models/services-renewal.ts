@@ -1,4 +1,4 @@
-import { safeServicesLevel } from '../../common/types.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { releaseFromLostNodes, trackUnreachable } from '../../machines/services/fencing.ts';
 import { createNode, type ServiceNode } from '../../machines/services/node.ts';
@@ -42,7 +42,7 @@ function expireNodes(services: ServicesDraft, isFirst: boolean): void {
       nowMs >= services.policy.settlesAtMs
     ) {
       services.nodes.set(node.name, { ...node, isLost: true });
-      if (services.view.level < safeServicesLevel) loseNode(services, node.name);
+      if (services.view.level < featureLevels.unfencedServices) loseNode(services, node.name);
     }
   }
 }

@@ -1,7 +1,7 @@
 import { parseCallExpiry } from '../../common/call-key.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { AdmissionRejection } from '../../host/core/admission.ts';
 import type { Acknowledgement } from '../../host/core/pending-requests.ts';
-import { etcdFeatureLevel } from '../../machines/etcd/state.ts';
 import {
   encodeCommand,
   encodeRequest,
@@ -235,7 +235,8 @@ export class SimulatedClient {
       leases,
       newestReadRevision,
     });
-    const usesEtcd = getWorkloadLevel(options) >= etcdFeatureLevel && this.#storeRandom.chance(0.6);
+    const usesEtcd =
+      getWorkloadLevel(options) >= featureLevels.etcdApi && this.#storeRandom.chance(0.6);
     const {
       request,
       transaction,

@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { LowSync, type SyncAdapter } from 'lowdb';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { nextIncarnation } from '../../consensus/state/incarnation.ts';
 import type {
   ClusterId,
@@ -13,7 +14,6 @@ import type {
 } from '../../consensus/state/types.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import type { HardState, MetadataStore } from '../log-store.ts';
-import { longExtensionLevel } from '../snapshot/snapshot-file.ts';
 import {
   type ArchiveManifest,
   decodeMetadata,
@@ -177,7 +177,7 @@ export class Metadata implements MetadataStore {
   /** Call it before a snapshot of this feature level gets its final name. */
   prepareForSnapshot(commandLevel: number): void {
     const isPrepared = this.#db.data.formatVersion === longExtensionFormatVersion;
-    if (isPrepared || commandLevel < longExtensionLevel) return;
+    if (isPrepared || commandLevel < featureLevels.longSnapshotExtension) return;
     this.#write({ ...this.#db.data, formatVersion: longExtensionFormatVersion });
   }
 

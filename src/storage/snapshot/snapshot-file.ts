@@ -1,5 +1,6 @@
 import { basename, join } from 'node:path';
 import { assert } from '../../common/assert.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { ClusterId, LogIndex, Position, Term } from '../../common/types.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { CorruptFileError, FrameReader, FrameWriter } from '../fs/frames.ts';
@@ -17,12 +18,6 @@ const flushThresholdBytes = 256 * 1024;
 const temporaryName = 'snapshot.new';
 const snapshotNamePattern = /^snapshot-(\d{16})(-fetched)?\.snap(?:shot)?$/;
 export const isSnapshotName = (name: string): boolean => snapshotNamePattern.test(name);
-
-/**
- * From this feature level on, the extension is `.snapshot`. Releases up to 0.4.0 know only `.snap`,
- * but `jest -u` deletes such files anywhere in a project.
- */
-export const longExtensionLevel = 10;
 
 export type SnapshotHeader = {
   readonly clusterName: string;
@@ -126,7 +121,7 @@ export async function markAsFetched(
 type NamingHeader = Pick<SnapshotHeader, 'position' | 'commandLevel'>;
 
 function toSnapshotName({ position, commandLevel }: NamingHeader, isFetched: boolean): string {
-  const extension = commandLevel >= longExtensionLevel ? 'snapshot' : 'snap';
+  const extension = commandLevel >= featureLevels.longSnapshotExtension ? 'snapshot' : 'snap';
   const index = String(position.index).padStart(16, '0');
   return `snapshot-${index}${isFetched ? '-fetched' : ''}.${extension}`;
 }

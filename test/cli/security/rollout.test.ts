@@ -4,7 +4,7 @@ import {
   type LocalSecurityState,
   type RolloutMember,
 } from '../../../src/cli/security/rollout.ts';
-import { authFeatureLevel } from '../../../src/machines/auth/state.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 
 const ca = (fingerprint: string, ...holders: string[]) => ({
   fingerprint,
@@ -25,7 +25,7 @@ const member = (security: Partial<NonNullable<RolloutMember['security']>> = {}):
   id: 'n0',
   reachable: true,
   isFollowing: true,
-  commandLevel: authFeatureLevel,
+  commandLevel: featureLevels.auth,
   security: {
     mode: 'connect',
     certificate: null,
@@ -47,7 +47,7 @@ test('assessRollout blocks making TLS and tokens mandatory if that would lock ou
   const cases: [RolloutMember, RegExp][] = [
     [{ ...member(), reachable: false }, /cannot be reached/],
     [{ ...member(), security: undefined }, /upgrade/],
-    [{ ...member(), commandLevel: authFeatureLevel - 1 }, /feature level/],
+    [{ ...member(), commandLevel: featureLevels.auth - 1 }, /feature level/],
     [{ ...member(), isFollowing: false }, /not following/],
     [member({ mode: 'accept' }), /"accept"/],
     [member({ isRevoked: true }), /revoked/],

@@ -1,5 +1,6 @@
 import test from 'ava';
-import { membersMax, nonVoterLevel, votersMax } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { membersMax, votersMax } from '../../../src/common/types.ts';
 import { chooseBootstrapServer } from '../../../src/consensus/membership/join.ts';
 import { applyMemberChanges } from '../../../src/consensus/membership/member-changes.ts';
 import { findMember, isMembershipStable } from '../../../src/consensus/state/quorum.ts';
@@ -49,11 +50,11 @@ const withNonVoters = (...ids: readonly string[]): Config => ({
 });
 
 const ack = (server: Replica, nowMs: number, id: string, fields: Partial<Fact> = {}): Effect[] =>
-  acknowledge(server, nowMs, id, { commandLevel: nonVoterLevel, ...fields });
+  acknowledge(server, nowMs, id, { commandLevel: featureLevels.nonVoters, ...fields });
 
 /** Returns n0 as an established leader whose cluster is at the feature level `level`. */
-function createLeader(config = threeServers, level = nonVoterLevel): Replica {
-  const server = replica({ config, commandLevel: nonVoterLevel });
+function createLeader(config = threeServers, level = featureLevels.nonVoters): Replica {
+  const server = replica({ config, commandLevel: featureLevels.nonVoters });
   makeLeader(server, 1000);
   for (const id of ['n1', 'n2']) ack(server, 1010, id);
   applyAll(server, 1020, level);
@@ -79,7 +80,10 @@ test('a non-voter that has caught up is not promoted until the operator asks for
 });
 
 test('the acknowledgements of non-voters commit nothing', t => {
-  const server = replica({ config: withNonVoters('n3', 'n4'), commandLevel: nonVoterLevel });
+  const server = replica({
+    config: withNonVoters('n3', 'n4'),
+    commandLevel: featureLevels.nonVoters,
+  });
   makeLeader(server, 1000);
   for (const id of ['n3', 'n4']) ack(server, 5000, id);
   t.like(server.commit, { index: 0 });
@@ -192,7 +196,7 @@ test('a cluster that bootstrapped with non-voters admits no older server, even b
   const server = createLeader(withNonVoters('n3'), 1);
   change(server, 1100, put('n4'));
   ack(server, 1110, 'n1');
-  ack(server, 1120, 'n4', { ...freshFact('n4'), commandLevel: nonVoterLevel - 1 });
+  ack(server, 1120, 'n4', { ...freshFact('n4'), commandLevel: featureLevels.nonVoters - 1 });
   t.deepEqual(awaitedIds(server), ['n4']);
   ack(server, 1130, 'n4', freshFact('n4'));
   t.deepEqual(awaitedIds(server), []);

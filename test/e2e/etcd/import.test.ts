@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { etcdParityLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { connect, keyRange } from '../../../src/sdk/client.ts';
 import { createCliRunner } from '../../fixtures/cli-runner.ts';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
@@ -153,7 +153,7 @@ importTest(
     await put(lockKeys[0], '', '77');
     await put(lockKeys[1], '', leaseId);
     const held = await TestCluster.create(t, { count: 1 });
-    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(etcdParityLevel - 1);
+    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(featureLevels.etcdImport - 1);
     held.startServer('n0');
     delete process.env['GOSSIP_RAFT_FEATURE_LEVEL'];
     const { code, text } = await createCliRunner(() => held).run(

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { safeServicesLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { ServicesState } from '../../../src/machines/services/state.ts';
 import { nodeStatus } from '../../fixtures/services-harness.ts';
 import { InMemoryGateway } from '../in-memory-gateway.ts';
@@ -12,7 +12,7 @@ const createFile = (...names: readonly string[]) => ({
 
 test('a deploy warns of the volumes that it leaves behind, and of those that start empty', async t => {
   const app = new InMemoryGateway();
-  app.log.run({ type: 'raiseLevel', level: safeServicesLevel });
+  app.log.run({ type: 'raiseLevel', level: featureLevels.keptVolumes });
   const standing = { ...nodeStatus, drivers: ['docker'] };
   const nodes = [{ name: 'n0', incarnation: 1, sequence: 1, standing }];
   app.log.tick([{ op: 'services.renew', nodes, leader: 'n0', isFirst: false }]);

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { joinBudgetBytes } from '../../../src/host/core/member-budgets.ts';
 import { QuotaManager } from '../../../src/host/core/quota-manager.ts';
-import { quotaLevel } from '../../../src/machines/contract/memory-estimate.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { putKey } from '../../fixtures/commands.ts';
 import { LogHarness } from '../../machines/runtime/log-harness.ts';
@@ -17,7 +17,7 @@ const largeValue = 'x'.repeat(mebibyte);
  */
 function startLeader({ hasNonVoter = false } = {}) {
   const log = new LogHarness();
-  log.state.level = quotaLevel;
+  log.state.level = featureLevels.memoryQuota;
   const world = { appliedTerm: 2, budgets: [] as readonly number[], nowMs: 0, gossipAgeMs: 0 };
   const timers: (() => void)[] = [];
   const listeners: (() => void)[] = [];
@@ -93,9 +93,9 @@ export const quotaManagerCases: readonly Case[] = [
       'the leader proposes no memory quota during log replay or before the feature level supports quotas',
     run: () => {
       const { state, world, quotaWith } = startLeader();
-      state.level = quotaLevel - 1;
+      state.level = featureLevels.memoryQuota - 1;
       assert.equal(quotaWith(900, 900), undefined);
-      state.level = quotaLevel;
+      state.level = featureLevels.memoryQuota;
       world.appliedTerm = 1;
       assert.equal(quotaWith(900, 900), undefined);
     },

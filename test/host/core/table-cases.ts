@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { operationsLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { listTableConditions } from '../../../src/host/core/table-conditions.ts';
 import { authLimits } from '../../../src/machines/auth/state.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
@@ -14,7 +14,7 @@ import { admin, createToken, SecuredLog } from '../../machines/auth/secured-log.
 const farFutureMs = 2 ** 45;
 
 class TableLog extends SecuredLog {
-  constructor(level = operationsLevel) {
+  constructor(level = featureLevels.maintenanceRemedies) {
     super();
     this.run({ type: 'raiseLevel', level });
   }
@@ -111,10 +111,10 @@ export const tableCases: readonly Case[] = [
   {
     title: 'a full table of certificates accepts a revocation, from feature level 9 on',
     run: () => {
-      const log = new TableLog(operationsLevel - 1);
+      const log = new TableLog(featureLevels.maintenanceRemedies - 1);
       log.fill(0, authLimits.certificates, revoke);
       assert.deepEqual([log.codes, log.accepts(revoke('ff'))], [['tableFull'], false]);
-      log.run({ type: 'raiseLevel', level: operationsLevel });
+      log.run({ type: 'raiseLevel', level: featureLevels.maintenanceRemedies });
       assert.ok(log.accepts(revoke('ff')));
     },
   },

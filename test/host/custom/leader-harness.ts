@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { type CallKey, formatCallKey } from '../../../src/common/call-key.ts';
 import type { ClusterEvent } from '../../../src/common/events/cluster-event.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { Entry, RequestResult } from '../../../src/consensus/state/types.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
@@ -8,7 +9,6 @@ import { CodeRunner } from '../../../src/host/custom/code-runner.ts';
 import { CommandExecutor } from '../../../src/host/custom/command-executor.ts';
 import { CustomMachineManager } from '../../../src/host/custom/custom-machines.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
-import { effectsLevel } from '../../../src/machines/custom/limits.ts';
 import {
   type Command,
   decodeCommand,
@@ -51,9 +51,9 @@ export class Leader {
   #timers = new Set<{ atMs: number; run: () => void }>();
   #sequence = 0;
 
-  constructor(definition: MachineDefinition, level = effectsLevel) {
+  constructor(definition: MachineDefinition, level = featureLevels.customEffects) {
     this.log = new MachineLog(undefined, { isActive: false });
-    if (level < effectsLevel) this.follower.state.definitions = [definition];
+    if (level < featureLevels.customEffects) this.follower.state.definitions = [definition];
     for (const log of [this.log, this.follower]) log.run({ type: 'raiseLevel', level });
     this.restart(definition);
     this.advance(300);

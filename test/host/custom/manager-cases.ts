@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import type { ClusterEvent } from '../../../src/common/events/cluster-event.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { Event } from '../../../src/consensus/state/types.ts';
 import { checkAdmission } from '../../../src/host/core/admission.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
@@ -7,7 +8,6 @@ import { CodeRunner } from '../../../src/host/custom/code-runner.ts';
 import { CommandExecutor } from '../../../src/host/custom/command-executor.ts';
 import { CustomMachineManager } from '../../../src/host/custom/custom-machines.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
-import { effectsLevel } from '../../../src/machines/custom/limits.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { runWithin } from '../../../src/server/core/run-within.ts';
 import type { Case } from '../../fixtures/cases.ts';
@@ -244,7 +244,8 @@ export const managerCases: readonly Case[] = [
     title: 'from feature level 10, one follower tries a faulty migration, once all members have it',
     run: () => {
       const cluster = startWithOneCall();
-      for (const { log } of cluster.servers) log.run({ type: 'raiseLevel', level: effectsLevel });
+      for (const { log } of cluster.servers)
+        log.run({ type: 'raiseLevel', level: featureLevels.customEffects });
       const listTrials = () =>
         cluster.events
           .filter(({ type }) => /^migration/.test(type))

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
-import { effectsLevel } from '../../../src/machines/custom/limits.ts';
 import { customState } from '../../../src/machines/custom/state.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { activate, call, define } from '../../machines/custom/machine-log.ts';
@@ -20,9 +20,9 @@ export const versionCases: readonly Case[] = [
   {
     title: 'a call that was logged while the level was being raised runs on the leader',
     run: () => {
-      const { leader, counter, getResults } = start({}, effectsLevel - 1);
+      const { leader, counter, getResults } = start({}, featureLevels.customEffects - 1);
       leader.send(add(1));
-      leader.append({ type: 'raiseLevel', level: effectsLevel });
+      leader.append({ type: 'raiseLevel', level: featureLevels.customEffects });
       leader.send(add(2));
       leader.append({ type: 'tick', idempotencyMaxBytes: undefined, operations: [activate(2, 1)] });
       const { snapshotCount } = leader;

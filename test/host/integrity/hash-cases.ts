@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { hashState, type OwnCheckpoint } from '../../../src/host/integrity/hash-state.ts';
 import { customState, withRecord } from '../../../src/machines/custom/state.ts';
 import { defaultRetryRules } from '../../../src/machines/jobs/job.ts';
@@ -9,7 +10,6 @@ import {
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { cacheResult } from '../../../src/machines/runtime/sessions.ts';
 import { captureSections } from '../../../src/machines/runtime/snapshot-records.ts';
-import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { addJobOperation, putKey } from '../../fixtures/commands.ts';
 import { append, type LogHarness } from '../../machines/runtime/log-harness.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { jobParityLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { NewJob } from '../../../src/machines/jobs/add.ts';
 import { getJobId } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
@@ -34,8 +34,8 @@ function startWorker(level: number, ...payloads: string[]) {
 /** `rounds` has one element for each replication round: its number of entries. */
 export const sharedEntryCases: readonly Case[] = [
   ...[
-    { level: jobParityLevel, entries: 1 },
-    { level: jobParityLevel - 1, entries: 2 },
+    { level: featureLevels.claimsInEntry, entries: 1 },
+    { level: featureLevels.claimsInEntry - 1, entries: 2 },
   ].flatMap(({ level, entries }) => [
     {
       title: `at level ${level}, a result and the next claim take ${entries} entries, one round and no timer`,
@@ -64,7 +64,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'a claim that only announces a settle shares its entry',
     run: () => {
-      const leader = startWorker(jobParityLevel, '1', '2');
+      const leader = startWorker(featureLevels.claimsInEntry, '1', '2');
       leader.connection.claim(claimRequest('1'), { settleFollows: true });
       leader.complete('0');
       leader.commit();
@@ -74,7 +74,11 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'a claim that travels with a refused write gets its jobs in an entry of its own',
     run: () => {
-      const { dispatcher, connection, commit, responses } = startWorker(jobParityLevel, '1', '2');
+      const { dispatcher, connection, commit, responses } = startWorker(
+        featureLevels.claimsInEntry,
+        '1',
+        '2',
+      );
       dispatcher.batch(() => {
         connection.claim(claimRequest('1'));
         connection.stopWaiting('1');
@@ -86,7 +90,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'a result that frees a slot of a limited queue passes it to the oldest waiting request',
     run: () => {
-      const leader = startWorker(jobParityLevel, '1', '2');
+      const leader = startWorker(featureLevels.claimsInEntry, '1', '2');
       const settings = { concurrency: 1 } as never;
       leader.propose({ op: 'jobs.configure', queue: 'q', settings, unset: [] });
       leader.commit();
@@ -100,7 +104,9 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'any operation that makes a job ready carries the claim of a waiting worker',
     run: () => {
-      const { open, propose, commit, state, rounds, responses } = createLeader(jobParityLevel);
+      const { open, propose, commit, state, rounds, responses } = createLeader(
+        featureLevels.claimsInEntry,
+      );
       open().claim(claimRequest('a'));
       propose({ op: 'jobs.add', jobs: [{ ...job, name: 'later', delayMs: 60_000 }] });
       commit();
@@ -114,7 +120,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'claims inside an entry in flight do not delay the claims for other jobs',
     run: () => {
-      const { open, add, propose, commit, rounds } = createLeader(jobParityLevel);
+      const { open, add, propose, commit, rounds } = createLeader(featureLevels.claimsInEntry);
       add('1', '2');
       commit();
       const connection = open();
@@ -127,7 +133,7 @@ export const sharedEntryCases: readonly Case[] = [
   {
     title: 'no claim joins an entry while the disk reserve is low',
     run: () => {
-      const { open, add, commit, world, responses } = createLeader(jobParityLevel);
+      const { open, add, commit, world, responses } = createLeader(featureLevels.claimsInEntry);
       world.isDiskLow = true;
       open().claim(claimRequest('a'));
       add('1');
@@ -139,7 +145,7 @@ export const sharedEntryCases: readonly Case[] = [
     title:
       'the text log shows the claims inside an entry, and a client cannot submit such an entry',
     run: () => {
-      const { open, add, log } = createLeader(jobParityLevel);
+      const { open, add, log } = createLeader(featureLevels.claimsInEntry);
       open().claim(claimRequest('a'));
       add('1');
       const payload = log.at(-1)?.payload as Uint8Array;

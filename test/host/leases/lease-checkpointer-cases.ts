@@ -1,12 +1,9 @@
 import assert from 'node:assert/strict';
 import { setImmediate as flushPromises } from 'node:timers/promises';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { LeaseManager } from '../../../src/host/leases/lease-manager.ts';
 import { QueryExecutor } from '../../../src/host/queries.ts';
-import {
-  checkpointFeatureLevel,
-  keepAliveMarginMs,
-  type LeasesState,
-} from '../../../src/machines/leases/lease-table.ts';
+import { keepAliveMarginMs, type LeasesState } from '../../../src/machines/leases/lease-table.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
@@ -36,7 +33,7 @@ export class FakeLeader {
   #term = 1;
   #onAdvance = (): void => undefined;
 
-  constructor(level = checkpointFeatureLevel) {
+  constructor(level = featureLevels.leaseCheckpoints) {
     const position = () => ({ term: this.#term });
     const view = () => ({
       role: 'leader',
@@ -241,7 +238,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     title:
       'lease deadlines are in neither the log nor snapshots until the feature level supports checkpoints',
     run: async () => {
-      const leader = withLease(8000, checkpointFeatureLevel - 1).wait(6000);
+      const leader = withLease(8000, featureLevels.leaseCheckpoints - 1).wait(6000);
       assert.equal(await (await leader.keepAlive())(), 'confirmed');
       assert.equal(leader.traffic.entries, 0);
       const snapshot = Buffer.concat([...captureState(leader.state)]).toString();

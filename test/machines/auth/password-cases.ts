@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { etcdParityLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { formatGrant } from '../../../src/machines/auth/grant.ts';
 import { authLimits, getAuthState } from '../../../src/machines/auth/state.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
@@ -29,7 +29,7 @@ const setKeyAccess = (name: string, prefix: string, access: string): Operation =
 
 function createLog(): SecuredLog {
   const log = new SecuredLog();
-  log.run({ type: 'raiseLevel', level: etcdParityLevel });
+  log.run({ type: 'raiseLevel', level: featureLevels.etcdUsers });
   return log;
 }
 

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { AuthContext } from '../../../src/machines/auth/caller.ts';
 import { type Grant, parseGrant } from '../../../src/machines/auth/grant.ts';
 import type { Principal } from '../../../src/machines/auth/principal.ts';
-import { authFeatureLevel } from '../../../src/machines/auth/state.ts';
 import { attributeCommand } from '../../../src/machines/runtime/attribution.ts';
 import { encodeCommand, type Idempotency } from '../../../src/machines/runtime/command.ts';
 import { executeQuery } from '../../../src/machines/runtime/query.ts';
@@ -42,7 +42,7 @@ export class SecuredLog extends LogHarness {
   constructor() {
     super();
     this.open();
-    this.run({ type: 'raiseLevel', level: authFeatureLevel });
+    this.run({ type: 'raiseLevel', level: featureLevels.auth });
     this.tick([{ op: 'auth.bootstrap', id: 'admin', hash: 'hash-admin' }]);
   }
 

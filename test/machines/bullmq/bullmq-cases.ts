@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { codes } from '../../../src/machines/bullmq/job-view.ts';
 import type { NewBullJob } from '../../../src/machines/bullmq/records.ts';
 import { authorizeTransaction } from '../../../src/machines/runtime/authorize.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import {
   addBullJobs,
   deduplicateBy,

@@ -1,13 +1,11 @@
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { BullmqState } from '../../../src/machines/bullmq/state.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { memoryMetrics } from '../../../src/machines/runtime/memory-usage.ts';
 import { changesAfter, executeQuery } from '../../../src/machines/runtime/query.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import {
-  supportedFeatureLevel,
-  type Transaction,
-} from '../../../src/machines/runtime/transaction.ts';
+import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import {
   findBullmqMismatch,
   findBullmqViolation,

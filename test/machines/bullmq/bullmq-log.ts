@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { BullState } from '../../../src/machines/bullmq/job-view.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import {
@@ -13,7 +14,6 @@ import type {
   QueryName,
 } from '../../../src/machines/runtime/registry.ts';
 import { decodeResult, encodeResult } from '../../../src/machines/runtime/result.ts';
-import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import { fetchBullJob } from '../../fixtures/bullmq-operations.ts';
 import { followerContext } from '../machine-harness.ts';
 import { LogHarness } from '../runtime/log-harness.ts';

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { Entry } from '../../../src/consensus/state/types.ts';
 import type { BullmqState } from '../../../src/machines/bullmq/state.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
@@ -6,10 +7,7 @@ import { type Command, encodeCommand } from '../../../src/machines/runtime/comma
 import { formatCommand } from '../../../src/machines/runtime/command-text.ts';
 import { memoryMetrics } from '../../../src/machines/runtime/memory-usage.ts';
 import { decodeResult, encodeResult } from '../../../src/machines/runtime/result.ts';
-import {
-  operationCodec,
-  supportedFeatureLevel,
-} from '../../../src/machines/runtime/transaction.ts';
+import { operationCodec } from '../../../src/machines/runtime/transaction.ts';
 import { findBullmqViolation } from '../../../src/simulation/checkers/bullmq-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import {

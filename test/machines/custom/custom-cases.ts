@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import { inspect } from 'node:util';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { MachineCommandContext } from '../../../src/machines/contract/definition.ts';
 import { parseDefinition } from '../../../src/machines/custom/define.ts';
 import { hashValue } from '../../../src/machines/custom/hash-value.ts';
-import { customLevel } from '../../../src/machines/custom/limits.ts';
 import { storeState } from '../../../src/machines/custom/run.ts';
 import { recordsSection } from '../../../src/machines/custom/snapshot.ts';
 import { customState } from '../../../src/machines/custom/state.ts';
@@ -295,8 +295,8 @@ export const customCases: readonly Case[] = [
         requiredFeatureLevel(
           singleOperation({ op: 'auth.putRole', name: 'r', grants: grants(...granted) }),
         );
-      assert.equal(getLevel('keys:read', 'machines:read'), customLevel);
-      assert.ok(getLevel('keys:read') < customLevel);
+      assert.equal(getLevel('keys:read', 'machines:read'), featureLevels.customMachines);
+      assert.ok(getLevel('keys:read') < featureLevels.customMachines);
     },
   },
   {

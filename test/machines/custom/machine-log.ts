@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
-import { customLevel } from '../../../src/machines/custom/limits.ts';
 import { customState, type MachineRecord } from '../../../src/machines/custom/state.ts';
 import { stringifyValue } from '../../../src/machines/custom/stored-value.ts';
 import { executeQuery } from '../../../src/machines/runtime/query.ts';
@@ -38,7 +38,7 @@ export class MachineLog extends LogHarness {
   constructor(definition: MachineDefinition | undefined, { isActive = true } = {}) {
     super();
     this.state.definitions = definition === undefined ? [] : [definition];
-    this.run({ type: 'raiseLevel', level: customLevel });
+    this.run({ type: 'raiseLevel', level: featureLevels.customMachines });
     this.open();
     if (isActive) this.tick([activate(1)]);
   }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import type { ByteString } from '../../../src/common/codec/byte-string.ts';
-import { etcdParityLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { ImportedKey } from '../../../src/machines/etcd/import.ts';
 import { scanKeys } from '../../../src/machines/kv/select.ts';
 import { newestRevision, oldestRevision } from '../../../src/machines/kv/state.ts';
@@ -31,7 +31,7 @@ const importKeys = (revision: number, ...keys: ImportedKey[]): Operation => ({
 function createLog(): LogHarness {
   const log = new LogHarness();
   log.open();
-  log.run({ type: 'raiseLevel', level: etcdParityLevel });
+  log.run({ type: 'raiseLevel', level: featureLevels.etcdImport });
   return log;
 }
 
@@ -85,9 +85,9 @@ export const importCases: readonly Case[] = [
   {
     title: 'an import needs feature level 12, a write grant on all keys, and its own leases',
     run: () => {
-      assert.equal(requiredFeatureLevel(txn(importKeys(9))), etcdParityLevel);
+      assert.equal(requiredFeatureLevel(txn(importKeys(9))), featureLevels.etcdImport);
       const log = new SecuredLog();
-      log.run({ type: 'raiseLevel', level: etcdParityLevel });
+      log.run({ type: 'raiseLevel', level: featureLevels.etcdImport });
       const [ann, bob] = [log.addUser('ann', 'keys:write'), log.addUser('bob', 'keys:write:a')];
       log.expect('permissionDenied', bob, importKeys(9, key('a')));
       log.expect('permissionDenied', ann, importKeys(9, key('a', { lease: log.grantLease(bob) })));

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { etcdParityLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { noLeaseId, toEtcdLeaseId } from '../../../src/machines/leases/aliases.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { createRestoredState } from '../../../src/machines/runtime/restored-state.ts';
@@ -11,7 +11,7 @@ const nativeGrant: Operation = { op: 'leases.grant', ttlMs: 5000 };
 const etcdGrant: Operation = { op: 'etcd.grant', id: noLeaseId, ttlMs: 5000 };
 const publish = (address: string): Operation => ({ op: 'etcd.publish', member: 'n0', address });
 
-function createLog(level = etcdParityLevel, wallMs = 1000): LogHarness {
+function createLog(level = featureLevels.largeLeaseIds, wallMs = 1000): LogHarness {
   const log = new LogHarness();
   log.wallMs = wallMs;
   log.open();
@@ -50,7 +50,7 @@ export const leaseNumberCases: readonly Case[] = [
         [1000, 'a:2380'],
       ] as const;
       const leases = starts.map(([wallMs, address]) => {
-        const log = createLog(etcdParityLevel, wallMs);
+        const log = createLog(featureLevels.largeLeaseIds, wallMs);
         log.do(publish(address));
         return grant(log, etcdGrant);
       });
@@ -60,11 +60,11 @@ export const leaseNumberCases: readonly Case[] = [
   {
     title: 'lease IDs stay small below feature level 12, and in the native API',
     run: () => {
-      const log = createLog(etcdParityLevel - 1);
+      const log = createLog(featureLevels.largeLeaseIds - 1);
       log.do(publish('a:2379'));
       assert.equal(grant(log, etcdGrant), 1);
       assert.doesNotMatch(serializeState(log.state), /leaseBase/);
-      log.run({ type: 'raiseLevel', level: etcdParityLevel });
+      log.run({ type: 'raiseLevel', level: featureLevels.largeLeaseIds });
       assert.ok(isLarge(grant(log, etcdGrant)));
       assert.equal(grant(log, nativeGrant), 3);
       log.do({ op: 'etcd.revoke', id: toEtcdLeaseId(1) });

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { Deduplication } from '../../../src/machines/jobs/deduplication.ts';
-import { jobExtensionsLevel } from '../../../src/machines/jobs/job.ts';
 import { logMaxLines } from '../../../src/machines/jobs/job-log.ts';
 import { jobs } from '../../../src/machines/jobs/machine.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
@@ -18,7 +18,7 @@ import { DifferentialLog } from '../differential-log.ts';
 import { followerContext } from '../machine-harness.ts';
 
 /** A log at the given feature level, in which a worker holds the job `a`. */
-function createLog(level = jobExtensionsLevel) {
+function createLog(level = featureLevels.jobExtensions) {
   const differential = new DifferentialLog();
   differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
   differential.apply(encodeCommand({ type: 'raiseLevel', level }));
@@ -46,7 +46,7 @@ export const extensionCases: readonly Case[] = [
   {
     title: 'progress advances the event cursor only from the feature level that introduced it',
     run: () => {
-      const counts = [jobExtensionsLevel - 1, jobExtensionsLevel].map(level => {
+      const counts = [featureLevels.jobExtensions - 1, featureLevels.jobExtensions].map(level => {
         const { run, getJobs, report } = createLog(level);
         const { end } = getJobs().events;
         run(report('1'));
@@ -54,7 +54,7 @@ export const extensionCases: readonly Case[] = [
       });
       assert.deepEqual(counts, [0, 1]);
       const operation = addOnce({ id: 'x', mode: 'unfinished', windowMs: 0 });
-      assert.equal(requiredFeatureLevel(singleOperation(operation)), jobExtensionsLevel);
+      assert.equal(requiredFeatureLevel(singleOperation(operation)), featureLevels.jobExtensions);
     },
   },
   {

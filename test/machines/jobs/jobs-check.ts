@@ -1,10 +1,8 @@
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import {
-  supportedFeatureLevel,
-  type Transaction,
-} from '../../../src/machines/runtime/transaction.ts';
+import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { findJobTableMismatch } from '../../../src/simulation/checkers/job-table-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { randomExtension } from '../../../src/simulation/models/jobs-extensions.ts';

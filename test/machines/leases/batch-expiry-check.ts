@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { getLeasesState } from '../../../src/machines/etcd/leases.ts';
-import { etcdFeatureLevel } from '../../../src/machines/etcd/state.ts';
 import { toEtcdLeaseId } from '../../../src/machines/leases/aliases.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { putKey } from '../../fixtures/commands.ts';
@@ -57,7 +57,7 @@ function checkLockHandover(): string | undefined {
 
 function checkAlias(): string | undefined {
   const log = createLog(grant, attach('a', 1));
-  log.run({ type: 'raiseLevel', level: etcdFeatureLevel });
+  log.run({ type: 'raiseLevel', level: featureLevels.etcdApi });
   log.do({ op: 'etcd.grant', id: toEtcdLeaseId(-1n), ttlMs: 1000 });
   expire(log, 1, 2);
   return compare('retained aliases', getLeasesState(log.state.states).aliases.ended.size, 1);

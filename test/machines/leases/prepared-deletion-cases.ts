@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
-import { etcdFeatureLevel } from '../../../src/machines/etcd/state.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { keysPerStep } from '../../../src/machines/kv/prepared-deletion.ts';
 import { toEtcdLeaseId } from '../../../src/machines/leases/aliases.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
@@ -37,7 +37,7 @@ const etcdRevoke: Operation = { op: 'etcd.revoke', id: chosenId };
 export function createLeasedLog(): LogHarness {
   const log = new LogHarness();
   log.open();
-  log.run({ type: 'raiseLevel', level: etcdFeatureLevel });
+  log.run({ type: 'raiseLevel', level: featureLevels.etcdApi });
   const grant: Operation = { op: 'leases.grant', ttlMs: 1000 };
   log.do(grant, { op: 'etcd.grant', id: chosenId, ttlMs: 1000 }, grant);
   for (let version = 0; version < 6; version += 1)

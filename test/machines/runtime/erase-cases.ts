@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { parseCallExpiry } from '../../../src/common/call-key.ts';
 import { encodeUtf8, endOfKey } from '../../../src/common/codec/byte-string.ts';
-import { operationsLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
 import { captureState } from '../../../src/machines/runtime/snapshot-records.ts';
@@ -21,7 +21,7 @@ const readAndCount = txn(
 function createLogWithSecret(): LogHarness {
   const log = createLog();
   log.wallMs = 100 * hour;
-  log.run({ type: 'raiseLevel', level: operationsLevel });
+  log.run({ type: 'raiseLevel', level: featureLevels.erasure });
   log.transact(txn(putKey('customer', secret)));
   return log;
 }

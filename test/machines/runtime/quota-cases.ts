@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { parseQuotaError } from '../../../src/common/errors/quota-error.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { memoryMetrics, usedBytes } from '../../../src/machines/runtime/memory-usage.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
-import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { models as allModels } from '../../../src/simulation/models/models.ts';
 import type { Case } from '../../fixtures/cases.ts';

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { formatCallKey, parseCallExpiry } from '../../../src/common/call-key.ts';
 import { encodeUtf8, endOfKey } from '../../../src/common/codec/byte-string.ts';
-import { mebibyte, operationsLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
+import { mebibyte } from '../../../src/common/types.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
 import { attributeCommand } from '../../../src/machines/runtime/attribution.ts';
 import { callRecordBytes } from '../../../src/machines/runtime/call-records.ts';
@@ -34,7 +35,10 @@ const report = txn({ op: 'jobs.settle', words: [{ type: 'release', id: 'j-1', to
 export const call = (slot: number, sequence: number, stampMs = startMs): Idempotency =>
   idempotencyKey(formatCallKey({ slot: String(slot).padStart(36, '0'), sequence, stampMs }));
 
-function raiseLevel<Log extends LogHarness>(log: Log, level = operationsLevel): Log {
+function raiseLevel<Log extends LogHarness>(
+  log: Log,
+  level = featureLevels.sharedRetryRecords,
+): Log {
   log.wallMs = startMs;
   log.run({ type: 'raiseLevel', level });
   return log;
@@ -138,10 +142,10 @@ const callCases: readonly Case[] = [
   {
     title: 'an SDK write from before the feature level was raised is not repeated after it',
     run: () => {
-      const log = createLimitedLog({}, operationsLevel - 1);
+      const log = createLimitedLog({}, featureLevels.sharedRetryRecords - 1);
       log.transact(increment, call(0, 1));
       assert.equal(log.state.calls.bytes, 0);
-      log.run({ type: 'raiseLevel', level: operationsLevel });
+      log.run({ type: 'raiseLevel', level: featureLevels.sharedRetryRecords });
       assert.ok(isReplay(log.transact(increment, call(0, 1))));
       log.wallMs += 25 * hour;
       assert.equal(outcome(log.transact(increment, call(0, 1))), 'callExpired');

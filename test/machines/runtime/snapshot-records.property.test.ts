@@ -3,6 +3,7 @@ import fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { UnknownVariant } from '../../../src/common/codec/codecs.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { bytesPerRecord } from '../../../src/machines/runtime/idempotency-table.ts';
 import { machines, type Operation } from '../../../src/machines/runtime/registry.ts';
@@ -19,7 +20,6 @@ import {
   countKeysInRecord,
   StateBuilder,
 } from '../../../src/machines/runtime/snapshot-records.ts';
-import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import {
   acquire,

@@ -1,10 +1,10 @@
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   applyEntry,
   createReplicatedState,
   UnreadableEntry,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 
 const unreadablePayloads = [
   Buffer.from([255, 255, 255]),

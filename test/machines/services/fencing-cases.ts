@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
-import { safeServicesLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { listFencedUnits } from '../../../src/machines/services/fencing.ts';
 import { routesQuery } from '../../../src/machines/services/published-ports.ts';
 import { listAssignments } from '../../../src/machines/services/queries.ts';
@@ -69,7 +69,7 @@ export const fencingCases: readonly Case[] = [
     title:
       'below feature level 11, a database and replicas are fenced and given up with their node',
     run: () => {
-      const log = new VolumeHarness(safeServicesLevel - 1);
+      const log = new VolumeHarness(featureLevels.unfencedServices - 1);
       log.deployUnits(db, web);
       log.runAgents();
       assert.deepEqual(listUnfenced(log), []);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { safeServicesLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import {
   requiredFeatureLevel,
   singleOperation,
@@ -23,7 +23,7 @@ import {
 /** Formats each copy of `shop` as `STATE on NODE`. */
 export const describeCopies = (log: VolumeHarness): readonly string[] =>
   listCopies(
-    new Fleet(log.services, { nowMs: 0, wallMs: 0, term: 0 }, () => 0, safeServicesLevel),
+    new Fleet(log.services, { nowMs: 0, wallMs: 0, term: 0 }, () => 0, featureLevels.keptVolumes),
     'shop',
   ).map(({ state, node }) => `${state} on ${node}`);
 
@@ -89,15 +89,15 @@ export const keptVolumeCases: readonly Case[] = [
   {
     title: 'below feature level 11, a removal drops the records as in 0.4.0',
     run: () => {
-      const log = new VolumeHarness(safeServicesLevel - 1);
+      const log = new VolumeHarness(featureLevels.keptVolumes - 1);
       redeploy(log);
       const { node, generation } = log.volume;
       log.remove();
       log.runAgents();
       assert.equal(log.services.volumes.size, 0);
       const removal = { op: 'services.removeWithVolumes', name: 'shop', by: 'me' } as const;
-      assert.equal(requiredFeatureLevel(singleOperation(removal)), safeServicesLevel);
-      log.run({ type: 'raiseLevel', level: safeServicesLevel });
+      assert.equal(requiredFeatureLevel(singleOperation(removal)), featureLevels.keptVolumes);
+      log.run({ type: 'raiseLevel', level: featureLevels.keptVolumes });
       reportCopy(log, node, generation);
       redeploy(log);
       assert.deepEqual([log.volume.node, log.volume.generation], [node, generation]);

@@ -1,7 +1,7 @@
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import { defaultPolicy, type ServicesState } from '../../../src/machines/services/state.ts';
 import { DifferentialLog } from '../differential-log.ts';

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { safeServicesLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { Unit } from '../../../src/machines/services/unit.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { ServicesHarness } from '../../fixtures/services-harness.ts';
@@ -21,7 +21,7 @@ export const redeployCases: readonly Case[] = [
     title: 'deploying the same file again restarts exited instances in place, and no others',
     run: () => {
       for (const restart of ['never', 'always'] as const) {
-        const { before, after } = redeploy(restart, safeServicesLevel);
+        const { before, after } = redeploy(restart, featureLevels.updatePolicies);
         assert.deepEqual([after[0]?.state, after[0]?.node], ['starting', before[0]?.node]);
         assert.deepEqual(after[1], before[1]);
       }
@@ -30,7 +30,7 @@ export const redeployCases: readonly Case[] = [
   {
     title: 'below feature level 11, deploying the same file again changes nothing',
     run: () => {
-      const { before, after } = redeploy('never', safeServicesLevel - 1);
+      const { before, after } = redeploy('never', featureLevels.updatePolicies - 1);
       assert.deepEqual(after, before);
     },
   },

@@ -1,6 +1,6 @@
+import { supportedFeatureLevel } from '../../../src/common/feature-levels.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { supportedFeatureLevel } from '../../../src/machines/runtime/transaction.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { servicesModel } from '../../../src/simulation/models/services-model.ts';
 import { findPlacementViolation } from '../../simulation/checkers/placement-checker.ts';

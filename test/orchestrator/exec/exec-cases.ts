@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { PassThrough, Readable } from 'node:stream';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
-import { safeServicesLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { SecurityMode } from '../../../src/config/security-settings.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
@@ -132,7 +132,7 @@ async function assertClosed(session: Promise<unknown>): Promise<void> {
 /** Returns a secured log with one placed instance, and the operation that runs `psql` in it. */
 function createLog() {
   const log = new SecuredLog();
-  log.run({ type: 'raiseLevel', level: safeServicesLevel });
+  log.run({ type: 'raiseLevel', level: featureLevels.serviceExec });
   const nodes = [{ name: 'n0', incarnation: 1, sequence: 1, standing: nodeStatus }];
   log.tick([{ op: 'services.renew', nodes, leader: 'n0', isFirst: false }]);
   const spec = { name: 'shop', source: encodeUtf8(''), by: 'me', units: [defaultUnit] };
@@ -169,7 +169,7 @@ export const execCases: readonly Case[] = [
     title: 'the grant services:exec needs feature level 11',
     run: () => {
       const role = { op: 'auth.putRole', name: 'r', grants: grants('services:exec') } as const;
-      assert.equal(requiredFeatureLevel(singleOperation(role)), safeServicesLevel);
+      assert.equal(requiredFeatureLevel(singleOperation(role)), featureLevels.serviceExec);
     },
   },
   execCase(

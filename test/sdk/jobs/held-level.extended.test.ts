@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import test from 'ava';
-import { jobParityLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { connect, PostponeError } from '../../../src/sdk/jobs/index.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { inTrace, registerOpenTelemetry } from './open-telemetry.ts';
@@ -8,7 +8,7 @@ import { QueueFixture } from './queue-fixture.ts';
 
 test('below feature level 13, jobs run without traces and error details, and new calls fail with level', async t => {
   registerOpenTelemetry();
-  process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(jobParityLevel - 1);
+  process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(featureLevels.jobNotes - 1);
   const cluster = await TestCluster.start(t, { count: 1 });
   const grpc = connect({ config: join(cluster.folder, 'client.json') });
   t.teardown(() => grpc.close());

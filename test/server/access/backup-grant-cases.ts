@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { operationsLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { hourMs } from '../../../src/common/units.ts';
 import { listBackupConditions, listBackupFigures } from '../../../src/host/time/backup-age.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
@@ -26,7 +26,7 @@ export const backupGrantCases: readonly Case[] = [
         { op: 'auth.recordBackup', maxAgeMs: undefined },
       ];
       for (const operation of operations)
-        assert.equal(requiredFeatureLevel(singleOperation(operation)), operationsLevel);
+        assert.equal(requiredFeatureLevel(singleOperation(operation)), featureLevels.backupGrant);
     },
   },
   {
@@ -35,7 +35,7 @@ export const backupGrantCases: readonly Case[] = [
       const log = new SecuredLog();
       // An older member could not read the section.
       assert.ok(!contains(captureState(log.state), 'lastBackup'));
-      log.run({ type: 'raiseLevel', level: operationsLevel });
+      log.run({ type: 'raiseLevel', level: featureLevels.backupGrant });
       log.tick([{ op: 'auth.recordBackup', maxAgeMs: 5 }]);
       assert.ok(contains(captureBackup(log.state), 'lastBackup'));
       log.restart();
@@ -49,7 +49,7 @@ export const backupGrantCases: readonly Case[] = [
     title: 'only the leader reports an overdue backup, and a clock that steps back gives age 0',
     run: () => {
       const log = new SecuredLog();
-      log.run({ type: 'raiseLevel', level: operationsLevel });
+      log.run({ type: 'raiseLevel', level: featureLevels.backupGrant });
       const after = (hours: number, role = 'leader') =>
         ({
           applyLoop: log,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import type { KnownCertificates } from '../../../src/api/auth/certificate-status.ts';
 import { planRevocation } from '../../../src/api/auth/plan-revocation.ts';
 import { RequestProblem } from '../../../src/api/core/problem.ts';
-import { operationsLevel } from '../../../src/common/types.ts';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { dayMs } from '../../../src/common/units.ts';
 import { proposeTokenUses, type TokenUse } from '../../../src/host/auth/record-token-use.ts';
 import { getAuthState } from '../../../src/machines/auth/state.ts';
@@ -151,7 +151,7 @@ export const revocationCases: readonly Case[] = [
         ),
         false,
       );
-      log.run({ type: 'raiseLevel', level: operationsLevel });
+      log.run({ type: 'raiseLevel', level: featureLevels.usageRecords });
       log.wallMs += 10_000;
       const { revision } = getAuthState(log.state.states);
       for (const ageMs of [1000, 5000]) {

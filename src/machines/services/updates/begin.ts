@@ -1,4 +1,4 @@
-import { safeServicesLevel } from '../../../common/types.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { type FleetView, listInstances } from '../fleet-view.ts';
 import type { Deployment, Plan, PlannedUnit } from '../state.ts';
 import { getRollbackPolicy, getUpdatePolicy } from './policy.ts';
@@ -13,7 +13,7 @@ export function beginUpdates(
   previous: Deployment | undefined,
   kind: UpdateKind,
 ): boolean {
-  if (fleet.level < safeServicesLevel || previous === undefined) return false;
+  if (fleet.level < featureLevels.updatePolicies || previous === undefined) return false;
   const { name } = previous;
   const { plan, before } = fleet.deployment(name) ?? previous;
   const unfinishedUpdates = (fleet.update(name)?.units ?? []).filter(

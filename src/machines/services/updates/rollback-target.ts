@@ -1,5 +1,5 @@
 import { encode } from '../../../common/codec/codec.ts';
-import { safeServicesLevel } from '../../../common/types.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { type FleetView, listInstances } from '../fleet-view.ts';
 import { isStable, isTerminating } from '../instance.ts';
 import type { Deployment, Plan, PlannedUnit } from '../state.ts';
@@ -26,7 +26,7 @@ export function chooseRollbackTarget(
   plan: Plan,
   isRollback = false,
 ): Plan | undefined {
-  if (fleet.level < safeServicesLevel || isRollback) return deployment.plan;
+  if (fleet.level < featureLevels.updatePolicies || isRollback) return deployment.plan;
   if (isSameRelease(deployment.plan, plan)) return keepTargetAfterScale(deployment, plan);
   const units = deployment.plan.units.map(planned => {
     const isChanging = !plan.units.some(({ version }) => version === planned.version);

@@ -1,6 +1,6 @@
 import { count, flag, list, optional, text } from '../../../common/codec/codecs.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { quoteToken } from '../../../common/tokenize.ts';
-import { safeServicesLevel } from '../../../common/types.ts';
 import { operation, type QueryContext, query } from '../../contract/machine.ts';
 import { needs } from '../../contract/permission.ts';
 import { requester } from '../deploy.ts';
@@ -21,7 +21,7 @@ const reportedCopiesCodec = list(reportedCopyCodec, { max: reportedCopiesMax });
 
 const reportOperation = operation({
   code: 40,
-  since: safeServicesLevel,
+  since: featureLevels.keptVolumes,
   input: { node: nodeNameCodec, present: reportedCopiesCodec, gone: reportedCopiesCodec },
   output: {},
   permission: needs.server,
@@ -35,7 +35,7 @@ const reportOperation = operation({
 
 const removeOperation = operation({
   code: 41,
-  since: safeServicesLevel,
+  since: featureLevels.keptVolumes,
   input: {
     deployment: serviceNameCodec,
     /** A volume's name or a copy's ID. Undefined selects all copies that are not in use. */
@@ -55,7 +55,7 @@ const removeOperation = operation({
 /** Removes a deployment and deletes all its volumes. Changes nothing if there is no deployment. */
 const removeWithVolumesOperation = operation({
   code: 42,
-  since: safeServicesLevel,
+  since: featureLevels.keptVolumes,
   input: { name: serviceNameCodec, by: requester },
   output: { wasThere: flag },
   permission: needs.deployServices,
@@ -87,7 +87,7 @@ const copiesQuery = query({
   output: { copies: list(listedCopyCodec), next: optional(serviceNameCodec) },
   permission: needs.readServices,
   execute: (state: ServicesState, { deployment, start = '', limit }, context: QueryContext) => {
-    const fleet = new Fleet(state, { ...context, term: 0 }, () => 0, safeServicesLevel);
+    const fleet = new Fleet(state, { ...context, term: 0 }, () => 0, featureLevels.keptVolumes);
     const owners = [...state.volumes.values(), ...state.storedCopies.values()];
     const names = [...new Set(owners.map(owner => owner.deployment))]
       .filter(name => name >= start && (deployment ?? name) === name)

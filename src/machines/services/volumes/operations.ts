@@ -1,4 +1,5 @@
 import { count, fields, flag, list, optional, text } from '../../../common/codec/codecs.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { quoteToken } from '../../../common/tokenize.ts';
 import { Aborted } from '../../contract/draft.ts';
 import { operation, query } from '../../contract/machine.ts';
@@ -6,7 +7,7 @@ import { needs } from '../../contract/permission.ts';
 import { requester } from '../deploy.ts';
 import type { FleetView } from '../fleet-view.ts';
 import type { ServicesState } from '../state.ts';
-import { nodeNameCodec, serviceNameCodec, volumesFeatureLevel } from '../unit.ts';
+import { nodeNameCodec, serviceNameCodec } from '../unit.ts';
 import { changeFleet } from '../update.ts';
 import { claimVolumes } from './claims.ts';
 import { beginCopy, finishCopy } from './moves.ts';
@@ -23,7 +24,7 @@ import { VolumeTable } from './volume-table.ts';
 /** An agent records an instance's volumes before it starts the instance. */
 const claimOperation = operation({
   code: 13,
-  since: volumesFeatureLevel,
+  since: featureLevels.volumes,
   input: {
     instance: serviceNameCodec,
     epoch: count(),
@@ -41,7 +42,7 @@ const claimOperation = operation({
 /** The agent on a move's target begins to copy. */
 const beginCopyOperation = operation({
   code: 14,
-  since: volumesFeatureLevel,
+  since: featureLevels.volumes,
   input: { deployment: serviceNameCodec, node: nodeNameCodec },
   output: { move: optional(moveCodec) },
   permission: needs.server,
@@ -54,7 +55,7 @@ const beginCopyOperation = operation({
 /** The agent on a move's target has copied and verified all volumes, or has failed to. */
 const finishCopyOperation = operation({
   code: 15,
-  since: volumesFeatureLevel,
+  since: featureLevels.volumes,
   input: {
     deployment: serviceNameCodec,
     attempt: count({ min: 1 }),
@@ -85,7 +86,7 @@ export function moveWithoutData(fleet: FleetView, request: EmptyMoveRequest): vo
 
 const moveEmptyOperation = operation({
   code: 16,
-  since: volumesFeatureLevel,
+  since: featureLevels.volumes,
   input: {
     /** If set, the instance must belong to this deployment. */
     deployment: optional(serviceNameCodec),

@@ -1,0 +1,85 @@
+/**
+ * The feature level that enables each feature. The leader raises the cluster's level once every
+ * member supports it, so any change to how an entry is applied needs a new level. Released values
+ * must never change. Each level has a row in docs/operations/upgrading.md.
+ */
+export const featureLevels = {
+  /** Every cluster starts here, with transactions over keys, leases, locks and the journal. */
+  initial: 1,
+
+  /** Jobs and schedules. */
+  jobs: 2,
+
+  services: 3,
+
+  memoryQuota: 4,
+  /** Replicated lease deadlines, so that TTLs continue across leader changes. */
+  leaseCheckpoints: 4,
+
+  /** Users, roles, tokens and the audit trail. */
+  auth: 5,
+
+  customMachines: 6,
+  /** Job deduplication, logs, progress events and deletion. */
+  jobExtensions: 6,
+
+  etcdApi: 7,
+  /** Published UDP ports and ports below 1024. */
+  udpAndPrivilegedPorts: 7,
+  /** Volume tracking, dependencies between units, and larger units. */
+  volumes: 7,
+
+  nonVoters: 8,
+
+  /** The command `setClock`. */
+  clockSteps: 9,
+  /** Journal trims and the journal's checksum. */
+  journalTrim: 9,
+  /** The erasure of deleted data. */
+  erasure: 9,
+  /** The grant `cluster:backup`. */
+  backupGrant: 9,
+  /** Records of the last backup and of each token's last use. */
+  usageRecords: 9,
+  /** A retry record per SDK write in flight, and fair shares of the idempotency and session tables. */
+  sharedRetryRecords: 9,
+  /** Checkpoints, limit changes, etcd deletions and revocations pass a full quota or table. */
+  maintenanceRemedies: 9,
+
+  /** The log holds the effects of user code, and apply runs none. */
+  customEffects: 10,
+  /**
+   * Snapshots have the extension `.snapshot`. Releases up to 0.4.0 know only `.snap`, but `jest -u`
+   * deletes such files anywhere in a project.
+   */
+  longSnapshotExtension: 10,
+
+  /** Volumes outlive their deployment. */
+  keptVolumes: 11,
+  /** Monitored updates, rollbacks and restarts, and reworded placement reasons. */
+  updatePolicies: 11,
+  /** Services that keep running without a majority. */
+  unfencedServices: 11,
+  /** `service exec` and its grant. */
+  serviceExec: 11,
+  /** Servers publish their allow lists, so that a deploy is checked against them. */
+  publishedAllowLists: 11,
+
+  /** Keys imported from etcd with their revisions. */
+  etcdImport: 12,
+  /** Generated etcd lease IDs start at a base that differs between clusters. */
+  largeLeaseIds: 12,
+  /** Passwords, and changes to roles through the etcd API. */
+  etcdUsers: 12,
+
+  /** The leader adds job claims to a client's entry. */
+  claimsInEntry: 13,
+  /** Error details, trace context and postponing of jobs. */
+  jobNotes: 13,
+  /** Group order and group rates of jobs. */
+  groupRules: 13,
+  bullmq: 13,
+} satisfies Record<string, number>;
+
+/** The highest feature level that this version supports. */
+export const supportedFeatureLevel = Math.max(...Object.values(featureLevels));
