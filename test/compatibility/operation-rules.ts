@@ -3,14 +3,13 @@ import { decode } from '../../src/common/codec/codec.ts';
 import { Draft } from '../../src/machines/contract/draft.ts';
 import { jobsSlot } from '../../src/machines/jobs/state.ts';
 import { isJobReport, mayUseReserve } from '../../src/machines/runtime/idempotency-room.ts';
-import { getQuotaFactor } from '../../src/machines/runtime/quota-check.ts';
 import type { Operation, OperationResult } from '../../src/machines/runtime/registry.ts';
 import { isRemedy } from '../../src/machines/runtime/remedies.ts';
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import { resultBytes } from '../../src/machines/runtime/result-memory.ts';
 import {
+  getOperationRule,
   isAudited,
-  isExclusive,
   requiredFeatureLevel,
   singleOperation,
 } from '../../src/machines/runtime/transaction.ts';
@@ -49,11 +48,12 @@ export function describeOperationRules(
 }
 
 function describeInput(operation: Operation, levels: readonly number[]): string {
+  const { proposedBy, whenFull } = getOperationRule(operation);
   const alone = singleOperation(operation);
   const violation = validateTransaction(alone) ?? '';
   const flags = {
     leaderOnly: violation.includes('only the leader may propose'),
-    exclusive: isExclusive(operation),
+    exclusive: proposedBy === 'clientAlone',
     audited: isAudited(operation),
     report: isJobReport(alone),
     reserve: mayUseReserve(alone),
@@ -63,7 +63,7 @@ function describeInput(operation: Operation, levels: readonly number[]): string 
   const describeQuota = (level: number, isGrown: boolean): string => {
     const draft = createDraft(level, isGrown);
     const factors = textLengths.map(length =>
-      getQuotaFactor(draft, padTexts(operation, length), level),
+      whenFull.quotaFactor(padTexts(operation, length), draft),
     );
     return summarize(textLengths, factors);
   };

@@ -1,25 +1,15 @@
-import { type Codec, decode, encode, type FieldCodecs } from '../../src/common/codec/codec.ts';
+import { type Codec, decode, encode } from '../../src/common/codec/codec.ts';
 import { Aborted, Draft, type States } from '../../src/machines/contract/draft.ts';
 import type {
   DerivedRule,
   Machine,
-  OperationRule,
   QueryContext,
   SnapshotRule,
 } from '../../src/machines/contract/machine.ts';
 import { keys } from '../../src/machines/kv/machine.ts';
 import { leases } from '../../src/machines/leases/machine.ts';
-import type { Operation } from '../../src/machines/runtime/registry.ts';
 
 const defaultMachines: readonly Machine[] = [keys, leases];
-
-/** Looks up the definition of an operation. */
-export function getOperationRule({ op }: Operation): OperationRule<FieldCodecs, FieldCodecs> {
-  const [machine, name = ''] = op.split('.');
-  const rule = defaultMachines.find(candidate => candidate.name === machine)?.operations[name];
-  if (rule === undefined) throw new RangeError(op);
-  return rule;
-}
 
 type Part = SnapshotRule<unknown> | DerivedRule<object, unknown>;
 /** The encoded records of a snapshot, keyed by section name. */

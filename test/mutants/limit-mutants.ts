@@ -55,9 +55,9 @@ export const limitMutants: readonly Mutant[] = [
   ),
   limitMutant(
     'new quota exemptions apply at every level',
-    remedies,
-    'level < featureLevels.maintenanceRemedies',
-    'level < 0',
+    'machines/contract/when-full.ts',
+    'level >= featureLevels.maintenanceRemedies',
+    'level >= 0',
   ),
   limitMutant(
     'claims use the last reserve',

@@ -17,7 +17,11 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'quota: job results are unlimited',
-    inFile(check, 'jobOutputQuotaFactor = 1.25', 'jobOutputQuotaFactor = 125'),
+    inFile(
+      'machines/jobs/quota-rules.ts',
+      'jobOutputQuotaFactor = 1.25',
+      'jobOutputQuotaFactor = 125',
+    ),
   ),
   machineMutant(
     'quota: schedules are not checked',

@@ -13,7 +13,12 @@ export const validationMutants: readonly Mutant[] = [
   mutant('a batch may hold scalars', transaction, 'jsonScan.firstNonObject !== undefined', 'false'),
   mutant('the count is trusted', transaction, 'jsonScan.elementCount === count', 'true'),
   mutant('any content type is admitted', transaction, 'isContentType(type)', 'true'),
-  mutant('clients may fire schedules', transaction, "case 'schedules.fire':", ''),
+  mutant(
+    'clients may fire schedules',
+    'machines/schedules/machine.ts',
+    "proposedBy: 'leader'",
+    "proposedBy: 'client'",
+  ),
   mutant('deployments are trusted', transaction, 'validateDeployment(operation)', 'undefined'),
   mutant('payloads are trusted', jobs, 'job.payload', 'undefined'),
   mutant('results are trusted', jobs, 'request.result', 'undefined'),

@@ -1,8 +1,11 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import { text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { needsServer } from './permissions.ts';
 import { type AuditRecord, type AuthState, authLimits, authSlot, updateAuth } from './state.ts';
 
@@ -35,9 +38,14 @@ const untruncatedTextCodec = text({ max: 64 * 1024 });
 /** Records an admin action that is not an operation, such as a backup or a membership change. */
 export const recordAuditAction = operation({
   code: 16,
+  since: featureLevels.auth,
   input: { author: untruncatedTextCodec, action: untruncatedTextCodec },
   output: {},
   permission: needsServer,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { author, action }) => {
     appendAuditRecord(draft, author, action);
     return {};

@@ -2,6 +2,8 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { requireAtMost } from './invariants.ts';
 import { needsAdminOrServer } from './permissions.ts';
 import {
@@ -18,10 +20,14 @@ import {
 /** Records a member's certificate, so that it can be revoked while the member is unreachable. */
 export const registerCertificate = operation({
   code: 11,
+  since: featureLevels.auth,
   input: { ...certificateFields, member: certificateMemberCodec },
   output: {},
   permission: needsAdminOrServer,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { serial, name, expiresAtMs, member }) => {
     if (isSerialRevoked(draft.states, serial)) return {};
     saveCertificate(draft, { serial, name, expiresAtMs, member, isRevoked: false });
@@ -32,10 +38,14 @@ export const registerCertificate = operation({
 
 export const revokeCertificate = operation({
   code: 12,
+  since: featureLevels.auth,
   input: certificateFields,
   output: {},
   permission: needsAdminOrServer,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { serial, name, expiresAtMs }) => {
     saveCertificate(draft, { serial, name, expiresAtMs, member: undefined, isRevoked: true });
     return {};

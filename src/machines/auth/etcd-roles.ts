@@ -2,6 +2,8 @@ import { flag, text } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { builtInRoles, formatGrant, type Grant, prefixMaxBytes } from './grant.ts';
 import { updateRights } from './invariants.ts';
 import { needsAdmin } from './permissions.ts';
@@ -20,7 +22,10 @@ export const addRole = operation({
   input: { name: nameCodec },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name }) => {
     const exists = builtInRoles.has(name) || draft.get(authSlot).roles.has(name);
     draft.require(!exists, `roleExists role "${name}" already exists`);
@@ -44,7 +49,10 @@ export const setKeyAccess = operation({
   input: { name: nameCodec, prefix: text({ max: prefixMaxBytes }), read: flag, write: flag },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name, ...access }) => {
     const { grants } = requireCustomRole(draft, name);
     const otherGrants = grants.filter(
@@ -71,7 +79,10 @@ export const purgeRole = operation({
   input: { name: nameCodec },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name }) => {
     requireCustomRole(draft, name);
     const { users } = draft.get(authSlot);

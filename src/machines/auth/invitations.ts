@@ -1,6 +1,9 @@
 import { count, flag } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { operation, type TimerRule } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { requireAtMost } from './invariants.ts';
 import { needsAdmin, needsAdminOrServer } from './permissions.ts';
 import {
@@ -15,10 +18,14 @@ import {
 /** Stores a new server's encrypted credentials. Replaces an earlier invitation for that name. */
 export const createInvitation = operation({
   code: 14,
+  since: featureLevels.auth,
   input: { ...invitationFields, ttlMs: count({ min: 1, max: authLimits.invitationTtlMs }) },
   output: { expiresAtMs: count() },
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name, proofHash, sealed, ttlMs }) => {
     const expiresAtMs = draft.at.wallMs + ttlMs;
     const invitation = { name, proofHash, sealed, expiresAtMs };
@@ -32,10 +39,14 @@ export const createInvitation = operation({
 
 export const removeInvitation = operation({
   code: 15,
+  since: featureLevels.auth,
   input: { name: invitationFields.name },
   output: { existed: flag },
   permission: needsAdminOrServer,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name }) => {
     const { invitations } = draft.get(authSlot);
     updateAuth(draft, { invitations: invitations.without(name) });

@@ -2,6 +2,8 @@ import { count, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { hourMs } from '../../common/units.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { needsServer } from './permissions.ts';
 import { authSlot, updateAuth } from './state.ts';
 
@@ -18,6 +20,10 @@ export const recordBackup = operation({
   },
   output: {},
   permission: needsServer,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, input) => {
     const { lastBackup } = draft.get(authSlot);
     const maxAgeMs = input.maxAgeMs ?? lastBackup?.maxAgeMs ?? defaultBackupMaxAgeMs;

@@ -2,6 +2,8 @@ import { flag } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { requireAtMost, requireUser } from './invariants.ts';
 import { needsAdmin } from './permissions.ts';
 import { authLimits, authSlot, hashCodec, passwordFields, updateAuth } from './state.ts';
@@ -23,7 +25,10 @@ export const setPassword = operation({
   },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { user, id, salt, hash, addsUser }) => {
     if (addsUser) addUser.apply(draft, { name: user, roles: [] });
     requireUser(draft, user);

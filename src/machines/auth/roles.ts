@@ -1,7 +1,10 @@
 import { flag } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import {
   builtInRoles,
   findGrantProblem,
@@ -24,11 +27,15 @@ import {
 /** Creates a role, or replaces all of its grants. */
 export const putRole = operation({
   code: 4,
+  since: featureLevels.auth,
   inputLevel: ({ grants }) => getGrantsLevel(grants),
   input: { name: nameCodec, grants: grantsCodec },
   output: { isNew: flag },
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name, grants }) => {
     requireValidName(draft, name);
     requireNotBuiltIn(draft, name);
@@ -42,11 +49,15 @@ export const putRole = operation({
 /** Adds grants to a role and removes others. */
 export const changeRole = operation({
   code: 5,
+  since: featureLevels.auth,
   inputLevel: ({ add, remove }) => getGrantsLevel([...add, ...remove]),
   input: { name: nameCodec, add: grantsCodec, remove: grantsCodec },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name, add, remove }) => {
     const grants = indexGrants(requireCustomRole(draft, name).grants);
     for (const grant of indexGrants(remove).keys()) {
@@ -62,10 +73,14 @@ export const changeRole = operation({
 /** Removes a role that no user has. */
 export const removeRole = operation({
   code: 6,
+  since: featureLevels.auth,
   input: { name: nameCodec },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name }) => {
     requireCustomRole(draft, name);
     const { users, roles } = draft.get(authSlot);

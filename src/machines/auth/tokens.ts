@@ -3,6 +3,8 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { requireAtMost, requireUser, updateRights } from './invariants.ts';
 import { needsAdmin, needsServer } from './permissions.ts';
 import { tokenIdCodec } from './principal.ts';
@@ -23,6 +25,7 @@ const tokenDigestFields = { id: tokenIdCodec, hash: hashCodec };
 
 export const createToken = operation({
   code: 7,
+  since: featureLevels.auth,
   input: {
     ...tokenDigestFields,
     user: nameCodec,
@@ -32,7 +35,10 @@ export const createToken = operation({
   },
   output: { expiresAtMs: optional(count()) },
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { id, hash, user, label, ttlMs }) => {
     requireUser(draft, user);
     const expiresAtMs = ttlMs === undefined ? undefined : draft.at.wallMs + ttlMs;
@@ -46,10 +52,14 @@ export const createToken = operation({
 
 export const revokeToken = operation({
   code: 8,
+  since: featureLevels.auth,
   input: { id: tokenIdCodec },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { id }) => {
     const { tokens, passwords } = draft.get(authSlot);
     const token = tokens.get(id);
@@ -75,6 +85,10 @@ export const recordTokenUse = operation({
   },
   output: {},
   permission: needsServer,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { uses }) => {
     const { wallMs } = draft.at;
     let { tokens, tokenUses } = draft.get(authSlot);
@@ -96,10 +110,14 @@ export const recordTokenUse = operation({
  */
 export const bootstrapAdminToken = operation({
   code: 9,
+  since: featureLevels.auth,
   input: tokenDigestFields,
   output: {},
   permission: needsServer,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { id, hash }) => {
     const { isBootstrapped, tokens } = draft.get(authSlot);
     draft.require(!isBootstrapped, 'bootstrapped the first admin token was already installed');
@@ -116,10 +134,14 @@ export const bootstrapAdminToken = operation({
  */
 export const recoverAdminToken = operation({
   code: 10,
+  since: featureLevels.auth,
   input: tokenDigestFields,
   output: {},
   permission: needsServer,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { id, hash }) => {
     addAdminToken(draft, { id, hash, label: 'recovery' });
     return {};

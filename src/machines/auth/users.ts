@@ -1,6 +1,9 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { builtInRoles } from './grant.ts';
 import { requireAtMost, requireUser, requireValidName, updateRights } from './invariants.ts';
 import { needsAdmin } from './permissions.ts';
@@ -16,10 +19,14 @@ import {
 
 export const addUser = operation({
   code: 1,
+  since: featureLevels.auth,
   input: { name: nameCodec, roles: roleNamesCodec },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name, roles: requestedRoles }) => {
     const { users } = draft.get(authSlot);
     requireValidName(draft, name);
@@ -36,10 +43,14 @@ export const addUser = operation({
 /** Adds roles to a user and removes others. */
 export const changeUser = operation({
   code: 2,
+  since: featureLevels.auth,
   input: { name: nameCodec, add: roleNamesCodec, remove: roleNamesCodec },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name, add, remove }) => {
     const user = requireUser(draft, name);
     for (const role of remove) {
@@ -59,10 +70,14 @@ export const changeUser = operation({
  */
 export const removeUser = operation({
   code: 3,
+  since: featureLevels.auth,
   input: { name: nameCodec },
   output: {},
   permission: needsAdmin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name }) => {
     requireUser(draft, name);
     const { users, tokens, passwords } = draft.get(authSlot);

@@ -1,7 +1,10 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, integer, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
+import { resultWeights, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
+import { refused } from '../contract/when-full.ts';
 import { checkCapacity, checkJobLimit, jobsPerAddMax } from '../jobs/add.ts';
 import { bullIdCodec } from '../jobs/bull-fields.ts';
 import type { JobRecord } from '../jobs/job.ts';
@@ -32,6 +35,7 @@ type Outcome = ValueOf<typeof outcomeCodec>;
 /** Adds jobs to any queues. A job that BullMQ refuses does not stop the others. */
 export const add = followedOperation({
   code: 1,
+  since: featureLevels.bullmq,
   input: {
     atMs: count(),
     jobs: list(newBullJobCodec, { max: jobsPerAddMax }),
@@ -45,6 +49,10 @@ export const add = followedOperation({
       'submit',
       jobs.flatMap(({ queue, parent }) => (parent ? [queue, parent.queue] : queue)),
     ),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: ({ jobs }) => sumBytes(jobs, ({ id }) => resultWeights.jobOutcome + stringBytes(id)),
   apply: (draft, { atMs, jobs, isFlow }) => {
     const outcomes = jobs.map(request => {
       const outcome = addJob(draft, request);

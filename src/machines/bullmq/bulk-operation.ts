@@ -1,8 +1,11 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, enumeration, flag, integer, list } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
+import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { jobsPerActionMax } from '../jobs/admin-operations.ts';
 import { bullIdCodec } from '../jobs/bull-fields.ts';
 import { getQueueSettings } from '../jobs/configure.ts';
@@ -58,10 +61,15 @@ export const hasDependentsCode = 3;
 /** Applies an action to up to `limit` jobs of a queue. Repeat it while `hasMore` is set. */
 export const steerMany = followedOperation({
   code: 9,
+  since: featureLevels.bullmq,
   input,
   /** `ids` lists the jobs that `clean` removed. */
   output: { code: integer, hasMore: flag, ids: list(bullIdCodec, { max: jobsPerActionMax }) },
   permission: ({ queue }) => needs.queue('manage', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: ({ ids }) => sumBytes(ids, stringBytes),
   apply: (draft, request) => {
     const { queue, action, limit } = request;
     if (action.type === 'cleaned') emit(draft, queue, 'cleaned', 'count', String(action.count));

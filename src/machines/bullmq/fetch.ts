@@ -1,8 +1,11 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
+import { noResultBytes, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedy, remedyWithReserve } from '../contract/when-full.ts';
 import {
   bullIdCodec,
   bullNameCodec,
@@ -123,9 +126,14 @@ function claimJob(draft: Draft, job: JobRecord, request: FetchRequest, atMs: num
 
 export const fetch = followedOperation({
   code: 2,
+  since: featureLevels.bullmq,
   input: { queue: queueNameCodec, atMs: count(), request: fetchRequestCodec },
   output: { fetched: fetchedCodec },
   permission: ({ queue }) => needs.queue('work', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { queue, atMs, request }) => ({ fetched: fetchJob(draft, queue, request, atMs) }),
   text: ({ queue, request }) => `BULLMQ FETCH ${quoteToken(queue)} ${quoteToken(request.worker)}`,
 });
@@ -146,6 +154,7 @@ export function checkLock(job: JobRecord, token: string, nowMs: number): Code {
 /** Renews locks. `lost` lists the indexes of those that the worker no longer holds. */
 export const extend = followedOperation({
   code: 4,
+  since: featureLevels.bullmq,
   input: {
     queue: queueNameCodec,
     locks: list(fields({ id: bullIdCodec, token: bullNameCodec }), { max: jobsPerClaimMax }),
@@ -153,6 +162,10 @@ export const extend = followedOperation({
   },
   output: { lost: list(count(), { max: jobsPerClaimMax }) },
   permission: ({ queue }) => needs.queue('work', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { queue, locks, lockMs: leaseMs }) => ({
     lost: locks.flatMap(({ id, token }, index) => {
       const { nowMs } = draft.at;
@@ -170,9 +183,14 @@ export const extend = followedOperation({
 /** Requeues up to 1,000 jobs whose locks have expired. */
 export const recover = followedOperation({
   code: 5,
+  since: featureLevels.bullmq,
   input: { queue: queueNameCodec, stallsMax: count() },
   output: { ids: list(bullIdCodec, { max: jobsPerClaimMax }) },
   permission: ({ queue }) => needs.queue('work', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: ({ ids }) => sumBytes(ids, stringBytes),
   apply: (draft, { queue, stallsMax }) => {
     const { table } = draft.get(jobsSlot);
     const stalled: JobRecord[] = [];

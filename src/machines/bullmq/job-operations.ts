@@ -2,13 +2,17 @@ import { unreachable } from '../../common/assert.ts';
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, flag, integer, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { refused, remedy } from '../contract/when-full.ts';
 import { checkCapacity } from '../jobs/add.ts';
 import { bullJobRefFields, bullPriorityCodec } from '../jobs/bull-fields.ts';
 import { type JobRecord, progressMaxBytes, updateJob } from '../jobs/job.ts';
 import { appendLines, logLineMaxBytes } from '../jobs/job-log.ts';
+import { jobOutputQuotaFactor } from '../jobs/quota-rules.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { releaseIfChildrenEnded, unlinkFromParent } from './children.ts';
 import { followedOperation } from './follow.ts';
@@ -37,9 +41,14 @@ const changeCodec = variants({
 /** Changes a job's data, progress or log. `lineCount` is the new length of a changed log. */
 export const update = followedOperation({
   code: 6,
+  since: featureLevels.bullmq,
   input: { ...bullJobRefFields, change: changeCodec },
   output: { code: integer, lineCount: count() },
   permission: ({ queue }) => needs.any([needs.queue('work', queue), needs.queue('manage', queue)]),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: { ...refused, quotaFactor: () => jobOutputQuotaFactor },
+  resultBytes: noResultBytes,
   apply: (draft, { change, ...ref }) => {
     const job = getJob(draft, ref);
     if (job === undefined) return { code: codes.noJob, lineCount: 0 };
@@ -104,10 +113,15 @@ export const notWaitingCode = 1;
 /** Changes when a job runs. */
 export const steer = followedOperation({
   code: 7,
+  since: featureLevels.bullmq,
   input: { ...bullJobRefFields, atMs: count(), action: actionCodec },
   output: { code: integer },
   // Handlers use these calls on their own jobs.
   permission: ({ queue }) => needs.any([needs.queue('work', queue), needs.queue('manage', queue)]),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { action, atMs, ...ref }) => {
     const job = getJob(draft, ref);
     if (job !== undefined) return { code: steerJob(draft, job, action, atMs) };

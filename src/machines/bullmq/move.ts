@@ -2,9 +2,12 @@ import { unreachable } from '../../common/assert.ts';
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, integer, optional, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import {
   bullJobRefFields,
   bullNameCodec,
@@ -23,6 +26,7 @@ import {
   withErrorDetails,
 } from '../jobs/lifecycle.ts';
 import { errorDetailsMaxBytes } from '../jobs/notes.ts';
+import { getOutputQuotaFactor } from '../jobs/quota-rules.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { hasChildren, isLinked } from './children.ts';
 import { emit } from './events.ts';
@@ -80,10 +84,18 @@ export const noChildrenCode = 1;
 /** Ends a worker's claim on a job. */
 export const move = followedOperation({
   code: 3,
+  since: featureLevels.bullmq,
   input,
   /** `windowMs` is the rest of the queue's rate limit window. */
   output: { code: integer, windowMs: count(), fetched: optional(fetchedCodec) },
   permission: ({ queue }) => needs.queue('work', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: {
+    ...remedyWithReserve,
+    quotaFactor: request => getOutputQuotaFactor(measureOutput(request)),
+  },
+  resultBytes: noResultBytes,
   apply: (draft, request) => {
     const { queue, to, next, atMs } = request;
     const job = getJob(draft, request);
@@ -107,6 +119,10 @@ export const move = followedOperation({
   text: ({ queue, id, to }) =>
     `BULLMQ ${to.type.toUpperCase()} ${quoteToken(queue)} ${quoteToken(id)}`,
 });
+
+const measureOutput = ({ to, failure }: Move): number =>
+  (to.type === 'completed' ? to.result : '').length +
+  `${failure?.reason ?? ''}${failure?.stacktrace ?? ''}${failure?.details ?? ''}`.length;
 
 function checkMove(draft: Draft, job: JobRecord, { to, token }: Move): number {
   if (to.type === 'completed' && hasChildren(draft, job, 'unprocessed'))

@@ -1,12 +1,15 @@
 import { unreachable } from '../../common/assert.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, flag, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { type Action, needs } from '../contract/permission.ts';
 import { bullIdCodec, bullNameCodec } from '../jobs/bull-fields.ts';
 import { configureQueue, getQueueSettings } from '../jobs/configure.ts';
 import { durationCodec, durationMaxMs, queueNameCodec } from '../jobs/job.ts';
+import { getSettingsQuotaFactor } from '../jobs/quota-rules.ts';
 import { type QueueSettings, settingsFields } from '../jobs/settings.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { dropKey, findKey } from './deduplication.ts';
@@ -59,13 +62,26 @@ const allowingActions: Readonly<Record<QueueChange['type'], readonly Action<'que
   client: ['work'],
 };
 
+/** The changes that only add data. `client` is none, because a worker lists itself before it works. */
+const additions: ReadonlySet<QueueChange['type']> = new Set(['meta', 'publish'] as const);
+
 /** Changes a queue. `count` is the number of things added or removed, or a published event's cursor. */
 export const configure = followedOperation({
   code: 10,
+  since: featureLevels.bullmq,
   input: { queue: queueNameCodec, change: changeCodec },
   output: { count: count(), atMs: count() },
   permission: ({ queue, change }) =>
     needs.any(allowingActions[change.type].map(action => needs.queue(action, queue))),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: {
+    isRemedy: ({ change }, level) =>
+      level >= featureLevels.maintenanceRemedies && !additions.has(change.type),
+    quotaFactor: getSettingsQuotaFactor,
+    recordRoom: 'share',
+  },
+  resultBytes: noResultBytes,
   apply: (draft, { queue, change }) => ({
     count: applyChange(draft, queue, change),
     atMs: draft.at.wallMs,

@@ -1,7 +1,10 @@
 import { count, enumeration, integer } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft, States } from '../contract/draft.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { bullJobRefFields } from '../jobs/bull-fields.ts';
 import { isTerminal, type JobRecord } from '../jobs/job.ts';
 import { needsQueues } from '../jobs/permissions.ts';
@@ -45,6 +48,7 @@ function listDescendants(
 /** Removes a job, the job with all its descendants, or its descendants that have not started. */
 export const remove = followedOperation({
   code: 8,
+  since: featureLevels.bullmq,
   input: { ...bullJobRefFields, atMs: count(), scope: enumeration('job', 'flow', 'unprocessed') },
   output: { code: integer },
   permission: ({ scope, ...ref }, states) => {
@@ -57,6 +61,10 @@ export const remove = followedOperation({
       needsQueues('manage', queues, needs.hiddenQueue),
     ]);
   },
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { scope, ...ref }) => {
     const root = getJob(draft, ref);
     if (root === undefined) return { code: codes.ok };

@@ -1,8 +1,11 @@
 import { count, flag, integer, optional, text } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { counterMax } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { refused, remedy } from '../contract/when-full.ts';
 import { checkCapacity, checkJobLimit } from '../jobs/add.ts';
 import { bullIdCodec, bullJobRefFields, bullOptionsCodec } from '../jobs/bull-fields.ts';
 import { getQueueSettings } from '../jobs/configure.ts';
@@ -123,6 +126,7 @@ function findFreeTime(
 /** Creates or redefines a scheduler, and replaces its job if that has not started. */
 export const schedule = followedOperation({
   code: 11,
+  since: featureLevels.bullmq,
   input: {
     ...refFields,
     atMs: timeCodec,
@@ -135,6 +139,10 @@ export const schedule = followedOperation({
   output: { code: integer, jobId: optional(bullIdCodec), delayMs: count() },
   permission: ({ queue }) =>
     needs.all([needs.queue('submit', queue), needs.queue('manage', queue)]),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, request) => {
     const { queue, id, atMs, templateOptions, job } = request;
     const { everyMs, offsetMs } = request.timing;
@@ -177,6 +185,7 @@ function addNextJob(
 /** Adds the next job for the worker that has started `startedId`, if that is the newest. */
 export const advance = followedOperation({
   code: 12,
+  since: featureLevels.bullmq,
   input: {
     ...refFields,
     atMs: timeCodec,
@@ -186,6 +195,10 @@ export const advance = followedOperation({
   },
   output: { jobId: optional(bullIdCodec) },
   permission: ({ queue }) => needs.queue('work', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, { startedId, nextAtMs, atMs, job, ...ref }) => {
     const scheduler = findScheduler(draft, ref);
     if (scheduler === undefined || startedId !== toScheduledJobId(ref.id, scheduler.nextAtMs))
@@ -202,6 +215,7 @@ export const advance = followedOperation({
 /** Adds the next job of an unattended scheduler. The leader evaluates the pattern. */
 export const resume = followedOperation({
   code: 13,
+  since: featureLevels.bullmq,
   input: {
     ...refFields,
     /** The time of the newest job that the leader knew. */
@@ -211,6 +225,10 @@ export const resume = followedOperation({
   },
   output: { jobId: optional(bullIdCodec) },
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, { lastAtMs, nextAtMs, ...ref }) => {
     const { unattended } = draft.get(bullmqSlot);
     const scheduler = unattended.has(toRefKey(ref)) ? findScheduler(draft, ref) : undefined;
@@ -230,9 +248,14 @@ export const resume = followedOperation({
 /** Removes a scheduler, and its job if that is still delayed. */
 export const unschedule = followedOperation({
   code: 14,
+  since: featureLevels.bullmq,
   input: bullJobRefFields,
   output: { wasThere: flag },
   permission: ({ queue }) => needs.queue('manage', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, ref) => {
     const scheduler = findScheduler(draft, ref);
     if (scheduler === undefined) return { wasThere: false };

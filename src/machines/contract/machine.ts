@@ -4,28 +4,42 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { MachineDefinition } from './definition.ts';
 import type { ApplyPoint, Draft, Slot, States } from './draft.ts';
 import type { Permission } from './permission.ts';
+import type { WhenFull } from './when-full.ts';
 
 /*
  * The contract that every state machine implements (keys, leases, journal, jobs and so on).
  * Machines are registered in `runtime/built-in.ts`. See docs/internals/architecture.md.
  */
 
-/** Defines a write operation. It must be deterministic: it may use only the draft and its input. */
+/**
+ * Defines a write operation. It must be deterministic: it may use only the draft and its input. No
+ * rule has a default, so that the author of an operation decides each one. A release pins them all.
+ */
 export type OperationRule<Input extends FieldCodecs, Output extends FieldCodecs> = {
   /** Identifies the operation in log entries. Must never change. */
   readonly code: number;
-  /** The feature level that introduced the operation. Defaults to the machine's level. */
-  readonly since?: number;
+  /** The feature level that introduced the operation. */
+  readonly since: number;
   /** The feature level that this input needs, if that can be higher than `since`. */
   inputLevel?(input: ValuesOf<Input>): number;
   readonly input: Input;
   readonly output: Output;
   /** The rights that the caller needs. Checked before proposing, and again during apply. */
   permission(input: ValuesOf<Input>, states: States): Permission;
+  /**
+   * Who may propose it. With `clientAlone`, the transaction aborts with `notAlone` if the branch has
+   * other operations. Use `leader` if it depends on the leader's clock, configuration or failure
+   * detection.
+   */
+  readonly proposedBy: 'client' | 'clientAlone' | 'leader';
   /** Whether `text` is added to the audit trail, with the caller's name. */
-  readonly isAudited?: boolean;
-  /** Whether the transaction aborts with `notAlone` if the branch has other operations. */
-  readonly isExclusive?: boolean;
+  readonly isAudited: boolean;
+  readonly whenFull: WhenFull<NoInfer<ValuesOf<Input>>>;
+  /**
+   * Estimated memory of a result that a session keeps for retries, beyond one object and the values
+   * that `Draft.addResultBytes` counted.
+   */
+  resultBytes(result: ValuesOf<Output>): number;
   /** Applies the operation. Throws `Aborted` to roll back the transaction. */
   apply(draft: Draft, operation: ValuesOf<Input>): ValuesOf<Output>;
   /** Formats the operation as a line of logs.txt. */

@@ -15,3 +15,9 @@ export function sumBytes<Item>(items: readonly Item[], weigh: (item: Item) => nu
   for (const item of items) bytes += weigh(item);
   return bytes;
 }
+
+/** Estimated bytes of the parts of a result that a session keeps for retries. */
+export const resultWeights = { object: 200, jobOutcome: 64, number: 8 } as const;
+
+/** The `resultBytes` rule of an operation whose result has a small, fixed size. */
+export const noResultBytes = (): number => 0;

@@ -6,8 +6,9 @@ import { staleEffectsReason } from '../contract/call-effects.ts';
 import { findDefinition, type MachineDefinition } from '../contract/definition.ts';
 import { Aborted, type Draft, reasonMaxBytes } from '../contract/draft.ts';
 import { derived, machine, noLeases, noTimers, operation, query } from '../contract/machine.ts';
-import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
+import { noResultBytes, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { maintenanceRemedy, refused, remedy } from '../contract/when-full.ts';
 import { hashValue } from './hash-value.ts';
 import { customLimits } from './limits.ts';
 import { applyPatch } from './patch.ts';
@@ -76,9 +77,15 @@ function runOnReplica(draft: Draft, record: ActiveMachine, call: Call): Outcome 
 /** Calls a command. `input` and `result` are JSON text. */
 const call = operation({
   code: 1,
+  since: featureLevels.customMachines,
   input: { machine: name, command: name, input, minVersion: optional(version) },
   output: { result: optional(text({ max: customLimits.commandResultBytes })) },
   permission: ({ machine }) => needs.machine('write', machine),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  // The text may take two bytes per character, of which the session counts one.
+  resultBytes: ({ result }) => result?.length ?? 0,
   apply: (draft, { machine, command, input, minVersion }) => {
     const record = requireActive(draft.get(customSlot), machine, minVersion);
     const { state, stamp, result } =
@@ -102,9 +109,14 @@ const formatActivation = (machine: string, version: number, isStart: boolean): s
  */
 const activate = operation({
   code: 2,
+  since: featureLevels.customMachines,
   input: { machine: name, version, fromRevision: optional(count()) },
   output: {},
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { machine, version, fromRevision }) => {
     draft.require(draft.level < featureLevels.customEffects, 'machineChanged');
     const record = draft.get(customSlot).records.get(machine);
@@ -133,6 +145,10 @@ const stage = operation({
   input: { position: count(), part: optional(patchPart) },
   output: {},
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { position, part }) => {
     const state = draft.get(customSlot);
     const staged = state.staged.slice(0, position).concat(part ?? []);
@@ -159,6 +175,10 @@ const install = operation({
   },
   output: {},
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { machine, version, fromStamp, toStamp, stagedCount, lastPart }) => {
     const { records, staged } = draft.get(customSlot);
     const record = records.get(machine);
@@ -178,9 +198,14 @@ const install = operation({
 /** Makes every replica hash the machine's state at the same log index. */
 const checkpoint = operation({
   code: 3,
+  since: featureLevels.customMachines,
   input: { machine: name },
   output: {},
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: maintenanceRemedy,
+  resultBytes: noResultBytes,
   apply: (draft, { machine }) => {
     saveWithCheckpoint(draft, requireActive(draft.get(customSlot), machine, undefined));
     return {};
@@ -191,9 +216,14 @@ const checkpoint = operation({
 /** Deletes a machine's state, after which servers no longer need its code. */
 const remove = operation({
   code: 4,
+  since: featureLevels.customMachines,
   input: { machine: name },
   output: {},
   permission: needs.admin,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: maintenanceRemedy,
+  resultBytes: noResultBytes,
   apply: (draft, { machine }) => {
     save(draft, { ...requireActive(draft.get(customSlot), machine, undefined), state: undefined });
     return {};

@@ -5,7 +5,9 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { refused } from '../contract/when-full.ts';
 import { keyCodec } from '../kv/item.ts';
 import { reattachKey } from '../kv/lease-index.ts';
 import { keyBytes } from '../kv/memory.ts';
@@ -43,7 +45,6 @@ export type ImportedKey = ValueOf<typeof importedKeyCodec>;
 export const importOperation = operation({
   code: 6,
   since: featureLevels.etcdImport,
-  isExclusive: true,
   input: { revision: counterCodec, keys: list(importedKeyCodec, { max: importedKeysMax }) },
   output: { revision: count() },
   // The revision and the history belong to all keys, not only to the imported ones.
@@ -52,6 +53,10 @@ export const importOperation = operation({
       needs.keyPrefix('write', ''),
       ...keys.filter(({ lease }) => lease !== 0).map(({ lease }) => needs.lease('write', lease)),
     ]),
+  proposedBy: 'clientAlone',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, { revision: sourceRevision, keys }) => {
     for (const imported of keys) {
       const { createRevision, modRevision } = imported;

@@ -1,7 +1,10 @@
 import { count } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { Aborted, type Draft, type States } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { refused, remedy } from '../contract/when-full.ts';
 import { currentRevision } from '../kv/change.ts';
 import { keysSlot, newestRevision, oldestRevision } from '../kv/state.ts';
 import {
@@ -57,9 +60,14 @@ export function requireLease(draft: Draft, id: EtcdLeaseId): number {
 /** Grants a lease under the chosen ID, or under a generated one if `id` is 0. */
 export const grantOperation = operation({
   code: 4,
+  since: featureLevels.etcdApi,
   input: { id: etcdLeaseIdCodec, ttlMs: ttlCodec },
   output: { id: etcdLeaseIdCodec, lease: count(), revision: count() },
   permission: () => needs.someKeyOrLock('write'),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, { id, ttlMs }) => {
     draft.require(resolveLease(draft.states, id) === undefined, 'leaseExists');
     const base = id === noLeaseId ? ensureLeaseBase(draft) : 0;
@@ -79,12 +87,17 @@ export const grantOperation = operation({
 /** Revokes one lease. Unlike `leases.revoke`, it aborts if the lease does not exist. */
 export const revokeOperation = operation({
   code: 5,
+  since: featureLevels.etcdApi,
   input: { id: etcdLeaseIdCodec },
   output: { revision: count() },
   permission: ({ id }, states) => {
     const lease = resolveLease(states, id);
     return needsLeases({ leases: lease === undefined ? [] : [lease] });
   },
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { id }) => {
     endLeases(draft, [requireLease(draft, id)]);
     return { revision: currentRevision(draft) };

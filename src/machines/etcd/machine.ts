@@ -3,7 +3,9 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { machine, noTimers, operation, persisted, persistedMap } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedy } from '../contract/when-full.ts';
 import { currentRevision } from '../kv/change.ts';
 import { appendRevision } from '../kv/history.ts';
 import { compactToRevision, keysSlot, newestRevision } from '../kv/state.ts';
@@ -22,9 +24,14 @@ const bytesPerEndpoint = 1200;
  */
 const publishOperation = operation({
   code: 1,
+  since: featureLevels.etcdApi,
   input: endpointFields,
   output: {},
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { member, address }) => {
     const state = draft.get(etcdSlot);
     draft.set(etcdSlot, { ...state, endpoints: state.endpoints.with(member, { member, address }) });
@@ -46,9 +53,14 @@ function leaveRevisionZero(draft: Draft): void {
  */
 const compactOperation = operation({
   code: 2,
+  since: featureLevels.etcdApi,
   input: { revision: count() },
   output: { revision: count() },
   permission: needs.admin,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { revision }) => {
     const { compacted = -1, endpoints, leaseBase } = draft.get(etcdSlot);
     const keys = draft.get(keysSlot);

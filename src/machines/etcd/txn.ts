@@ -1,9 +1,12 @@
 import { endOfKey } from '../../common/codec/byte-string.ts';
 import { count, list } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft, type States } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { resultWeights } from '../contract/memory-estimate.ts';
 import { needs, type Permission } from '../contract/permission.ts';
+import { remedyIf } from '../contract/when-full.ts';
 import { currentRevision, deleteKeys, scannedKeysMax, writeKey } from '../kv/change.ts';
 import { scanRange } from '../kv/operations.ts';
 import { needsRangeRead, needsRangeWrite, withLease } from '../kv/permissions.ts';
@@ -51,9 +54,17 @@ const noEntries: readonly KeyEntry[] = [];
  */
 export const txnOperation = operation({
   code: 3,
+  since: featureLevels.etcdApi,
   input: { call: count(), steps: stepsCodec },
   output: { revision: count(), deleted: count(), branches: list(count(), { max: stepsMax + 1 }) },
   permission: ({ steps }, states) => needsSteps(states, steps),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyIf(
+    ({ steps }: { readonly steps: readonly Step[] }, level) =>
+      level >= featureLevels.maintenanceRemedies && steps.every(({ kind }) => kind !== 'put'),
+  ),
+  resultBytes: ({ branches }) => branches.length * resultWeights.number,
   apply: (draft, { call, steps }) => {
     const outcome = runSteps(draft, steps);
     draft.observer?.(call, outcome);

@@ -9,9 +9,12 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { resultWeights } from '../contract/memory-estimate.ts';
+import { refused } from '../contract/when-full.ts';
 import { getQueueSettings, mergeRules } from './configure.ts';
 import {
   defaultPriority,
@@ -79,9 +82,14 @@ const addResultCodec = fields({ number: count(), state: jobStateCodec, isDuplica
 /** Adds a batch of jobs atomically. */
 export const addJobsOperation = operation({
   code: 1,
+  since: featureLevels.jobs,
   input: { jobs: list(newJobCodec, { max: jobsPerAddMax }) },
   output: { jobs: list(addResultCodec, { max: jobsPerAddMax }) },
   permission: ({ jobs }, states) => needsSubmit(jobs, states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: ({ jobs }) => jobs.length * resultWeights.jobOutcome,
   apply: (draft, { jobs }) => ({
     jobs: jobs.map((spec, index) => addUnlessDuplicate(draft, spec, index)),
   }),

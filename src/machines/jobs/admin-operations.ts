@@ -1,9 +1,12 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation, query } from '../contract/machine.ts';
+import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { isTerminal, type JobRecord, jobIdCodec, jobStateCodec, queueNameCodec } from './job.ts';
 import type { JobTable } from './job-table.ts';
 import { cancelJob, makeReady, removeJob, retryJob } from './lifecycle.ts';
@@ -54,9 +57,14 @@ const outcomeCodec = fields({
 /** Applies an admin action to the given jobs. Each job succeeds or fails independently. */
 export const manageJobs = operation({
   code: 4,
+  since: featureLevels.jobs,
   input: { action: adminActionCodec, ids: list(jobIdCodec, { max: jobsPerActionMax }) },
   output: { outcomes: list(outcomeCodec, { max: jobsPerActionMax }) },
   permission: ({ ids }, states) => needsJobs('manage', ids, states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: ({ outcomes }) => outcomes.length * resultWeights.jobOutcome,
   apply: (draft, { action, ids }) => ({
     outcomes: ids.map(id => applyAction(draft, action, id)),
   }),
@@ -109,9 +117,14 @@ export function selectJobs(
 /** Applies an admin action to one page of matching jobs. Repeat from `next` to cover them all. */
 export const manageMatchingJobs = operation({
   code: 5,
+  since: featureLevels.jobs,
   input: { action: adminActionCodec, ...selector },
   output: { count: count(), next: optional(jobCursorCodec) },
   permission: ({ queue }) => needs.queue('manage', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { action, ...selector }) => {
     const state = draft.get(jobsSlot);
     const { jobs, next } = selectJobs(state, selector, draft.at.wallMs);

@@ -1,10 +1,14 @@
 import { enumeration, fields, list } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { getGroupLimit } from './groups.ts';
 import { defaultRetryRules, type JobRules, queueNameCodec, type RuleOverrides } from './job.ts';
+import { getSettingsQuotaFactor } from './quota-rules.ts';
 import { type QueueSettings, settingsFields } from './settings.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
@@ -30,6 +34,7 @@ export const getQueueSettings = (
 /** Updates the given queue settings, and resets those listed in `unset` to their defaults. */
 export const configureQueue = operation({
   code: 7,
+  since: featureLevels.jobs,
   input: {
     queue: queueNameCodec,
     settings: fields(settingsFields),
@@ -37,6 +42,10 @@ export const configureQueue = operation({
   },
   output: { settings: fields(settingsFields) },
   permission: ({ queue }) => needs.queue('manage', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: { ...remedyWithReserve, quotaFactor: getSettingsQuotaFactor },
+  resultBytes: noResultBytes,
   apply: (draft, { queue, settings: updates, unset }) => {
     const state = draft.get(jobsSlot);
     const existingConfig = state.configured.get(queue);

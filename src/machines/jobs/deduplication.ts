@@ -4,7 +4,9 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { refused, remedyWithReserve } from '../contract/when-full.ts';
 import {
   addJob,
   addUnlessDuplicate,
@@ -44,6 +46,10 @@ export const addDeduplicated = operation({
   input: { jobs: list(fields(deduplicatedJobFields), { max: jobsPerAddMax }) },
   output: { jobs: list(resultCodec, { max: jobsPerAddMax }) },
   permission: ({ jobs }, states) => needsSubmit(jobs, states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: ({ jobs }) => jobs.length * resultWeights.jobOutcome,
   apply: (draft, { jobs }) => ({
     jobs: jobs.map(({ deduplication, ...spec }, index) =>
       deduplication === undefined
@@ -115,6 +121,10 @@ export const releaseDeduplication = operation({
   input: { queue: queueNameCodec, id: deduplicationId },
   output: { wasHeld: flag },
   permission: ({ queue }) => needs.queue('manage', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { queue, id }) => {
     const key = findKey(draft, queue, id);
     if (key !== undefined) releaseDeduplicationKey(draft, key);

@@ -3,7 +3,9 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { jobCursorCodec, jobsPerActionMax, selectJobs, selector } from './admin-operations.ts';
 import { getJobId, type JobRecord, jobIdCodec } from './job.ts';
 import { dropIdleGroup, removeJob } from './lifecycle.ts';
@@ -28,6 +30,10 @@ export const deleteJob = operation({
   input: { id: jobIdCodec },
   output: { type: enumeration('deleted', 'claimed', 'hasDependents', 'notFound') },
   permission: ({ id }, states) => needsJobs('manage', [id], states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { id }) => {
     const job = draft.get(jobsSlot).table.find(id);
     return { type: job === undefined ? ('notFound' as const) : tryDelete(draft, job) };
@@ -45,6 +51,10 @@ export const clean = operation({
   input: { ...selector, limit: count({ min: 1, max: jobsPerActionMax }) },
   output: { ids: list(jobIdCodec, { max: jobsPerActionMax }), next: optional(jobCursorCodec) },
   permission: ({ queue }) => needs.queue('manage', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: ({ ids }) => sumBytes(ids, stringBytes),
   apply: (draft, { limit, ...selection }) => {
     const { jobs, next } = selectJobs(draft.get(jobsSlot), selection, draft.at.wallMs);
     const ids: string[] = [];

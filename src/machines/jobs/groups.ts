@@ -3,11 +3,14 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation, query } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedyWithReserve } from '../contract/when-full.ts';
 import { type GroupRules, groupRuleFields } from './group-rules.ts';
 import { type JobRecord, queueNameCodec, toQueueKey } from './job.ts';
 import { needsQueues } from './permissions.ts';
 import type { GroupLimit } from './queue-index.ts';
+import { getSettingsQuotaFactor } from './quota-rules.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
 export const getGroupRules = ({ groupRules }: JobsState, queue: string): GroupRules | undefined =>
@@ -30,6 +33,10 @@ export const configureGroups = operation({
   },
   output: groupRuleFields,
   permission: ({ queue }) => needs.queue('manage', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: { ...remedyWithReserve, quotaFactor: getSettingsQuotaFactor },
+  resultBytes: noResultBytes,
   apply: (draft, { queue, removesRate, ...updates }) => {
     const state = draft.get(jobsSlot);
     const before = describeRules(state, queue);

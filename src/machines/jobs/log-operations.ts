@@ -2,6 +2,8 @@ import { count, enumeration, fields, list, optional } from '../../common/codec/c
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { operation, query } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
+import { refused } from '../contract/when-full.ts';
 import { jobIdCodec } from './job.ts';
 import { appendLines, logLineCodec, logMaxLines, logText } from './job-log.ts';
 import { needsJobs } from './permissions.ts';
@@ -21,6 +23,10 @@ export const appendLog = operation({
     total: count(),
   },
   permission: ({ id }, states) => needsJobs('work', [id], states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: { ...refused, recordRoom: 'reserve' },
+  resultBytes: noResultBytes,
   apply: (draft, { id, token, lines }) => {
     const state = draft.get(jobsSlot);
     const job = state.table.find(id);

@@ -1,7 +1,9 @@
 import { count } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { machine, noLeases, operation, persistedValue } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { maintenanceRemedy } from '../contract/when-full.ts';
 import { addJobsOperation } from './add.ts';
 import { countMatchingJobs, manageJobs, manageMatchingJobs } from './admin-operations.ts';
 import { configureQueue } from './configure.ts';
@@ -42,9 +44,14 @@ import {
 /** Sets the total size limit for jobs. The leader proposes the value from its configuration. */
 const setSizeLimit = operation({
   code: 6,
+  since: featureLevels.jobs,
   input: { bytesMax: count() },
   output: {},
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: maintenanceRemedy,
+  resultBytes: noResultBytes,
   apply: (draft, { bytesMax }) => {
     draft.set(jobsSlot, { ...draft.get(jobsSlot), bytesMax });
     return {};

@@ -16,6 +16,8 @@ import { quoteToken } from '../../common/tokenize.ts';
 import { mebibyte } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { condition, operation, query } from '../contract/machine.ts';
+import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
+import { remedy } from '../contract/when-full.ts';
 import { failIfDeferred, promoteDueJobs } from './bull-lifecycle.ts';
 import { getClaimCapacity, getQueueSettings } from './configure.ts';
 import { getGroupLimit } from './groups.ts';
@@ -45,6 +47,7 @@ import {
 import { jobsPerClaimMax } from './limits.ts';
 import { errorDetailsCodec } from './notes.ts';
 import { needsClaims, needsJobs } from './permissions.ts';
+import { getOutputQuotaFactor } from './quota-rules.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
 export const queuesPerClaimMax = 100;
@@ -71,12 +74,17 @@ export type ClaimRequest = ValueOf<typeof claimRequestCodec>;
 /** Assigns ready jobs to claim requests (`takers`), in request order. */
 export const claimOperation = operation({
   code: 2,
+  since: featureLevels.jobs,
   input: {
     /** The claim requests. */
     takers: list(claimRequestCodec, { max: jobsPerClaimMax }),
   },
   output: { tokens: list(count(), { max: jobsPerClaimMax }) },
   permission: ({ takers: claimRequests }, states) => needsClaims(claimRequests, states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { takers: requests }) => {
     const { table } = draft.get(jobsSlot);
     const tokens: number[] = [];
@@ -170,6 +178,7 @@ type Outcome = ValueOf<typeof outcomeCodec>;
  */
 export const settleOperation = operation({
   code: 3,
+  since: featureLevels.jobs,
   input: {
     /** The settle requests: completions, failures, releases and renewals. */
     words: list(settleRequestCodec, { max: jobsPerClaimMax }),
@@ -185,11 +194,27 @@ export const settleOperation = operation({
       settleRequests.map(({ id }) => id),
       states,
     ),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: {
+    ...remedy,
+    quotaFactor: ({ words }) => getOutputQuotaFactor(Math.max(0, ...words.map(measureOutput))),
+    // Fencing tokens deduplicate the reports.
+    recordRoom: 'spare',
+  },
+  resultBytes: ({ outcomes }) => outcomes.length * resultWeights.jobOutcome,
   apply: (draft, { words: requests }) => ({
     outcomes: requests.map(request => settleJob(draft, request)),
   }),
   text: ({ words: requests }) => `JOBS ${requests.map(formatSettleRequest).join(' ')}`,
 });
+
+type JobOutput = { readonly id: string } & {
+  readonly [Field in 'result' | 'error' | 'progress' | 'details']?: string | undefined;
+};
+
+const measureOutput = ({ result, error, progress, details = '' }: JobOutput): number =>
+  (result ?? error ?? progress ?? '').length + details.length;
 
 const formatSettleRequest = ({ type, id, token }: SettleRequest): string =>
   `${type.toUpperCase()} ${quoteToken(id)} ${token}`;
@@ -254,9 +279,18 @@ export const claimHeldCondition = condition({
 /** Completes a job or aborts the transaction, so its other writes take effect exactly once. */
 export const finishOperation = operation({
   code: 8,
+  since: featureLevels.jobs,
   input: { ...claimRefFields, result },
   output: {},
   permission: ({ id }, states) => needsJobs('work', [id], states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: {
+    ...remedy,
+    quotaFactor: input => getOutputQuotaFactor(measureOutput(input)),
+    recordRoom: 'reserveForAll',
+  },
+  resultBytes: noResultBytes,
   apply: (draft, { id, token, result }) => {
     const job = draft.get(jobsSlot).table.find(id);
     if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');

@@ -22,7 +22,9 @@ import {
   persistedValue,
   query,
 } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { refused, remedy, unlimitedQuota } from '../contract/when-full.ts';
 import { type BatchIdHash, BatchTable } from './batch-table.ts';
 import { extendChecksum, initialChecksum } from './checksum.ts';
 import { PositionTable } from './position-table.ts';
@@ -68,9 +70,18 @@ const batchId = identifier({ max: batchIdMaxBytes });
 /** Appends a JSON array of objects to the journal, exactly as submitted. */
 const appendOperation = operation({
   code: 1,
+  since: featureLevels.initial,
   input: { batchId, count: count({ min: 1 }), data: bytes() },
   output: { batchId, first: count(), last: count() },
   permission: needs.writeJournal,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: {
+    ...refused,
+    // The journal is on disk. Memory holds only a table of bounded size.
+    quotaFactor: () => unlimitedQuota,
+  },
+  resultBytes: noResultBytes,
   apply: (draft, { batchId, count, data }) => {
     const state = draft.get(journalSlot);
     const batch = { batchId, first: state.lastSeq + 1, last: state.lastSeq + count };
@@ -103,7 +114,10 @@ const trimOperation = operation({
   input: { before: count({ min: 1 }) },
   output: { trimmedCount: count(), firstKept: count(), lastSeq: count() },
   permission: needs.admin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { before }) => {
     const state = draft.get(journalSlot);
     const { firstSeq, lastSeq } = state;

@@ -1,9 +1,12 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { count, flag, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { condition, operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { refused, remedyWithReserve } from '../contract/when-full.ts';
 import {
   dropPrivateLeases,
   getLease,
@@ -37,6 +40,7 @@ type LeaseRequest = { readonly ttlMs: number | undefined; readonly lease: number
 
 export const acquireLock = operation({
   code: 7,
+  since: featureLevels.initial,
   input: {
     lock: nameCodec,
     holder: nameCodec,
@@ -63,6 +67,10 @@ export const acquireLock = operation({
     ttlMs: remainingTtlCodec,
   },
   permission: ({ lock, lease }) => withLease(needs.lock('write', lock), lease),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, { lock, holder, waits, ...leaseRequest }) => {
     draft.require(
       (leaseRequest.ttlMs === undefined) !== (leaseRequest.lease === undefined),
@@ -193,9 +201,14 @@ function requireLockHeld(draft: Draft, lock: string, fencingToken: number): KeyR
 
 export const renewLock = operation({
   code: 8,
+  since: featureLevels.initial,
   input: { lock: nameCodec, token, ttlMs: ttlCodec },
   output: { revision, token, lease: count(), ttlMs: remainingTtlCodec },
   permission: ({ lock }) => needs.lock('write', lock),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { lock, token, ttlMs }) => {
     const { lease } = requireLockHeld(draft, lock, token);
     // A shared lease keeps its TTL, because other keys may be attached to it.
@@ -207,9 +220,14 @@ export const renewLock = operation({
 
 export const releaseLock = operation({
   code: 9,
+  since: featureLevels.initial,
   input: { lock: nameCodec, token },
   output: { revision },
   permission: ({ lock }) => needs.lock('write', lock),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { lock, token }) => {
     const record = requireLockHeld(draft, lock, token);
     deleteKeys(draft, [[lockKey(lock), record]]);
@@ -223,6 +241,7 @@ export const releaseLock = operation({
 /** Removes a waiter from a lock's wait queue. */
 export const leaveWaitQueue = operation({
   code: 10,
+  since: featureLevels.initial,
   input: { lock: nameCodec, ticket: count() },
   output: {
     revision,
@@ -230,6 +249,10 @@ export const leaveWaitQueue = operation({
     hasLeft: flag,
   },
   permission: ({ lock }) => needs.lock('write', lock),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { lock, ticket }) => {
     const key = waiterKey(lock, ticket);
     const waiter = draft.get(keysSlot).keys.get(key);
@@ -245,9 +268,14 @@ export const leaveWaitQueue = operation({
 /** Aborts the transaction unless the lock is held under this token. */
 export const guardLock = operation({
   code: 11,
+  since: featureLevels.initial,
   input: { lock: nameCodec, token },
   output: { revision },
   permission: ({ lock }) => needs.lock('read', lock),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { lock, token }) => {
     requireLockHeld(draft, lock, token);
     return { revision: currentRevision(draft) };

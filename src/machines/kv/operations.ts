@@ -1,8 +1,11 @@
 import { type ByteString, endOfKey } from '../../common/codec/byte-string.ts';
 import { byteString, count, flag, integer, list, optional } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes, resultWeights, stringBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { maintenanceRemedy, refused, remedy, remedyWithReserve } from '../contract/when-full.ts';
 import {
   dropPrivateLeases,
   getLease,
@@ -50,6 +53,7 @@ const revisionFields = { revision: revisionCodec };
 
 export const putKey = operation({
   code: 1,
+  since: featureLevels.initial,
   input: {
     key: keyCodec,
     value: byteString(),
@@ -63,6 +67,10 @@ export const putKey = operation({
   output: { ...revisionFields, item: itemCodec, previous: optional(itemCodec) },
   permission: ({ key, lease, wantsPrevious }) =>
     withLease(needsRangeWrite({ start: key, end: endOfKey(key) }, wantsPrevious), lease),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: ({ item }) => item.key.length + stringBytes(item.type),
   apply: (draft, { key, value, type, ttlMs, lease, wantsPrevious }) => {
     requireUserKey(draft, key);
     const previousRecord = draft.get(keysSlot).keys.get(key);
@@ -108,9 +116,14 @@ function resolveLease(
 
 export const deleteRange = operation({
   code: 2,
+  since: featureLevels.initial,
   input: { start: rangeBoundCodec, end: rangeBoundCodec, wantsPrevious: flag },
   output: { ...revisionFields, deleted: count(), previous: list(itemCodec) },
   permission: input => needsRangeWrite(input, input.wantsPrevious),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: ({ previous }) => previous.length * resultWeights.object,
   apply: (draft, { wantsPrevious, ...bounds }) => {
     const range = toKeyRange(bounds);
     requireUserKey(draft, range.start);
@@ -156,6 +169,7 @@ function toResultItem(draft: Draft, [key, record]: KeyEntry, withValue: boolean)
 
 export const range = operation({
   code: 3,
+  since: featureLevels.initial,
   input: {
     start: rangeBoundCodec,
     end: rangeBoundCodec,
@@ -164,6 +178,10 @@ export const range = operation({
   },
   output: { ...revisionFields, count: count(), items: list(itemCodec) },
   permission: needsRangeRead,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: ({ items }) => items.length * resultWeights.object,
   apply: (draft, { limit, withValues, ...bounds }) => {
     const state = draft.get(keysSlot);
     const keyRange = toKeyRange(bounds);
@@ -184,9 +202,14 @@ const integerPattern = /^-?\d{1,19}$/;
 /** Increments a decimal 64-bit integer. An absent key counts as 0. The key keeps its lease. */
 export const incrementKey = operation({
   code: 4,
+  since: featureLevels.initial,
   input: { key: keyCodec, by: integer },
   output: { ...revisionFields, item: itemCodec },
   permission: ({ key }) => needs.all([needsKey('write', key), needsKey('read', key)]),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: ({ item }) => item.key.length + stringBytes(item.type),
   apply: (draft, { key, by: delta }) => {
     requireUserKey(draft, key);
     const previousRecord = draft.get(keysSlot).keys.get(key);
@@ -207,10 +230,14 @@ const historyBoundsFields = { ...revisionFields, oldest: revisionCodec };
 /** Compacts the key history, so that `revision` becomes the oldest readable revision. */
 export const compactKeyHistory = operation({
   code: 5,
+  since: featureLevels.initial,
   input: { revision: revisionCodec },
   output: historyBoundsFields,
   permission: needs.admin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { revision }) => {
     const state = draft.get(keysSlot);
     if (revision > newestRevision(state)) throw new Aborted('futureRevision');
@@ -230,6 +257,7 @@ const getHistoryBounds = (
 /** Sets the history retention limits. */
 export const limit = operation({
   code: 6,
+  since: featureLevels.initial,
   input: {
     /** The maximum number of revisions to retain. */
     setsMax: count({ min: 1 }),
@@ -238,6 +266,10 @@ export const limit = operation({
   },
   output: historyBoundsFields,
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: maintenanceRemedy,
+  resultBytes: noResultBytes,
   apply: (draft, limits) => {
     draft.set(keysSlot, enforceHistoryLimits({ ...draft.get(keysSlot), limits }));
     return getHistoryBounds(draft);

@@ -11,7 +11,9 @@ import {
   persisted,
   query,
 } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { maintenanceRemedy, refused, remedy, remedyWithReserve } from '../contract/when-full.ts';
 import { aliasSection, bytesPerAlias, etcdLeaseIdCodec, restoreAliases } from './aliases.ts';
 import {
   checkpointLeases,
@@ -38,9 +40,14 @@ const leaseIdsCodec = list(count(), { max: leasesPerOperationMax });
 
 const grantOperation = operation({
   code: 1,
+  since: featureLevels.initial,
   input: { ttlMs: ttlCodec },
   output: { lease: count(), ttlMs: ttlCodec },
   permission: () => needs.someKeyOrLock('write'),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, { ttlMs }) => ({
     lease: grantLease(draft, { ttlMs, isPrivate: false }),
     ttlMs,
@@ -51,9 +58,14 @@ const grantOperation = operation({
 /** Revokes leases at a client's request. Leases that have already ended are ignored. */
 const revokeOperation = operation({
   code: 2,
+  since: featureLevels.initial,
   input: { leases: leaseIdsCodec },
   output: { ended: count() },
   permission: needsLeases,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { leases }) => ({ ended: endLeases(draft, leases) }),
   text: ({ leases }) => `REVOKE ${leases.join(' ')}`,
 });
@@ -64,11 +76,16 @@ const revokeOperation = operation({
  */
 const expireOperation = operation({
   code: 3,
+  since: featureLevels.initial,
   input: {
     leases: list(fields({ lease: count(), renewals: count() }), { max: leasesPerOperationMax }),
   },
   output: { ended: count() },
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { leases }) => {
     const expiredLeases = leases.filter(
       ({ lease, renewals }) => getLease(draft, lease)?.renewals === renewals,
@@ -90,6 +107,10 @@ const checkpointOperation = operation({
   input: { keptAlive: leaseIdsCodec },
   output: {},
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: maintenanceRemedy,
+  resultBytes: noResultBytes,
   apply: (draft, { keptAlive }) => {
     checkpointLeases(draft, keptAlive);
     return {};

@@ -1,8 +1,7 @@
-import { isAuthOperation } from '../auth/state.ts';
 import { type IdempotencyKeys, isIdempotencyTableFull } from './idempotency-keys.ts';
 import { measureShare } from './idempotency-shares.ts';
 import type { Operation } from './registry.ts';
-import type { Transaction } from './transaction.ts';
+import { getOperationRule, type Transaction } from './transaction.ts';
 
 /* Decides which writes get a new record in the idempotency table, from feature level 9 on. */
 
@@ -29,35 +28,13 @@ const reserveFactor = 1.25;
 /** Job reports are safe to repeat, so they get a record only below this share of the limit. */
 const spareShare = 1 / 2;
 
-const reserveOperations: ReadonlySet<Operation['op']> = new Set([
-  'bullmq.extend',
-  'bullmq.move',
-  'bullmq.remove',
-  'bullmq.steerMany',
-  'jobs.clean',
-  'jobs.configure',
-  'jobs.configureGroups',
-  'jobs.delete',
-  'jobs.log',
-  'jobs.releaseDeduplication',
-  'jobs.steer',
-  'jobs.steerMany',
-  'keys.compact',
-  'keys.delete',
-  'keys.guard',
-  'keys.leave',
-  'keys.release',
-  'keys.renew',
-  'leases.revoke',
-  'schedules.remove',
-  'services.remove',
-  'services.removeVolumes',
-  'services.removeWithVolumes',
-] as const);
+const getRecordRoom = (operation: Operation) => getOperationRule(operation).whenFull.recordRoom;
 
 /** Whether the transaction only reports on claimed jobs, which their fencing tokens deduplicate. */
 export const isJobReport = ({ success, failure }: Transaction): boolean =>
-  failure.length === 0 && success.length === 1 && success[0]?.op === 'jobs.settle';
+  failure.length === 0 &&
+  success.length === 1 &&
+  success.every(operation => getRecordRoom(operation) === 'spare');
 
 /** Whether the table has room for the write's record. */
 export function hasRoomForRecord(
@@ -76,8 +53,8 @@ export function hasRoomForRecord(
 
 /** Whether the transaction finishes work or only frees resources. */
 export const mayUseReserve = ({ success, failure }: Transaction): boolean =>
-  success.some(({ op }) => op === 'jobs.finish') ||
+  success.some(operation => getRecordRoom(operation) === 'reserveForAll') ||
   (success.length > 0 && success.every(isReserveOperation) && failure.every(isReserveOperation));
 
 const isReserveOperation = (operation: Operation): boolean =>
-  reserveOperations.has(operation.op) || isAuthOperation(operation);
+  getRecordRoom(operation) === 'reserve' || getRecordRoom(operation) === 'reserveForAll';

@@ -83,6 +83,11 @@ function getRule<Rule>(rules: ReadonlyMap<string, Rule>, name: string): Rule {
   return rule;
 }
 
+/** Returns the declaration of an operation, or of the operation that produced a result. */
+export const getOperationRule = ({
+  op,
+}: Pick<Operation, 'op'>): OperationRule<FieldCodecs, FieldCodecs> => getRule(operationRules, op);
+
 const toVariants = <Rule extends { readonly number: number }>(
   rules: ReadonlyMap<string, Rule>,
   getCodecs: (rule: Rule) => FieldCodecs,
@@ -134,7 +139,7 @@ export function requiredFeatureLevel({ compare, success, failure }: Transaction)
   for (const { on } of compare as readonly { readonly on: string }[])
     level = Math.max(level, getRule(conditionRules, on).since);
   for (const operation of [...success, ...failure]) {
-    const { since, inputLevel } = getRule(operationRules, operation.op);
+    const { since, inputLevel } = getOperationRule(operation);
     level = Math.max(level, since, inputLevel?.(operation) ?? 0);
   }
   return level;
@@ -142,16 +147,12 @@ export function requiredFeatureLevel({ compare, success, failure }: Transaction)
 
 /** Formats an operation as a line of logs.txt. */
 export const formatOperation = (operation: Operation): string =>
-  getRule(operationRules, operation.op).text(operation);
+  getOperationRule(operation).text(operation);
 
-export const isAudited = ({ op }: Operation): boolean =>
-  getRule(operationRules, op).isAudited ?? false;
-
-export const isExclusive = ({ op }: Operation): boolean =>
-  getRule(operationRules, op).isExclusive ?? false;
+export const isAudited = (operation: Operation): boolean => getOperationRule(operation).isAudited;
 
 export const operationPermission = (states: States, operation: Operation): Permission =>
-  getRule(operationRules, operation.op).permission(operation, states);
+  getOperationRule(operation).permission(operation, states);
 
 /**
  * Returns the permission that a transaction requires. It covers both branches, because the branch
@@ -190,7 +191,8 @@ export function transact(
     draft.succeeded = compare.length === 0 || conditionsHold(draft, compare);
     const results = (draft.succeeded ? success : failure).map((operation, index, branch) => {
       operationIndex = index;
-      if (branch.length > 1) draft.require(!isExclusive(operation), 'notAlone');
+      if (branch.length > 1)
+        draft.require(getOperationRule(operation).proposedBy !== 'clientAlone', 'notAlone');
       hooks?.before(draft, operation, index);
       const result = applyOperation(draft, operation);
       hooks?.after(draft, operation, result);
@@ -214,10 +216,7 @@ export const conditionsHold = (draft: Draft, conditions: readonly Condition[]): 
  * Applies an operation. Its result is a fresh object, so `op` is added in place to avoid a copy.
  */
 function applyOperation(draft: Draft, operation: Operation): OperationResult {
-  const result: Record<string, unknown> = getRule(operationRules, operation.op).apply(
-    draft,
-    operation,
-  );
+  const result: Record<string, unknown> = getOperationRule(operation).apply(draft, operation);
   result['op'] = operation.op;
   return result as OperationResult;
 }

@@ -4,7 +4,9 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft, Slot, States } from '../contract/draft.ts';
 import { machine, noLeases, noTimers, operation, persisted, query } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { type Action, needs, type Permission } from '../contract/permission.ts';
+import { refused, remedyWithReserve } from '../contract/when-full.ts';
 import { addJob } from '../jobs/add.ts';
 import { isTerminal, queueNameCodec } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
@@ -41,6 +43,7 @@ const needsSchedule = (action: Action<'queues'>, id: string, states: States): Pe
 
 const putSchedule = operation({
   code: 1,
+  since: featureLevels.jobs,
   input: { id: scheduleIdCodec, ...scheduleFields },
   output: { isNew: flag },
   permission: ({ id, queue }, states) =>
@@ -49,6 +52,10 @@ const putSchedule = operation({
       needs.queue('manage', queue),
       needsSchedule('manage', id, states),
     ]),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, input) => {
     const { id, timing, queue, type, group, payload, priority } = input;
     const { ttlMs, rules, missed, overlap } = input;
@@ -89,9 +96,14 @@ const isSameRecurrence = (a: Recurrence, b: Recurrence): boolean =>
 
 const removeSchedule = operation({
   code: 2,
+  since: featureLevels.jobs,
   input: { id: scheduleIdCodec },
   output: { wasThere: flag },
   permission: ({ id }, states) => needsSchedule('manage', id, states),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { id }) => {
     const { schedules } = draft.get(schedulesSlot);
     draft.set(schedulesSlot, { schedules: schedules.without(id) });
@@ -106,6 +118,7 @@ const removeSchedule = operation({
  */
 const fire = operation({
   code: 3,
+  since: featureLevels.jobs,
   input: {
     id: scheduleIdCodec,
     /** The times of the occurrences to run. */
@@ -115,6 +128,10 @@ const fire = operation({
   },
   output: { jobs: count() },
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: refused,
+  resultBytes: noResultBytes,
   apply: (draft, { id, slotsMs: occurrencesMs, throughMs: processedThroughMs }) => {
     const { schedules } = draft.get(schedulesSlot);
     const existingSchedule = schedules.get(id);

@@ -3,7 +3,9 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedy } from '../contract/when-full.ts';
 import { allowListFields } from './allow-lists.ts';
 import { requester } from './deploy.ts';
 import { servicesSlot } from './state.ts';
@@ -29,7 +31,10 @@ const exec = operation({
   },
   output: {},
   permission: needs.execInServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { deployment, service, instance: id, epoch }) => {
     const instance = draft.get(servicesSlot).instances.get(id);
     // The caller supplies the names, and must not be able to falsify the audit record.
@@ -49,6 +54,10 @@ const publishAllowList = operation({
   input: allowListFields,
   output: {},
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { node, allow }) => {
     const state = draft.get(servicesSlot);
     let { allowLists } = state;

@@ -8,10 +8,13 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { refused, remedy, remedyWithReserve, unlimitedQuota } from '../contract/when-full.ts';
 import { requireIndependent } from './dependencies.ts';
 import type { Fleet } from './fleet.ts';
 import { isTerminating, messageMaxBytes } from './instance.ts';
@@ -159,11 +162,15 @@ const isSamePlan = (plan: Plan, other: Plan): boolean =>
 
 export const deploy = operation({
   code: 1,
+  since: featureLevels.services,
   inputLevel: ({ units }) => Math.max(getPortsLevel(units), getSpecLevel(units)),
   input: deploymentSpecFields,
   output: { isChanged: flag, placed: placementsCodec },
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: refused,
+  resultBytes: ({ placed }) => placed.length * resultWeights.object,
   apply: (draft, input) => ({
     isChanged: changeFleet(draft, fleet => applyDeployment(fleet, input, draft.level)),
     placed: listPlacements(draft, input.name),
@@ -175,10 +182,14 @@ export const deploy = operation({
 /** Removes a deployment and stops its instances. */
 export const removeDeployment = operation({
   code: 2,
+  since: featureLevels.services,
   input: { name: serviceNameCodec, by: requester },
   output: { wasThere: flag },
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name }) => {
     const didExist = draft.get(servicesSlot).deployments.has(name);
     if (didExist) {
@@ -244,6 +255,7 @@ function changeUnits(
 
 const scaleOperation = operation({
   code: 3,
+  since: featureLevels.services,
   input: {
     name: serviceNameCodec,
     service: serviceNameCodec,
@@ -252,7 +264,17 @@ const scaleOperation = operation({
   },
   output: { placed: placementsCodec },
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: {
+    ...remedy,
+    // Scaling down grows the state at first: it keeps the previous plan for a rollback.
+    quotaFactor: (_, draft) =>
+      draft.get(servicesSlot).instances.size > draft.before(servicesSlot).instances.size
+        ? 1
+        : unlimitedQuota,
+  },
+  resultBytes: ({ placed }) => placed.length * resultWeights.object,
   apply: (draft, input) => {
     const { replicas } = input;
     changeUnits(draft, input, (_, { unit, version }) => ({
@@ -268,10 +290,14 @@ const scaleOperation = operation({
 /** Performs a rolling restart by assigning a new version, which replaces the instances. */
 const restartOperation = operation({
   code: 4,
+  since: featureLevels.services,
   input: { name: serviceNameCodec, service: optional(serviceNameCodec), by: requester },
   output: {},
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, input) => {
     changeUnits(draft, input, (fleet, { unit }) => ({ unit, version: fleet.nextToken() }));
     return {};
@@ -283,10 +309,14 @@ const restartOperation = operation({
 /** Swaps the current and previous plans, so a second rollback undoes the first. */
 const rollBack = operation({
   code: 5,
+  since: featureLevels.services,
   input: { name: serviceNameCodec, by: requester },
   output: { placed: placementsCodec },
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: refused,
+  resultBytes: ({ placed }) => placed.length * resultWeights.object,
   apply: (draft, { name, by: requestedBy }) => {
     changeFleet(draft, fleet => {
       const { before: previousPlan } = requireDeployment(fleet, name);

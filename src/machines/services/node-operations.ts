@@ -12,7 +12,9 @@ import { quoteToken } from '../../common/tokenize.ts';
 import { dayMs } from '../../common/units.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { remedy } from '../contract/when-full.ts';
 import { requester } from './deploy.ts';
 import { releaseFromLostNodes, trackUnreachable } from './fencing.ts';
 import type { Fleet } from './fleet.ts';
@@ -50,6 +52,7 @@ function requireMovable(fleet: Fleet, instance: Instance, to: string | undefined
 /** Moves an instance to the node `to`, or else to the best other node. */
 const moveInstance = operation({
   code: 6,
+  since: featureLevels.services,
   input: {
     /** If set, the instance must belong to this deployment. */
     deployment: optional(serviceNameCodec),
@@ -59,7 +62,10 @@ const moveInstance = operation({
   },
   output: {},
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { deployment, instance: id, to, by: requestedBy }) => {
     changeFleet(draft, fleet => {
       const instance = fleet.instance(id);
@@ -87,6 +93,7 @@ const moveInstance = operation({
 /** Cordons, drains or reopens a node. */
 const markNode = operation({
   code: 7,
+  since: featureLevels.services,
   input: {
     node: nodeNameCodec,
     /** The node's new scheduling state. */
@@ -95,7 +102,10 @@ const markNode = operation({
   },
   output: {},
   permission: needs.adminOrServer,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { node: name, as: nodeState }) => {
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
@@ -130,6 +140,7 @@ const nodeHeartbeatCodec = fields({
  */
 const renewNodeLeases = operation({
   code: 8,
+  since: featureLevels.services,
   input: {
     nodes: list(nodeHeartbeatCodec, { max: 1000 }),
     leader: nodeNameCodec,
@@ -141,6 +152,10 @@ const renewNodeLeases = operation({
   },
   output: {},
   permission: needs.server,
+  proposedBy: 'leader',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { nodes, leader, isFirst: restartsGracePeriod }) => {
     changeFleet(draft, fleet => {
       fleet.setLeader(leader);
@@ -217,6 +232,7 @@ const hasInstances = (fleet: Fleet, { name }: ServiceNode): boolean =>
 /** An agent's status report for an instance. Reports with a stale epoch are ignored. */
 const reportInstanceStatus = operation({
   code: 9,
+  since: featureLevels.services,
   input: {
     instance: serviceNameCodec,
     epoch: count(),
@@ -232,6 +248,10 @@ const reportInstanceStatus = operation({
   },
   output: { isCurrent: flag },
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, input) => {
     const reportedInstance = draft.get(servicesSlot).instances.get(input.instance);
     // A delayed report may arrive after the instance has exited.
@@ -264,9 +284,14 @@ const reportInstanceStatus = operation({
  */
 const registerAgent = operation({
   code: 11,
+  since: featureLevels.services,
   input: { node: nodeNameCodec },
   output: { epoch: count() },
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { node: name }) => {
     const epoch = draft.nextToken();
     changeFleet(draft, fleet => {
@@ -283,9 +308,14 @@ const registerAgent = operation({
  */
 const deregisterAgent = operation({
   code: 12,
+  since: featureLevels.services,
   input: { node: nodeNameCodec, epoch: count() },
   output: { isCurrent: flag },
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { node: name, epoch }) =>
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
@@ -308,10 +338,14 @@ const mergeDefined = <Base extends object>(
 
 const configurePlacement = operation({
   code: 10,
+  since: featureLevels.services,
   input: { change: policyChangeCodec, by: requester },
   output: { policy: policyCodec },
   permission: needs.admin,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { change }) =>
     changeFleet(draft, fleet => {
       const { weights, balancing, ...timeouts } = change;

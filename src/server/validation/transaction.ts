@@ -8,7 +8,7 @@ import {
   lockNameMaxLength,
 } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import type { Transaction } from '../../machines/runtime/transaction.ts';
+import { getOperationRule, type Transaction } from '../../machines/runtime/transaction.ts';
 import { validateBullOperation } from './bullmq.ts';
 import { validateDeployment } from './deployment.ts';
 import { invalidJson, invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
@@ -47,6 +47,8 @@ function validateAuthIsolation({ compare, success, failure }: Transaction): Viol
 }
 
 function validateOperation(operation: Operation): Violation {
+  if (getOperationRule(operation).proposedBy === 'leader')
+    return invalidValue('op', operation.op, 'which only the leader may propose');
   switch (operation.op) {
     case 'journal.append':
       return validateBatch(operation.data, operation.count);
@@ -83,20 +85,6 @@ function validateOperation(operation: Operation): Violation {
       return validateMachineInput(operation.input);
     case 'services.deploy':
       return validateDeployment(operation);
-    // Only the leader may propose these operations, because they depend on its clock, configuration
-    // or failure detection.
-    case 'bullmq.resume':
-    case 'custom.activate':
-    case 'custom.checkpoint':
-    case 'custom.install':
-    case 'custom.stage':
-    case 'keys.limit':
-    case 'jobs.limit':
-    case 'leases.checkpoint':
-    case 'leases.expire':
-    case 'schedules.fire':
-    case 'services.renew':
-      return invalidValue('op', operation.op, 'which only the leader may propose');
     default:
       return undefined;
   }

@@ -8,7 +8,8 @@ import { PersistentQueue } from '../../../src/common/collections/persistent-queu
 import { Aborted, type Draft } from '../../../src/machines/contract/draft.ts';
 import { keys } from '../../../src/machines/kv/machine.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { followerContext, getOperationRule, MachineHarness } from '../machine-harness.ts';
+import { getOperationRule } from '../../../src/machines/runtime/transaction.ts';
+import { followerContext, MachineHarness } from '../machine-harness.ts';
 import {
   checkChanges,
   checkLocks,

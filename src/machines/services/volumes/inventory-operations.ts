@@ -2,7 +2,9 @@ import { count, flag, list, optional, text } from '../../../common/codec/codecs.
 import { featureLevels } from '../../../common/feature-levels.ts';
 import { quoteToken } from '../../../common/tokenize.ts';
 import { operation, type QueryContext, query } from '../../contract/machine.ts';
+import { noResultBytes } from '../../contract/memory-estimate.ts';
 import { needs } from '../../contract/permission.ts';
+import { remedy, remedyWithReserve } from '../../contract/when-full.ts';
 import { requester } from '../deploy.ts';
 import { Fleet } from '../fleet.ts';
 import { forgetDeployment } from '../scheduling-rules.ts';
@@ -25,6 +27,10 @@ const reportOperation = operation({
   input: { node: nodeNameCodec, present: reportedCopiesCodec, gone: reportedCopiesCodec },
   output: {},
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, report) => {
     changeFleet(draft, fleet => recordInventory(fleet, report));
     return {};
@@ -44,7 +50,10 @@ const removeOperation = operation({
   },
   output: { removed: list(listedCopyCodec) },
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { deployment, volume }) => ({
     removed: changeFleet(draft, fleet => removeVolumes(fleet, deployment, volume)),
   }),
@@ -59,7 +68,10 @@ const removeWithVolumesOperation = operation({
   input: { name: serviceNameCodec, by: requester },
   output: { wasThere: flag },
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedyWithReserve,
+  resultBytes: noResultBytes,
   apply: (draft, { name }) =>
     changeFleet(draft, fleet => {
       if (fleet.deployment(name) === undefined) return { wasThere: false };

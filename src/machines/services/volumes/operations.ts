@@ -3,7 +3,9 @@ import { featureLevels } from '../../../common/feature-levels.ts';
 import { quoteToken } from '../../../common/tokenize.ts';
 import { Aborted } from '../../contract/draft.ts';
 import { operation, query } from '../../contract/machine.ts';
+import { noResultBytes } from '../../contract/memory-estimate.ts';
 import { needs } from '../../contract/permission.ts';
+import { remedy } from '../../contract/when-full.ts';
 import { requester } from '../deploy.ts';
 import type { FleetView } from '../fleet-view.ts';
 import type { ServicesState } from '../state.ts';
@@ -35,6 +37,10 @@ const claimOperation = operation({
   },
   output: { refusal: optional(text({ max: 200 * 1024 })), volumes: list(volumeCodec) },
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, request) => changeFleet(draft, fleet => claimVolumes(fleet, request)),
   text: ({ instance, epoch }) => `VOLUMES ${quoteToken(instance)} ${epoch}`,
 });
@@ -46,6 +52,10 @@ const beginCopyOperation = operation({
   input: { deployment: serviceNameCodec, node: nodeNameCodec },
   output: { move: optional(moveCodec) },
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, { deployment, node }) => ({
     move: changeFleet(draft, fleet => beginCopy(fleet, deployment, node)),
   }),
@@ -63,6 +73,10 @@ const finishCopyOperation = operation({
   },
   output: { isCurrent: flag },
   permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, result) => ({ isCurrent: changeFleet(draft, fleet => finishCopy(fleet, result)) }),
   text: ({ deployment, attempt, error }) =>
     `COPY ${quoteToken(deployment)} ${attempt} ${error === undefined ? 'VERIFIED' : 'FAILED'}`,
@@ -96,7 +110,10 @@ const moveEmptyOperation = operation({
   },
   output: {},
   permission: needs.deployServices,
+  proposedBy: 'client',
   isAudited: true,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
   apply: (draft, request) => {
     changeFleet(draft, fleet => moveWithoutData(fleet, request));
     return {};
