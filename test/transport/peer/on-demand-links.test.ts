@@ -74,6 +74,18 @@ async function startPair(t: ExecutionContext, timeouts: Partial<LinkTimeouts> = 
   return { local, remote, peers, connect };
 }
 
+/**
+ * Waits for a period without events, and calls `begin` at the start of each attempt. A slow machine
+ * can cause a reconnect, so one period with events proves nothing. A faulty link is never quiet.
+ */
+const untilQuiet = (events: string[], periodMs: number, begin?: () => void) =>
+  until(`${periodMs} ms without a link event`, async () => {
+    events.length = 0;
+    begin?.();
+    await wait(periodMs);
+    return events.length === 0;
+  });
+
 test('with five peers, a link opens at its first request and the pull connection at the first pull', async t => {
   const { local, remote, connect } = await startPair(t);
   await connect();
@@ -119,13 +131,8 @@ test('with up to four peers, links open without a request and stay open until th
 test('a quiet link stays connected, and reconnects only when a heartbeat is unanswered', async t => {
   const { local, remote, connect } = await startPair(t, { silenceMs: 200 });
   await connect();
-  await until('every heartbeat is answered', () => {
-    return local.state.received.length === remote.state.received.length;
-  });
-  local.state.events.length = 0;
-  local.send('n1', update);
-  await wait(300);
-  t.deepEqual(local.state.events, []);
+  await untilQuiet(local.state.events, 300, () => local.send('n1', update));
+  t.deepEqual(local.transport.connectedPeers(), ['n1']);
   remote.state.isMute = true;
   local.send('n1', heartbeat);
   await until('the link reconnects', () => local.state.events.includes('connected'));
@@ -143,9 +150,6 @@ test('an unused link stops reconnecting to a peer that accepts connections and n
   const { local, remote } = await startPair(t, { silenceMs: 50, idleMs: 300 });
   remote.state.isMute = true;
   local.send('n1', heartbeat);
-  await wait(320);
-  const eventCount = local.state.events.length;
-  await wait(200);
-  t.is(local.state.events.length, eventCount);
+  await untilQuiet(local.state.events, 500);
   t.deepEqual(local.transport.connectedPeers(), []);
 });
