@@ -8,12 +8,14 @@
  */
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
+import { recordDurations } from './durations.ts';
 import { findStage, isExclusive, isInGate, listTestFiles, type Stage, stages } from './stages.ts';
 import { type Step, StepRunner } from './step-runner.ts';
 
 const ava = 'node_modules/.bin/ava';
 /** The simulator and the mutants need far less CPU time on the newest Node.js than on version 20. */
 const newestNode = process.env['NEWEST_NODE'] ?? process.execPath;
+const isRecording = process.env['RECORD_DURATIONS'] === '1';
 const gateSeedCount = 200;
 const freshSeedCount = 200;
 
@@ -34,6 +36,12 @@ const simulate = (from: number, count: number): Step => ({
 function runAva(args: readonly string[]): void {
   const { status } = spawnSync(process.execPath, [ava, ...args], { stdio: 'inherit' });
   if (status !== 0) process.exitCode = 1;
+}
+
+/** One AVA process is faster, but cannot tell the files' durations apart. */
+async function runUnitFiles(files: readonly string[]): Promise<void> {
+  if (isRecording) await runner.run(files.map(file => testFile(file)), 2);
+  else runAva(['--concurrency', '3', ...files]);
 }
 
 async function runClusterFiles(files: readonly string[]): Promise<void> {
@@ -65,7 +73,7 @@ async function runGate(): Promise<void> {
 }
 
 const runs: Readonly<Record<Stage | 'gate', () => Promise<void> | void>> = {
-  fast: () => runAva(['--concurrency', '3', ...listFiles('fast')]),
+  fast: () => runUnitFiles(listFiles('fast')),
   mutants: () => runMutants('all'),
   simulation: runSimulation,
   cluster: () => runClusterFiles(listFiles('cluster')),
@@ -85,6 +93,7 @@ if (words.every(isRunName)) {
 } else {
   runAva(words);
 }
+if (isRecording) recordDurations(runner.durations);
 for (const path of runner.failureLogs) {
   process.stdout.write(`A step failed. Its output is in ${path}\n`);
   process.exitCode = 1;

@@ -34,9 +34,20 @@ test('StepRunner continues after a failure, and keeps only the log of the failed
     { name: 'good', command: ['sh', '-c', 'echo 2 tests passed'] },
   ]);
   t.deepEqual(runner.failureLogs, [join(folder, 'bad.log'), join(folder, 'killed.log')]);
+  t.deepEqual([...runner.durations.keys()], ['good']);
   t.is(readdirSync(folder).length, 2);
   t.is(readFileSync(join(folder, 'bad.log'), 'utf8'), 'the cause\n');
   t.regex(printed.join(''), /^FAILED .* bad\nthe cause\n[\s\S]*^passed .* s {2}good \(2 tests/m);
+});
+
+test('StepRunner counts the CPU time of the processes that a step starts', async t => {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-logs-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  const runner = new StepRunner(folder, () => undefined);
+  const busy = 'while (process.cpuUsage().user < 200_000);';
+  const command = ['sh', '-c', '"$0" -e "$1"; true', process.execPath, busy] as const;
+  await runner.run([{ name: 'busy', command }]);
+  t.true((runner.durations.get('busy')?.cpuSeconds ?? 0) >= 0.15);
 });
 
 test('the gate selects a tenth of the mutants, and ten commits can cover them all', t => {

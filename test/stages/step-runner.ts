@@ -2,7 +2,10 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import type { Readable } from 'node:stream';
 import pLimit from 'p-limit';
+import type { Duration } from './durations.ts';
 
 /** One process, usually AVA with one test file. */
 export type Step = {
@@ -11,10 +14,22 @@ export type Step = {
   readonly env?: Readonly<Record<string, string>>;
 };
 
+/** Runs its arguments, and writes the CPU time of the shell and of its children to descriptor 3. */
+const timingScript = '"$@" 3>&-; status=$?; times >&3; exit $status';
+
+/** Adds up the output of the shell's `times`, such as `0m1.25s 0m0.5s`. */
+const sumTimes = (output: string): number =>
+  [...output.matchAll(/(\d+)m([\d.]+)s/g)].reduce(
+    (sum, [, minutes, seconds]) => sum + 60 * Number(minutes) + Number(seconds),
+    0,
+  );
+
 /** Runs steps, prints the duration of each, and keeps the output of those that fail. */
 export class StepRunner {
   /** The log file of each failed step. */
   readonly failureLogs: string[] = [];
+  /** The duration of each step that passed, by name. */
+  readonly durations = new Map<string, Duration>();
   readonly #logDirectory: string;
   readonly #print: (text: string) => void;
 
@@ -28,23 +43,26 @@ export class StepRunner {
     await pLimit(concurrency).map(steps, step => this.#runStep(step));
   }
 
-  async #runStep({ name, command: [program, ...args], env }: Step): Promise<void> {
+  async #runStep({ name, command, env }: Step): Promise<void> {
     mkdirSync(this.#logDirectory, { recursive: true });
     const path = join(this.#logDirectory, `${name.replaceAll(/[^\w.]+/g, '-')}.log`);
     // A process that outlives its test would hold a pipe open, so the output goes to a file.
     const log = openSync(path, 'w');
     const startedAt = performance.now();
-    const child = spawn(program, args, {
-      stdio: ['ignore', log, log],
+    const child = spawn('sh', ['-c', timingScript, 'sh', ...command], {
+      stdio: ['ignore', log, log, 'pipe'],
       env: { ...process.env, ...env },
     });
+    const times = text(child.stdio[3] as Readable);
     const [code] = await once(child, 'exit').finally(() => closeSync(log));
-    const seconds = `${((performance.now() - startedAt) / 1000).toFixed(1)} s`.padStart(8);
+    const elapsedSeconds = (performance.now() - startedAt) / 1000;
+    const seconds = `${elapsedSeconds.toFixed(1)} s`.padStart(8);
     const output = readFileSync(path, 'utf8');
     if (code === 0) {
       const counts = output.match(/\d+ tests? (passed|skipped)/g)?.join(', ');
       this.#print(`passed ${seconds}  ${name}${counts === undefined ? '' : ` (${counts})`}\n`);
       rmSync(path);
+      this.durations.set(name, { seconds: elapsedSeconds, cpuSeconds: sumTimes(await times) });
     } else {
       this.#print(`FAILED ${seconds}  ${name}\n${output}\n`);
       this.failureLogs.push(path);
