@@ -1,7 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { percentile } from '../../src/cli/tools/evaluation/trial-result.ts';
+import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { etcdStatus } from '../fixtures/etcd.ts';
 import { EtcdServers } from '../fixtures/etcd-servers.ts';
+import { missingEtcd } from '../fixtures/installed-programs.ts';
 import { buildRelease, type Release } from '../fixtures/release-build.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -164,6 +166,8 @@ async function measure(
 
 /** @param peer `etcd` alternates with an etcd cluster; `fast` uses the fast timing profile. */
 export async function benchFailover(countText = '20', peer?: string): Promise<void> {
+  const missing = peer === 'etcd' ? missingEtcd() : undefined;
+  if (missing !== undefined) throw new StartupError(missing);
   const targets: FailoverTarget[] = [];
   try {
     targets.push(await startGossipRaft(peer === 'fast' ? 'fast' : 'default'));

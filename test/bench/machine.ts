@@ -3,7 +3,7 @@ import { closeSync, fdatasyncSync, mkdtempSync, openSync, rmSync, writeSync } fr
 import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot, version } from '../../src/common/platform/package.ts';
-import { etcdVersion } from '../fixtures/etcd-servers.ts';
+import { readEtcdVersion } from '../fixtures/installed-programs.ts';
 import { formatMedian } from './measure.ts';
 
 const syncCount = 300;
@@ -14,7 +14,7 @@ export function describeMachine(): readonly (readonly [what: string, text: strin
   const [{ model = 'unknown' } = {}, ...otherCores] = cpus();
   return [
     ['Program', `gossip-raft ${version}, commit ${describeCommit()}, Node.js ${process.version}`],
-    ['Beside it', `etcd ${etcdVersion() ?? 'is not installed'}`],
+    ['Beside it', `etcd ${readEtcdVersion() ?? 'is not installed'}`],
     ['Date', new Date().toISOString().slice(0, 16).replace('T', ' ')],
     [
       'CPU',

@@ -1,7 +1,7 @@
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
-import { etcdVersion } from '../fixtures/etcd-servers.ts';
+import { missingEtcd } from '../fixtures/installed-programs.ts';
 import type { BenchOptions } from './bursts.ts';
 import { startEtcd } from './etcd-target.ts';
 import { startBuild } from './gossip-raft-target.ts';
@@ -95,8 +95,7 @@ function selectBaseline(baseline: string): BenchOptions['startBaseline'] {
   if (baseline !== 'etcd')
     return (servers, isEmbedded = false) =>
       startBuild(baseline, { folder: baseline, servers, isEmbedded });
-  if (etcdVersion() !== undefined) return startEtcd;
-  throw new StartupError(
-    'etcd is not installed (Debian: etcd-server); pass --beside none to skip the comparison',
-  );
+  const missing = missingEtcd();
+  if (missing === undefined) return startEtcd;
+  throw new StartupError(`${missing}, or pass --beside none to skip the comparison`);
 }

@@ -1,8 +1,8 @@
-import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { missingEtcd, readEtcdVersion } from '../fixtures/installed-programs.ts';
 import { checkIsolation, runIsolated } from '../fixtures/namespaces.ts';
 import type { PartitionMetrics } from './metrics.ts';
 import { formatRow, type Result, renderReport } from './report.ts';
@@ -68,15 +68,16 @@ async function findProblem(): Promise<string | undefined> {
   if (!(Number(seconds) > 0)) return `--seconds ${seconds}: expected a number above 0`;
   if (!(Number(concurrency) >= 1))
     return `--at-once ${concurrency}: expected a number of at least 1`;
-  const problem = await checkIsolation(['etcd', 'ip', 'nft', 'nsenter']);
+  const missing = missingEtcd();
+  if (missing !== undefined) return missing;
+  const problem = await checkIsolation(['ip', 'nft', 'nsenter']);
   return problem && `cannot create the test network (requires root on Linux): ${problem}`;
 }
 
 const problem = await findProblem();
 if (problem === undefined) {
   const results = await measureAll();
-  const etcd = /[\d.]+/.exec(execFileSync('etcd', ['--version'], { encoding: 'utf8' }))?.[0];
-  const machine = `etcd ${etcd}, Node.js ${process.version}, ${cpus().length} cores`;
+  const machine = `etcd ${readEtcdVersion()}, Node.js ${process.version}, ${cpus().length} cores`;
   const today = new Date().toISOString().slice(0, 10);
   process.stdout.write(renderReport(results, `\`npm run cuts\`, ${machine}, ${today}`, seconds));
 } else {

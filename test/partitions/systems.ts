@@ -84,9 +84,7 @@ export function startEtcd(ids: readonly string[], firstIndex: number, logs: stri
   });
   for (const [index, id] of ids.entries()) {
     const flags = etcdFlags(index, servers, join(folder, id));
-    // Pre-vote is the default in newer versions. It keeps a rejoining server from causing an
-    // election.
-    start(inNamespace(id, ['etcd', ...flags, '--pre-vote']), join(logs, id));
+    start(inNamespace(id, ['etcd', ...flags]), join(logs, id));
   }
   const serverByClient = new Map<number, number>();
   const base64 = (text: string): string => Buffer.from(text).toString('base64');

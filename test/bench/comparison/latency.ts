@@ -1,5 +1,5 @@
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
-import { etcdVersion } from '../../fixtures/etcd-servers.ts';
+import { missingEtcd } from '../../fixtures/installed-programs.ts';
 import { singlePut } from '../bursts.ts';
 import {
   loadBullMq,
@@ -62,8 +62,8 @@ const leaseGroup: Group<EtcdSystem> = {
 export async function benchLatency(...args: string[]): Promise<void> {
   const selection = parseSelection(args, [keyGroup, jobGroup, leaseGroup, restartGroup], ['cloud']);
   const needsBullMq = selection.groups.map(({ start }) => start === jobGroup.start);
-  if (needsBullMq.includes(false) && etcdVersion() === undefined)
-    throw new StartupError('etcd is not installed (Debian: etcd-server)');
+  const missing = needsBullMq.includes(false) ? missingEtcd() : undefined;
+  if (missing !== undefined) throw new StartupError(missing);
   if (selection.flags.includes('cloud') && !hasCloudDelays) {
     // The registry is unreachable from the network namespace.
     if (needsBullMq.includes(true)) loadBullMq();

@@ -1,7 +1,8 @@
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
+import { missingProgram } from '../../fixtures/installed-programs.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { print } from '../measure.ts';
 import { measureDelays } from './delays.ts';
@@ -46,9 +47,8 @@ export function parseSelection(
 }
 
 function assertInstalled(groups: readonly Group[]): void {
-  const folders = (process.env['PATH'] ?? '').split(delimiter);
   for (const { name, programs = [] } of groups.flatMap(({ rows }) => rows)) {
-    const missing = programs.find(file => !folders.some(path => existsSync(join(path, file))));
+    const missing = programs.find(program => missingProgram(program) !== undefined);
     if (missing === undefined) continue;
     throw new StartupError(
       `the row "${name}" needs ${missing} on the PATH. Install it (see docs/benchmarks/README.md), or select other rows with --rows`,

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
+import { missingEtcd } from '../../fixtures/installed-programs.ts';
 import { isIsolated } from '../../fixtures/namespaces.ts';
 import { ControlPlane } from './control-plane.ts';
 import { kubernetesDriverCases } from './kubernetes-driver-cases.ts';
@@ -33,10 +34,11 @@ if (isIsolated) {
     await t.throwsAsync(applyEdited('User: 10001', 'User: 0'), { message: /PodSecurity/ });
   });
 } else {
-  const programs = ['etcd', 'kube-apiserver', 'kube-controller-manager', 'kubectl'];
+  const programs = ['kube-apiserver', 'kube-controller-manager', 'kubectl'];
   await rerunIsolated(
     'kube-apiserver accepts the Kubernetes manifest and the objects of the Kubernetes driver',
     'kubernetes.test.ts',
     programs,
+    missingEtcd(),
   );
 }

@@ -14,9 +14,17 @@ export async function run(program: string, ...args: readonly string[]): Promise<
 
 export const createDirectory = (): string => mkdtempSync(join(tmpdir(), 'gossip-raft-deploy-'));
 
-/** Declares a test that runs a file of this folder in private network, mount and PID namespaces. */
-export async function rerunIsolated(title: string, file: string, programs: readonly string[]) {
-  testUnless(await checkIsolation(programs))(title, async t => {
+/**
+ * Declares a test that runs a file of this folder in private network, mount and PID namespaces.
+ * `missing` is a further reason why it cannot run, as for `testUnless`.
+ */
+export async function rerunIsolated(
+  title: string,
+  file: string,
+  programs: readonly string[],
+  missing?: string,
+) {
+  testUnless(missing ?? (await checkIsolation(programs)))(title, async t => {
     t.timeout(15 * 60_000);
     const output = await testIsolated(`test/e2e/deployment/${file}`);
     t.log(output);

@@ -4,7 +4,8 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
 import { EtcdClient, type Message } from '../../fixtures/etcd-client.ts';
 import { EtcdServers } from '../../fixtures/etcd-servers.ts';
-import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
+import { missingEtcd } from '../../fixtures/installed-programs.ts';
+import { testUnless } from '../../fixtures/prerequisites.ts';
 import { QueueComparison } from './queue-comparison.ts';
 import { type Request, RequestGenerator } from './random-requests.ts';
 import { WatchRecorder } from './watch-recorder.ts';
@@ -18,12 +19,14 @@ const seed = Number(process.env['ETCD_SEED'] ?? 1);
 const requestCount = Number(process.env['ETCD_REQUESTS'] ?? 1500);
 const watchInterval = 25;
 const watchesMax = 10;
+const differentialTest = testUnless(missingEtcd());
 
 /** Removes what legitimately differs: IDs, terms, elapsed time and the order of sets. */
 function normalize(name: string, response: Message): Message {
-  const { header, ...fields } = response;
-  if (name === 'Lease.LeaseLeases') return fields.leases.map(({ ID }: Message) => ID).sort();
-  if (name !== 'Lease.LeaseTimeToLive') return keepRevisions(response);
+  const fields = keepRevisions(response);
+  if (name === 'Lease.LeaseLeases')
+    return { ...fields, leases: fields.leases.map(({ ID }: Message) => ID).sort() };
+  if (name !== 'Lease.LeaseTimeToLive') return fields;
   return { ...fields, TTL: Math.sign(fields.TTL), keys: fields.keys.sort(Buffer.compare) };
 }
 
@@ -116,7 +119,7 @@ class Comparison {
   }
 }
 
-testUnless(missingProgram('etcd'))('responses and watch events match those of etcd', async t => {
+differentialTest('responses and watch events match those of etcd', async t => {
   t.timeout(20 * 60_000);
   const reference = await EtcdServers.start(1);
   t.teardown(() => reference.stop());
@@ -135,7 +138,7 @@ testUnless(missingProgram('etcd'))('responses and watch events match those of et
   t.true(comparison.eventCount > requestCount / 3);
 });
 
-testUnless(missingProgram('etcd'))('locks and elections match those of etcd', async t => {
+differentialTest('locks and elections match those of etcd', async t => {
   t.timeout(20 * 60_000);
   const reference = await EtcdServers.start(1);
   t.teardown(() => reference.stop());

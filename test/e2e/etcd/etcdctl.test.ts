@@ -4,30 +4,40 @@ import test from 'ava';
 import { waitForKeys } from '../../etcd/concurrency-cases.ts';
 import { EtcdClient } from '../../etcd/etcd-client.ts';
 import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
-import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
+import { missingEtcd, readEtcdVersion } from '../../fixtures/installed-programs.ts';
+import { testUnless } from '../../fixtures/prerequisites.ts';
 import { startProgram } from '../../fixtures/programs.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { until } from '../../fixtures/until.ts';
 
-const missing = missingProgram('etcdctl');
+const missing = missingEtcd('etcdctl');
 const etcdctlTest = testUnless(missing);
+const oldProgram = process.env['OLD_ETCDCTL'] ?? '';
+const missingOld =
+  oldProgram !== '' && readEtcdVersion(oldProgram)?.startsWith('3.4.')
+    ? undefined
+    : "set OLD_ETCDCTL to the path of etcdctl 3.4, as in Debian bookworm's etcd-client";
 const scope = new TeardownScope();
 let ours: EtcdApiCluster;
 
 test.before(async () => {
-  if (missing === undefined) ours = await EtcdApiCluster.start(scope);
+  if (missing === undefined || missingOld === undefined) ours = await EtcdApiCluster.start(scope);
 });
 test.after.always(() => scope.end());
 
 const flags = (endpoints = ours.endpoints) => [`--endpoints=${endpoints}`, '--command-timeout=20s'];
 const start = (...args: string[]) => startProgram(scope, ['etcdctl', ...flags(), ...args]);
 
-async function etcdctl(command: string, input = '', endpoints = ours.endpoints): Promise<string> {
-  const running = promisify(execFile)('etcdctl', [...flags(endpoints), ...command.split(' ')]);
-  running.child.stdin?.end(input);
-  const { stdout, stderr } = await running;
-  return (stdout + stderr).trim();
+function createRunner(program: string) {
+  return async (command: string, input = '', endpoints = ours.endpoints): Promise<string> => {
+    const running = promisify(execFile)(program, [...flags(endpoints), ...command.split(' ')]);
+    running.child.stdin?.end(input);
+    const { stdout, stderr } = await running;
+    return (stdout + stderr).trim();
+  };
 }
+
+const etcdctl = createRunner('etcdctl');
 
 etcdctlTest('etcdctl reads, writes and compacts the keys of the HTTP API', async t => {
   t.is(await etcdctl('put app/a 1'), 'OK');
@@ -56,6 +66,10 @@ etcdctlTest('etcdctl lists members, checks them and moves the leader', async t =
   const members = await etcdctl('member list');
   for (const endpoint of ours.endpoints) t.true(members.includes(`http://${endpoint}`));
   t.is((await etcdctl('endpoint health')).match(/is healthy/g)?.length, 3);
+  const discovered = await etcdctl('endpoint status --cluster', '', [
+    `http://${ours.endpoints[0]}`,
+  ]);
+  for (const endpoint of ours.endpoints) t.true(discovered.includes(`http://${endpoint}, `));
   const hashes = (await etcdctl('endpoint hashkv')).split('\n').map(line => line.split(', ')[1]);
   t.deepEqual(hashes, Array(3).fill(hashes[0]));
   t.is(await etcdctl('alarm list'), '');
@@ -126,3 +140,20 @@ etcdctlTest(
     }
   },
 );
+
+testUnless(missingOld)('etcdctl 3.4 uses keys, leases, watches, locks and maintenance', async t => {
+  const oldEtcdctl = createRunner(oldProgram);
+  const [, id] = /lease (\w+) granted/.exec(await oldEtcdctl('lease grant 600')) ?? [];
+  const put = await oldEtcdctl(`put old/a 1 --lease=${id} --write-out=json`);
+  const from = `--rev=${JSON.parse(put).header.revision}`;
+  const watch = startProgram(scope, [oldProgram, ...flags(), 'watch', 'old/a', from]);
+  t.is(await oldEtcdctl('txn', 'value("old/a") = "1"\n\nget old/a\n\n\n'), 'SUCCESS\n\nold/a\n1');
+  t.regex(await oldEtcdctl(`lease keep-alive ${id} --once`), /keepalived with TTL\(600\)/);
+  await oldEtcdctl(`lease revoke ${id}`);
+  await watch.waitFor(/^PUT\nold\/a\n1\nDELETE\nold\/a\n/);
+  t.is(await oldEtcdctl('lock old-mutex echo held'), 'held');
+  for (const command of ['member list', 'endpoint status']) {
+    const output = await oldEtcdctl(command);
+    for (const endpoint of ours.endpoints) t.true(output.includes(endpoint), output);
+  }
+});

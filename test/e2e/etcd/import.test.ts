@@ -8,13 +8,14 @@ import { EtcdApiCluster } from '../../fixtures/etcd-api-cluster.ts';
 import { EtcdClient, type Message } from '../../fixtures/etcd-client.ts';
 import { EtcdServers } from '../../fixtures/etcd-servers.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
-import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
+import { missingEtcd } from '../../fixtures/installed-programs.ts';
+import { testUnless } from '../../fixtures/prerequisites.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { bytes } from './random-requests.ts';
 
-const missing = missingProgram('etcd');
+const missing = missingEtcd();
 const importTest = testUnless(missing);
 const scope = new TeardownScope();
 const leaseId = '-9007199254740993';

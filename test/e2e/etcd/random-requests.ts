@@ -46,9 +46,9 @@ export class RequestGenerator {
     const start = this.#chance(0.4) ? 0 : this.#revision();
     return {
       ...this.#keyRange(0),
-      // etcd loses the deletions and previous values of the compacted revision itself.
-      start_revision: start === this.#revisions.compacted ? 0 : start,
-      prev_kv: this.#chance(0.5),
+      start_revision: start,
+      // etcd loses the previous values of the compacted revision itself.
+      prev_kv: this.#chance(0.5) && (start === 0 || start !== this.#revisions.compacted),
       filters: this.#pick([[], [], [], [0], [1]]),
       watch_id: this.#chance(0.2) ? this.#pick([100, 101]) : 0,
     };

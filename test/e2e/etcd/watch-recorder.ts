@@ -11,6 +11,7 @@ export class WatchRecorder {
   readonly #client: EtcdClient;
   readonly #stream: ReturnType<EtcdClient['stream']>;
   readonly #responses: Message[] = [];
+  readonly #compactedIds = new Set<string>();
   #error: Error | undefined;
 
   constructor(client: EtcdClient) {
@@ -35,27 +36,21 @@ export class WatchRecorder {
     await this.#next('a cancellation', ({ canceled, watch_id }) => canceled && watch_id === id);
   }
 
-  /**
-   * Waits until every watch has caught up. etcd's progress responses can overtake events, so this
-   * watches two writes instead: one from history, which etcd serves together with the other
-   * lagging watches, and a live one after it.
-   */
+  /** Waits for a progress response, which must follow every event up to its revision. */
   async catchUp(): Promise<void> {
-    const write = async () =>
-      (await this.#client.call('KV.Put', { key: markerKey })).header.revision;
-    const receive = (id: string, revision: string) =>
-      this.#next(
-        `revision ${revision}`,
-        ({ watch_id, events }) => watch_id === id && events.at(-1)?.kv.mod_revision === revision,
+    // etcd reports no progress on a stream without watches, or with one that starts in the future.
+    const id = await this.create({ key: markerKey });
+    await this.#client.call('KV.Put', { key: markerKey });
+    const { revision } = (await this.#client.call('KV.Put', { key: markerKey })).header;
+    await until(`progress to revision ${revision}`, () => {
+      // etcd drops the request if a watch is behind.
+      this.#stream.write({ progress_request: {} });
+      return this.#take(
+        ({ watch_id, created, header }) =>
+          watch_id === '-1' && !created && header.revision === revision,
       );
-    const pastRevision = await write();
-    const id = await this.create({ key: markerKey, start_revision: pastRevision });
-    await receive(id, pastRevision);
-    const revision = await write();
-    await receive(id, revision);
+    });
     await this.cancel(id);
-    this.#stream.write({ progress_request: {} });
-    await this.#next('progress', ({ watch_id, created }) => watch_id === '-1' && !created);
   }
 
   close(): void {
@@ -63,19 +58,28 @@ export class WatchRecorder {
   }
 
   #record(response: Message): void {
-    this.#responses.push(response);
     const { watch_id, created, canceled, compact_revision, events } = response;
+    // etcd keeps a compacted watch, and reports no progress, until the client cancels it too. We
+    // free the watch at once, so only etcd confirms that cancellation.
+    if (this.#compactedIds.delete(watch_id) && canceled) return;
+    if (Number(compact_revision) > 0) {
+      this.#compactedIds.add(watch_id);
+      this.#stream.write({ cancel_request: { watch_id } });
+    }
+    this.#responses.push(response);
     const status = created || canceled ? [{ created, canceled, compact_revision }] : [];
     const records = [...(this.records.get(watch_id) ?? []), ...status, ...events];
     if (records.length > 0) this.records.set(watch_id, records);
   }
 
-  /** Waits for a matching response, and discards the responses up to it. */
   #next(description: string, isMatch: (response: Message) => boolean): Promise<Message> {
-    return until(description, () => {
-      if (this.#error !== undefined) throw this.#error;
-      const index = this.#responses.findIndex(isMatch);
-      return index < 0 ? undefined : this.#responses.splice(0, index + 1).at(-1);
-    });
+    return until(description, () => this.#take(isMatch));
+  }
+
+  /** Returns the first matching response, if any, and discards the responses up to it. */
+  #take(isMatch: (response: Message) => boolean): Message {
+    if (this.#error !== undefined) throw this.#error;
+    const index = this.#responses.findIndex(isMatch);
+    return index < 0 ? undefined : this.#responses.splice(0, index + 1).at(-1);
   }
 }
