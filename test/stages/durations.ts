@@ -21,6 +21,9 @@ export function recordDurations(measured: ReadonlyMap<string, Duration>): void {
   const rows = [...new Map([...readDurations(), ...measured])]
     .filter(([file]) => existsSync(file))
     .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([file, { seconds, cpuSeconds }]) => `${file}\t${seconds.toFixed(1)}\t${cpuSeconds.toFixed(1)}\n`);
+    .map(
+      ([file, { seconds, cpuSeconds }]) =>
+        `${file}\t${seconds.toFixed(1)}\t${cpuSeconds.toFixed(1)}\n`,
+    );
   writeFileSync(path, `file\tseconds\tcpuSeconds\n${rows.join('')}`);
 }

@@ -40,7 +40,11 @@ function runAva(args: readonly string[]): void {
 
 /** One AVA process is faster, but cannot tell the files' durations apart. */
 async function runUnitFiles(files: readonly string[]): Promise<void> {
-  if (isRecording) await runner.run(files.map(file => testFile(file)), 2);
+  if (isRecording)
+    await runner.run(
+      files.map(file => testFile(file)),
+      2,
+    );
   else runAva(['--concurrency', '3', ...files]);
 }
 
