@@ -79,7 +79,7 @@ export const etcdMutants: readonly Mutant[] = [
   ),
   etcdMutant(
     'etcd import: it shares a transaction with other writes',
-    inFile(importer, 'isExclusive: true', 'isExclusive: false'),
+    inFile(importer, "proposedBy: 'clientAlone'", "proposedBy: 'client'"),
   ),
   etcdMutant(
     'etcd import: a grant on one prefix can compact all keys',

@@ -12,15 +12,23 @@ export type Change = {
 
 const shareCount = 10;
 
-/** Selects the mutants that the change touches, and a tenth of the others, chosen by commit ID. */
+/** A change that touches many files must not make the gate slow. `full` runs the rest. */
+export const gateMutantsMax = 100;
+
+/**
+ * Selects up to `gateMutantsMax` mutants: first changed ones, then those of changed files, then a
+ * tenth of the others. The commit ID chooses that tenth, and where a list that is too long starts.
+ */
 export function selectForGate(mutants: readonly Mutant[], change: Change): readonly Mutant[] {
-  const share = Number.parseInt(change.commit.slice(0, 8), 16) % shareCount;
-  return mutants.filter(
-    ({ name, edits }, index) =>
-      index % shareCount === share ||
-      change.mutantsDiff.includes(name) ||
-      edits.some(({ file }) => change.files.includes(file)),
-  );
+  const seed = Number.parseInt(change.commit.slice(0, 8), 16);
+  const start = seed % mutants.length;
+  const rotated = [...mutants.slice(start), ...mutants.slice(0, start)];
+  const selected = new Set([
+    ...rotated.filter(({ name }) => change.mutantsDiff.includes(name)),
+    ...rotated.filter(({ edits }) => edits.some(({ file }) => change.files.includes(file))),
+    ...mutants.filter((_, index) => index % shareCount === seed % shareCount),
+  ]);
+  return [...selected].slice(0, gateMutantsMax);
 }
 
 /**

@@ -1,7 +1,8 @@
 /*
  * Runs tests against the current build. `.ci/run` installs their prerequisites.
  *
- *   npm test                            the fast stage, which needs only Node.js
+ *   npm test                            the quick files of the fast stage, which need only Node.js
+ *   npm test -- fast                    the whole fast stage
  *   npm test -- FILE...                 the named test files
  *   npm run test:extended               every other stage
  *   npm run test:extended -- STAGE...   the named stages; `gate` is the gate's share of them
@@ -9,14 +10,14 @@
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { recordDurations } from './durations.ts';
-import { findStage, isExclusive, isInGate, listTestFiles, type Stage, stages } from './stages.ts';
+import { findStage, isExclusive, isInGate, isQuick, listTestFiles, type Stage, stages } from './stages.ts';
 import { type Step, StepRunner } from './step-runner.ts';
 
 const ava = 'node_modules/.bin/ava';
 /** The simulator and the mutants need far less CPU time on the newest Node.js than on version 20. */
 const newestNode = process.env['NEWEST_NODE'] ?? process.execPath;
 const isRecording = process.env['RECORD_DURATIONS'] === '1';
-const gateSeedCount = 200;
+const gateSeedCount = 100;
 const freshSeedCount = 200;
 
 const runner = new StepRunner('results/test-logs', text => process.stdout.write(text));
@@ -40,6 +41,7 @@ function runAva(args: readonly string[]): void {
 
 /** One AVA process is faster, but cannot tell the files' durations apart. */
 async function runUnitFiles(files: readonly string[]): Promise<void> {
+  if (files.length === 0) return;
   if (isRecording)
     await runner.run(
       files.map(file => testFile(file)),
@@ -73,10 +75,13 @@ async function runSimulation(): Promise<void> {
 async function runGate(): Promise<void> {
   await runner.run([simulate(1, gateSeedCount)]);
   await runMutants('gate');
-  await runClusterFiles(listTestFiles().filter(isInGate));
+  const files = listTestFiles().filter(isInGate);
+  await runUnitFiles(files.filter(file => findStage(file) === 'fast'));
+  await runClusterFiles(files.filter(file => findStage(file) !== 'fast'));
 }
 
-const runs: Readonly<Record<Stage | 'gate', () => Promise<void> | void>> = {
+const runs: Readonly<Record<Stage | 'quick' | 'gate', () => Promise<void> | void>> = {
+  quick: () => runUnitFiles(listTestFiles().filter(isQuick)),
   fast: () => runUnitFiles(listFiles('fast')),
   mutants: () => runMutants('all'),
   simulation: runSimulation,
@@ -91,7 +96,7 @@ const args = process.argv.slice(2);
 const words = args.filter(arg => arg !== '--extended');
 const defaults = args.includes('--extended')
   ? stages.filter(stage => stage !== 'fast')
-  : (['fast'] as const);
+  : (['quick'] as const);
 if (words.every(isRunName)) {
   for (const name of words.length > 0 ? words : defaults) await runs[name]();
 } else {

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { parse } from 'yaml';
 import { mutants } from '../mutants/mutants.ts';
-import { selectForGate } from '../mutants/select-mutants.ts';
+import { gateMutantsMax, selectForGate } from '../mutants/select-mutants.ts';
 import { findStage, hasPrefix, listedPrefixes, listTestFiles, stages } from './stages.ts';
 import { StepRunner } from './step-runner.ts';
 
@@ -66,4 +66,12 @@ test('the gate also selects the mutants of changed files, and changed mutants', 
   const ofFile = mutants.filter(({ edits }) => edits.some(edit => edit.file === file));
   t.true(ofFile.length > 1);
   t.true([edited, ...ofFile].every(mutant => selected.includes(mutant)));
+});
+
+test('the gate limits the mutants of a large change, and keeps the changed ones', t => {
+  const edited = mutants.at(-1) ?? t.fail('there are no mutants');
+  const files = mutants.flatMap(({ edits }) => edits.map(({ file }) => file));
+  const selected = selectForGate(mutants, { commit: '00000000', files, mutantsDiff: edited.name });
+  t.is(selected.length, gateMutantsMax);
+  t.true(selected.includes(edited));
 });

@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import { readDurations } from './durations.ts';
 
 /* Assigns each test file to one stage. The lists hold path prefixes, relative to `test`. */
 
@@ -58,6 +59,7 @@ const exclusive = [
   'e2e/ttl-leader-changes.',
   'e2e/volumes.',
   'e2e/watchers.',
+  'gateway/kv/lock-routes.',
   'sdk/client/failover.',
   'sdk/endpoints/',
   'sdk/jobs/access.',
@@ -93,11 +95,19 @@ const gate: Readonly<Record<string, readonly string[]>> = {
   console: ['e2e/console/security.'],
 };
 
+/** `npm test` leaves out the files of the fast stage that need more CPU time than this. */
+const quickMaxCpuSeconds = 4;
+const durations = readDurations();
+
+/** The gate also runs the slower unit tests of these areas. Its seeds cover the state machines. */
+const gateUnitAreas = ['architecture/', 'compatibility/', 'docs/', 'gateway/', 'host/', 'smoke/', 'storage/'];
+
 /** Every prefix above, so that a test can find those that match no file. */
 export const listedPrefixes: readonly string[] = [
   ...containers,
   ...exclusive,
   ...Object.values(gate).flat(),
+  ...gateUnitAreas,
 ];
 
 export const hasPrefix = (file: string, prefixes: readonly string[]): boolean =>
@@ -119,5 +129,12 @@ export function findStage(file: string): Stage {
 
 export const isExclusive = (file: string): boolean => hasPrefix(file, exclusive);
 
+/** Whether `npm test` runs the file. A new file counts as quick until its duration is recorded. */
+export const isQuick = (file: string): boolean =>
+  findStage(file) === 'fast' && (durations.get(file)?.cpuSeconds ?? 0) <= quickMaxCpuSeconds;
+
+/** Whether the gate runs the file in addition to `npm test`. */
 export const isInGate = (file: string): boolean =>
-  findStage(file) !== 'fast' && hasPrefix(file, Object.values(gate).flat());
+  findStage(file) === 'fast'
+    ? !isQuick(file) && hasPrefix(file, gateUnitAreas)
+    : hasPrefix(file, Object.values(gate).flat());
