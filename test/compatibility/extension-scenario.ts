@@ -13,7 +13,7 @@ export type Tokens = Readonly<Record<string, string>>;
 
 const ledgerPath = fileURLToPath(new URL('./ledger-machine.js', import.meta.url));
 const dayMs = 24 * 60 * 60 * 1000;
-const toBase64 = (text: string): string => Buffer.from(text).toString('base64');
+export const toBase64 = (text: string): string => Buffer.from(text).toString('base64');
 const bearer = (token = '') => ({ authorization: `Bearer ${token}` });
 /** An etcd lease ID that the client chooses. It exceeds 2^53, as etcd's own IDs do. */
 const toLeaseId = (name: string): string =>
@@ -24,18 +24,30 @@ export const toExtensionFlags = (etcdPort: number): string[] => [
   ...['--machine', ledgerPath, '--etcd', String(etcdPort)],
 ];
 
-/** Calls the etcd API of server n0 as JSON. */
-async function callEtcd(cluster: TestCluster, path: string, input: object): Promise<Exchange> {
+/** Calls the etcd API of server n0 as JSON. In a secured cluster, `token` defaults to the admin's. */
+export async function attemptEtcd(
+  cluster: TestCluster,
+  path: string,
+  input: object,
+  token?: string,
+): Promise<Exchange> {
   const url = new URL(`/v3/${path}`, cluster.url);
   url.port = cluster.extraFlags.get('n0')?.at(-1) ?? '';
-  const options = { method: 'POST', body: JSON.stringify(input) };
+  const headers = token === undefined ? {} : bearer(token);
+  const options = { method: 'POST', body: JSON.stringify(input), headers };
   const isSecured = url.protocol === 'https:';
   const response = await (isSecured
     ? cluster.security.fetch(url.href, options)
     : fetch(url, options));
-  const body = await response.json();
-  if (!response.ok) throw new Error(`${path}: ${response.status} ${JSON.stringify(body)}`);
-  return { request: `POST /v3/${path}`, status: response.status, body };
+  return { request: `POST /v3/${path}`, status: response.status, body: await response.json() };
+}
+
+/** Like `attemptEtcd`, but throws unless the call succeeds. */
+export async function callEtcd(...call: Parameters<typeof attemptEtcd>): Promise<Exchange> {
+  const exchange = await attemptEtcd(...call);
+  const { request, status, body } = exchange;
+  if (status >= 300) throw new Error(`${request}: ${status} ${JSON.stringify(body)}`);
+  return exchange;
 }
 
 /** Writes to the custom machine, to the etcd machine and to the later parts of the jobs machine. */

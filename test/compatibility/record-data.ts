@@ -3,7 +3,17 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
+import { writeBullmq } from './bullmq-scenario.ts';
 import { writeAccess, writeExtensions, writeVolume } from './extension-scenario.ts';
+import {
+  importKey,
+  importRevisions,
+  type Round,
+  trimJournal,
+  writeEtcdAccess,
+  writeJobRules,
+  writeKeptVolume,
+} from './level-13-scenario.ts';
 import { createPattern } from './patterns.ts';
 import type { ReleaseFiles } from './release-files.ts';
 import { type Exchange, listMetrics, RecordingClient, writeRound } from './scenario.ts';
@@ -46,7 +56,7 @@ export async function recordData(release: ReleaseFiles): Promise<void> {
 function volatilePaths({ request, status }: Exchange): RegExp {
   if (request === 'GET /v1/cluster') return /^\.body/;
   if (status >= 400) return /\.(title|detail|hint|msg)$/;
-  if (request.startsWith('POST /v3/')) return /(raft_term|cluster_id|member_id|body\.TTL)$/;
+  if (request.startsWith('POST /v3/')) return /(raft_term|cluster_id|member_id|body\.(TTL|token))$/;
   if (/^GET \/v1\/(entries|batches)/.test(request)) return /(applied|commit)_index$/;
   return /(body\.term|index|remaining_?ms|in_?ms|left_?ms)$/i;
 }
@@ -101,19 +111,26 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     cluster.signal('n0', 'SIGTERM');
     await cluster.waitForExit('n0');
   };
-  const writeAll = async (name: string, revision: number): Promise<void> => {
+  const writeAll = async (name: Round): Promise<void> => {
+    await importKey(cluster, name);
+    await trimJournal(http);
     await writeRound(http, name);
     await writeExtensions(cluster, name);
     Object.assign(tokens, await writeAccess(http, name));
+    await writeEtcdAccess(cluster, name);
+    await writeJobRules(cluster, name);
+    await writeBullmq(cluster, name);
+    const revision = importRevisions[name] + 2;
     await http.send('POST /v1/kv/compact', { revision }, { 'content-type': 'application/json' });
     await writeTimedOperations(http, name);
     await writeVolume(http, name);
+    await writeKeptVolume(http, name);
     await writeServices(http, name);
   };
   writeFileSync(join(cluster.folder, 'client.json'), JSON.stringify({ ...base, workloads }));
   cluster.startGateway();
   await runServer({ workloads, limits: { snapshotIntervalBytes: 50_000 } }, async () => {
-    await writeAll('snapshot', 2);
+    await writeAll('snapshot');
     // Each filler transaction triggers a snapshot without changing the state.
     for (const filler of ['x', 'y']) {
       await http.send('POST /v1/txn', {
@@ -124,7 +141,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     }
   });
   const limits = { historyMaxRevisions: 5000, jobsMaxBytes: 50_000_000 };
-  await runServer({ workloads, limits }, () => writeAll('tail', 3));
+  await runServer({ workloads, limits }, () => writeAll('tail'));
   // Run the server without an agent, so that the state of the services stops changing.
   await runServer({}, async () => {
     await sleep(5 * settleMs);

@@ -1,10 +1,8 @@
 /*
- * Pins the built version in test/compatibility/releases/VERSION. Run it once per release, in a
- * checkout of the release commit:
+ * Pins the built version in test/compatibility/releases/VERSION. `npm run release` runs this file.
  *
- *   node dist/test/compatibility/record-release.js
- *
- * To record an earlier commit, copy this folder and test/fixtures into a checkout of that commit.
+ * To record an earlier commit, copy this folder and test/fixtures into a checkout of that commit,
+ * set the version, build, and run `node dist/test/compatibility/record-release.js`.
  */
 import { mkdirSync } from 'node:fs';
 import { version } from '../../src/index.ts';

@@ -1,6 +1,8 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { isPastRelease, releases } from './release-table.ts';
 import type { TypeGraph } from './type-graph.ts';
 
 const releasesDirectory = 'test/compatibility/releases';
@@ -19,9 +21,15 @@ export class ReleaseFiles {
     this.version = version;
   }
 
+  /** Selects the scenarios in the data. A release that is still being made has this build's level. */
+  get featureLevel(): number {
+    const { version } = this;
+    return isPastRelease(version) ? releases[version].featureLevel : supportedFeatureLevel;
+  }
+
   /** Whether the data includes `extension-scenario.ts`, and therefore comes from a secured cluster. */
   get hasExtensions(): boolean {
-    return this.version !== '0.3.0';
+    return this.featureLevel >= 8;
   }
 
   path(name: string): string {

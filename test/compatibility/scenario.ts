@@ -153,8 +153,9 @@ async function writeJobs(http: RecordingClient, queue: string): Promise<void> {
   });
   await http.send('POST /v1/jobs', [job('promoted', { delayMs: dayMs })]);
   await http.send('POST /v1/jobs/bulk', { action: 'promote', queue, state: 'scheduled' });
+  // `probe` claims the ready job. A timeout during the probe would shift all later tokens.
   await http.send('POST /v1/jobs', [
-    job('ready', { type: 'mail', group: 'tenant', priority: 5, timeoutMs: 9000, ttlMs: dayMs }),
+    job('ready', { type: 'mail', group: 'tenant', priority: 5, timeoutMs: dayMs, ttlMs: dayMs }),
     job('scheduled', { delayMs: dayMs }),
     job('blocked', { after: [id('ready'), id('done')], ifDead: 'cancel' }),
     job('cancelled'),
@@ -182,9 +183,12 @@ export async function probe(cluster: TestCluster): Promise<Exchange[]> {
     await http.send('POST /v1/jobs/claim', { worker: 'next', queues: [name], max: 10 });
   }
   await writeRound(http, 'new');
-  const { clients } = await http.send<{ clients: { url: unknown }[] }>('GET /v1/cluster');
+  type View = { clients: { url: unknown }[]; conditions?: unknown };
+  const view = await http.send<View>('GET /v1/cluster');
+  // Conditions depend on the date and the machine, such as the age of the last backup.
+  delete view.conditions;
   // The gateway and the server's etcd port connect in either order. Only the gateway has a URL.
-  clients.sort((a, b) => Number(a.url === null) - Number(b.url === null));
+  view.clients.sort((a, b) => Number(a.url === null) - Number(b.url === null));
   return http.exchanges;
 }
 

@@ -5,6 +5,7 @@ import { freePorts } from '../fixtures/free-ports.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { probeExtensions, toExtensionFlags } from './extension-scenario.ts';
+import { probeLevel13 } from './level-13-scenario.ts';
 import { programPath, type ReleaseFiles } from './release-files.ts';
 import { type Exchange, probe } from './scenario.ts';
 
@@ -54,8 +55,10 @@ export async function probeRelease(
   release: ReleaseFiles,
 ): Promise<Exchange[]> {
   const exchanges = await probe(cluster);
-  if (!release.hasExtensions) return exchanges;
-  return [...exchanges, ...(await probeExtensions(cluster, release.readTokens()))];
+  if (release.hasExtensions)
+    exchanges.push(...(await probeExtensions(cluster, release.readTokens())));
+  if (release.featureLevel >= 13) exchanges.push(...(await probeLevel13(cluster)));
+  return exchanges;
 }
 
 /** Reads the columns of every table in `raft.db`, and its jobs and queues. */

@@ -1,7 +1,8 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import test from 'ava';
 import { version } from '../../src/common/platform/package.ts';
 import { listRecordedReleases } from './release-files.ts';
+import { isPastRelease, releases } from './release-table.ts';
 
 const changelog = readFileSync('CHANGELOG.md', 'utf8');
 const recorded = listRecordedReleases().map(release => release.version);
@@ -13,9 +14,31 @@ test('the version is a recorded release without unreleased changes, or the next 
   t.false(recorded.some(release => version === `${release}-dev`));
 });
 
-test('the changelog has a section for each recorded release, and names the commit of past ones', t => {
-  for (const release of recorded) {
-    const start = release === version ? '' : '\nCommit `';
-    t.true(changelog.includes(`\n## ${release}\n${start}`), release);
+test('the changelog has a section for each recorded release', t => {
+  for (const release of recorded) t.true(changelog.includes(`\n## ${release}\n`), release);
+});
+
+test('the release table has every recorded release before this version, and the changelog names the same commits', t => {
+  t.deepEqual(
+    recorded.filter(release => release !== version && !isPastRelease(release)),
+    [],
+  );
+  for (const [release, { commit }] of Object.entries(releases)) {
+    t.true(changelog.includes(`\n## ${release}\n\nCommit \`${commit.slice(0, 7)}`), release);
+  }
+});
+
+test('every recorded release before this version has a rolling upgrade test and a programs test', t => {
+  for (const release of recorded.filter(isPastRelease)) {
+    const calls = {
+      [`rolling-upgrade.${release}`]: ['testRollingUpgrade'],
+      [`programs/release-${release}`]: ['testManualPrograms', 'testManualRequests', 'testOwnTests'],
+    };
+    for (const [name, functions] of Object.entries(calls)) {
+      const path = `test/compatibility/${name}.extended.test.ts`;
+      const source = existsSync(path) ? readFileSync(path, 'utf8').replaceAll(/\s/g, '') : '';
+      const missing = functions.filter(call => !source.includes(`${call}('${release}'`));
+      t.deepEqual(missing, [], `${path} lacks calls; see "Releasing" in CONTRIBUTING.md`);
+    }
   }
 });

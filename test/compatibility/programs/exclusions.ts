@@ -13,7 +13,7 @@ const undefinedSelector = 'expects a read to reject an undefined selector, which
  * The tests of each release that cannot pass against the current build. They still run and must
  * fail, so an entry that is no longer needed is noticed. Any other failure is a break in the product.
  */
-export const exclusions: Readonly<Record<Release, Exclusions>> = {
+export const exclusions: Readonly<Partial<Record<Release, Exclusions>>> = {
   '0.1.0': {
     'test/gateway/keys-http.test.ts': {
       'what is wrong with a request is said in one sentence, and changes nothing': wording,
@@ -73,6 +73,46 @@ export const exclusions: Readonly<Record<Release, Exclusions>> = {
         internals,
     },
     'test/sdk/jobs/worker-safety.test.ts': {
+      'a worker that cannot create its renewal thread reports the error and still renews its leases':
+        internals,
+      'HttpEvents reports an error and reconnects with Last-Event-ID when the job event stream sends nothing for idleTimeoutMs':
+        internals,
+    },
+  },
+  '0.5.0': {
+    'test/client/arguments.test.ts': {
+      'every query and watch filter has a schema that rejects unknown fields': internals,
+    },
+    'test/sdk/embedding.test.ts': {
+      "an embedded server's default fatal error handler exits the process with code 1, even if the calling code catches exceptions":
+        internals,
+    },
+    'test/sdk/jobs/claims.test.ts': {
+      'the prefetch buffer keeps jobs in order, and releases those beyond its capacity': internals,
+      'the prefetch buffer releases a job that has a timeout, and the jobs after it': internals,
+      'the prefetch buffer releases a job that is on its last attempt, and the jobs after it':
+        internals,
+      'the prefetch buffer releases a job that has a short lease, and the jobs after it': internals,
+      'an overdue prefetched job is released instead of started, and prefetching resumes later':
+        internals,
+      'a prefetched job that was cancelled or lost does not start': internals,
+      'a worker prefetches only if it has read that none of its queues limits claims': internals,
+    },
+    'test/sdk/jobs/retries.test.ts': {
+      'renewals, claims and long polls do not wait behind 128 requests of a backend': internals,
+      'a claim without a response is sent again on a new connection to the only endpoint':
+        internals,
+      'a claim whose response keeps arriving outlasts the timeout of its attempt': internals,
+      'over gRPC, a bulk action is rejected only if it fails before it has changed a job':
+        internals,
+    },
+    'test/sdk/jobs/worker-safety.test.ts': {
+      "a job that another worker has completed does not count as this worker's completion":
+        internals,
+      'a response that arrived while the event loop was blocked past its timeout is used':
+        internals,
+      'the jobs of a claim that is answered after its timeout are released': internals,
+      'closing a worker ends its wait for the late response to a claim': internals,
       'a worker that cannot create its renewal thread reports the error and still renews its leases':
         internals,
       'HttpEvents reports an error and reconnects with Last-Event-ID when the job event stream sends nothing for idleTimeoutMs':

@@ -12,6 +12,8 @@ export type TestImports = {
   readonly entryPoints: Readonly<Record<string, string>>;
   /** Internal modules that only set tests up, for example by issuing certificates. */
   readonly setupModules?: RegExp;
+  /** Test files that import internal modules only to set tests up. */
+  readonly setupImporters?: RegExp;
   /** Test files that tests load by path instead of importing them. */
   readonly programs?: readonly string[];
 };
@@ -26,7 +28,7 @@ export function testOwnTests(
   passCounts: Readonly<Record<string, number>>,
 ): void {
   const test = testUnless(missingRelease(release));
-  const excluded: Exclusions = exclusions[release];
+  const excluded: Exclusions = exclusions[release] ?? {};
 
   test(`every exclusion of ${release} names a test file that runs`, t => {
     t.deepEqual(
@@ -86,13 +88,14 @@ export async function compileTests(
 const redirectImports = (project: ReleaseProject, imports: TestImports): Plugin => ({
   name: 'redirect-imports',
   setup(builder) {
-    builder.onResolve({ filter: /\/src\// }, ({ path, resolveDir }) => {
+    builder.onResolve({ filter: /\/src\// }, ({ path, resolveDir, importer }) => {
       const module = relative(project.root, resolve(resolveDir, path));
       const entryPoint = imports.entryPoints[module];
       if (entryPoint !== undefined) return { path: entryPoint, external: true };
-      return imports.setupModules?.test(module)
-        ? undefined
-        : { path: module, namespace: 'internal' };
+      const isSetup =
+        imports.setupModules?.test(module) ||
+        imports.setupImporters?.test(relative(project.root, importer));
+      return isSetup ? undefined : { path: module, namespace: 'internal' };
     });
     builder.onLoad({ filter: /./, namespace: 'internal' }, () => ({
       contents: 'module.exports = {};',

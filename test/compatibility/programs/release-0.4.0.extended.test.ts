@@ -1,9 +1,6 @@
-import { join } from 'node:path';
-import { testUnless } from '../../fixtures/prerequisites.ts';
-import { missingRelease } from '../../fixtures/release-build.ts';
+import { testExamplePrograms } from './example-programs.ts';
 import { testManualPrograms, testManualRequests } from './manual-examples.ts';
-import { compileTests, type TestImports, testOwnTests, toOutputPath } from './own-tests.ts';
-import { ReleaseProject } from './release-project.ts';
+import { type TestImports, testOwnTests } from './own-tests.ts';
 
 const imports: TestImports = {
   entryPoints: {
@@ -49,24 +46,7 @@ testManualPrograms('0.4.0', {
 
 testManualRequests('0.4.0', 35);
 
-testUnless(missingRelease('0.4.0'))(
-  'the programs in docs/examples of 0.4.0 survive a failover of the current build',
-  async t => {
-    const project = await ReleaseProject.create(t, '0.4.0');
-    const checker = 'test/fixtures/check-examples.ts';
-    await compileTests(project, imports, [checker]);
-    const run = (program: string) => project.runNode('docs/examples', [program]);
-    t.deepEqual(await run(join(project.root, toOutputPath(checker))), {
-      isSuccess: true,
-      stdout: 'the examples passed\n',
-      stderr: '',
-    });
-    const { stdout, ...exit } = await run('simulate-bank.mjs');
-    t.deepEqual(exit, { isSuccess: true, stderr: '' });
-    const { transfer } = JSON.parse(stdout).commands;
-    t.true(transfer.succeeded > 0 && transfer.threw > 0);
-  },
-);
+testExamplePrograms('0.4.0', imports);
 
 testOwnTests('0.4.0', imports, {
   'test/client/arguments.test.ts': 34,

@@ -45,14 +45,17 @@ export class ReleaseProject {
     mkdirSync(root);
     mkdirSync(join(parent, 'node_modules'));
 
-    extractRelease(release, ['*.md', 'docs', 'src', 'test'], root);
+    extractRelease(release, ['*.md', 'package.json', 'docs', 'src', 'test'], root);
     // Node.js finds the dependencies in the project, and the package one level up.
     symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
     symlinkSync(resolve('.'), join(parent, 'node_modules/gossip-raft'));
     symlinkSync(resolve('dist'), join(root, 'dist'));
     const [port = 0] = await freePorts(1);
     const project = new ReleaseProject(root, port);
-    project.write('package.json', JSON.stringify({ type: 'module', ava: { cache: false } }));
+    // Tests read the release's entry points here. Without a `name`, no import resolves to them.
+    const { exports } = JSON.parse(project.read('package.json'));
+    const manifest = { type: 'module', exports, ava: { cache: false } };
+    project.write('package.json', JSON.stringify(manifest));
     const nodes = { n0: { host: '127.0.0.1', port } };
     project.write('cluster-configuration.json', JSON.stringify({ nodes }));
     return project;

@@ -11,15 +11,13 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
 import { runCli } from '../security/run-cli.ts';
+import { bullmqJobCount, writeBullmq } from './bullmq-scenario.ts';
 import { toExtensionFlags, writeExtensions } from './extension-scenario.ts';
 import ledgerMachine from './ledger-machine.ts';
+import { ruleJobIds, writeJobRules } from './level-13-scenario.ts';
+import { type Release, releases } from './release-table.ts';
 import { RecordingClient, writeRound } from './scenario.ts';
 
-/** A release with extensions also runs a custom machine, the etcd API and a non-voter, n3. */
-const releases = [
-  { version: '0.3.0', level: 3, hasExtensions: false },
-  { version: '0.4.0', level: 8, hasExtensions: true },
-] as const;
 const backlogSize = 50;
 const readLedger = 'GET /v1/machines/ledger/queries/read';
 
@@ -99,17 +97,19 @@ async function processJobs(t: ExecutionContext, cluster: TestCluster): Promise<v
   t.deepEqual(errors, []);
 }
 
-for (const release of releases) {
-  testUnless(missingRelease(release.version))(
-    `a rolling upgrade from ${release.version} under load stays available and loses no acknowledged write`,
-    t => upgradeFrom(t, release),
+/** Declares the test that upgrades a cluster of a release to the current build. */
+export function testRollingUpgrade(version: Release): void {
+  testUnless(missingRelease(version))(
+    `a rolling upgrade from ${version} under load stays available and loses no acknowledged write`,
+    t => upgradeFrom(t, version),
   );
 }
 
-async function upgradeFrom(
-  t: ExecutionContext,
-  { version, level, hasExtensions }: (typeof releases)[number],
-): Promise<void> {
+async function upgradeFrom(t: ExecutionContext, version: Release): Promise<void> {
+  const level = releases[version].featureLevel;
+  // A release with extensions also runs a custom machine, the etcd API and a non-voter, n3.
+  const hasExtensions = level >= 8;
+  const hasBullmq = level >= 13;
   const { main } = buildRelease(version);
   const releasedSdk = await import(new URL('client.js', pathToFileURL(main)).href);
   const limits = { snapshotIntervalBytes: 20_000 };
@@ -126,9 +126,15 @@ async function upgradeFrom(
   cluster.startGateway(main);
   await cluster.waitForHealth('GREEN');
   const http = new RecordingClient(cluster);
+  const hasLevel = async (expected: number): Promise<boolean> =>
+    (await cluster.view()).members.every(member => member.command_level === expected);
+  await until("the release's feature level", () => hasLevel(level));
   const writeAll = async (round: string): Promise<void> => {
     await writeRound(http, round);
     if (hasExtensions) await writeExtensions(cluster, round);
+    if (!hasBullmq) return;
+    await writeJobRules(cluster, round);
+    await writeBullmq(cluster, round);
   };
   if (hasExtensions) {
     await until(
@@ -173,8 +179,6 @@ async function upgradeFrom(
     await expectProgress(`${id} leads`);
     await writeAll(round);
   };
-  const hasLevel = async (expected: number): Promise<boolean> =>
-    (await cluster.view()).members.every(member => member.command_level === expected);
 
   await restart('n0');
   await lead('n0', 'new-leader');
@@ -189,6 +193,7 @@ async function upgradeFrom(
   else await expectNoNonVoters(t, cluster, /upgrade n2/);
   t.true(await hasLevel(level));
   await restart('n2');
+  // The level stays the same if the current build has added none since the release.
   await until('the new feature level', () => hasLevel(supportedFeatureLevel));
   await writeAll('old-gateway');
 
@@ -223,6 +228,7 @@ async function upgradeFrom(
   const extra = hasExtensions ? 2 : 0;
   t.is(first?.ledger?.notes.length, hasExtensions ? 5 : undefined);
   t.is(first?.keys.length, 5 * (6 + extra) + counters.length);
-  t.is(first?.jobs.length, 5 * (11 + extra) + 2 * backlogSize);
+  const laterJobs = hasBullmq ? ruleJobIds.length + bullmqJobCount : 0;
+  t.is(first?.jobs.length, 5 * (11 + extra + laterJobs) + 2 * backlogSize);
   for (const other of others) t.deepEqual(other, first);
 }

@@ -1,0 +1,12 @@
+/** The past releases that the tests build, oldest first. `npm run release` appends a row. */
+export const releases = {
+  '0.1.0': { commit: 'f966f4ae8a0f2775f0f512365885b83e2770fa47', featureLevel: 0 },
+  '0.3.0': { commit: '3bcb60c751bc8fa0e2d8769fb2f443d8b2f75be1', featureLevel: 3 },
+  '0.4.0': { commit: '8c7466733855a25ef0ef0f1ec77f79bf6f2057dc', featureLevel: 8 },
+  '0.5.0': { commit: '19fb2ccb80026d90e063abc978151b1628d387ee', featureLevel: 13 },
+} as const;
+
+export type Release = keyof typeof releases;
+
+export const isPastRelease = (version: string): version is Release =>
+  Object.hasOwn(releases, version);
