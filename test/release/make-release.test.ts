@@ -1,0 +1,159 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { makeRelease, type ReleaseSteps } from './make-release.ts';
+import { ReleaseError, readVersion, tablePath, toPinsPath } from './release-edits.ts';
+
+const version = '7.10.0';
+const pinsFile = `${toPinsPath(version)}/surface.txt`;
+const subjects = ['release: start 7.11.0-dev', `release: record ${version}`];
+
+/** A repository with the project's own manifests and release table, whose slow steps only log. */
+function createRepository(t: ExecutionContext) {
+  const root = mkdtempSync(join(tmpdir(), 'gossip-raft-repository-'));
+  t.teardown(() => rmSync(root, { recursive: true }));
+  const git = (...args: string[]) =>
+    execFileSync('git', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }).trimEnd();
+  const read = (path: string) => readFileSync(join(root, path), 'utf8');
+  const write = (path: string, text: string, mode = 0o644): void => {
+    mkdirSync(dirname(join(root, path)), { recursive: true });
+    writeFileSync(join(root, path), text, { mode });
+  };
+  const commit = (path: string, text: string): void => {
+    write(path, text);
+    git('add', '--all');
+    git('commit', '--message', `change ${path}`);
+  };
+  git('init');
+  const settings = {
+    ...{ 'user.name': 'Test', 'user.email': 'test@example.com', 'core.hooksPath': '.git/hooks' },
+    ...{ 'commit.gpgSign': 'false', 'tag.gpgSign': 'false' },
+  };
+  for (const setting of Object.entries(settings)) git('config', ...setting);
+  const current = `"version": "${readVersion('.')}"`;
+  for (const path of ['package.json', 'package-lock.json']) {
+    write(path, readFileSync(path, 'utf8').replace(current, '"version": "7.10.0-dev"'));
+  }
+  const table = readFileSync(tablePath, 'utf8');
+  write(tablePath, table.replace('} as const', "  '7.9.0': { commit: '', featureLevel: 1 },\n$&"));
+  write('source.txt', 'first');
+  commit('CHANGELOG.md', '# Changelog\n\n## Unreleased\n\n### Added\n\n- Paint.\n\n## 7.9.0\n');
+
+  const calls: string[] = [];
+  const release = (replaced: Partial<ReleaseSteps> = {}, requested = version): string => {
+    const steps: ReleaseSteps = {
+      record() {
+        calls.push('record');
+        // Like the real step, this fails if the directory exists.
+        mkdirSync(join(root, 'test/compatibility/releases'), { recursive: true });
+        mkdirSync(join(root, toPinsPath(readVersion(root))));
+        write(pinsFile, read('source.txt'));
+      },
+      test: () => void calls.push('test'),
+      pack: () => void calls.push('pack'),
+      ...replaced,
+    };
+    return makeRelease({ root, version: requested, featureLevel: 21, steps });
+  };
+  const expectRefusal = (message: RegExp, ...args: Parameters<typeof release>): void => {
+    t.throws(() => release(...args), { instanceOf: ReleaseError, message });
+  };
+  const expectReleased = (): void => {
+    t.deepEqual(git('log', '-2', '--format=%s').split('\n'), subjects);
+    t.is(git('rev-parse', `v${version}^{commit}`), git('rev-parse', 'HEAD~'));
+    t.is(git('status', '--porcelain'), '');
+    t.is(read(tablePath).split(`'${version}'`).length, 2);
+    t.is(read('CHANGELOG.md').split('Commit').length, 2);
+  };
+  return { root, git, read, write, commit, calls, release, expectRefusal, expectReleased };
+}
+
+function fail(): never {
+  throw new Error('broken');
+}
+
+test('a release tags the tested commit with its pins, and the next commit starts a new version', t => {
+  const { git, read, calls, release, expectReleased } = createRepository(t);
+  t.is(release(), 'results/gossip-raft-7.10.0.tgz');
+  t.deepEqual(calls, ['record', 'test', 'pack']);
+  expectReleased();
+
+  const show = (path: string) => git('show', `v${version}:${path}`);
+  const listVersions = (get: (path: string) => string) => {
+    const lock = JSON.parse(get('package-lock.json'));
+    return [JSON.parse(get('package.json')).version, lock.version, lock.packages[''].version];
+  };
+  t.deepEqual(listVersions(show), Array(3).fill(version));
+  t.deepEqual(listVersions(read), Array(3).fill('7.11.0-dev'));
+  t.regex(git('diff', '--numstat', 'HEAD~2', '--', 'package*.json'), /^2\t2\t\S+\n1\t1\t\S+$/);
+  t.is(show(pinsFile), 'first');
+  t.regex(show('CHANGELOG.md'), /^# Changelog\n\n## 7\.10\.0\n\n### Added\n/);
+
+  const commit = git('rev-parse', 'HEAD~');
+  const start = `## Unreleased\n\n## 7.10.0\n\nCommit \`${commit.slice(0, 7)}\`.\n\n### Added\n`;
+  t.true(read('CHANGELOG.md').includes(start));
+  const row = `  '7.10.0': { commit: '${commit}', featureLevel: 21 },\n} as const;`;
+  t.true(read(tablePath).includes(row));
+  const toTestPath = (name: string) =>
+    `test/compatibility/rolling-upgrade.${name}.extended.test.ts`;
+  const model = readFileSync(toTestPath('0.5.0'), 'utf8');
+  t.is(read(toTestPath(version)), model.replace('0.5.0', version));
+});
+
+test('a release changes nothing if the version, the working tree or the changelog is unfit', t => {
+  const { git, write, commit, calls, expectRefusal } = createRepository(t);
+  for (const malformed of ['v8.0.0', '8.0', '8.0.0-dev', '8.01.0']) {
+    expectRefusal(/three numbers/, {}, malformed);
+  }
+  for (const old of ['7.9.0', '7.8.11']) expectRefusal(/7\.9\.0 is already released/, {}, old);
+  for (const path of ['notes.txt', 'CHANGELOG.md']) {
+    write(path, 'draft');
+    expectRefusal(new RegExp(`has changes.*\n.* ${path}$`));
+    git('stash', '--include-untracked');
+  }
+  commit('CHANGELOG.md', '# Changelog\n\n## Unreleased\n\n## 7.9.0\n');
+  expectRefusal(/lists no changes/);
+  git('tag', `v${version}`);
+  expectRefusal(/git tag --delete v7\.10\.0/);
+  t.deepEqual([calls, git('status', '--porcelain')], [[], '']);
+});
+
+test('a release continues after each failed step, and repeats none that passed', t => {
+  const { root, git, write, calls, release, expectRefusal, expectReleased } = createRepository(t);
+  const recordPart = () => {
+    write(pinsFile, 'partial');
+    fail();
+  };
+  expectRefusal(/^recording the pins failed: broken/, { record: recordPart });
+  expectRefusal(/7\.10\.0 is unfinished/, {}, '8.0.0');
+  expectRefusal(/^the test run failed/, { test: fail });
+  expectRefusal(/^packing or checking the tarball failed/, { pack: fail });
+  t.is(git('tag'), '');
+  write('.git/hooks/pre-commit', '#!/bin/sh\nexit 1\n', 0o755);
+  expectRefusal(/^git commit .* failed/);
+  rmSync(join(root, '.git/hooks/pre-commit'));
+  release();
+  t.deepEqual(calls, ['record', 'test', 'pack']);
+  expectReleased();
+  expectRefusal(/7\.10\.0 is already released/);
+});
+
+test('a release records and tests again after a fix was committed', t => {
+  const { git, commit, calls, release, expectRefusal, expectReleased } = createRepository(t);
+  expectRefusal(/tarball failed/, { pack: fail });
+  commit('source.txt', 'fixed');
+  expectRefusal(/recording the pins failed/, { record: fail });
+  release();
+  t.deepEqual(calls, ['record', 'test', 'record', 'test', 'pack']);
+  t.is(git('show', `v${version}:${pinsFile}`), 'fixed');
+  expectReleased();
+});
+
+test('a release is not tagged if the source changes while it is tested or packed', t => {
+  const { git, write, commit, expectRefusal } = createRepository(t);
+  expectRefusal(/HEAD moved/, { test: () => commit('source.txt', 'second') });
+  expectRefusal(/has changes.*\n.*source\.txt/, { pack: () => write('source.txt', 'third') });
+  t.is(git('tag'), '');
+});

@@ -1,0 +1,147 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import {
+  listEditedPaths,
+  listTableVersions,
+  nameRelease,
+  ReleaseError,
+  readVersion,
+  startNextVersion,
+  tablePath,
+  toPinsPath,
+} from './release-edits.ts';
+
+/** The slow steps of a release. Each throws if it fails. */
+export type ReleaseSteps = {
+  /** Writes the pins of the version in `package.json`. */
+  record(): void;
+  test(): void;
+  /** Writes the tarball to this path, relative to the root, and checks it. */
+  pack(tarball: string): void;
+};
+
+export type ReleaseOptions = {
+  /** The root of the repository. */
+  readonly root: string;
+  readonly version: string;
+  readonly featureLevel: number;
+  readonly steps: ReleaseSteps;
+};
+
+/**
+ * Commits, tests, packs and tags a release, and then commits the start of the next version. Returns
+ * the tarball's path. Publishes and pushes nothing. After a failure, a second call continues with the
+ * step that failed.
+ */
+export function makeRelease(options: ReleaseOptions): string {
+  const { root, version } = options;
+  checkVersion(root, version);
+  checkWorkingTree(root, version);
+  const tarball = `results/gossip-raft-${version}.tgz`;
+  if (git(root, 'tag', '--list', `v${version}`) === '') {
+    commitRelease(options);
+    testAndTag(options, tarball);
+  }
+  commitNextVersion(options);
+  return tarball;
+}
+
+function checkVersion(root: string, version: string): void {
+  if (!/^(0|[1-9]\d*)(\.(0|[1-9]\d*)){2}$/.test(version)) {
+    throw new ReleaseError(`the version is "${version}"; pass three numbers, such as 1.2.0.`);
+  }
+  const latest = listTableVersions(git(root, 'show', `HEAD:${tablePath}`)).at(-1) ?? '0.0.0';
+  if (version.localeCompare(latest, 'en', { numeric: true }) <= 0) {
+    throw new ReleaseError(`${latest} is already released; pass a higher version than that.`);
+  }
+  const current = readVersion(root);
+  if (current !== version && !current.endsWith('-dev')) {
+    throw new ReleaseError(
+      `the release of ${current} is unfinished. Pass that version to finish it, or revert its changes.`,
+    );
+  }
+}
+
+/** Accepts only the uncommitted edits that an interrupted run leaves. */
+function checkWorkingTree(root: string, version: string): void {
+  const committed = JSON.parse(git(root, 'show', 'HEAD:package.json')).version;
+  if (readVersion(root) !== committed) requireCleanTree(root, listEditedPaths(version));
+  else requireCleanTree(root, committed === version ? [toPinsPath(version)] : []);
+}
+
+function requireCleanTree(root: string, allowed: readonly string[] = []): void {
+  const exclusions = allowed.map(path => `:(exclude)${path}`);
+  const changes = git(root, 'status', '--porcelain', '--untracked-files=all', '.', ...exclusions);
+  if (changes !== '') {
+    throw new ReleaseError(`the working tree has changes. Commit or remove them:\n${changes}`);
+  }
+}
+
+function commitRelease({ root, version, steps }: ReleaseOptions): void {
+  const subject = `release: record ${version}`;
+  // A later commit, such as the fix for a failed test, may change what the pins must contain.
+  const isRecorded = git(root, 'log', '-1', '--format=%s') === subject;
+  if (isRecorded && git(root, 'status', '--porcelain') === '') return;
+  nameRelease(root, version);
+  rmSync(join(root, toPinsPath(version)), { recursive: true, force: true });
+  runStep('recording the pins', () => steps.record());
+  commit(root, version, subject);
+}
+
+function testAndTag({ root, version, steps }: ReleaseOptions, tarball: string): void {
+  const head = git(root, 'rev-parse', 'HEAD');
+  const requireSameSource = (): void => {
+    requireCleanTree(root);
+    if (git(root, 'rev-parse', 'HEAD') === head) return;
+    throw new ReleaseError(`HEAD moved from ${head} during the release. Run the command again.`);
+  };
+  // Remember the commit that passed, so that a failure to pack does not repeat the tests.
+  const testedPath = resolve(root, git(root, 'rev-parse', '--git-path', 'release-tested'));
+  if (!existsSync(testedPath) || readFileSync(testedPath, 'utf8') !== head) {
+    runStep('the test run', () => steps.test());
+    requireSameSource();
+    writeFileSync(testedPath, head);
+  }
+  runStep('packing or checking the tarball', () => steps.pack(tarball));
+  requireSameSource();
+  git(root, 'tag', '--annotate', '--message', `Release ${version}`, `v${version}`);
+}
+
+function commitNextVersion({ root, version, featureLevel }: ReleaseOptions): void {
+  const tagged = git(root, 'rev-parse', `v${version}^{commit}`);
+  const { version: taggedVersion } = JSON.parse(git(root, 'show', `${tagged}:package.json`));
+  if (tagged !== git(root, 'rev-parse', 'HEAD') || taggedVersion !== version) {
+    throw new ReleaseError(
+      `the tag v${version} exists, but HEAD is not its release commit. Check out that commit, or, if it was never published, run: git tag --delete v${version}`,
+    );
+  }
+  const [major, minor] = version.split('.');
+  const next = `${major}.${Number(minor) + 1}.0-dev`;
+  startNextVersion(root, { version, commit: tagged, featureLevel }, next);
+  commit(root, version, `release: start ${next}`);
+}
+
+function commit(root: string, version: string, subject: string): void {
+  requireCleanTree(root, listEditedPaths(version));
+  git(root, 'add', '--all');
+  git(root, 'commit', '--allow-empty', '--message', subject);
+}
+
+function runStep(name: string, run: () => void): void {
+  try {
+    run();
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new ReleaseError(
+      `${name} failed: ${reason}\nFix the cause, commit any changes, and run the command again.`,
+      { cause },
+    );
+  }
+}
+
+function git(cwd: string, ...args: readonly string[]): string {
+  const { status, stdout, stderr, error } = spawnSync('git', args, { cwd, encoding: 'utf8' });
+  if (status === 0) return stdout.trimEnd();
+  throw new ReleaseError(`git ${args.join(' ')} failed: ${error?.message ?? stderr.trim()}`);
+}

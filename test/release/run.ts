@@ -1,0 +1,48 @@
+/* Implements `npm run release -- VERSION`. See "Releasing" in CONTRIBUTING.md. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { makeRelease, type ReleaseSteps } from './make-release.ts';
+import { ReleaseError } from './release-edits.ts';
+
+function run(program: string, ...args: readonly string[]): void {
+  const line = [program, ...args].join(' ');
+  console.log(`\n$ ${line}`);
+  const { status, signal, error } = spawnSync(program, args, { stdio: 'inherit' });
+  if (status === 0) return;
+  throw new Error(`"${line}" ended with ${error?.message ?? signal ?? `code ${status}`}`);
+}
+
+const steps: ReleaseSteps = {
+  record: () => run(process.execPath, 'dist/test/compatibility/record-release.js'),
+  test: () => run('.ci/run', 'full'),
+  pack(tarball) {
+    mkdirSync(dirname(tarball), { recursive: true });
+    run('npm', 'pack', '--pack-destination', dirname(tarball));
+    run('npx', '--yes', 'publint', tarball);
+    run('npx', '--yes', '@arethetypeswrong/cli', '--profile', 'esm-only', tarball);
+  },
+};
+
+const [version, ...others] = process.argv.slice(2);
+if (version === undefined || others.length > 0) {
+  console.error('usage: npm run release -- VERSION');
+  process.exit(2);
+}
+
+try {
+  const tarball = makeRelease({ root: '.', version, featureLevel: supportedFeatureLevel, steps });
+  // Without "./", npm would take the path for a GitHub repository.
+  console.log(`
+Release ${version} is tagged. Nothing was published or pushed. To do so, run:
+
+  npm publish ./${tarball}
+  git push --follow-tags
+
+The gate fails until you add test/compatibility/programs/release-${version}.extended.test.ts.`);
+} catch (error) {
+  if (!(error instanceof ReleaseError)) throw error;
+  console.error(`cannot release: ${error.message}`);
+  process.exitCode = 1;
+}
