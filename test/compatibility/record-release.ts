@@ -4,9 +4,12 @@
  * To record an earlier commit, copy this folder and test/fixtures into a checkout of that commit,
  * set the version, build, and run `node dist/test/compatibility/record-release.js`.
  */
+
 import { mkdirSync } from 'node:fs';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { version } from '../../src/index.ts';
 import { generateSamples } from './encodings.ts';
+import { describeOperationRules } from './operation-rules.ts';
 import { recordData } from './record-data.ts';
 import { ReleaseFiles } from './release-files.ts';
 import { listSurface } from './surface.ts';
@@ -18,6 +21,10 @@ if (mkdirSync(release.path(''), { recursive: true }) === undefined) {
 }
 release.writeTypes(extractPackageTypes());
 release.writeLines('surface.txt', await listSurface());
-const samples = [...generateSamples()].map(sample => sample.join('\t'));
-release.writeLines('encodings.tsv', samples);
+const samples = [...generateSamples()];
+release.writeLines(
+  'encodings.tsv',
+  samples.map(sample => sample.join('\t')),
+);
+release.writeLines('operation-rules.tsv', describeOperationRules(samples, supportedFeatureLevel));
 await recordData(release);

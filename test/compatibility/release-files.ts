@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { isPastRelease, releases } from './release-table.ts';
 import type { TypeGraph } from './type-graph.ts';
 

@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { supportedFeatureLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { makeRelease, type ReleaseSteps } from './make-release.ts';
 import { ReleaseError } from './release-edits.ts';
 

@@ -10,7 +10,15 @@
 import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { recordDurations } from './durations.ts';
-import { findStage, isExclusive, isInGate, isQuick, listTestFiles, type Stage, stages } from './stages.ts';
+import {
+  findStage,
+  isExclusive,
+  isInGate,
+  isQuick,
+  listTestFiles,
+  type Stage,
+  stages,
+} from './stages.ts';
 import { type Step, StepRunner } from './step-runner.ts';
 
 const ava = 'node_modules/.bin/ava';
@@ -51,11 +59,11 @@ async function runUnitFiles(files: readonly string[]): Promise<void> {
 }
 
 async function runClusterFiles(files: readonly string[]): Promise<void> {
-  await runner.run(files.filter(isExclusive).map(file => testFile(file)));
   await runner.run(
     files.filter(file => !isExclusive(file)).map(file => testFile(file)),
     2,
   );
+  await runner.run(files.filter(isExclusive).map(file => testFile(file)));
 }
 
 const runMutants = (selection: 'all' | 'gate'): Promise<void> =>

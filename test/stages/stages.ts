@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import { releases } from '../compatibility/release-table.ts';
 import { readDurations } from './durations.ts';
 
 /* Assigns each test file to one stage. The lists hold path prefixes, relative to `test`. */
@@ -31,7 +32,8 @@ const packaging = ['e2e/git-install.', 'e2e/jest.', 'e2e/package.'];
 /** Tests that race a timeout, run many servers, share Podman's state or flood the disk with writes. */
 const exclusive = [
   ...packaging,
-  'compatibility/programs/release-0.4.0.',
+  'cli/startup/unbundled-cli.',
+  'compatibility/programs/',
   'compatibility/rolling-upgrade.',
   'e2e/benchmark.',
   'e2e/clocks.',
@@ -74,7 +76,7 @@ const exclusive = [
  */
 const gate: Readonly<Record<string, readonly string[]>> = {
   failover: ['e2e/failover.'],
-  upgrade: ['compatibility/rolling-upgrade.'],
+  upgrade: [`compatibility/rolling-upgrade.${Object.keys(releases).at(-1)}.`],
   security: ['e2e/security-rollout.', 'server/access/enforcement.'],
   startScripts: ['e2e/scripts.', 'e2e/start.'],
   membership: ['e2e/configuration-reload.', 'e2e/non-voters.'],
@@ -100,7 +102,15 @@ const quickMaxCpuSeconds = 4;
 const durations = readDurations();
 
 /** The gate also runs the slower unit tests of these areas. Its seeds cover the state machines. */
-const gateUnitAreas = ['architecture/', 'compatibility/', 'docs/', 'gateway/', 'host/', 'smoke/', 'storage/'];
+const gateUnitAreas = [
+  'architecture/',
+  'compatibility/',
+  'docs/',
+  'gateway/',
+  'host/',
+  'smoke/',
+  'storage/',
+];
 
 /** Every prefix above, so that a test can find those that match no file. */
 export const listedPrefixes: readonly string[] = [

@@ -94,9 +94,9 @@ test.serial('the unbundled commands hold a lock and renew the lease of a long jo
   const config = `--config=${join(cluster.folder, 'client.json')}`;
   t.regex(await runCli('lock', config, 'nightly', '--', 'echo', 'locked'), /^locked$/m);
 
-  const job = { queue: 'mail', payload: {}, leaseMs: 2000 };
+  const job = { queue: 'mail', payload: {}, leaseMs: 5000 };
   t.like(await cluster.send('POST', '/v1/jobs', JSON.stringify(job)), { status: 201 });
-  const args = [main, 'worker', config, '--queue=mail', '--exec=sleep 5'];
+  const args = [main, 'worker', config, '--queue=mail', '--exec=sleep 8'];
   const worker = spawn(process.execPath, args);
   t.teardown(() => stopChild(worker));
   let output = '';
