@@ -68,9 +68,9 @@ testOwnTests('0.5.0', imports, {
   'test/sdk/endpoints/endpoints.extended.test.ts': 139,
   'test/sdk/endpoints/wrong-path.test.ts': 2,
   'test/sdk/jobs/claims.test.ts': 4,
-  'test/sdk/jobs/handler-features.extended.test.ts': 20,
+  'test/sdk/jobs/handler-features.extended.test.ts': 10,
   'test/sdk/jobs/held-level.extended.test.ts': 1,
   'test/sdk/jobs/retries.test.ts': 4,
-  'test/sdk/jobs/tracing.extended.test.ts': 3,
-  'test/sdk/jobs/worker-safety.test.ts': 6,
+  'test/sdk/jobs/tracing.extended.test.ts': 2,
+  'test/sdk/jobs/worker-safety.test.ts': 8,
 });
