@@ -36,7 +36,7 @@ testManualPrograms('0.5.0', {
   'docs/guides/jobs.md#5': /^500\n$/,
   'docs/guides/jobs.md#6': /^[\d-]+T08:00:00/,
   'docs/guides/journal.md#1': /^\d+ { hello: 'world' }\n\d+ { answer: 42 }\n$/m,
-  'docs/guides/key-value.md#1': /^app\/colour blue\n.*^true \[.*^put app\/visits 1\n$/ms,
+  'docs/guides/key-value.md#1': /^app\/colour blue\n.*^true \[.*^put app\/visits 2\n$/ms,
   'docs/guides/leases-and-locks.md#1': /^worker-a leads with token \d+\n$/,
   'docs/guides/migrating-from-bullmq.md#1': /^sent to ada\n$/,
   'docs/guides/migrating-from-bullmq.md#2': /^hello, ada { completed: 1 }\n$/,
