@@ -107,9 +107,10 @@ async function takeSnapshots(cluster: TestCluster): Promise<void> {
   const startMs = Date.now();
   const hasNewSnapshot = (id: string): boolean => {
     const directory = join(cluster.folder, 'data', id);
-    return readdirSync(directory).some(
-      name => isSnapshotName(name) && statSync(join(directory, name)).mtimeMs > startMs,
-    );
+    // The server deletes a snapshot once it has a newer one.
+    const getTimeMs = (name: string): number =>
+      statSync(join(directory, name), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+    return readdirSync(directory).some(name => isSnapshotName(name) && getTimeMs(name) > startMs);
   };
   await until('the snapshots', async () => {
     await cluster.send('PUT', '/v1/kv/filler', 'x'.repeat(20_000));
