@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import test from 'ava';
+import { machines } from '../../src/machines/runtime/registry.ts';
 import { describeOperationRules } from './operation-rules.ts';
 import { listRecordedReleases } from './release-files.ts';
 
@@ -20,5 +21,21 @@ for (const release of releases) {
     const lines = release.readLines(name);
     const [heading = [], ...samples] = lines.map(line => line.split('\t'));
     t.deepEqual(describeOperationRules(samples, Number(heading[1])), lines);
+  });
+
+  // A server of that release would stop at an entry that its own feature level allows.
+  test(`an operation or condition that release ${release.version} lacks needs a higher feature level`, t => {
+    const released = new Set(release.readLines('encodings.tsv').map(line => line.split('\t')[0]));
+    const tooOld = machines.flatMap(({ name: machine, since, operations, conditions }) =>
+      Object.entries({ operation: operations, condition: conditions }).flatMap(([kind, rules]) =>
+        Object.entries<{ readonly since?: number }>(rules)
+          .filter(([, rule]) => (rule.since ?? since) <= release.featureLevel)
+          .map(([key]) => `${kind} ${machine}.${key} input`),
+      ),
+    );
+    t.deepEqual(
+      tooOld.filter(codec => !released.has(codec)),
+      [],
+    );
   });
 }

@@ -157,3 +157,21 @@ test('a release is not tagged if the source changes while it is tested or packed
   expectRefusal(/has changes.*\n.*source\.txt/, { pack: () => write('source.txt', 'third') });
   t.is(git('tag'), '');
 });
+
+test('an interrupted release does not commit other edits to the files that it edits', t => {
+  const { read, write, release, expectRefusal, expectReleased } = createRepository(t);
+  expectRefusal(/recording the pins failed/, { record: fail });
+  const manifest = read('package.json');
+  write('package.json', manifest.replace('"MIT"', '"ISC"'));
+  expectRefusal(/has changes.*"ISC"/s);
+  write('package.json', manifest);
+  release();
+  expectReleased();
+});
+
+test('a release refuses the notes of a fix under a new heading "Unreleased"', t => {
+  const { read, commit, expectRefusal } = createRepository(t);
+  expectRefusal(/test run failed/, { test: fail });
+  commit('CHANGELOG.md', read('CHANGELOG.md').replace('\n## ', '\n## Unreleased\n\n- Fix.\n\n## '));
+  expectRefusal(/has both "## Unreleased" and "## 7\.10\.0"/);
+});

@@ -2,11 +2,13 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import {
+  editedLinePattern,
   listEditedPaths,
   listTableVersions,
   nameRelease,
   ReleaseError,
   readVersion,
+  sharedPaths,
   startNextVersion,
   tablePath,
   toPinsPath,
@@ -68,6 +70,19 @@ function checkWorkingTree(root: string, version: string): void {
   const committed = JSON.parse(git(root, 'show', 'HEAD:package.json')).version;
   if (readVersion(root) !== committed) requireCleanTree(root, listEditedPaths(version));
   else requireCleanTree(root, committed === version ? [toPinsPath(version)] : []);
+  requireOnlyReleaseEdits(root);
+}
+
+/** An edit by the maintainer to a file that the release edits too must not enter its commit. */
+function requireOnlyReleaseEdits(root: string): void {
+  const diff = git(root, 'diff', '--no-color', '--unified=0', 'HEAD', '--', ...sharedPaths);
+  const others = diff
+    .split('\n')
+    .filter(line => /^[+-](?![+-]{2} )/.test(line) && !editedLinePattern.test(line.slice(1)));
+  if (others.length === 0) return;
+  throw new ReleaseError(
+    `the working tree has changes. Commit or remove them:\n${others.join('\n')}`,
+  );
 }
 
 function requireCleanTree(root: string, allowed: readonly string[] = []): void {
@@ -124,6 +139,7 @@ function commitNextVersion({ root, version, featureLevel }: ReleaseOptions): voi
 
 function commit(root: string, version: string, subject: string): void {
   requireCleanTree(root, listEditedPaths(version));
+  requireOnlyReleaseEdits(root);
   git(root, 'add', '--all');
   git(root, 'commit', '--allow-empty', '--message', subject);
 }

@@ -16,9 +16,13 @@ const toUpgradeTestPath = (version: string): string =>
 
 /** The files and directories that the two commits of a release change. */
 export const listEditedPaths = (version: string): string[] => [
-  ...['package.json', 'package-lock.json', changelogPath, tablePath],
-  ...[toPinsPath(version), toUpgradeTestPath(version)],
+  ...sharedPaths,
+  ...[tablePath, toPinsPath(version), toUpgradeTestPath(version)],
 ];
+
+/** The files in which a release changes only lines that match `editedLinePattern`. */
+export const sharedPaths = ['package.json', 'package-lock.json', changelogPath];
+export const editedLinePattern = /^(\s*"version": |## |Commit `|$)/;
 
 export const readVersion = (root: string): string =>
   JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).version;
@@ -31,6 +35,11 @@ export const listTableVersions = (table: string): string[] =>
 export function nameRelease(root: string, version: string): void {
   edit(root, changelogPath, text => {
     const heading = `\n## ${version}\n`;
+    if (text.includes(heading) && text.includes(unreleased)) {
+      throw new ReleaseError(
+        `${changelogPath} has both "## Unreleased" and "## ${version}". Move the notes to "## ${version}", delete the other heading, and commit.`,
+      );
+    }
     if (text.includes(heading)) return text;
     if (!/\n## Unreleased\n\s*(?!## )\S/.test(text)) {
       throw new ReleaseError(
