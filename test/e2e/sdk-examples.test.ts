@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { captureAll, pages } from '../docs/pages.ts';
@@ -17,6 +17,7 @@ for (const { path, text } of pages) {
       copyFileSync(join(cwd, 'client.json'), join(cwd, 'cluster-configuration.json'));
       mkdirSync(join(cwd, 'node_modules'));
       symlinkSync(process.cwd(), join(cwd, 'node_modules/gossip-raft'));
+      symlinkSync(resolve('node_modules/bullmq'), join(cwd, 'node_modules/bullmq'));
       // An example may import a state machine from a block of the same page that names its file.
       const machineFlags = captureAll(example, /from '\.\/(.+)'/g).flatMap(name => {
         const [module = ''] = captureAll(text, new RegExp(`^\`{3}js ${name}\n(.*?)^\`{3}$`, 'gms'));

@@ -73,7 +73,12 @@ test('a key increment that timed out with 504 is applied only once when the clie
 });
 
 /** Reads that use POST because their input can be too long for a URL. */
-const readOnlyPostPaths = ['/v1/jobs/held', '/v1/machines/:machine/queries/:query'];
+const readOnlyPostPaths = [
+  '/v1/bullmq/events',
+  '/v1/bullmq/read',
+  '/v1/jobs/held',
+  '/v1/machines/:machine/queries/:query',
+];
 
 test('every write route, and no read route, defines a retryHint message for clients that cannot tell whether their write committed', t => {
   for (const { method, path, retryHint } of routes) {
