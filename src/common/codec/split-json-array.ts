@@ -1,3 +1,4 @@
+import type { Steps } from '../steps.ts';
 import { asBuffer } from './byte-string.ts';
 
 const quote = 0x22;
@@ -36,6 +37,53 @@ function findSeparators(text: Uint8Array): number[] {
     if (isClosingBracket(byte)) depth -= 1;
   }
   return offsets;
+}
+
+/** The bytes of consecutive elements of an array, with the commas between them. */
+export type ArrayChunk = {
+  readonly start: number;
+  readonly end: number;
+  readonly firstElement: number;
+};
+
+/**
+ * Divides a JSON array into chunks of at least `chunkBytes`, one per step. Returns undefined unless the
+ * text is one pair of square brackets around balanced ones. It validates nothing else.
+ */
+export function* findArrayChunks(
+  text: Uint8Array,
+  chunkBytes: number,
+): Steps<{ readonly chunks: readonly ArrayChunk[]; readonly elementCount: number } | undefined> {
+  const array = trimJson(text);
+  if (array[0] !== 0x5b || array.at(-1) !== 0x5d) return undefined;
+  const bytes = asBuffer(text);
+  const chunks: ArrayChunk[] = [];
+  let start = array.byteOffset - text.byteOffset + 1;
+  const arrayEnd = start + array.length - 2;
+  for (let firstElement = 0; ; ) {
+    const { end, elementCount } = findChunkEnd(bytes, start, start + chunkBytes);
+    chunks.push({ start, end, firstElement });
+    firstElement += elementCount;
+    if (end === arrayEnd) return { chunks, elementCount: firstElement };
+    if (bytes[end] !== comma) return undefined;
+    start = end + 1;
+    yield;
+  }
+}
+
+/** Finds the array's first comma from `minEnd` on, or its closing bracket. `start` begins an element. */
+function findChunkEnd(bytes: Buffer, start: number, minEnd: number) {
+  let [end, depth, elementCount] = [start, 0, 1];
+  for (; end < bytes.length; end += 1) {
+    const byte = bytes[end] ?? 0;
+    if (byte === quote) end = endOfString(bytes, end);
+    else if (isOpeningBracket(byte)) depth += 1;
+    else if (isClosingBracket(byte)) depth -= 1;
+    const isSeparator = byte === comma && depth === 0;
+    if (depth < 0 || (isSeparator && end >= minEnd)) break;
+    if (isSeparator) elementCount += 1;
+  }
+  return { end, elementCount };
 }
 
 /** Beyond this many bytes, `indexOf` finds a quote faster than a loop does. */

@@ -10,6 +10,7 @@ import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Archive, Timers } from './environment.ts';
+import { type BatchPart, batchChunkBytes, readLargeBatch } from './journal-batch-reader.ts';
 
 /** One journal entry, with its data exactly as the client sent it. */
 export type JournalEntry = {
@@ -33,7 +34,12 @@ const pageMaxBytes = 4 * mebibyte;
 /** The log is considered broken after this many consecutive empty reads. */
 const emptyReadsMax = 100;
 
-type Page = { readonly entries: JournalEntry[]; bytes: number; readonly limit: number };
+type Page = {
+  readonly entries: JournalEntry[];
+  bytes: number;
+  readonly limit: number;
+  nextSeq: number;
+};
 
 /**
  * Thrown when journal entries cannot be read because a file is missing or corrupt, or sequence
@@ -79,26 +85,29 @@ export async function readJournal(
     throughSeq,
   }: { readonly from: number; readonly limit: number; readonly throughSeq: number },
 ): Promise<readonly JournalEntry[]> {
-  const page: Page = { entries: [], bytes: 0, limit };
   const startSeq = Math.max(from, firstRetainedSeq(sources));
-  for await (const batch of readBatches(sources, startSeq, throughSeq)) {
-    fillPage(batch, from, page);
-    if (page.entries.length >= limit || page.bytes >= pageMaxBytes) break;
+  const page: Page = { entries: [], bytes: 0, limit, nextSeq: startSeq };
+  for await (const batch of readBatches(sources, startSeq, throughSeq, { keepsTrimmed: true })) {
+    if (batch.data.length > batchChunkBytes) await fillPageInParts(sources, batch, page);
+    else fillPage(batch, { offset: 0, payloads: readStoredBatch(batch.data), isWhole: true }, page);
+    if (isFull(page)) break;
   }
   return page.entries;
 }
 
 /**
  * Yields the consecutive batches that cover sequence numbers `from` to `throughSeq`, from the
- * archive and the log. Throws UnreadableJournalError at a gap.
+ * archive and the log. Throws UnreadableJournalError at a gap. With `keepsTrimmed`, the first batch
+ * keeps its trimmed entries, because removing them costs as much as reading the whole batch.
  */
 export async function* readBatches(
   sources: JournalSources,
   from: number,
   throughSeq = getJournal(sources.state).lastSeq,
+  { keepsTrimmed = false } = {},
 ): AsyncGenerator<ArchivedBatch> {
   const releaseHold = sources.archive.hold(from);
-  const firstVisibleSeq = Math.min(from, firstRetainedSeq(sources));
+  const firstVisibleSeq = keepsTrimmed ? 0 : Math.min(from, firstRetainedSeq(sources));
   try {
     let nextSeq = from;
     while (nextSeq <= throughSeq) {
@@ -292,17 +301,38 @@ export async function* readLogEntries(
   }
 }
 
-/** Adds the entries of a batch to the page, starting at `from`, until the page is full. */
-function fillPage({ firstSeq, count, term, data }: ArchivedBatch, from: number, page: Page): void {
-  const payloads = readStoredBatch(data);
-  if (payloads.length !== count) {
+const isFull = ({ entries, bytes, limit }: Page): boolean =>
+  entries.length >= limit || bytes >= pageMaxBytes;
+
+async function fillPageInParts(
+  { archive: server, timers }: JournalSources,
+  batch: ArchivedBatch,
+  page: Page,
+): Promise<void> {
+  for await (const part of readLargeBatch(
+    { server, timers },
+    batch,
+    page.nextSeq - batch.firstSeq,
+  )) {
+    fillPage(batch, part, page);
+    if (isFull(page)) return;
+  }
+}
+
+/** Adds the part's entries from `page.nextSeq` on, until the page is full. */
+function fillPage(
+  { firstSeq, count, term }: ArchivedBatch,
+  { offset, payloads, isWhole }: BatchPart,
+  page: Page,
+): void {
+  if (isWhole && payloads.length !== count) {
     const reason = `its batch has ${payloads.length} entries, expected ${count}`;
     throw new UnreadableJournalError(firstSeq, reason);
   }
-  for (const [offset, payload] of payloads.entries()) {
-    const isFull = page.entries.length >= page.limit || page.bytes >= pageMaxBytes;
-    if (firstSeq + offset < from || isFull) continue;
-    page.entries.push({ seq: firstSeq + offset, term, data: payload });
-    page.bytes += payload.length;
+  for (const data of payloads.slice(page.nextSeq - firstSeq - offset)) {
+    if (isFull(page)) return;
+    page.entries.push({ seq: page.nextSeq, term, data });
+    page.nextSeq += 1;
+    page.bytes += data.length;
   }
 }
