@@ -14,13 +14,7 @@ import {
   requireSharedLease,
   ttlCodec,
 } from '../leases/lease-table.ts';
-import {
-  countScannedKeys,
-  currentRevision,
-  deleteKeys,
-  scannedKeysMax,
-  writeKey,
-} from './change.ts';
+import { countScannedKeys, currentRevision, deleteKeys, writeKey } from './change.ts';
 import {
   contentTypeCodec,
   type Item,
@@ -143,9 +137,11 @@ export const deleteRange = operation({
 
 /** Returns the keys of a range, and counts them towards the transaction's scan limit. */
 export function scanRange(draft: Draft, range: KeyRange): KeyEntry[] {
-  const matchedEntries = takeKeys(draft.get(keysSlot), range, scannedKeysMax + 1);
-  countScannedKeys(draft, matchedEntries.length);
-  return matchedEntries;
+  const state = draft.get(keysSlot);
+  // Counting does not scan, so a range that is too large is refused cheaply.
+  const keyCount = countKeys(state, range);
+  countScannedKeys(draft, keyCount);
+  return takeKeys(state, range, keyCount);
 }
 
 /**
