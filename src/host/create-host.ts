@@ -27,6 +27,7 @@ import { QuotaManager } from './core/quota-manager.ts';
 import { watchRetryTables } from './core/retry-conditions.ts';
 import { SnapshotInstaller } from './core/snapshot-installer.ts';
 import { Snapshotter } from './core/snapshotter.ts';
+import { waitForEntry } from './core/whole-state.ts';
 import { type CodeLimits, CodeRunner } from './custom/code-runner.ts';
 import { CommandExecutor } from './custom/command-executor.ts';
 import { CustomMachineManager } from './custom/custom-machines.ts';
@@ -133,6 +134,7 @@ const createCompactor = (
 const createSnapshotter = (
   { snapshotStore, snapshot, clock, limits, observer }: HostOptions,
   compactor: Compactor,
+  getApplyLoop: () => ApplyLoop,
 ): Snapshotter =>
   new Snapshotter({
     store: snapshotStore,
@@ -145,6 +147,7 @@ const createSnapshotter = (
       return compactor.snapshotSaved(position);
     },
     onFailure: error => observer.snapshotFailed(error),
+    waitForEntry: () => waitForEntry(getApplyLoop()),
   });
 
 const createInstaller = (
@@ -223,10 +226,10 @@ export function createHost(options: HostOptions): CreatedHost {
   const host = new Host(replica, { clock, timers });
   const requests = new PendingRequests(host, timers);
   const compactor = createCompactor(options, host);
-  const snapshotter = createSnapshotter(options, compactor);
+  const snapshotter = createSnapshotter(options, compactor, () => applyLoop);
   const jobMeter = new JobMeter(state, clock);
   const halt = (error: Error): void => listener.onHalt(error.message);
-  const applyLoop = new ApplyLoop(state, log, timers, {
+  const applyLoop: ApplyLoop = new ApplyLoop(state, log, timers, {
     applying: () => observer.applying?.(),
     applied: (entry, items) => {
       if (customMachines.onStateChanged()) snapshotter.requestSnapshot();

@@ -120,16 +120,16 @@ export const applyMutants: readonly Mutant[] = [
     'an aborted request also aborts later requests in its entry',
     inFile(
       transactions,
-      '? transactAndRecord(state, draft, { transaction, plan }, access)',
-      "? ([session?.cachedResults.get(item.sequence - 1)?.result].find(before => itemIndex > 0 && before?.type === 'aborted') ?? transactAndRecord(state, draft, { transaction, plan }, access))",
+      '? yield* transactAndRecord(state, draft, { transaction, plan }, access)',
+      "? ([session?.cachedResults.get(item.sequence - 1)?.result].find(before => itemIndex > 0 && before?.type === 'aborted') ?? (yield* transactAndRecord(state, draft, { transaction, plan }, access)))",
     ),
   ),
   mutant(
     'all results of an entry carry the sequence number of its first request',
     inFile(
       transactions,
-      'return { session: id, sequence: item.sequence, result, hadEffect };',
-      'return { session: id, sequence: items[0]?.sequence ?? item.sequence, result, hadEffect };',
+      'session: id, sequence: item.sequence,',
+      'session: id, sequence: items[0]?.sequence ?? item.sequence,',
     ),
   ),
   mutant(

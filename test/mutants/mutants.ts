@@ -26,6 +26,7 @@ import { legacyMutants } from './legacy-mutants.ts';
 import { limitMutants } from './limit-mutants.ts';
 import { livenessMutants } from './liveness-mutants.ts';
 import { memberMutants } from './member-mutants.ts';
+import { midEntryMutants } from './mid-entry-mutants.ts';
 import type { Mutant } from './mutant.ts';
 import { optimizationMutants } from './optimization-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
@@ -56,6 +57,7 @@ export const mutants: readonly Mutant[] = [
   ...validationMutants,
   ...textFileMutants,
   ...hostMutants,
+  ...midEntryMutants,
   ...identityMutants,
   ...jobMutants,
   ...bullmqMutants,

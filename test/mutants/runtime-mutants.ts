@@ -73,8 +73,8 @@ export const runtimeMutants: readonly Mutant[] = [
     ),
     inFile(
       transactions,
-      '    return { session: id, sequence: item.sequence, result, hadEffect };',
-      '    if (itemIndex + 1 < items.length) state.states = states;\n    return { session: id, sequence: item.sequence, result, hadEffect };',
+      '    appliedItems.push(',
+      '    if (itemIndex + 1 < items.length) state.states = states;\n    appliedItems.push(',
     ),
   ),
   machineMutant(

@@ -12,6 +12,8 @@ import type { Timers } from './environment.ts';
 const readMaxBytes = 256 * 1024;
 /** Maximum time spent applying entries before yielding, so that peer messages are handled. */
 const timeSliceMaxMs = 5;
+/** The time for which one entry runs before it pauses. Reads wait for an entry that has paused. */
+const entrySliceMaxMs = 10;
 const emptyReadsMax = 100;
 
 export type ApplyListener = {
@@ -21,7 +23,7 @@ export type ApplyListener = {
   applied(entry: Entry, items: readonly AppliedItem[]): void;
   /** Called after a snapshot has replaced the state. */
   replaced?(): void;
-  /** Called after each time slice. All entries up to `index` are applied. */
+  /** Called after each time slice that ends between two entries. All entries up to `index` are applied. */
   advanced(index: LogIndex): void;
   /** Called when a committed entry cannot be applied. The server must halt. */
   failed(error: Error): void;
@@ -42,8 +44,9 @@ export class ApplyLoop {
   #runPromise: Promise<void> = Promise.resolve();
   #isStopped = false;
   #isSliceOver = (): boolean => false;
-  /** The next entry, if its preparation continues in the next time slice. */
+  /** The next entry, if it continues in the next time slice. */
   #pendingEntry: PendingEntry | undefined;
+  readonly #entryWaiters: (() => void)[] = [];
 
   constructor(state: ReplicatedState, log: LogStore, timers: Timers, listener: ApplyListener) {
     this.state = state;
@@ -65,7 +68,12 @@ export class ApplyLoop {
     replaceState(this.state, state);
     this.#pendingEntry = undefined;
     this.#listener.replaced?.();
-    this.#listener.advanced(state.appliedIndex as LogIndex);
+    this.#announce();
+  }
+
+  /** Calls `run` when the half-applied entry has ended. See `whenWhole`. */
+  afterEntry(run: () => void): void {
+    this.#entryWaiters.push(run);
   }
 
   /** Whether the current time slice is used up. Meaningful only while an entry is being applied. */
@@ -78,6 +86,7 @@ export class ApplyLoop {
     return this.#pendingEntry !== undefined;
   }
 
+  /** Finishes a half-applied entry first, so that nothing waits for it forever. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#runPromise;
@@ -105,13 +114,18 @@ export class ApplyLoop {
   }
 
   async #applyChunk(entries: readonly Entry[]): Promise<void> {
-    for (let offset = 0; offset < entries.length && !this.#isStopped; ) {
+    for (let offset = 0; offset < entries.length && (!this.#isStopped || this.state.isMidEntry); ) {
       offset = this.#applySlice(entries, offset);
-      this.#listener.advanced(this.state.appliedIndex as LogIndex);
+      if (!this.state.isMidEntry) this.#announce();
       // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer
       // messages.
       if (this.state.appliedIndex < this.#targetIndex) await this.#timers.yieldToEventLoop();
     }
+  }
+
+  #announce(): void {
+    if (this.#entryWaiters.length > 0) for (const run of this.#entryWaiters.splice(0)) run();
+    this.#listener.advanced(this.state.appliedIndex as LogIndex);
   }
 
   /** Applies `entries` from `startOffset` for one time slice. Returns the offset to resume at. */
@@ -124,9 +138,14 @@ export class ApplyLoop {
       const pendingEntry = this.#pendingEntry ?? new PendingEntry(this.state, entry);
       this.#pendingEntry = pendingEntry;
       while (pendingEntry.prepareStep()) if (this.#isSliceOver()) return offset;
+      const wasPaused = this.state.isMidEntry;
+      if (!wasPaused) this.#listener.applying?.();
+      const items = pendingEntry.apply(this.#timers.slice(entrySliceMaxMs, 'entry'));
+      if (items === undefined) return offset;
       this.#pendingEntry = undefined;
-      this.#listener.applying?.();
-      this.#listener.applied(entry, pendingEntry.apply());
+      // Waiting reads get a turn before the next entry, which could pause too.
+      if (wasPaused) this.#isSliceOver = () => true;
+      this.#listener.applied(entry, items);
       if (this.#isSliceOver()) return offset + 1;
     }
     return entries.length;

@@ -30,8 +30,11 @@ export type Timers = {
   after(delayMs: number, run: () => void): () => void;
   /** Resolves after pending I/O and timers have had a chance to run. */
   yieldToEventLoop(): Promise<void>;
-  /** Starts a time slice. The returned function reports whether the slice is used up. */
-  slice(maxMs: number): () => boolean;
+  /**
+   * Starts a time slice. The returned function reports whether the slice is used up. `scope` tells
+   * the simulator that the slice is for the steps of one log entry.
+   */
+  slice(maxMs: number, scope?: 'entry'): () => boolean;
 };
 
 export type Hashing = {

@@ -89,6 +89,8 @@ export class MachineWatch<Name extends WatchName, Encoded> {
 
   /** Sends pending changes. Call it when the state advances or the stream drains. */
   advance(): void {
+    // Some feeds read the job table. The end of the entry calls this again.
+    if (this.#state.isMidEntry) return;
     const { messageMaxBytes, backlogMaxBytes } = this.#limits;
     while (this.#cursor < getWatchCursor(this.#state.states, this.#watchName)) {
       if (this.#watcher.isClosed || this.#watcher.waitingBytes > backlogMaxBytes) return;

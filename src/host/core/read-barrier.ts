@@ -6,6 +6,7 @@ import {
   type ReadRejection,
   rejectIfDiverged,
 } from './rejection.ts';
+import { nextWholeIndex } from './whole-state.ts';
 
 /** The consistency level of a read. `quorum` is Raft's ReadIndex. */
 export type Consistency = 'lease' | 'quorum' | 'bounded' | 'local';
@@ -53,10 +54,7 @@ export class ReadBarrier {
         this.#readBounded(options.maxStalenessMs, read, reply);
         break;
       case 'local':
-        this.#unlessDiverged(reply, () => {
-          this.#context.counters.localReads += 1;
-          reply({ value: read(), guarantee: { consistency: 'local' } });
-        });
+        this.#readLocally(read, reply);
         break;
       default:
         unreachable(options.consistency);
@@ -139,6 +137,13 @@ export class ReadBarrier {
     this.#whenApplied(horizon.upTo.index, reply, serveRead, remainingMs);
   }
 
+  #readLocally<T>(read: () => T, reply: ReadCallback<T>): void {
+    this.#whenApplied(0, reply, () => {
+      this.#context.counters.localReads += 1;
+      reply({ value: read(), guarantee: { consistency: 'local' } });
+    });
+  }
+
   #unlessDiverged<T>(reply: ReadCallback<T>, run: () => void): void {
     const rejection = rejectIfDiverged(this.#context);
     if (rejection === undefined) run();
@@ -151,16 +156,17 @@ export class ReadBarrier {
   }
 
   /**
-   * Calls `run` once the entry at `index` is applied, or rejects the read on timeout. A
-   * bounded-staleness read uses `timeoutMs` as the timeout.
+   * Calls `run` once the entry at `minIndex` is applied and none is half applied, or rejects the read
+   * on timeout. A bounded-staleness read uses `timeoutMs` as the timeout.
    */
   #whenApplied<T>(
-    index: number,
+    minIndex: number,
     reply: ReadCallback<T>,
     run: () => void,
     timeoutMs?: number,
   ): void {
     const { requests, applyLoop } = this.#context;
+    const index = Math.max(minIndex, nextWholeIndex(applyLoop.state));
     const reason = timeoutMs === undefined ? 'overloaded' : 'tooStale';
     const onWaitEnded = (isApplied: boolean): void => {
       if (isApplied) this.#unlessDiverged(reply, run);

@@ -19,6 +19,8 @@ export type SnapshotterOptions = {
     durationMs: number,
   ) => Promise<void>;
   readonly onFailure: (error: Error) => void;
+  /** Resolves when the half-applied entry has ended. */
+  readonly waitForEntry: () => Promise<void>;
 };
 
 /**
@@ -81,7 +83,7 @@ export class Snapshotter {
     state: ReplicatedState,
     positionAt: (index: LogIndex) => Position,
   ): Promise<void> {
-    while (this.#activeSave !== undefined) await this.#activeSave;
+    while (this.#isBusy(state)) await (this.#activeSave ?? this.#options.waitForEntry());
     if (this.#lastIndex >= index) return;
     if (state.legacy === undefined && !this.#isPaused && !this.#isStopped)
       void this.#startSave(state, positionAt(state.appliedIndex as LogIndex));
@@ -94,7 +96,7 @@ export class Snapshotter {
     state: ReplicatedState,
     positionAt: (index: LogIndex) => Position,
   ): Promise<void> {
-    while (this.#activeSave !== undefined) await this.#activeSave;
+    while (this.#isBusy(state)) await (this.#activeSave ?? this.#options.waitForEntry());
     if (this.#isPaused) throw new Error('this server is being repaired');
     if (!this.#isStopped) await this.#startSave(state, positionAt(state.appliedIndex as LogIndex));
     if (this.#isStopped) throw new Error('the server is shutting down');
@@ -115,6 +117,10 @@ export class Snapshotter {
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#activeSave;
+  }
+
+  #isBusy({ isMidEntry }: ReplicatedState): boolean {
+    return this.#activeSave !== undefined || isMidEntry;
   }
 
   #startSave(state: ReplicatedState, position: Position): Promise<void> {

@@ -6,6 +6,7 @@ import { captureState } from '../../machines/runtime/snapshot-records.ts';
 import type { SnapshotStore } from '../core/environment.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { rejectIfDiverged } from '../core/rejection.ts';
+import { whenWhole } from '../core/whole-state.ts';
 import type { StateVerifier, Verdict } from './state-verifier.ts';
 
 /** Durations, in election timeouts. */
@@ -140,18 +141,23 @@ export class StateRepair {
   }
 
   #begin(divergence: Divergence): void {
-    const { host, applyLoop } = this.#context;
-    const { state } = applyLoop;
     this.#divergenceCount += 1;
     this.#enter({ type: 'keepingEvidence' });
     this.#options.emit({ type: 'repairStarted', ...divergence });
     for (const listener of this.#divergedListeners) listener();
+    whenWhole(this.#context.applyLoop, () => this.#keepEvidence(divergence));
+    this.#schedulePoll();
+  }
+
+  #keepEvidence(divergence: Divergence): void {
+    if (this.#isStopped) return;
+    const { host, applyLoop } = this.#context;
+    const { state } = applyLoop;
     const position = host.view().positionAt(state.appliedIndex as LogIndex);
     const records = state.legacy === undefined ? captureState(state) : [];
     this.#pendingEvidence = this.#options.store
       .keepEvidence(divergence.index, { position, records }, () => this.#isStopped)
       .then(() => this.#scheduleReplacement());
-    this.#schedulePoll();
   }
 
   /** Backs off, because a lasting cause such as non-deterministic code defeats every repair. */

@@ -7,6 +7,7 @@ import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import type { Command } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { isCurrentLeader } from '../core/leadership.ts';
+import { whenWhole } from '../core/whole-state.ts';
 import { ClaimCapacity } from './claim-capacity.ts';
 import type { CancellableConnection, ClaimHints, ClaimListener } from './claim-connection.ts';
 import { appendClaims, encodeClaim, encodeTick, estimateNewlyClaimable } from './commands.ts';
@@ -100,10 +101,12 @@ export class JobDispatcher {
   open(listener: ClaimListener): CancellableConnection {
     const connection: ConnectionState = { listener, isClosed: false };
     this.#connections.add(connection);
+    // A half-applied entry may hold claims that it will undo, or lack some that it will restore.
+    const inOrder = (run: () => void): void => whenWhole(this.#context.applyLoop, run);
     return {
-      claim: (request, hints = {}) => this.#enqueue(request, connection, hints),
-      stopWaiting: id => this.#stopWaiting(id),
-      cancel: id => this.#cancel(id, connection),
+      claim: (request, hints = {}) => inOrder(() => this.#enqueue(request, connection, hints)),
+      stopWaiting: id => inOrder(() => this.#stopWaiting(id)),
+      cancel: id => inOrder(() => this.#cancel(id, connection)),
       close: () => this.#close(connection),
     };
   }
@@ -252,7 +255,7 @@ export class JobDispatcher {
   }
 
   #dispatch(): void {
-    if (this.#deferredStops !== undefined) return;
+    if (this.#deferredStops !== undefined || this.#context.applyLoop.state.isMidEntry) return;
     if (this.#waitingClaims.size === 0 || !this.#isReadyLeader) return;
     const { term } = this.#context.host.view();
     if (this.#dispatchTerm !== term) {

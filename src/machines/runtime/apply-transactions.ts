@@ -1,4 +1,5 @@
 import { featureLevels } from '../../common/feature-levels.ts';
+import { type Steps } from '../../common/steps.ts';
 import { formatDenial } from '../auth/principal.ts';
 import type { TransactionEffects } from '../contract/call-effects.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
@@ -29,17 +30,21 @@ import type { AppliedEntry, AppliedItem, ReplicatedState } from './state-types.t
 import { type Transaction, transact } from './transaction.ts';
 
 /** Applies the transactions of a client's command, each at most once. */
-export function applyTransactions(
+export function* applyTransactions(
   state: ReplicatedState,
   entry: AppliedEntry,
   { session: id, owner, ackedBelow, items, effects }: Extract<Command, { type: 'transact' }>,
-): readonly AppliedItem[] {
+): Steps<readonly AppliedItem[]> {
   const session = touchOwnedSession(state.sessions, id, owner);
-  const appliedItems = items.map((item, itemIndex) => {
+  const appliedItems: AppliedItem[] = [];
+  for (const item of items) {
+    const itemIndex = appliedItems.length;
     const request = { session, item, itemIndex, effects: effects?.[itemIndex] };
-    const { result, hadEffect } = applyUnlessDuplicate(state, entry, request);
-    return { session: id, sequence: item.sequence, result, hadEffect };
-  });
+    const { result, hadEffect } = yield* applyUnlessDuplicate(state, entry, request);
+    appliedItems.push({ session: id, sequence: item.sequence, result, hadEffect });
+    // A transaction that aborts can be expensive without having completed an operation.
+    if (appliedItems.length < items.length) yield;
+  }
   pruneResults(state.sessions, session, ackedBelow);
   limitResults(state, session);
   return appliedItems;
@@ -66,11 +71,11 @@ type ItemInEntry = {
 /**
  * Applies a transaction unless its session sequence number or idempotency key marks a duplicate.
  */
-function applyUnlessDuplicate(
+function* applyUnlessDuplicate(
   state: ReplicatedState,
   entry: AppliedEntry,
   { session, item, itemIndex, effects }: ItemInEntry,
-): Pick<AppliedItem, 'result' | 'hadEffect'> {
+): Steps<Pick<AppliedItem, 'result' | 'hadEffect'>> {
   const priorResult = findCachedResult(session, item.sequence);
   if (priorResult !== undefined) return { result: priorResult, hadEffect: false };
   const access =
@@ -95,7 +100,7 @@ function applyUnlessDuplicate(
   draft.effects = effects;
   const isNew = plan.type !== 'answer';
   const result = isNew
-    ? transactAndRecord(state, draft, { transaction, plan }, access)
+    ? yield* transactAndRecord(state, draft, { transaction, plan }, access)
     : plan.result;
   if (isStale(result)) return { result, hadEffect: false };
   // A result decoded from a record is a full copy, so count its whole size.
@@ -109,13 +114,13 @@ function applyUnlessDuplicate(
 }
 
 /** Runs a transaction and records its result under its idempotency key, if it has one. */
-function transactAndRecord(
+function* transactAndRecord(
   state: ReplicatedState,
   draft: Draft,
   { transaction, plan }: { readonly transaction: Transaction; readonly plan: RecordPlan },
   access: AccessHooks,
-): Result {
-  const result = transact(draft, transaction, access);
+): Steps<Result> {
+  const result = yield* transact(draft, transaction, access);
   if (isStale(result)) return result;
   if (result.type === 'aborted') return recordResult(state, plan, result, draft);
   if (isResultTooLarge(state, plan, transaction, draft)) {

@@ -1,3 +1,4 @@
+import { type Steps } from '../../common/steps.ts';
 import type { States } from '../contract/draft.ts';
 import { resolveLease } from '../etcd/leases.ts';
 import { getKeysState } from '../etcd/state.ts';
@@ -5,12 +6,22 @@ import { countLeaseKeys } from '../kv/lease-index.ts';
 import { keysPerStep, prepareDeletions } from '../kv/prepared-deletion.ts';
 import type { Command } from './command.ts';
 import type { Operation } from './registry.ts';
-import { applyEntry, readCommand } from './replicated-state.ts';
+import { applyInSteps, readCommand } from './replicated-state.ts';
 import type { AppliedEntry, AppliedItem, ReplicatedState } from './state-types.ts';
 
+/** The immutable parts of the state that an entry's operations replace. */
+type Roots = Pick<ReplicatedState, 'appliedIndex' | 'clock' | 'token' | 'states'>;
+
+const getRoots = ({ appliedIndex, clock, token, states }: ReplicatedState): Roots => ({
+  appliedIndex,
+  clock,
+  token,
+  states,
+});
+
 /**
- * The next log entry to apply. If it ends a lease with many keys, most of that work can be done
- * beforehand, in steps that leave the state unchanged.
+ * The next log entry to apply, which can pause between two operations. If it ends a lease with many
+ * keys, most of that work can be done beforehand, in steps that leave the state unchanged.
  */
 export class PendingEntry {
   readonly #state: ReplicatedState;
@@ -18,6 +29,9 @@ export class PendingEntry {
   readonly #command: Command | undefined;
   #steps: ReturnType<typeof prepareDeletions> | undefined;
   #deletions: ReplicatedState['preparedDeletions'];
+  #applySteps: Steps<readonly AppliedItem[]> | undefined;
+  /** The entry's changes so far, while it is paused. */
+  #hiddenRoots: Roots | undefined;
 
   /** Throws `UnreadableEntry` for an unsupported entry. */
   constructor(state: ReplicatedState, entry: AppliedEntry) {
@@ -38,12 +52,24 @@ export class PendingEntry {
     return false;
   }
 
-  /** Like `applyEntry`. */
-  apply(): readonly AppliedItem[] {
-    this.#state.preparedDeletions = this.#deletions;
-    const items = applyEntry(this.#state, this.#entry, this.#command);
-    this.#state.preparedDeletions = undefined;
-    return items;
+  /**
+   * Like `applyEntry`, but returns undefined once `shouldPause` holds; call it again to continue.
+   * During the pause, the state shows the previous entry and has `isMidEntry` set.
+   */
+  apply(shouldPause = (): boolean => false): readonly AppliedItem[] | undefined {
+    const state = this.#state;
+    const previousRoots = getRoots(state);
+    if (this.#hiddenRoots !== undefined) Object.assign(state, this.#hiddenRoots);
+    state.preparedDeletions = this.#deletions;
+    this.#applySteps ??= applyInSteps(state, this.#entry, this.#command);
+    let step = this.#applySteps.next();
+    while (!step.done && !shouldPause()) step = this.#applySteps.next();
+    state.preparedDeletions = undefined;
+    state.isMidEntry = !step.done;
+    if (step.done) return step.value;
+    this.#hiddenRoots = getRoots(state);
+    Object.assign(state, previousRoots);
+    return undefined;
   }
 }
 

@@ -1,5 +1,6 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { featureLevels, supportedFeatureLevel } from '../../common/feature-levels.ts';
+import { runToEnd, type Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import { followClockStep } from '../schedules/clock-step.ts';
 import { leaderHooks } from './access-hooks.ts';
@@ -46,6 +47,7 @@ export const stateLimits: StateLimits = {
 
 export const createReplicatedState = (limits: StateLimits = stateLimits): ReplicatedState => ({
   appliedIndex: 0,
+  isMidEntry: false,
   level: featureLevels.initial,
   legacy: undefined,
   clock: initialClock,
@@ -71,11 +73,15 @@ export const isInitialState = ({ clock, token, legacy }: ReplicatedState): boole
  * Applies the next log entry. Entries must be passed in order, exactly once. Throws
  * `UnreadableEntry` for an unsupported entry, because skipping it would make replicas diverge.
  */
-export function applyEntry(
+export const applyEntry = (state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] =>
+  runToEnd(applyInSteps(state, entry, readCommand(entry, state.limits)));
+
+/** Like `applyEntry`. Between two steps, the state is inconsistent; `PendingEntry` hides that. */
+export function* applyInSteps(
   state: ReplicatedState,
   entry: AppliedEntry,
-  command = readCommand(entry, state.limits),
-): readonly AppliedItem[] {
+  command: Command | undefined,
+): Steps<readonly AppliedItem[]> {
   if (entry.kind === 'noop') {
     state.appliedIndex = entry.index;
     return [];
@@ -94,7 +100,7 @@ export function applyEntry(
       openSession(state.sessions, entry.index).owner = command.owner;
       return [];
     case 'tick':
-      applyTick(state, entry, command);
+      yield* applyTick(state, entry, command);
       return [];
     case 'raiseLevel':
       state.level = Math.max(state.level, command.level);
@@ -108,9 +114,10 @@ export function applyEntry(
       eraseCopies(state);
       return [];
     case 'transact': {
-      const items = applyTransactions(state, entry, command);
+      const items = yield* applyTransactions(state, entry, command);
       const { claims: takers } = command;
-      if (takers !== undefined) applyLeaderOperations(state, entry, [{ op: 'jobs.claim', takers }]);
+      if (takers !== undefined)
+        yield* applyLeaderOperations(state, entry, [{ op: 'jobs.claim', takers }]);
       return items;
     }
   }
@@ -222,22 +229,22 @@ export function nextDueMs({ states, clock }: ReplicatedState): number | undefine
   return earliestMs;
 }
 
-function applyTick(
+function* applyTick(
   state: ReplicatedState,
   entry: AppliedEntry,
   { idempotencyMaxBytes, operations }: Extract<Command, { type: 'tick' }>,
-): void {
+): Steps<void> {
   state.idempotency.maxBytes = idempotencyMaxBytes ?? state.idempotency.maxBytes;
-  if (operations.length > 0) applyLeaderOperations(state, entry, operations);
+  if (operations.length > 0) yield* applyLeaderOperations(state, entry, operations);
 }
 
-function applyLeaderOperations(
+function* applyLeaderOperations(
   state: ReplicatedState,
   entry: AppliedEntry,
   operations: readonly Operation[],
-): void {
+): Steps<void> {
   const transaction = { compare: [], success: operations, failure: [] };
   const draft = createDraft(state, toApplyPoint(state, entry, 0), transaction);
-  const { type } = transact(draft, transaction, leaderHooks);
+  const { type } = yield* transact(draft, transaction, leaderHooks);
   if (type === 'done') commitDraft(state, draft);
 }

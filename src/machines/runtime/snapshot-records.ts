@@ -149,6 +149,7 @@ export type CapturedSection = {
  * state do not affect them.
  */
 export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
+  assert(!state.isMidEntry, 'a half-applied entry must not be captured');
   const capturedSections = captureSections(state);
   return (function* records(): Generator<Uint8Array> {
     for (const section of capturedSections) yield* encodeSection(section);

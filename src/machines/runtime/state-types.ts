@@ -29,6 +29,11 @@ export type AppliedEntry = {
 /** The complete replicated state, a deterministic function of the applied log entries. */
 export type ReplicatedState = {
   appliedIndex: number;
+  /**
+   * Local. True while the entry after `appliedIndex` is half applied. The job table, the sessions and
+   * the retry records then hold some of its changes, and must not be revealed or copied.
+   */
+  isMidEntry: boolean;
   /** The feature level enabled in the cluster. 0 while the state is in the legacy format. */
   level: number;
   /**

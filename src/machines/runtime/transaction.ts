@@ -10,6 +10,7 @@ import {
   text,
   type Variant,
 } from '../../common/codec/codecs.ts';
+import { type Steps } from '../../common/steps.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { needs, type Permission } from '../contract/permission.ts';
@@ -178,26 +179,32 @@ export type OperationHooks = {
 };
 
 /**
- * Runs a transaction in a fresh draft. The caller must commit the draft if the result is `done`.
+ * Runs a transaction in a fresh draft, one operation per step. The caller must commit the draft if
+ * the result is `done`.
  */
-export function transact(
+export function* transact(
   draft: Draft,
   { compare, success, failure }: Transaction,
   hooks?: OperationHooks,
-): TransactionResult {
+): Steps<TransactionResult> {
   // Index of the current operation. Undefined while the conditions are evaluated.
   let operationIndex: number | undefined;
   try {
     draft.succeeded = compare.length === 0 || conditionsHold(draft, compare);
-    const results = (draft.succeeded ? success : failure).map((operation, index, branch) => {
+    const branch = draft.succeeded ? success : failure;
+    // Sessions keep the results, and `push` would allocate spare room.
+    const results = new Array<OperationResult>(branch.length);
+    for (let index = 0; index < branch.length; index += 1) {
+      const operation = branch[index] as Operation;
       operationIndex = index;
       if (branch.length > 1)
         draft.require(getOperationRule(operation).proposedBy !== 'clientAlone', 'notAlone');
       hooks?.before(draft, operation, index);
       const result = applyOperation(draft, operation);
       hooks?.after(draft, operation, result);
-      return result;
-    });
+      results[index] = result;
+      yield;
+    }
     draft.checkQuota();
     return { type: 'done', succeeded: draft.succeeded, answers: results };
   } catch (error) {

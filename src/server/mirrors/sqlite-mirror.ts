@@ -127,6 +127,7 @@ export class SqliteMirror {
   }
 
   #flush(): void {
+    if (this.#sources.applyLoop.state.isMidEntry) return;
     if (this.#isBatchInFlight || (this.#isUpToDate() && !this.#hasMoreBatches)) return;
     this.#isBatchInFlight = true;
     this.#sendBatch().catch((error: Error) => this.#onReply(error.message));

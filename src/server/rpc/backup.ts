@@ -10,6 +10,7 @@ import {
 } from '../../host/core/journal-reader.ts';
 import { notAppliedRejection, rejectIfDiverged } from '../../host/core/rejection.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
+import { waitForEntry } from '../../host/core/whole-state.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
 import { captureBackup, countKeysInRecord } from '../../machines/runtime/snapshot-records.ts';
 import type { BackupRange__Output as BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
@@ -89,6 +90,7 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
   const { applyLoop, host, archive, timers } = context;
   const { state } = applyLoop;
   await context.retention.expire();
+  while (state.isMidEntry) await waitForEntry(applyLoop);
   // Read the state and its log position synchronously, so that the backup is consistent. Archived
   // journal entries are protected from deletion until they have been sent.
   const position = host.view().positionAt(state.appliedIndex as LogIndex);

@@ -63,6 +63,12 @@ const entriesPerJobCheck = 16;
  * loop. The real server uses a time limit instead.
  */
 const applyBatchSizes = [1, 3, 1000] as const;
+/** In one of this many seeds, servers pause in the middle of entries. */
+const seedsPerPausingSeed = 8;
+/** The probability of a pause after each step of an entry. */
+const entryPauseProbability = 0.1;
+/** The longest such pause, in heartbeat intervals. Reads, snapshots and crashes fall into it. */
+const entryPauseMaxHeartbeats = 0.25;
 const untracedEffects = new Set<Effect['type']>([
   ...(['send', 'tell', 'append', 'truncate', 'resetLog', 'apply', 'persistVote'] as const),
   ...(['persistConfig', 'fetchSnapshot', 'loadSnapshot', 'removed', 'halt'] as const),
@@ -82,6 +88,8 @@ export class SimulatedProcess implements ProcessLifetime {
   readonly #options: ProcessOptions;
   /** A second random generator. Using it leaves the main generator's sequence for a seed intact. */
   readonly #extraRandom: Random;
+  /** Decides the pauses within entries, without changing the other generators' sequences. */
+  readonly #entryRandom: Random;
   #deferredTasks: (() => void)[] = [];
   /** The process is stalled and handles no events until this time. */
   #busyUntilMs = 0;
@@ -93,6 +101,7 @@ export class SimulatedProcess implements ProcessLifetime {
     const { id, startCount, disk, random, env, listedServers, commandLevel } = options;
     this.#options = options;
     this.#extraRandom = new Random(mixSeed(env.options.seed, 10, Number(id.slice(1)), startCount));
+    this.#entryRandom = new Random(mixSeed(env.options.seed, 51, Number(id.slice(1)), startCount));
     this.store = new MemoryStore(
       {
         // Delay the notification, so that the log may be truncated before the host receives it.
@@ -121,7 +130,8 @@ export class SimulatedProcess implements ProcessLifetime {
 
   /** Checks this server's jobs against the reference models. */
   checkJobs(): void {
-    const { states, appliedIndex } = this.host.applyLoop.state;
+    const { states, appliedIndex, isMidEntry } = this.host.applyLoop.state;
+    if (isMidEntry) return;
     this.#options.env.checker.stateChecker.checkJobs(this.#options.id, states, appliedIndex);
   }
 
@@ -141,6 +151,7 @@ export class SimulatedProcess implements ProcessLifetime {
   /** Ends the process. Only the first `survivingWriteCount` pending writes reach the disk. */
   end(survivingWriteCount: number): void {
     this.hasExited = true;
+    this.#countIfMidEntry('crash');
     this.#options.disk.log = this.store.crash(survivingWriteCount);
     this.host.stop().catch(() => undefined);
   }
@@ -177,6 +188,7 @@ export class SimulatedProcess implements ProcessLifetime {
   /** Starts a read. Fails the run if a bounded-staleness read gets no response within its bound. */
   read<T>(consistency: ConsistencyOptions, readState: () => T, reply: ReadCallback<T>): void {
     let isAnswered = false;
+    this.#countIfMidEntry('read');
     this.#readBarrier.read<T>(consistency, readState, answer => {
       isAnswered = true;
       if ('value' in answer) this.#options.owner.planted.checkServed('a read');
@@ -197,6 +209,7 @@ export class SimulatedProcess implements ProcessLifetime {
   ): void {
     const { env, id } = this.#options;
     this.#pendingQueryCount += 1;
+    this.#countIfMidEntry('query');
     env.flushPromises();
     this.host.queries
       .run(name as QueryName, query as QueryFields<QueryName>, consistency)
@@ -306,6 +319,22 @@ export class SimulatedProcess implements ProcessLifetime {
     });
   }
 
+  #shouldPauseEntry(): boolean {
+    const isPausingSeed = this.#options.env.options.seed % seedsPerPausingSeed === 0;
+    return isPausingSeed && this.#entryRandom.chance(entryPauseProbability);
+  }
+
+  #drawYieldMs(): number {
+    if (!this.host.applyLoop.state.isMidEntry) return 0.1 * this.#extraRandom.next();
+    const { heartbeatIntervalMs } = this.replica.timings;
+    return entryPauseMaxHeartbeats * heartbeatIntervalMs * this.#entryRandom.next();
+  }
+
+  #countIfMidEntry(event: 'crash' | 'read' | 'query'): void {
+    if (this.host.applyLoop.state.isMidEntry)
+      this.#options.env.coverage.increment(`${event} in the middle of an entry`);
+  }
+
   #onSnapshotFailed(error: Error): void {
     const { env, id } = this.#options;
     // This is expected when a snapshot from a peer replaced the log during the save.
@@ -363,8 +392,9 @@ export class SimulatedProcess implements ProcessLifetime {
           isActive = false;
         };
       },
-      yieldToEventLoop: () => this.resolveAfter(0.1 * this.#extraRandom.next(), () => undefined),
-      slice: () => {
+      yieldToEventLoop: () => this.resolveAfter(this.#drawYieldMs(), () => undefined),
+      slice: (_maxMs, scope) => {
+        if (scope === 'entry') return () => this.#shouldPauseEntry();
         let remainingEntries: number = this.#extraRandom.pick(applyBatchSizes);
         return () => {
           remainingEntries -= 1;

@@ -28,6 +28,7 @@ export const snapshotterCases: readonly Case[] = [
         ...{ intervalBytes: 1, lastSizeBytes: 0, lastIndex: 0 },
         onSaved: () => Promise.resolve(),
         onFailure: assert.ifError,
+        waitForEntry: () => Promise.resolve(),
       });
       await snapshotter.takeSnapshot(state, index => ({ term: 1 as Term, index }));
       assert.notDeepEqual(readAll(captureState(state)), before);

@@ -22,6 +22,7 @@ async function collectSnapshotIndexes(lastSizeBytes: number, sizeBytes: number):
     lastSizeBytes,
     lastIndex: 0,
     onSaved: () => Promise.resolve(),
+    waitForEntry: () => Promise.resolve(),
     onFailure: error => {
       throw error;
     },

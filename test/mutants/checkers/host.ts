@@ -3,6 +3,7 @@ import { admissionCases } from '../../host/core/admission-cases.ts';
 import { boundedReadCases } from '../../host/core/bounded-read-cases.ts';
 import { featureLevelCases } from '../../host/core/feature-level-cases.ts';
 import { leaseReadCases } from '../../host/core/lease-read-cases.ts';
+import { midEntryCases } from '../../host/core/mid-entry-cases.ts';
 import { quotaManagerCases } from '../../host/core/quota-manager-cases.ts';
 import { snapshotterCases } from '../../host/core/snapshotter-cases.ts';
 import { upgradingCases } from '../../host/core/upgrading-cases.ts';
@@ -33,6 +34,7 @@ export const checkers: readonly Checker[] = [
   { name: 'journal retention', modules: ['host'], cases: () => retentionCases },
   { name: 'bounded reads', modules: ['host'], cases: () => boundedReadCases },
   { name: 'snapshot capture', modules: ['host'], cases: () => snapshotterCases },
+  { name: 'half-applied entries', modules: ['host', 'machines'], cases: () => midEntryCases },
   { name: 'lease reads', modules: ['host'], cases: () => leaseReadCases },
   {
     name: 'lease checkpoints',
