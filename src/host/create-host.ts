@@ -214,6 +214,7 @@ function createTasks(
     retention,
     runner,
   });
+  context.conditions.addSource(() => queries.listConditions());
   const repair = new StateRepair(context, { verifier, store: options.snapshotStore, emit });
   const services = { queries, dispatcher, executor, nodeLease, customMachines, verifier, repair };
   return { backgroundTasks: [...backgroundTasks, repair], ...services, retention };

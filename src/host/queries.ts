@@ -1,6 +1,9 @@
+import type { ConditionReport } from '../common/conditions/condition.ts';
+import { describePrincipal } from '../machines/auth/caller.ts';
+import type { Principal } from '../machines/auth/principal.ts';
 import { Aborted } from '../machines/contract/draft.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
-import { executeQuery } from '../machines/runtime/query.ts';
+import { executeQuery, queryCost } from '../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
 import { listAssignments } from '../machines/services/queries.ts';
 import { type ServicesState, servicesSlot } from '../machines/services/state.ts';
@@ -14,6 +17,7 @@ import {
 } from './core/journal-reader.ts';
 import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
+import { ReadScheduler } from './core/read-scheduler.ts';
 import {
   fromQueryError,
   minIndexRejection,
@@ -33,7 +37,7 @@ import type { NodeMonitor } from './services/node-monitor.ts';
 export type ReadOptions = ConsistencyOptions & {
   /** The result must reflect all log entries up to this index. */
   readonly minIndex: number;
-  /** How long to wait for `minIndex` to be applied. The default and maximum is 10 seconds. */
+  /** How long to wait for `minIndex` and for a turn. The default and maximum is 10 seconds. */
   readonly waitMaxMs?: number;
   /** Called on the state that serves the query. If it returns false, the query does not run. */
   readonly isAllowed?: () => boolean;
@@ -76,20 +80,38 @@ const staleDiskReadRejection: ReadRejection = {
   detail: 'the data exceeded the maximum staleness while it was being read from disk',
 };
 
+/** The longest time for which a read waits behind expensive ones. */
+const turnWaitMaxMs = 10_000;
+const noTurnRejection: ReadRejection = {
+  reason: 'overloaded',
+  detail:
+    'too many expensive reads are waiting on this server; read smaller pages, or fewer at once',
+};
+
+/** The sender of a query. Without a principal, its address identifies it. */
+export type QueryCaller = { readonly address: string; readonly principal: Principal | undefined };
+
 /** Executes state machine queries at the requested consistency level. */
 export class QueryExecutor {
   readonly #context: QueryServices;
   readonly #barrier: ReadBarrier;
+  readonly #scheduler: ReadScheduler;
 
   constructor(context: QueryServices) {
     this.#context = context;
     this.#barrier = new ReadBarrier(context);
+    this.#scheduler = new ReadScheduler(context);
+  }
+
+  listConditions(): ConditionReport[] {
+    return this.#scheduler.listConditions(this.#context.host.view().identity.id);
   }
 
   async run<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
     options: ReadOptions,
+    caller?: QueryCaller,
   ): Promise<QueryReply<Name>> {
     const receivedAtMs = this.#context.host.now();
     const mustWait = options.minIndex > this.#context.applyLoop.state.appliedIndex;
@@ -100,6 +122,32 @@ export class QueryExecutor {
       const { appliedIndex } = this.#context.applyLoop.state;
       return { answer: undefined, refused: minIndexRejection(options.minIndex, appliedIndex) };
     }
+    const rows = queryCost(this.#context.applyLoop.state.states, name, query);
+    if (!this.#scheduler.tryStart(rows)) {
+      const waitedMs = this.#context.host.now() - receivedAtMs;
+      const waitMaxMs = Math.min(turnWaitMaxMs, (options.waitMaxMs ?? turnWaitMaxMs) - waitedMs);
+      const read = { query: name, caller: this.#describeCaller(caller), rows, waitMaxMs };
+      if (!(await this.#scheduler.wait(read)))
+        return { answer: undefined, refused: noTurnRejection };
+    }
+    try {
+      return await this.#serve(name, query, options, receivedAtMs);
+    } finally {
+      this.#scheduler.finish(rows);
+    }
+  }
+
+  #describeCaller(caller: QueryCaller | undefined): string {
+    if (caller?.principal === undefined) return caller?.address ?? 'this server';
+    return describePrincipal(this.#context.applyLoop.state.states, caller.principal);
+  }
+
+  async #serve<Name extends QueryName>(
+    name: Name,
+    query: QueryFields<Name>,
+    options: ReadOptions,
+    receivedAtMs: number,
+  ): Promise<QueryReply<Name>> {
     const readResult = await this.#read(effectiveConsistency(name, options), () => ({
       index: this.#context.applyLoop.state.appliedIndex,
       answer:

@@ -45,7 +45,8 @@ export const limitConditions = {
   overloaded: {
     check: 'limits',
     severity: 'warning',
-    summary: 'A gateway or the leader keeps rejecting requests that it has no capacity for',
+    summary:
+      'A gateway or a server keeps rejecting or delaying requests that it has no capacity for',
     remedy:
       'Reduce or batch the requests, add gateways, or check the disks and links of the voters.',
     limits: [
@@ -53,6 +54,7 @@ export const limitConditions = {
       'overloaded',
       'Buffered etcd calls per server',
       'Its commands waiting on the leader',
+      'Waiting expensive reads per server',
       'Waiting password checks per server',
     ],
   },

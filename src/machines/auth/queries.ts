@@ -1,5 +1,5 @@
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
-import { query } from '../contract/machine.ts';
+import { query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { listAuditRecords } from './audit.ts';
 import { isSameHash } from './caller.ts';
@@ -27,6 +27,7 @@ const listUsersQuery = query({
   input: {},
   output: { users: list(fields(userFields)) },
   permission: needsAdmin,
+  cost: ({ users }: AuthState) => users.size,
   execute: (state: AuthState) => ({
     users: listValues(state.users).map(({ number: _number, ...user }) => user),
   }),
@@ -37,6 +38,7 @@ const listRolesQuery = query({
   input: {},
   output: { roles: list(fields({ name: nameCodec, grants: grantsCodec, isBuiltIn: flag })) },
   permission: needsAdmin,
+  cost: ({ roles }: AuthState) => roles.size,
   execute: (state: AuthState) => ({
     roles: [
       ...Array.from(builtInRoles, ([name, grants]) => ({ name, grants, isBuiltIn: true })),
@@ -50,6 +52,7 @@ const listTokensQuery = query({
   input: { user: optional(nameCodec) },
   output: { tokens: list(fields(tokenFields)) },
   permission: needsAdmin,
+  cost: ({ tokens }: AuthState) => tokens.size,
   execute: (state: AuthState, { user }) => ({
     tokens: listValues(state.tokens)
       .filter(token => user === undefined || token.user === user)
@@ -61,6 +64,7 @@ const listTokenUsesQuery = query({
   input: {},
   output: { uses: list(tokenUseCodec) },
   permission: needsAdmin,
+  cost: ({ tokenUses }: AuthState) => tokenUses.size,
   execute: (state: AuthState) => ({ uses: listValues(state.tokenUses) }),
 });
 
@@ -69,6 +73,7 @@ const listCertificatesQuery = query({
   input: {},
   output: { certificates: list(certificateCodec) },
   permission: needsAdmin,
+  cost: ({ certificates }: AuthState) => certificates.size,
   execute: (state: AuthState) => ({ certificates: listValues(state.certificates) }),
 });
 
@@ -86,6 +91,7 @@ const whoamiQuery = query({
     ),
   },
   permission: ({ id }) => needs.identified(needs.ownToken(id)),
+  cost: unitCost,
   execute: (state: AuthState, { id }) => {
     const { user: name = '', expiresAtMs, revokedAtMs } = state.tokens.get(id) ?? {};
     const user = state.users.get(name);
@@ -100,6 +106,7 @@ const auditTrailQuery = query({
   input: { after: count(), limit: count({ min: 1, max: authLimits.auditRecords }) },
   output: { records: list(auditRecordCodec) },
   permission: needsAdmin,
+  cost: () => authLimits.auditRecords,
   execute: (state: AuthState, { after, limit }) => ({
     records: listAuditRecords(state, after).slice(0, limit),
   }),
@@ -109,6 +116,7 @@ const revokedSerialsQuery = query({
   input: {},
   output: { serials: list(certificateFields.serial) },
   permission: needs.authenticated,
+  cost: ({ certificates }: AuthState) => certificates.size,
   execute: ({ certificates }: AuthState) => ({
     serials: listValues(certificates).flatMap(({ serial, isRevoked }) => (isRevoked ? serial : [])),
   }),
@@ -118,6 +126,7 @@ const listInvitationsQuery = query({
   input: {},
   output: { invitations: list(fields({ name: invitationFields.name, expiresAtMs: count() })) },
   permission: needsAdmin,
+  cost: unitCost,
   execute: (state: AuthState) => ({
     invitations: listValues(state.invitations).map(({ name, expiresAtMs }) => ({
       name,
@@ -136,6 +145,7 @@ const findInvitationQuery = query({
     found: optional(fields({ name: invitationFields.name, sealed: invitationFields.sealed })),
   },
   permission: needs.public,
+  cost: unitCost,
   execute: (state: AuthState, { proofHash }, { wallMs }) => {
     const match = listValues(state.invitations).find(
       candidate => isSameHash(candidate.proofHash, proofHash) && wallMs < candidate.expiresAtMs,

@@ -10,7 +10,7 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
-import { type QueryContext, type QueryRule, query } from '../contract/machine.ts';
+import { type QueryContext, type QueryRule, query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import {
   bullIdCodec,
@@ -46,10 +46,13 @@ import { type BullmqState, getQueueRecord, toRefKey, valuesWithPrefix } from './
 
 type Source = { readonly state: BullmqState; readonly jobs: JobsState; readonly nowMs: number };
 
+type Tables = Omit<Source, 'nowMs'>;
+
 /** Defines a query on one queue, which reads the jobs machine too. */
 const queueQuery = <Input extends FieldCodecs, Output extends FieldCodecs>(
   input: Input,
   output: Output,
+  cost: (tables: Tables, input: ValuesOf<Input> & { readonly queue: string }) => number,
   execute: (
     source: Source,
     input: ValuesOf<Input> & { readonly queue: string },
@@ -59,6 +62,8 @@ const queueQuery = <Input extends FieldCodecs, Output extends FieldCodecs>(
     input: { ...input, queue: queueNameCodec },
     output,
     permission: ({ queue }) => needs.queue('read', queue as string),
+    cost: (state: BullmqState, fields, states) =>
+      cost({ state, jobs: states[jobsSlot.name] as JobsState }, fields as never),
     execute: (state: BullmqState, fields, { nowMs }: QueryContext, states) =>
       execute({ state, jobs: states?.[jobsSlot.name] as JobsState, nowMs }, fields as never),
   });
@@ -87,12 +92,17 @@ function takePage<Item>(
   return page;
 }
 
-const job = queueQuery({ id }, { found: optional(jobViewCodec) }, ({ jobs: { table } }, ref) => {
-  const found = findJob(table, ref);
-  return { found: found && toJobView(table, found) };
-});
+const job = queueQuery(
+  { id },
+  { found: optional(jobViewCodec) },
+  unitCost,
+  ({ jobs: { table } }, ref) => {
+    const found = findJob(table, ref);
+    return { found: found && toJobView(table, found) };
+  },
+);
 
-const state = queueQuery({ id }, { state: optional(bullStateCodec) }, ({ jobs }, ref) => {
+const state = queueQuery({ id }, { state: optional(bullStateCodec) }, unitCost, ({ jobs }, ref) => {
   const found = findJob(jobs.table, ref);
   return { state: found && getBullState(found) };
 });
@@ -110,6 +120,7 @@ const queue = queueQuery(
     /** The newest event of any queue. */
     cursor: count(),
   },
+  unitCost,
   ({ state, jobs, nowMs }, { queue }) => {
     const { isPaused = false, concurrency, rate } = getQueueSettings(jobs, queue) ?? {};
     const window = findOpenWindow(state, queue, nowMs);
@@ -128,6 +139,7 @@ const queue = queueQuery(
 const priorities = queueQuery(
   { priorities: list(bullPriorityCodec, { max: pageMaxItems }) },
   { counts: list(count()) },
+  (_, { priorities }) => priorities.length,
   ({ jobs }, { queue, priorities }) => ({
     counts: priorities.map(priority => countWithPriority(jobs.table.queue(queue), priority)),
   }),
@@ -136,6 +148,7 @@ const priorities = queueQuery(
 const delayed = queueQuery(
   { beforeMs: count() },
   { count: count() },
+  unitCost,
   ({ jobs }, { queue, beforeMs }) => ({
     count: countDelayedBefore(jobs.table.queue(queue), beforeMs),
   }),
@@ -144,6 +157,8 @@ const delayed = queueQuery(
 const range = queueQuery(
   { state: bullStateCodec, isAscending: flag, ...pageFields },
   { items: list(id), total: count() },
+  ({ jobs }, { queue, state, skip, limit }) =>
+    Math.min(skip + limit, countJobs(jobs.table.queue(queue), state)),
   ({ jobs: { table } }, { queue, state, isAscending, ...page }) => {
     const getId = (number: number): string => getBullId(table, table.get(number) as JobRecord);
     const numbers = listJobNumbers(table, queue, state, isAscending);
@@ -155,6 +170,7 @@ const range = queueQuery(
 const children = queueQuery(
   { id, status: childStatusCodec, ...pageFields },
   { items: list(fields({ ...bullJobRefFields, value: optional(resultCodec) })), total: count() },
+  ({ state }, { skip, limit }) => Math.min(skip + limit, state.links.size),
   ({ state, jobs }, { status, ...input }) => {
     const { number = 0 } = findJob(jobs.table, input) ?? {};
     const links = takePage(
@@ -170,6 +186,7 @@ const children = queueQuery(
 const logs = queueQuery(
   { id },
   { lines: list(text({ max: logLineMaxBytes })) },
+  unitCost,
   ({ jobs }, ref) => {
     const { lines = [] } = jobs.logs.get(String(findJob(jobs.table, ref)?.number)) ?? {};
     return { lines: lines.map(line => truncateUtf8(decodeUtf8(line.text), logLineMaxBytes)) };
@@ -179,12 +196,14 @@ const logs = queueQuery(
 const metrics = queueQuery(
   { kind: enumeration('completed', 'failed') },
   { found: optional(metricsCodec) },
+  unitCost,
   ({ state }, { queue, kind }) => ({ found: getQueueRecord(state, queue)[kind] }),
 );
 
 const clients = queueQuery(
   {},
   { clients: list(fields({ id, name: bullNameCodec })) },
+  unitCost,
   ({ state, nowMs }, { queue }) => ({
     clients: getQueueRecord(state, queue).clients.flatMap(({ id, name, endsAtMs }) =>
       endsAtMs > nowMs ? { id, name } : [],
@@ -192,18 +211,24 @@ const clients = queueQuery(
   }),
 );
 
-const key = queueQuery({ id }, { jobId: optional(id) }, ({ state, nowMs }, ref) => ({
+const key = queueQuery({ id }, { jobId: optional(id) }, unitCost, ({ state, nowMs }, ref) => ({
   jobId: state.keys.get(toRefKey(ref), nowMs)?.jobId,
 }));
 
-const scheduler = queueQuery({ id }, { found: optional(schedulerCodec) }, ({ state }, ref) => ({
-  found: state.schedulers.get(toRefKey(ref)),
-}));
+const scheduler = queueQuery(
+  { id },
+  { found: optional(schedulerCodec) },
+  unitCost,
+  ({ state }, ref) => ({
+    found: state.schedulers.get(toRefKey(ref)),
+  }),
+);
 
 /** Lists schedulers by the time of their next job. */
 const schedulers = queueQuery(
   { isAscending: flag, ...pageFields },
   { items: list(fields({ id, nextAtMs: count() })), total: count() },
+  ({ state }) => state.schedulers.size,
   ({ state }, { queue, isAscending, ...page }) => {
     const all = [...valuesWithPrefix(state.schedulers, toQueueKey(queue, ''))];
     if (page.limit > 0) all.sort((a, b) => a.nextAtMs - b.nextAtMs);

@@ -94,6 +94,11 @@ export type QueryRule<State, Input extends FieldCodecs, Output extends FieldCode
   readonly output: Output;
   /** The rights that the caller needs. They must cover everything that the query can return. */
   permission(input: ValuesOf<Input>, states: States): Permission;
+  /**
+   * Estimates the rows that the query reads, such as keys or jobs, without scanning them. The server
+   * spreads expensive queries over time, and lets cheap ones pass. It is not replicated behaviour.
+   */
+  cost(state: State, query: ValuesOf<Input>, states: States): number;
   /** Formats the query for logging. Defaults to the query's name. */
   text?(query: ValuesOf<Input>): string;
   /**
@@ -258,6 +263,9 @@ export const query = <State, Input extends FieldCodecs, Output extends FieldCode
 export const changeFeed = <State, Input extends FieldCodecs, Output extends FieldCodecs>(
   rule: ChangeFeedRule<State, Input, Output>,
 ): ChangeFeedRule<State, Input, Output> => rule;
+
+/** The `cost` of a query that reads a few rows, or that must never wait, such as a renewal. */
+export const unitCost = (): number => 1;
 
 /** The `due` rule of a machine that has no timers. */
 export const noTimers: TimerRule<object> = { nextMs: () => undefined, fire: () => 0 };

@@ -5,7 +5,15 @@ import { quoteToken } from '../../common/tokenize.ts';
 import { staleEffectsReason } from '../contract/call-effects.ts';
 import { findDefinition, type MachineDefinition } from '../contract/definition.ts';
 import { Aborted, type Draft, reasonMaxBytes } from '../contract/draft.ts';
-import { derived, machine, noLeases, noTimers, operation, query } from '../contract/machine.ts';
+import {
+  derived,
+  machine,
+  noLeases,
+  noTimers,
+  operation,
+  query,
+  unitCost,
+} from '../contract/machine.ts';
 import { noResultBytes, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { maintenanceRemedy, refused, remedy } from '../contract/when-full.ts';
@@ -239,6 +247,7 @@ const read = query({
     failure: optional(text({ max: reasonMaxBytes })),
   },
   permission: ({ machine }) => needs.machine('read', machine),
+  cost: unitCost,
   execute: (state: CustomState, { machine, query, input, minVersion }, view) => {
     try {
       const record = requireActive(state, machine, minVersion);
@@ -271,6 +280,7 @@ const status = query({
     ),
   },
   permission: () => needs.machine('read', ''),
+  cost: unitCost,
 });
 
 /** Stores and runs the state machines that users define. Their code is injected by the server. */

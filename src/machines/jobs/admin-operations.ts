@@ -144,6 +144,7 @@ export const countMatchingJobs = query({
   input: { action: adminActionCodec, ...selector },
   output: { count: count(), next: optional(jobCursorCodec) },
   permission: ({ queue }) => needs.queue('read', queue),
+  cost: ({ table }: JobsState) => Math.min(table.size, jobsPerActionMax),
   execute: (state: JobsState, { action, ...selector }, { wallMs }) => {
     const { jobs, next } = selectJobs(state, selector, wallMs);
     return { count: jobs.filter(isEligibleFor(action, state.table)).length, next };

@@ -1,6 +1,6 @@
 import type { ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, optional } from '../../common/codec/codecs.ts';
-import { changeFeed, QueryRefused, query } from '../contract/machine.ts';
+import { changeFeed, QueryRefused, query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import type { JobEvent } from './events.ts';
 import {
@@ -124,5 +124,6 @@ export const newest = query({
   input: {},
   output: { revision: count() },
   permission: needs.authenticated,
+  cost: unitCost,
   execute: ({ events }: JobsState) => ({ revision: events.end - 1 }),
 });

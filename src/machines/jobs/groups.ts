@@ -57,6 +57,7 @@ export const groupRulesQuery = query({
   input: { queues: list(queueNameCodec, { max: 10_000 }) },
   output: { rules: list(fields(groupRuleFields)) },
   permission: ({ queues }) => needs.any([needsQueues('read', queues), needs.monitor()]),
+  cost: (_: JobsState, { queues }) => queues.length,
   execute: (state: JobsState, { queues }) => ({
     rules: queues.map(queue => describeRules(state, queue)),
   }),

@@ -45,6 +45,15 @@ export class JobTable {
     return this.#jobs.size;
   }
 
+  get queueCount(): number {
+    return this.#queues.size;
+  }
+
+  /** The number of claim requests that hold jobs. */
+  get claimCount(): number {
+    return this.#jobNumbersByClaim.size;
+  }
+
   /** Approximate size of all jobs, for the `jobsMaxBytes` limit. */
   get bytes(): number {
     return this.#bytes;

@@ -1,7 +1,7 @@
 import { count, enumeration, fields, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { operation, query } from '../contract/machine.ts';
+import { operation, query, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { refused } from '../contract/when-full.ts';
 import { jobIdCodec } from './job.ts';
@@ -47,6 +47,7 @@ export const readLog = query({
   input: { id: jobIdCodec },
   output: { found: optional(fields({ lines: list(logLineCodec), dropped: count() })) },
   permission: ({ id }, states) => needsJobs('read', [id], states),
+  cost: unitCost,
   execute: ({ table, logs }: JobsState, { id }) => {
     const job = table.find(id);
     if (job === undefined) return { found: undefined };

@@ -5,7 +5,7 @@ import { needs } from '../contract/permission.ts';
 import { queueNameCodec, workerNameCodec } from './job.ts';
 import { needsQueues } from './permissions.ts';
 import { describeQueue, listQueueNames, queueCodec } from './queries.ts';
-import type { JobsState } from './state.ts';
+import { countQueues, type JobsState } from './state.ts';
 
 /* Paged listings of queues and workers, for dashboards. */
 
@@ -23,6 +23,7 @@ export const queuePage = query({
     bytesMax: count(),
   },
   permission: ({ prefix = '' }) => needs.any([needs.queue('read', prefix), needs.monitor()]),
+  cost: countQueues,
   execute: (state: JobsState, { prefix = '', ...page }) => {
     const { table, bytesMax } = state;
     const matches = listQueueNames(state).filter(name => name.startsWith(prefix));
@@ -43,6 +44,7 @@ export const activity = query({
     ),
   },
   permission: ({ queues }) => needs.any([needsQueues('read', queues), needs.monitor()]),
+  cost: (_: JobsState, { queues }) => queues.length,
 });
 
 /** Lists the workers that hold jobs or wait for jobs at this server, by name. The host serves it. */
@@ -63,4 +65,5 @@ export const workerPage = query({
     next: optional(workerNameCodec),
   },
   permission: () => needs.any([needs.queue('read', ''), needs.monitor()]),
+  cost: ({ table }: JobsState) => table.claimCount,
 });

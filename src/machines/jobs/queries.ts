@@ -1,7 +1,7 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
-import { type QueryContext, query } from '../contract/machine.ts';
+import { type QueryContext, query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { jobCursorCodec } from './admin-operations.ts';
 import { getQueueSettings } from './configure.ts';
@@ -21,7 +21,7 @@ import {
 import { needsClaims, needsJobs } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
 import { settingsFields } from './settings.ts';
-import type { JobsState } from './state.ts';
+import { countQueues, type JobsState } from './state.ts';
 
 /** A job summary for listings, without the payload and execution state. */
 const summaryFields = {
@@ -95,6 +95,7 @@ export const getJobQuery = query({
   input: { id: jobIdCodec },
   output: { found: optional(detailsCodec) },
   permission: ({ id }, states) => needsJobs('read', [id], states),
+  cost: unitCost,
   execute: ({ table }: JobsState, { id }, queryContext) => {
     const job = table.find(id);
     return { found: job && toDetails(table, job, queryContext) };
@@ -115,6 +116,7 @@ export const parents = query({
     ),
   },
   permission: ({ id }, states) => needsJobs('read', [id], states),
+  cost: ({ table }: JobsState, { id }) => table.find(id)?.flow?.parents.length ?? 1,
   execute: ({ table }: JobsState, { id, from }) => {
     const job = table.find(id);
     if (job === undefined) return { found: undefined };
@@ -137,6 +139,7 @@ export const claimedJobsQuery = query({
   input: { claim: workerNameCodec },
   output: { jobs: list(detailsCodec) },
   permission: ({ claim }, states) => needsClaims([{ id: claim, queues: [] }], states),
+  cost: unitCost,
   execute: ({ table }: JobsState, { claim }, queryContext) => ({
     jobs: table.claimed(claim).map(job => toDetails(table, job, queryContext)),
   }),
@@ -162,6 +165,11 @@ export const listJobs = query({
   input: listInputFields,
   output: { jobs: list(summaryCodec), next: optional(jobCursorCodec) },
   permission: ({ queue = '' }) => needs.queue('read', queue),
+  cost: ({ table }: JobsState, { queue, state, type, worker, limit }) => {
+    const isEachListed =
+      (type ?? worker) === undefined && (queue === undefined) === (state === undefined);
+    return Math.min(table.size, isEachListed ? limit : scannedJobsMax);
+  },
   execute: ({ table }: JobsState, filter, queryContext) => {
     const { queue, state, from, limit } = filter;
     const usesQueueOrder = queue !== undefined && state !== undefined;
@@ -226,6 +234,7 @@ export const queues = query({
   input: { queue: optional(queueNameCodec) },
   output: { queues: list(queueCodec), bytes: count(), bytesMax: count() },
   permission: ({ queue = '' }) => needs.any([needs.queue('read', queue), needs.monitor()]),
+  cost: (state: JobsState, { queue }) => (queue === undefined ? countQueues(state) : 1),
   execute: (state: JobsState, { queue }) => {
     const names =
       queue === undefined ? listQueueNames(state).sort((a, b) => (a < b ? -1 : 1)) : [queue];
@@ -276,6 +285,7 @@ export const workers = query({
   input: {},
   output: { workers: list(fields({ worker: workerNameCodec, jobs: count() })) },
   permission: () => needs.any([needs.queue('read', ''), needs.monitor()]),
+  cost: ({ table }: JobsState) => table.claimCount,
   execute: ({ table }: JobsState) => {
     const counts = countJobsByWorker(table, workersMax);
     const workerCounts = [...counts].map(([worker, jobs]) => ({ worker, jobs }));

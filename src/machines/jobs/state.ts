@@ -45,6 +45,10 @@ export const jobsSlot: Slot<JobsState, 'jobs'> = {
   }),
 };
 
+/** An upper bound on the number of queues with jobs or settings. */
+export const countQueues = ({ table, configured, groupRules }: JobsState): number =>
+  table.queueCount + configured.size + groupRules.size;
+
 /**
  * Inserts, updates or deletes a job; every change must go through here. The change is visible to
  * the rest of the transaction immediately, and is undone on abort. `progress` is published as an

@@ -15,7 +15,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { mebibyte } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
-import { condition, operation, query } from '../contract/machine.ts';
+import { condition, operation, query, unitCost } from '../contract/machine.ts';
 import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { remedy } from '../contract/when-full.ts';
 import { failIfDeferred, promoteDueJobs } from './bull-lifecycle.ts';
@@ -313,6 +313,7 @@ export const checkClaims = query({
       jobs.map(({ id }) => id),
       states,
     ),
+  cost: unitCost,
   execute: ({ table }: JobsState, { jobs }) => ({
     standings: jobs.map(({ id, token }) => getClaimStatus(table.find(id), token)),
   }),

@@ -21,6 +21,7 @@ import {
   persisted,
   persistedValue,
   query,
+  unitCost,
 } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
@@ -53,6 +54,8 @@ export const indexedBatchesMax = 100_000;
 export const batchIdMaxBytes = 256;
 const batchRowBytes = 56;
 const pageMaxEntries = 10_000;
+/** The cost of reading a batch from a file, in rows. It also limits how many are in memory at once. */
+const fileReadRows = 200;
 
 export const journalSlot: Slot<JournalState, 'journal'> = {
   name: 'journal',
@@ -142,6 +145,7 @@ const batch = query({
   input: { batchId },
   output: { found: optional(fields(batchFields)), rememberedCount: count() },
   permission: () => needs.any([needs.readJournal(), needs.writeJournal()]),
+  cost: unitCost,
   execute: ({ byBatchId }: JournalState, { batchId }) => ({
     found: byBatchId.get(batchId),
     rememberedCount: indexedBatchesMax,
@@ -164,6 +168,8 @@ const entriesQuery = query({
     firstKept: count(),
   },
   permission: needs.readJournal,
+  cost: ({ lastSeq }: JournalState, { from, limit }) =>
+    from > lastSeq ? 1 : fileReadRows + Math.min(limit, lastSeq - from + 1),
 });
 
 /**
@@ -174,6 +180,7 @@ const firstWithinQuery = query({
   input: { ageMs: count() },
   output: { seq: count() },
   permission: needs.admin,
+  cost: () => fileReadRows,
 });
 
 /** The feed of new entries, which the host serves too. The cursor is a sequence number. */

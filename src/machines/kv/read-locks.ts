@@ -18,7 +18,7 @@ import {
   parseWaitTicket,
   waitQueueRange,
 } from './reserved.ts';
-import { scanKeys } from './select.ts';
+import { countKeys, scanKeys } from './select.ts';
 import type { KeysState } from './state.ts';
 
 const pageMaxItems = 1000;
@@ -58,6 +58,8 @@ export const lock = query({
   input: { lock: nameCodec, limit },
   output: { found: optional(heldLockCodec), waiters: list(waiterCodec) },
   permission: ({ lock }) => needs.lock('read', lock),
+  cost: (state: KeysState, { lock: name, limit }) =>
+    Math.min(limit, countKeys(state, waitQueueRange(name))),
   execute: (state: KeysState, { lock: name, limit }, queryContext) => {
     const record = state.keys.get(lockKey(name));
     const waiters: ValueOf<typeof waiterCodec>[] = [];
@@ -75,6 +77,7 @@ export const locks = query({
   input: { start: text({ max: nameMaxBytes }), limit },
   output: { locks: list(heldLockCodec), next: optional(nameCodec), count: count() },
   permission: () => needs.lock('read', ''),
+  cost: (state: KeysState, { limit }) => Math.min(limit, countKeys(state, lockKeyRange)),
   execute: (state: KeysState, { start, limit }, queryContext) => {
     const totalCount = state.keys.count(lockKeyRange.start, lockKeyRange.end);
     const heldLocks: ValueOf<typeof heldLockCodec>[] = [];
@@ -99,6 +102,8 @@ export const attached = query({
     count: count(),
   },
   permission: ({ lease }) => needs.all([needsLeaseStatus(), needs.lease('read', lease)]),
+  cost: ({ attached }: KeysState, { lease, limit }) =>
+    Math.min(limit, countLeaseKeys(attached, lease)),
   execute: ({ attached }: KeysState, { lease, start, limit }) => {
     const totalCount = countLeaseKeys(attached, lease);
     const page: ByteString[] = [];

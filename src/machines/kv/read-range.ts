@@ -7,8 +7,14 @@ import { storedKeyCodec } from './migrated-key.ts';
 import { formatRange } from './operation-text.ts';
 import { needsRangeRead } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
-import { type KeyRange, toKeyRange } from './reserved.ts';
-import { countKeys, type KeyEntry, scanKeys, scanLatestReversed } from './select.ts';
+import { type KeyBounds, type KeyRange, toKeyRange } from './reserved.ts';
+import {
+  countKeys,
+  isSingleKeyRange,
+  type KeyEntry,
+  scanKeys,
+  scanLatestReversed,
+} from './select.ts';
 import { type KeysState, newestRevision, oldestRevision } from './state.ts';
 
 /** A page ends once it reaches this size, so a single larger value can still be read. */
@@ -58,6 +64,7 @@ export const rangeQuery = query({
   },
   permission: needsRangeRead,
   text: formatRange,
+  cost: (state: KeysState, request) => estimateRows(state, request),
   execute: (state: KeysState, request, queryContext) => {
     const latestRevision = newestRevision(state);
     const oldestRetainedRevision = oldestRevision(state);
@@ -76,6 +83,25 @@ export const rangeQuery = query({
     return { items, next, isMore, count: keyCount, revision, oldest: oldestRetainedRevision };
   },
 });
+
+type RangeRequest = KeyBounds &
+  RevisionFilter &
+  SortOrder & { readonly limit: number; readonly revision: number; readonly countOnly: boolean };
+
+function estimateRows(state: KeysState, request: RangeRequest): number {
+  const { start, end } = toKeyRange(request);
+  // Most reads are of one key, and need no count.
+  if (isSingleKeyRange({ start, end })) return 1;
+  const keyCount = state.keys.count(start, end);
+  // The past is computed from the keys and the tombstones of the range.
+  if (request.revision > 0 && request.revision < newestRevision(state))
+    return keyCount + state.deleted.count(start, end);
+  if (request.countOnly) return 1;
+  if (request.sort !== 'key') return keyCount > scannedKeysMax ? 1 : keyCount;
+  const { createdFrom, createdThrough, modifiedFrom, modifiedThrough } = request;
+  const isFiltered = createdFrom + createdThrough + modifiedFrom + modifiedThrough > 0;
+  return Math.min(keyCount, isFiltered ? scannedKeysMax : request.limit);
+}
 
 function requireRetained(state: KeysState, revision: number): void {
   const latestRevision = newestRevision(state);

@@ -7,7 +7,7 @@ import { type KeysState, newestRevision } from './state.ts';
 export type KeyEntry = readonly [key: ByteString, record: KeyRecord];
 
 /** Whether the range covers exactly one key, which allows a direct lookup. */
-const isSingleKeyRange = ({ start, end }: KeyRange): boolean =>
+export const isSingleKeyRange = ({ start, end }: KeyRange): boolean =>
   end !== undefined && end.length === start.length + 1 && end === endOfKey(start);
 
 /** Returns the first `limit` keys of a range at the latest revision. */

@@ -10,6 +10,7 @@ import {
   operation,
   persisted,
   query,
+  unitCost,
 } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
@@ -148,6 +149,7 @@ const listLeases = query({
   input: { start: count(), limit: count({ min: 1, max: pageMaxLeases }) },
   output: { leases: list(leaseInfoCodec), next: optional(count()), count: count() },
   permission: () => needs.keyPrefix('read', ''),
+  cost: ({ granted }: LeasesState, { limit }) => Math.min(limit, granted.size),
   execute: ({ granted: liveLeases }: LeasesState, { start, limit }, queryContext) => {
     const leases: ValueOf<typeof leaseInfoCodec>[] = [];
     for (const [key, lease] of liveLeases.entries(leaseKey(start))) {
@@ -164,6 +166,7 @@ const getLeaseQuery = query({
   input: { lease: count() },
   output: { found: optional(leaseInfoCodec) },
   permission: needsLeaseStatus,
+  cost: unitCost,
   execute: ({ granted: liveLeases }: LeasesState, { lease }, queryContext) => {
     const existingLease = liveLeases.get(leaseKey(lease));
     const leaseInfo =
@@ -178,6 +181,7 @@ const chosenIdQuery = query({
   input: { id: etcdLeaseIdCodec },
   output: { lease: optional(count()) },
   permission: needsLeaseStatus,
+  cost: unitCost,
   execute: ({ aliases }: LeasesState, { id }) => ({ lease: aliases.live.get(id)?.lease }),
 });
 
@@ -193,6 +197,7 @@ const keepAliveQuery = query({
     }),
   },
   permission: needsLeases,
+  cost: unitCost,
 });
 
 /** The lease state machine. Keys and locks can be attached to a lease and are deleted with it. */

@@ -72,6 +72,16 @@ export const queryPermission = <Name extends QueryName>(
   query: QueryFields<Name>,
 ): Permission => getRule(name).permission(query as Record<string, unknown>, states);
 
+/** Estimates the rows that a query reads. */
+export function queryCost<Name extends QueryName>(
+  states: States,
+  name: Name,
+  query: QueryFields<Name>,
+): number {
+  const { machine, cost } = getRule(name);
+  return cost(states[machine.name] ?? {}, query as Record<string, unknown>, states);
+}
+
 /** Formats a query for logging. */
 export function formatQuery<Name extends QueryName>(name: Name, query: QueryFields<Name>): string {
   return getRule(name).text?.(query as Record<string, unknown>) ?? name;

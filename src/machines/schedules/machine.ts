@@ -3,7 +3,15 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft, Slot, States } from '../contract/draft.ts';
-import { machine, noLeases, noTimers, operation, persisted, query } from '../contract/machine.ts';
+import {
+  machine,
+  noLeases,
+  noTimers,
+  operation,
+  persisted,
+  query,
+  unitCost,
+} from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { type Action, needs, type Permission } from '../contract/permission.ts';
 import { refused, remedyWithReserve } from '../contract/when-full.ts';
@@ -195,6 +203,7 @@ const listSchedules = query({
   input: { start: optional(scheduleIdCodec), limit: count({ min: 1, max: pageMaxSchedules }) },
   output: { schedules: list(scheduleRecordCodec), next: optional(scheduleIdCodec), count: count() },
   permission: () => needs.queue('read', ''),
+  cost: ({ schedules }: SchedulesState, { limit }) => Math.min(limit, schedules.size),
   execute: ({ schedules }: SchedulesState, { start, limit }) => {
     const pageRecords: ScheduleRecord[] = [];
     for (const [id, schedule] of schedules.entries(start)) {
@@ -211,6 +220,7 @@ const inQueue = query({
   input: { queue: queueNameCodec, ...listSchedules.input },
   output: listSchedules.output,
   permission: ({ queue }) => needs.queue('read', queue),
+  cost: ({ schedules }: SchedulesState) => schedules.size,
   execute: ({ schedules }: SchedulesState, { queue, start = '', limit }) => {
     const all = [...schedules.entries()].flatMap(([, one]) => (one.queue === queue ? [one] : []));
     const rest = all.filter(({ id }) => id >= start);
@@ -222,6 +232,7 @@ const getScheduleQuery = query({
   input: { id: scheduleIdCodec },
   output: { found: optional(scheduleRecordCodec) },
   permission: ({ id }, states) => needsSchedule('read', id, states),
+  cost: unitCost,
   execute: ({ schedules }: SchedulesState, { id }) => ({ found: schedules.get(id) }),
 });
 

@@ -28,6 +28,8 @@ export const dryRunQuery = query({
     isWhole: flag,
   },
   permission: needs.deployServices,
+  cost: ({ instances, nodes }: ServicesState, { units }) =>
+    instances.size + nodes.size * units.reduce((sum, { replicas }) => sum + replicas, 0),
   execute: (state: ServicesState, spec, { nowMs, wallMs }: QueryContext) => {
     let lastToken = Number.MAX_SAFE_INTEGER / 2;
     const nextToken = (): number => {

@@ -58,6 +58,7 @@ export const networksQuery = query({
   input: { node: nodeNameCodec },
   output: { topologies: list(topologyCodec), agents: agentsCodec, changes: count() },
   permission: needs.server,
+  cost: ({ instances }: ServicesState) => instances.size,
   execute: (state: ServicesState, { node }) => {
     const instances = Array.from(state.instances.entries(), ([, entry]) => entry).filter(isPlaced);
     const names = instances.filter(entry => entry.node === node).map(entry => entry.deployment);

@@ -91,6 +91,7 @@ export const routesQuery = query({
     changes: count(),
   },
   permission: needs.readServices,
+  cost: ({ instances }: ServicesState) => instances.size,
   execute: (servicesState: ServicesState) => {
     const { deployments, instances, changes } = servicesState;
     const candidates = Array.from(instances.entries(), ([, instance]) => instance).filter(

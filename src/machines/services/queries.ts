@@ -1,7 +1,7 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
-import { query } from '../contract/machine.ts';
+import { query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { dryRunQuery } from './dry-run.ts';
 import { outlivesLease } from './fencing.ts';
@@ -26,6 +26,7 @@ const listDeployments = query({
   input: { start: optional(serviceNameCodec), limit: count({ min: 1, max: pageMaxItems }) },
   output: { deployments: list(deploymentCodec), next: optional(serviceNameCodec) },
   permission: needs.readServices,
+  cost: ({ deployments }: ServicesState, { limit }) => Math.min(limit, deployments.size),
   execute: ({ deployments }: ServicesState, { start, limit }) => {
     const pageDeployments = [];
     for (const [name, deployment] of deployments.entries(start)) {
@@ -40,6 +41,7 @@ const getDeploymentQuery = query({
   input: { name: serviceNameCodec },
   output: { found: optional(deploymentCodec), instances: list(instanceCodec) },
   permission: needs.readServices,
+  cost: ({ instances }: ServicesState) => instances.size,
   execute: ({ deployments, instances }: ServicesState, { name }) => {
     const found = deployments.get(name);
     return {
@@ -54,6 +56,7 @@ const listInstances = query({
   input: { node: optional(nodeNameCodec) },
   output: { instances: list(instanceCodec) },
   permission: needs.readServices,
+  cost: ({ instances }: ServicesState) => instances.size,
   execute: ({ instances }: ServicesState, { node }) => ({
     instances: listValues(instances).filter(entry => node === undefined || entry.node === node),
   }),
@@ -63,6 +66,7 @@ const nodes = query({
   input: {},
   output: { nodes: list(nodeCodec), policy: policyCodec },
   permission: () => needs.any([needs.readServices(), needs.monitor()]),
+  cost: ({ nodes }: ServicesState) => nodes.size,
   execute: ({ nodes: nodesByName, policy }: ServicesState) => ({
     nodes: listValues(nodesByName),
     policy,
@@ -78,6 +82,7 @@ const decisions = query({
   },
   output: { decisions: list(decisionCodec) },
   permission: needs.readServices,
+  cost: ({ decisions }: ServicesState) => decisions.size,
   execute: ({ decisions: decisionHistory }: ServicesState, { deployment, instance, limit }) => ({
     decisions: listValues(decisionHistory)
       .filter(entry => deployment === undefined || entry.deployment === deployment)
@@ -141,6 +146,7 @@ const assignmentsQuery = query({
     changes: count(),
   },
   permission: needs.server,
+  cost: unitCost,
 });
 
 /**
@@ -151,6 +157,7 @@ const refreshLoads = query({
   input: {},
   output: {},
   permission: needs.deployServices,
+  cost: unitCost,
 });
 
 const listValues = <Value extends object>(map: {

@@ -1,6 +1,6 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { query } from '../contract/machine.ts';
+import { query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { smallDriverConfigMaxBytes, type Unit } from './unit.ts';
 import { hasPolicies } from './updates/policy.ts';
@@ -57,5 +57,6 @@ export const specLevelQuery = query({
   input: {},
   output: {},
   permission: needs.deployServices,
+  cost: unitCost,
   execute: () => ({}),
 });

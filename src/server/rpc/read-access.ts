@@ -27,7 +27,7 @@ export function runAuthorizedQuery<Name extends QueryName>(
   // must stay private.
   if (!access.isEnabled && !name.startsWith('auth.')) {
     onAdmitted?.();
-    return queries.run(name, fields, options);
+    return queries.run(name, fields, options, caller);
   }
   const rule: AccessRule = {
     authorize: (authContext, principal) => authorizeQuery(authContext, principal, name, fields),
@@ -62,7 +62,7 @@ async function runAdmittedQuery<Name extends QueryName>(
     if (hasWaited) denial = access.check(caller, rule);
     return denial === undefined;
   };
-  const pendingReply = queries.run(name, fields, { isAllowed, ...options });
+  const pendingReply = queries.run(name, fields, { isAllowed, ...options }, caller);
   hasWaited = true;
   const reply = await pendingReply;
   return denial === undefined ? reply : { denial };

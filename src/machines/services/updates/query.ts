@@ -1,5 +1,5 @@
 import { count, fields, list, optional } from '../../../common/codec/codecs.ts';
-import { query } from '../../contract/machine.ts';
+import { query, unitCost } from '../../contract/machine.ts';
 import { needs } from '../../contract/permission.ts';
 import type { ServicesState } from '../state.ts';
 import { serviceNameCodec } from '../unit.ts';
@@ -20,6 +20,7 @@ export const updateQuery = query({
   input: { name: serviceNameCodec },
   output: { found: optional(fields({ startedAtMs: count(), units: list(unitStatusCodec) })) },
   permission: () => needs.any([needs.readServices(), needs.deployServices()]),
+  cost: unitCost,
   execute: ({ updates, deployments }: ServicesState, { name }) => {
     const update = updates.get(name);
     if (update === undefined) return { found: undefined };

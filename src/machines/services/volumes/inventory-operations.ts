@@ -98,6 +98,7 @@ const copiesQuery = query({
   },
   output: { copies: list(listedCopyCodec), next: optional(serviceNameCodec) },
   permission: needs.readServices,
+  cost: ({ volumes, storedCopies }: ServicesState) => volumes.size + storedCopies.size,
   execute: (state: ServicesState, { deployment, start = '', limit }, context: QueryContext) => {
     const fleet = new Fleet(state, { ...context, term: 0 }, () => 0, featureLevels.keptVolumes);
     const owners = [...state.volumes.values(), ...state.storedCopies.values()];
@@ -118,6 +119,7 @@ const storedCopiesQuery = query({
   input: { node: nodeNameCodec },
   output: { copies: list(storedCopyCodec) },
   permission: needs.server,
+  cost: ({ storedCopies }: ServicesState) => storedCopies.size,
   execute: ({ storedCopies }: ServicesState, { node }) => ({
     copies: storedCopies.values().filter(copy => copy.node === node),
   }),

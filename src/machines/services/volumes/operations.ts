@@ -134,6 +134,7 @@ export const volumesQuery = query({
   input: { deployment: optional(serviceNameCodec), node: optional(nodeNameCodec) },
   output: { isTracked: flag, volumes: list(volumeCodec), moves: list(moveCodec) },
   permission: needs.readServices,
+  cost: ({ volumes }: ServicesState) => volumes.size,
   execute: (state: ServicesState, { deployment, node }) => {
     const volumes =
       deployment === undefined ? state.volumes.values() : new VolumeTable(state).list(deployment);
