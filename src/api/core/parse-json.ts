@@ -1,5 +1,4 @@
-import { createScanner } from '#jsonc-parser';
-import { endOfString } from '../../common/codec/split-json-array.ts';
+import { endOfString, isSpace } from '../../common/codec/split-json-array.ts';
 import { jsonDepthMax } from '../../machines/runtime/input-rules.ts';
 import { RequestProblem } from './problem.ts';
 
@@ -8,6 +7,8 @@ const openBracket = 0x5b;
 const closeBrace = 0x7d;
 const closeBracket = 0x5d;
 const quote = 0x22;
+const comma = 0x2c;
+const space = 0x20;
 
 /** A valid JSON body: the bytes to store and the parsed value. */
 export type ParsedBody = {
@@ -19,16 +20,19 @@ export type ParsedBody = {
 
 /** Parses a JSON body. Valid JSON keeps its exact bytes; trailing commas are removed. */
 export function parseJsonBody(body: Uint8Array): ParsedBody {
-  const text = decode(body);
+  const { isTooDeep, trailingCommas } = scanStructure(body);
+  const wasRepaired = trailingCommas.length > 0;
+  // Spaces in place of the commas keep the position in a syntax error true to the client's text.
+  const text = decode(wasRepaired ? blankBytes(body, trailingCommas) : body);
   if (text.trim() === '') {
     throw new RequestProblem('badJson', 'the body is empty', 'Send a JSON body.');
   }
-  checkDepth(body);
-  try {
-    return { bytes: body, value: JSON.parse(text), wasRepaired: false };
-  } catch (error) {
-    return parseLeniently(text, error as Error);
+  if (isTooDeep) {
+    const detail = `the body is nested deeper than ${jsonDepthMax} levels`;
+    throw new RequestProblem('wrongShape', detail, 'Flatten the objects.');
   }
+  const value = parse(text);
+  return { bytes: wasRepaired ? removeBytes(body, trailingCommas) : body, value, wasRepaired };
 }
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -41,65 +45,56 @@ function decode(body: Uint8Array): string {
   }
 }
 
-function parseLeniently(text: string, strictError: Error): ParsedBody {
-  const repaired = dropTrailingCommas(text);
+function parse(text: string): unknown {
   try {
-    if (repaired !== undefined) {
-      return { bytes: Buffer.from(repaired), value: JSON.parse(repaired), wasRepaired: true };
-    }
-  } catch {
-    // Report the first error, because its position refers to the text that the client sent.
-  }
-  throw new RequestProblem(
-    'badJson',
-    `the body is not JSON: ${strictError.message}`,
-    'Fix the JSON syntax. Trailing commas are the only extension accepted.',
-  );
-}
-
-/* The scanner's token kinds. Its const enum cannot be imported under isolatedModules. */
-const closingTokens: ReadonlySet<number> = new Set([2, 4]);
-const commaToken = 5;
-const triviaTokens: ReadonlySet<number> = new Set([12, 13, 14, 15]);
-const endToken = 17;
-
-/** Removes commas before closing brackets. Returns undefined if there are none. */
-function dropTrailingCommas(text: string): string | undefined {
-  const scanner = createScanner(text, false);
-  let result = '';
-  let pendingText = '';
-  let dropped = 0;
-  for (let token: number = scanner.scan(); token !== endToken; token = scanner.scan()) {
-    const value = text.slice(
-      scanner.getTokenOffset(),
-      scanner.getTokenOffset() + scanner.getTokenLength(),
+    return JSON.parse(text);
+  } catch (error) {
+    throw new RequestProblem(
+      'badJson',
+      `the body is not JSON: ${(error as Error).message}`,
+      'Fix the JSON syntax. Trailing commas are the only extension accepted.',
     );
-    if (token === commaToken && pendingText === '') pendingText = value;
-    else if (triviaTokens.has(token) && pendingText !== '') pendingText += value;
-    else {
-      if (closingTokens.has(token) && pendingText !== '') {
-        pendingText = pendingText.slice(1);
-        dropped += 1;
-      }
-      result += pendingText + value;
-      pendingText = '';
-    }
   }
-  return dropped === 0 ? undefined : result + pendingText;
 }
 
-/** Rejects deeply nested JSON, which would burden every future reader of the entry. */
-function checkDepth(body: Uint8Array): void {
+/**
+ * Finds the offsets of commas before closing brackets, so that any body is parsed only once. It
+ * also detects deep nesting, which would burden every future reader of the entry.
+ */
+function scanStructure(body: Uint8Array): { isTooDeep: boolean; trailingCommas: number[] } {
+  const trailingCommas: number[] = [];
   let depth = 0;
-  for (let index = 0; index < body.length; index += 1) {
+  for (let index = 0; index < body.length && depth <= jsonDepthMax; index += 1) {
     const byte = body[index];
     if (byte === quote) index = endOfString(body, index);
     else if (byte === openBrace || byte === openBracket) depth += 1;
-    else if (byte === closeBrace || byte === closeBracket) depth -= 1;
-    if (depth <= jsonDepthMax) continue;
-    const detail = `the body is nested deeper than ${jsonDepthMax} levels`;
-    throw new RequestProblem('wrongShape', detail, 'Flatten the objects.');
+    else if (byte === closeBrace || byte === closeBracket) {
+      depth -= 1;
+      const previous = skipSpaceBackwards(body, index - 1);
+      if (body[previous] === comma) trailingCommas.push(previous);
+    }
   }
+  return { isTooDeep: depth > jsonDepthMax, trailingCommas };
+}
+
+function skipSpaceBackwards(body: Uint8Array, start: number): number {
+  let index = start;
+  while (isSpace(body[index])) index -= 1;
+  return index;
+}
+
+function blankBytes(body: Uint8Array, offsets: readonly number[]): Uint8Array {
+  const copy = Buffer.from(body);
+  for (const offset of offsets) copy[offset] = space;
+  return copy;
+}
+
+/** `offsets` must be in ascending order. */
+function removeBytes(body: Uint8Array, offsets: readonly number[]): Uint8Array {
+  const copy = Buffer.from(body);
+  for (const [index, offset] of offsets.entries())
+    copy.copyWithin(offset - index, offset + 1, offsets[index + 1]);
+  return copy.subarray(0, body.length - offsets.length);
 }
 
 const isObject = (value: unknown): boolean =>

@@ -6,7 +6,7 @@ const backslash = 0x5c;
 const comma = 0x2c;
 const isOpeningBracket = (byte: number): boolean => byte === 0x5b || byte === 0x7b;
 const isClosingBracket = (byte: number): boolean => byte === 0x5d || byte === 0x7d;
-const isSpace = (byte: number | undefined): boolean =>
+export const isSpace = (byte: number | undefined): boolean =>
   byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
 
 /**
