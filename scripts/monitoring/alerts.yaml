@@ -396,6 +396,14 @@ groups:
         annotations:
           summary: A gateway or the leader keeps rejecting requests that it has no capacity for{{ with $labels.server }} ({{ . }}){{ end }}
           description: Reduce or batch the requests, add gateways, or check the disks and links of the voters.
+      - alert: GossipRaftBuffersFull
+        expr: max by (job, server) (gossip_raft_condition{code="buffersFull"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Requests, responses and watches have used up their memory in a server or a gateway, so calls are delayed or stalled clients are disconnected{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Make the named client read its responses and finish its uploads, use smaller pages, or give the process more memory.
       - alert: GossipRaftTableLow
         expr: max by (job, server) (gossip_raft_condition{code="tableLow"}) == 1
         for: 5m

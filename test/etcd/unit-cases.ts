@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import { Reservation } from '../../src/etcd/core/memory-budget.ts';
+import { mebibyte } from '../../src/common/types.ts';
+import { encodeWithinBudget } from '../../src/etcd/core/response-meter.ts';
 import { SharedBarrier } from '../../src/etcd/core/shared-barrier.ts';
 import { FrameReader, frameMessage } from '../../src/etcd/port/grpc-frames.ts';
 import { Probes } from '../../src/etcd/port/probes.ts';
 import { methodsByGrpcPath } from '../../src/etcd/services/methods.ts';
 import { etcdSchema } from '../../src/etcd/wire/schema.ts';
+import { TestBudget } from '../common/memory/test-budget.ts';
 import type { Case } from '../fixtures/cases.ts';
 
 async function settle(): Promise<void> {
@@ -49,7 +51,7 @@ export const unitCases: readonly Case[] = [
       const messages = ['first', '', 'x'.repeat(300)];
       const body = Buffer.concat(messages.flatMap(message => frameMessage([Buffer.from(message)])));
       for (let size = 1; size <= body.length; size += 1) {
-        const reader = new FrameReader(new Reservation({ usedBytes: 0, maxBytes: 1000 }));
+        const reader = new FrameReader(new TestBudget().open('client'));
         const read: Buffer[] = [];
         for (let start = 0; start < body.length; start += size)
           read.push(...reader.add(body.subarray(start, start + size)));
@@ -58,25 +60,36 @@ export const unitCases: readonly Case[] = [
     },
   },
   {
-    title: 'calls share one memory budget, and a call that ends returns its share once',
-    run: () => {
-      const budget = { usedBytes: 0, maxBytes: 100_000 };
-      const [first, second] = [new Reservation(budget), new Reservation(budget)];
-      first.reserve(60_000);
-      assert.throws(() => second.reserve(40_001), { message: 'etcdserver: too many requests' });
-      first.close();
-      first.release(60_000);
-      second.reserve(100_000);
-      assert.equal(budget.usedBytes, 100_000);
+    title:
+      'a response without room is measured, holds nothing while it waits, and is encoded again',
+    run: async () => {
+      const test = new TestBudget();
+      const blocker = test.send('blocker', 16 * mebibyte);
+      const memory = test.open('client');
+      const passes: boolean[] = [];
+      const response = encodeWithinBudget(memory, async meter => {
+        for (let chunk = 0; chunk < 32; chunk += 1) meter.add(65_536);
+        return [Uint8Array.of(passes.push(meter.isMeasuring))];
+      });
+      await settle();
+      assert.deepEqual([passes, memory.bytes], [[true], 0]);
+      blocker.close();
+      assert.deepEqual(await response, [Uint8Array.of(2)]);
+      assert.deepEqual([passes, memory.bytes], [[true, false], 2 * mebibyte]);
     },
   },
   {
-    title: 'a small call, such as a deletion, fits when large ones have used up the memory budget',
+    title:
+      'a small request, such as a deletion, fits when large ones have used up the buffer budget',
     run: () => {
-      const budget = { usedBytes: 0, maxBytes: 1_000_000 };
-      new Reservation(budget).reserve(1_000_000);
-      assert.throws(() => new Reservation(budget).reserve(5000));
-      assert.doesNotThrow(() => new Reservation(budget).reserve(100));
+      const test = new TestBudget();
+      test.open('others', 'request').add(16 * mebibyte);
+      const receive = (bytes: number) => () =>
+        new FrameReader(test.open('client')).add(
+          Buffer.concat(frameMessage([Buffer.alloc(bytes)])),
+        );
+      assert.throws(receive(5000), { message: 'etcdserver: too many requests' });
+      assert.doesNotThrow(receive(100));
     },
   },
   {

@@ -79,11 +79,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a watch closed for being too slow still receives pings',
-    inFile(
-      'gateway/http/sse-response.ts',
-      'if (!this.#response.writableEnded) this',
-      'if (this.seen >= 0) this',
-    ),
+    inFile('gateway/http/sse-response.ts', 'if (!this.#isEnded) this', 'if (this.seen >= 0) this'),
   ),
   gatewayMutant(
     'the idempotency fingerprint omits the query string',

@@ -3,6 +3,7 @@ import { agentAccessMutants } from './agent-access-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
 import { authMutants } from './auth-mutants.ts';
 import { backupMutants } from './backup-mutants.ts';
+import { bufferMutants } from './buffer-mutants.ts';
 import { bullmqMutants } from './bullmq-mutants.ts';
 import { clockMutants } from './clock-mutants.ts';
 import { coreMutants } from './core-mutants.ts';
@@ -72,6 +73,7 @@ export const mutants: readonly Mutant[] = [
   ...historyMutants,
   ...quotaMutants,
   ...limitMutants,
+  ...bufferMutants,
   ...customMutants,
   ...effectMutants,
   ...authMutants,

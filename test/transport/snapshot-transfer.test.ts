@@ -23,11 +23,7 @@ import { listSnapshotPaths, writeSnapshot } from '../../src/storage/snapshot/sna
 import type { ServerToServerHandlers } from '../../src/transport/generated/gossipraft/ServerToServer.ts';
 import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
 import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
-import {
-  ChunkAssembler,
-  chunkMaxBytes,
-  reassembledMaxBytes,
-} from '../../src/transport/wire/chunks.ts';
+import { ChunkAssembler, chunkMaxBytes } from '../../src/transport/wire/chunks.ts';
 import { readEnvelope } from '../../src/transport/wire/gossip.ts';
 import {
   readTransferHeader,
@@ -248,7 +244,7 @@ test('a snapshot transfer rejects replies with an unrequested offset or invalid 
   t.throws(() => header(0, 2 ** 53), { message: /size_bytes/ });
   const batch = { index: 5, term: 1, wallMs: 7, firstSeq: 3, count: 2, data: Buffer.from('[1,2]') };
   const read = (fields: object) => {
-    const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+    const assembler = new ChunkAssembler();
     return readTransferredBatch({ batch: { ...batch, ...fields }, piece: null }, assembler);
   };
   t.deepEqual(read({}), batch);
@@ -270,7 +266,7 @@ test('a snapshot transfer splits a large batch of journal entries into chunks on
     1,
     'older servers get one message',
   );
-  const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+  const assembler = new ChunkAssembler();
   const read = chunks.map(part => readTransferredBatch(part as never, assembler));
   t.deepEqual(read, [undefined, undefined, batch]);
 });

@@ -7,7 +7,7 @@ import type { ClientToServerHandlers } from '../../src/transport/generated/gossi
 import type { ServerToServerHandlers } from '../../src/transport/generated/gossipraft/ServerToServer.ts';
 import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
 import { ClientToServer, ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
-import { ChunkAssembler, reassembledMaxBytes } from '../../src/transport/wire/chunks.ts';
+import { ChunkAssembler } from '../../src/transport/wire/chunks.ts';
 import { readPullReply, writePullReply } from '../../src/transport/wire/messages.ts';
 import { at, makeEntries, monotonicMs, replica } from '../consensus/fixtures.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
@@ -91,7 +91,7 @@ test('a follower’s cache of entries received over gRPC retains at most 25% mor
   const client = new ServerToServer(`${host}:${port}`, credentials.createInsecure());
   t.teardown(() => client.close());
   const stream = client.pullEntries();
-  const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+  const assembler = new ChunkAssembler();
   stream.on('data', reply => {
     const body = readPullReply(reply, assembler);
     if (body.type === 'pullBatch') appendTo(server, body.entries);

@@ -126,6 +126,7 @@ export class ServerCalls {
       if (this.#directory.isClosed) break;
       const attemptMs = Math.min(attemptTimeoutMs, deadline - Date.now());
       if (connection === undefined || attemptMs <= 0) break;
+      const sentAtMs = Date.now();
       const reply = await send(connection, attemptMs).catch((error: unknown) => {
         mayHaveEffect ||= isChange && wasSent(error);
         return undefined;
@@ -133,7 +134,8 @@ export class ServerCalls {
       this.#leader = isFromLeader(reply) ? connection.id : undefined;
       leaderHint = this.#leader;
       if (reply !== undefined && !reply.refused) return reply;
-      lastRefusal = requireRetryable(reply, mayHaveEffect) ?? lastRefusal;
+      const hasWaited = 2 * (Date.now() - sentAtMs) >= attemptMs;
+      lastRefusal = requireRetryable(reply, mayHaveEffect, hasWaited) ?? lastRefusal;
       await wait(Math.min(backoff.nextMs(), remainingMs));
     }
     throw timeoutError(mayHaveEffect, lastRefusal, this.#noResponseError);
@@ -153,6 +155,7 @@ const isFromLeader = (reply: { refused?: Refused | null } | undefined): boolean 
 function requireRetryable(
   reply: { refused?: Refused | null } | undefined,
   mayHaveEffect: boolean,
+  hasWaited: boolean,
 ): Refused | undefined {
   const refusal = reply?.refused ?? undefined;
   if (mayHaveEffect && isDenial(refusal)) {
@@ -161,6 +164,8 @@ function requireRetryable(
       `${refusal?.detail}; an earlier attempt may still take effect`,
     );
   }
+  // A server lets a read wait for memory only for one attempt, but the caller may have longer.
+  if (hasWaited && refusal?.reason === 'REFUSAL_OVERLOADED') return refusal;
   if (refusal !== undefined && !isRetryable(refusal)) throw refusalError(refusal);
   return refusal?.reason === 'REFUSAL_NOT_LEADER' ? undefined : refusal;
 }

@@ -52,11 +52,19 @@ export const limitConditions = {
     limits: [
       'limits.uncommittedMaxBytes',
       'overloaded',
-      'Buffered etcd calls per server',
       'Its commands waiting on the leader',
       'Waiting expensive reads per server',
       'Waiting password checks per server',
     ],
+  },
+  buffersFull: {
+    check: 'limits',
+    severity: 'warning',
+    summary:
+      'Requests, responses and watches have used up their memory in a server or a gateway, so calls are delayed or stalled clients are disconnected',
+    remedy:
+      'Make the named client read its responses and finish its uploads, use smaller pages, or give the process more memory.',
+    limits: ['Client buffers per process'],
   },
   tableLow: {
     check: 'limits',

@@ -45,6 +45,10 @@ export class EtcdCaller {
     this.#rpcCaller = new RpcCaller({ metadata, getPeer: () => peer });
   }
 
+  describe(): string {
+    return this.#rpcCaller.describe();
+  }
+
   /** The credentials with which the leader checks a forwarded request. Empty for none. */
   get forwarded(): string {
     // Only well-formed credentials have a principal, so a token cannot pose as a certificate.

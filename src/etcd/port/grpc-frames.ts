@@ -1,5 +1,6 @@
-import { requestMaxBytes } from '../core/call.ts';
-import type { Reservation } from '../core/memory-budget.ts';
+import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
+import { finishUpload } from '../../common/memory/count-upload.ts';
+import { requestMaxBytes, reserve } from '../core/call.ts';
 import { EtcdError } from '../wire/errors.ts';
 import { type Encoded, encodedBytes } from '../wire/messages.ts';
 
@@ -15,13 +16,13 @@ export function frameMessage(message: Encoded): Encoded {
 
 /** Splits the body of a gRPC call into its messages. */
 export class FrameReader {
-  readonly #memory: Reservation;
+  readonly #memory: BufferHolder;
   #chunks: Buffer[] = [];
   #bufferedBytes = 0;
   /** The number of bytes needed to read the next prefix or message. */
   #neededBytes = prefixBytes;
 
-  constructor(memory: Reservation) {
+  constructor(memory: BufferHolder) {
     this.#memory = memory;
   }
 
@@ -31,7 +32,10 @@ export class FrameReader {
 
   /** Returns the messages that `chunk` completes. Throws an EtcdError. */
   add(chunk: Buffer): Buffer[] {
-    this.#memory.reserve(chunk.length);
+    // Pausing the stream would not save memory: its flow-control window is almost a whole request.
+    this.#memory.setStage('upload');
+    this.#memory.setState('awaitsClient');
+    reserve(this.#memory, chunk.length);
     this.#chunks.push(chunk);
     this.#bufferedBytes += chunk.length;
     if (this.#bufferedBytes < this.#neededBytes) return [];
@@ -52,9 +56,11 @@ export class FrameReader {
   async *read(chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     for await (const chunk of chunks) {
       for (const message of this.add(chunk)) {
+        finishUpload(this.#memory, this.#memory.bytes);
         yield message;
-        this.#memory.release(prefixBytes + message.length);
+        this.#memory.add(-prefixBytes - message.length);
       }
+      if (this.hasPartialMessage) this.#memory.setState('awaitsClient');
     }
   }
 }

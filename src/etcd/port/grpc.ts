@@ -5,15 +5,18 @@ import {
   type ServerHttp2Session,
   type ServerHttp2Stream,
 } from 'node:http2';
+import { type BufferHolder, uncountedMaxBytes } from '../../common/memory/buffer-holder.ts';
+import { finishUpload } from '../../common/memory/count-upload.ts';
+import { Outbox } from '../../common/memory/outbox.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
+import { resetStream } from '../../transport/grpc/stream-buffers.ts';
 import {
   initialConcurrentStreams,
   type StreamLimiter,
 } from '../../transport/grpc/stream-limiter.ts';
 import { drainBeforeResetLimit, resetLimit } from '../../transport/grpc/stream-resets.ts';
 import { type Call, ResponseStream } from '../core/call.ts';
-import { bufferedMaxBytes } from '../core/memory-budget.ts';
 import type { EtcdApi } from '../services/api.ts';
 import {
   findUnsupported,
@@ -39,8 +42,8 @@ const connectionWindowBytes = 8 * mebibyte;
 const copyMaxBytes = mebibyte;
 const sessionOptions = {
   settings: { maxConcurrentStreams: initialConcurrentStreams, initialWindowSize: mebibyte },
-  // In megabytes. The memory budget limits the buffers, with an error that clients understand.
-  maxSessionMemory: (2 * bufferedMaxBytes) / mebibyte,
+  // In megabytes. The buffer budget limits memory, without failing a whole connection.
+  maxSessionMemory: 1024,
   ...resetLimit,
 };
 const cancelledCode = 1;
@@ -91,7 +94,12 @@ function serveCall(
     return;
   }
   const token = (headers['token'] ?? headers.authorization) as string | undefined;
-  const call = api.createCall(connection, token, headers['hasleader'] === 'true');
+  const call = api.createCall(connection, {
+    path,
+    token,
+    requiresLeader: headers['hasleader'] === 'true',
+    evict: () => resetStream(stream),
+  });
   const refusal = 'stream' in method ? streams.admit(stream, path) : undefined;
   calls.start(path);
   stream.on('close', () => {
@@ -117,11 +125,11 @@ function serveUnary(
   stream: ServerHttp2Stream,
   call: Call,
 ): void {
-  const reader = new FrameReader(call.memory);
+  let reader: FrameReader | undefined = new FrameReader(call.memory);
   let request: Buffer | undefined;
   let [requestCount, receivedBytes] = [0, 0];
   stream.on('data', (chunk: Buffer) => {
-    if (stream.headersSent) return;
+    if (reader === undefined) return;
     try {
       receivedBytes += chunk.length;
       if (receivedBytes > (method.requestMaxBytes ?? receivedBytes))
@@ -130,32 +138,39 @@ function serveUnary(
       request ??= messages[0];
       requestCount += messages.length;
     } catch (error) {
+      // The client can keep the stream open, so free the request now.
+      [reader, request] = [undefined, undefined];
+      call.memory.close();
       finish(stream, api.toError(error));
     }
   });
   stream.on('end', () => {
-    if (stream.headersSent || !isOpen(stream)) return;
+    if (reader === undefined || !isOpen(stream)) return;
     if (request === undefined || requestCount > 1 || reader.hasPartialMessage) {
       finish(stream, new EtcdError('internal', 'grpc: expected exactly one complete request'));
       return;
     }
+    finishUpload(call.memory, receivedBytes);
     void api.unary(method, request, call).then(response => {
+      request = undefined;
+      call.memory.resize(0);
       if (response instanceof EtcdError) finish(stream, response);
-      else respond(stream, frameMessage(response));
+      else respond(stream, frameMessage(response), call.memory);
     });
   });
 }
 
-function respond(stream: ServerHttp2Stream, chunks: Encoded): void {
+function respond(stream: ServerHttp2Stream, chunks: Encoded, memory: BufferHolder): void {
   if (!isOpen(stream)) return;
   stream.respond(responseHeaders, withTrailers);
   stream.on('wantTrailers', () => sendTrailers(stream, okTrailers));
   const length = encodedBytes(chunks);
-  if (length <= copyMaxBytes) stream.end(Buffer.concat(chunks, length));
-  else {
-    for (const chunk of chunks) stream.write(chunk);
-    stream.end();
-  }
+  if (length <= uncountedMaxBytes) return void stream.end(Buffer.concat(chunks, length));
+  memory.setStage('response');
+  const outbox = new Outbox(stream, memory);
+  for (const chunk of length <= copyMaxBytes ? [Buffer.concat(chunks, length)] : chunks)
+    outbox.write(chunk);
+  outbox.end(() => stream.end());
 }
 
 function serveStream(

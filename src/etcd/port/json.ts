@@ -1,5 +1,6 @@
 import { type IncomingMessage, type ServerResponse, STATUS_CODES } from 'node:http';
 import getRawBody from 'raw-body';
+import { countUpload, finishUpload } from '../../common/memory/count-upload.ts';
 import { mebibyte } from '../../common/types.ts';
 import { isAllowedHost } from '../../gateway/http/guards/host-check.ts';
 import { type Call, ResponseStream, requestMaxBytes } from '../core/call.ts';
@@ -39,7 +40,7 @@ export async function serveJson(
     rejectBrowsers(request, allowedHosts);
     const method = methodsByRoute.get(routePattern.exec(path)?.[1] ?? '');
     if (method === undefined) throw findUnsupported(path) ?? new EtcdError('notFound', 'Not Found');
-    if (request.method === 'POST') return await serveMethod(api, method, exchange);
+    if (request.method === 'POST') return await serveMethod(api, { method, path }, exchange);
     response.setHeader('Allow', 'POST');
     sendJson(response, 405, toErrorBody(new EtcdError('unimplemented', 'Method Not Allowed')));
   } catch (error) {
@@ -59,10 +60,19 @@ function rejectBrowsers({ headers }: IncomingMessage, allowedHosts: readonly str
   }
 }
 
-async function serveMethod(api: EtcdApi, method: Method, exchange: HttpExchange): Promise<void> {
+async function serveMethod(
+  api: EtcdApi,
+  { method, path }: { readonly method: Method; readonly path: string },
+  exchange: HttpExchange,
+): Promise<void> {
   const { request, response, connection } = exchange;
   const { authorization, 'grpc-metadata-hasleader': hasLeader } = request.headers;
-  const call = api.createCall(connection, authorization, hasLeader === 'true');
+  const call = api.createCall(connection, {
+    path,
+    token: authorization,
+    requiresLeader: hasLeader === 'true',
+    evict: () => response.destroy(),
+  });
   response.once('close', () => call.memory.close());
   // The body stays unread, so that a client without credentials cannot use up the budget.
   await call.caller.admit(method.access);
@@ -74,7 +84,7 @@ async function serveMethod(api: EtcdApi, method: Method, exchange: HttpExchange)
     call,
   );
   if (result instanceof EtcdError) throw result;
-  sendJson(response, 200, toJson(method, result));
+  send(response, 200, 'application/json', JSON.stringify(toJson(method, result)), call.memory);
 }
 
 const parseBody = (body: string): unknown => (body.trim() === '' ? {} : parseJson(body));
@@ -86,13 +96,19 @@ async function readBody(
 ): Promise<string> {
   const length = Number(request.headers['content-length'] ?? limit);
   if (length > limit) throw etcdError('requestTooLarge');
-  memory.reserve(length);
+  const progress = { receivedBytes: 0, expectedBytes: length };
+  const countBytes = (chunk: Buffer): void => {
+    progress.receivedBytes += chunk.length;
+    if (progress.receivedBytes <= limit) countUpload(memory, request, progress);
+  };
+  request.on('data', countBytes);
   const body = await getRawBody(request, { limit }).catch(({ status }) => {
+    memory.close();
     throw status === 413
       ? etcdError('requestTooLarge')
       : new EtcdError('invalidArgument', 'the request body is incomplete');
   });
-  memory.release(length - body.length);
+  finishUpload(memory, body.length);
   // Unlike `toString`, it drops the byte order mark that some editors write.
   return new TextDecoder().decode(body);
 }

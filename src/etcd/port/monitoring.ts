@@ -46,7 +46,7 @@ export class MonitoringRoutes {
   }
 
   async #sendMetrics({ request, response, connection }: HttpExchange): Promise<void> {
-    const { caller } = this.#api.createCall(connection, request.headers.authorization, false);
+    const caller = this.#api.getCaller(connection, request.headers.authorization);
     await caller.admit(monitorRule);
     send(response, 200, this.#metrics.contentType, await this.#metrics.text());
   }

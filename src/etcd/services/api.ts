@@ -1,12 +1,12 @@
 import type { Type } from 'protobufjs';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import { OverloadDetector, reportUsage, type Usage } from '../../common/resource-usage.ts';
+import { getBufferBudget } from '../../common/memory/process-budget.ts';
+import { reportUsage, type Usage } from '../../common/resource-usage.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
 import type { Call, ResponseStream } from '../core/call.ts';
 import { EtcdCaller } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';
-import { bufferedMaxBytes, type MemoryBudget, Reservation } from '../core/memory-budget.ts';
 import { EtcdError, etcdError, internalError, toEtcdError } from '../wire/errors.ts';
 import { type Encoded, encode } from '../wire/messages.ts';
 import { WaitQueues } from './concurrency/wait-queues.ts';
@@ -26,12 +26,6 @@ export class EtcdApi {
   readonly member: EtcdMember;
   readonly #hub: WatchHub;
   readonly #services: StreamServices;
-  readonly #budget: MemoryBudget = {
-    usedBytes: 0,
-    maxBytes: bufferedMaxBytes,
-    onRefused: () => this.#overload.recordRejection(),
-  };
-  readonly #overload = new OverloadDetector();
   /** The last caller on each connection, so that its token is hashed only once. */
   readonly #callers = new WeakMap<Connection, EtcdCaller>();
   readonly #streams = new Map<ResponseStream, Call>();
@@ -61,7 +55,7 @@ export class EtcdApi {
     return this.#hub.size;
   }
 
-  /** Reports the limits on connections, streams and buffered bytes. */
+  /** Reports the limits on connections, streams and password checks. */
   listConditions(connections: Usage, connectionStreams: Usage): ConditionReport[] {
     const owner = this.member.context.nodeId;
     const remedy = 'Share one etcd client per process, or spread the clients over more members.';
@@ -74,19 +68,33 @@ export class EtcdApi {
         items: 'streams on one etcd connection',
         remedy: 'End unused streams, or spread them over more connections.',
       }),
-      ...this.#overload.report(`the etcd API of ${owner}`),
       ...this.member.passwords.queue.listConditions(owner),
     ];
   }
 
-  /** Close the call's `memory` when it ends. */
-  createCall(connection: Connection, token: string | undefined, requiresLeader: boolean): Call {
-    let caller = this.#callers.get(connection);
-    if (caller === undefined || caller.header !== token) {
-      caller = new EtcdCaller(this.member.context.access, connection, token);
-      this.#callers.set(connection, caller);
-    }
-    return { caller, memory: new Reservation(this.#budget), requiresLeader };
+  getCaller(connection: Connection, token: string | undefined): EtcdCaller {
+    const lastCaller = this.#callers.get(connection);
+    if (lastCaller !== undefined && lastCaller.header === token) return lastCaller;
+    const caller = new EtcdCaller(this.member.context.access, connection, token);
+    this.#callers.set(connection, caller);
+    return caller;
+  }
+
+  /** Close the call's `memory` when it ends. `evict` ends it at once if its client stalls. */
+  createCall(
+    connection: Connection,
+    request: {
+      readonly path: string;
+      readonly token: string | undefined;
+      readonly requiresLeader: boolean;
+      readonly evict: () => void;
+    },
+  ): Call {
+    const { path, token, requiresLeader, evict } = request;
+    const caller = this.getCaller(connection, token);
+    const describe = () => ({ caller: caller.describe(), request: path });
+    const owner = { connection: connection.socket, describe, evict };
+    return { caller, memory: getBufferBudget().open(owner, 'upload'), requiresLeader };
   }
 
   /** Resolves to the response or to the error. */
@@ -135,6 +143,9 @@ export class EtcdApi {
       responses.end();
     } catch (error) {
       if (!responses.isClosed) responses.end(this.toError(error));
+    } finally {
+      // The client can keep the stream open after its end.
+      call.memory.close();
     }
   }
 

@@ -1,8 +1,9 @@
 import { isWrite } from '../../machines/etcd/steps.ts';
-import { needsSteps } from '../../machines/etcd/txn.ts';
+import { needsSteps, type TxnOutcome } from '../../machines/etcd/txn.ts';
 import { type Call, writeMaxBytes } from '../core/call.ts';
 import { dataRule } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';
+import { encodeWithinBudget } from '../core/response-meter.ts';
 import { EtcdError, etcdError, toEtcdError } from '../wire/errors.ts';
 import { type Encoded, type Int64, type RequestOp, toNumber } from '../wire/messages.ts';
 import { type ParsedTxn, parseOperation } from './parse-txn.ts';
@@ -36,9 +37,7 @@ async function read(
   const denial = caller.check(rule);
   if (denial !== undefined) throw denial;
   const outcome = member.read(steps);
-  return await new ResponseEncoder(txn, outcome, memory).encodeStep(
-    member.header(outcome.revision),
-  );
+  return await encodeResponse(member, txn, outcome, memory);
 }
 
 async function write(
@@ -49,7 +48,7 @@ async function write(
   const outcome = await member.transact(caller, txn.steps);
   const { revision } = outcome;
   try {
-    return await new ResponseEncoder(txn, outcome, memory).encodeStep(member.header(revision));
+    return await encodeResponse(member, txn, outcome, memory);
   } catch (error) {
     const reason = toEtcdError(error);
     if (reason === undefined) throw error;
@@ -57,6 +56,18 @@ async function write(
     const problem = `the write committed at revision ${revision}, but its response is too large`;
     throw new EtcdError('unknown', `etcdserver: ${problem}`, reason.detail);
   }
+}
+
+function encodeResponse(
+  member: EtcdMember,
+  txn: ParsedTxn,
+  outcome: TxnOutcome,
+  memory: Call['memory'],
+): Promise<Encoded> {
+  const header = member.header(outcome.revision);
+  return encodeWithinBudget(memory, meter =>
+    new ResponseEncoder(txn, outcome, meter).encodeStep(header),
+  );
 }
 
 export async function compact(

@@ -6,7 +6,7 @@ import { iterateLeaseKeys } from '../../machines/kv/lease-index.ts';
 import { isReservedKey } from '../../machines/kv/reserved.ts';
 import { getEtcdLeaseId } from '../../machines/leases/aliases.ts';
 import { parseLeaseKey, ttlMaxMs } from '../../machines/leases/lease-table.ts';
-import type { Call, ResponseStream } from '../core/call.ts';
+import { type Call, type ResponseStream, reserve } from '../core/call.ts';
 import { dataRule, type EtcdCaller } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';
 import { TimeSlice } from '../core/time-slice.ts';
@@ -122,13 +122,14 @@ async function encodeList<Item>(
   { memory }: Call,
   encodeChunk: (items: readonly Item[]) => Uint8Array,
 ): Promise<Encoded> {
+  memory.setStage('response');
   const slice = new TimeSlice();
   const chunks: Uint8Array[] = [];
   let pending: Item[] = [];
   for (const item of items) {
     if (pending.push(item) < chunkMaxItems) continue;
     const chunk = encodeChunk(pending);
-    memory.reserve(chunk.length);
+    reserve(memory, chunk.length);
     chunks.push(chunk);
     pending = [];
     if (slice.isOver) await slice.renew();

@@ -4,8 +4,8 @@ import { branchOf, type Step, type StepOf } from '../../machines/etcd/steps.ts';
 import type { StepOutcome, TxnOutcome } from '../../machines/etcd/txn.ts';
 import { matchesFilter, sortKeys } from '../../machines/kv/read-range.ts';
 import { toKeyRange } from '../../machines/kv/reserved.ts';
-import { countKeys, type KeyEntry } from '../../machines/kv/select.ts';
-import type { Reservation } from '../core/memory-budget.ts';
+import { countKeys, type KeyEntry, scanKeys } from '../../machines/kv/select.ts';
+import type { ResponseMeter } from '../core/response-meter.ts';
 import { TimeSlice } from '../core/time-slice.ts';
 import { toKeyValue } from '../wire/key-value.ts';
 import { type Encoded, embed, encode } from '../wire/messages.ts';
@@ -28,6 +28,7 @@ const keyOverheadBytes = 48;
 /** Estimated memory of one entry in a sorted list. */
 const sortedKeyBytes = 80;
 const inlineSortMaxKeys = 100;
+const emptyChunk = new Uint8Array(0);
 
 const sortQueue = pLimit(1);
 /** Runs one sort per event-loop iteration, so that concurrent sorts cannot delay heartbeats. */
@@ -40,6 +41,9 @@ type Selection = Pick<RangeOptions, 'limit' | 'withValues'> & {
   encodeChunk(kvs: readonly object[], isFirst: boolean, more: boolean): Uint8Array;
 };
 
+const getValueBytes = ({ value }: KeyEntry[1], withValues: boolean): number =>
+  withValues ? value.length : 0;
+
 /**
  * Encodes the response to a transaction or a single operation. It reads immutable states, so it
  * can yield to the event loop during a long range without mixing revisions.
@@ -47,15 +51,15 @@ type Selection = Pick<RangeOptions, 'limit' | 'withValues'> & {
 export class ResponseEncoder {
   readonly #txn: ParsedTxn;
   readonly #outcome: TxnOutcome;
-  readonly #memory: Reservation;
+  readonly #meter: ResponseMeter;
   readonly #slice = new TimeSlice();
   /** The index of the next step to encode. Steps are listed depth first. */
   #nextIndex = 0;
 
-  constructor(txn: ParsedTxn, outcome: TxnOutcome, memory: Reservation) {
+  constructor(txn: ParsedTxn, outcome: TxnOutcome, meter: ResponseMeter) {
     this.#txn = txn;
     this.#outcome = outcome;
-    this.#memory = memory;
+    this.#meter = meter;
   }
 
   /** Encodes the response to the next step, which must have run. */
@@ -123,8 +127,10 @@ export class ResponseEncoder {
     const count = countKeys(keys, range, revision);
     const select = () => sortKeys(keys, range, { sort, isDescending, revision, count });
     const isLargeSort = step.isSorted && count > inlineSortMaxKeys;
-    if (isLargeSort) this.#memory.reserve(count * sortedKeyBytes);
-    const entries = countOnly ? [] : isLargeSort ? await inSortTurn(select) : select();
+    if (isLargeSort) this.#meter.add(count * sortedKeyBytes);
+    const sortInTurn = () =>
+      this.#meter.isMeasuring ? scanKeys(keys, range, revision) : inSortTurn(select);
+    const entries = countOnly ? [] : isLargeSort ? await sortInTurn() : select();
     return await this.#encodeKeys(entries, {
       limit,
       withValues,
@@ -140,10 +146,13 @@ export class ResponseEncoder {
     let kvs: object[] = [];
     let chunkBytes = 0;
     let keyCount = 0;
+    /** The size of the keys that were left out of this chunk while measuring. */
+    let measuredBytes = 0;
     const finishChunk = (more: boolean): Encoded => {
       const chunk = encodeChunk(kvs, chunks.length === 0, more);
-      this.#memory.reserve(chunk.length);
-      chunks.push(chunk);
+      this.#meter.add(chunk.length + measuredBytes);
+      chunks.push(this.#meter.isMeasuring ? emptyChunk : chunk);
+      measuredBytes = 0;
       kvs = [];
       chunkBytes = 0;
       return chunks;
@@ -156,8 +165,10 @@ export class ResponseEncoder {
       if (filter !== undefined && !matchesFilter(record, filter)) continue;
       if (keyCount === limit) return finishChunk(true);
       keyCount += 1;
-      chunkBytes += key.length + (withValues ? record.value.length : 0);
-      kvs.push(toKeyValue(key, record, this.#outcome.aliases, withValues));
+      const contentBytes = key.length + getValueBytes(record, withValues);
+      chunkBytes += contentBytes;
+      if (this.#meter.isMeasuring) measuredBytes += keyOverheadBytes + contentBytes;
+      else kvs.push(toKeyValue(key, record, this.#outcome.aliases, withValues));
     }
     return finishChunk(false);
   }

@@ -1,5 +1,6 @@
 import { endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
 import { binarySearch } from '../../common/collections/binary-search.ts';
+import { watchScheduler } from '../../common/platform/watch-scheduler.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { PendingRequests } from '../../host/core/pending-requests.ts';
 import type { States } from '../../machines/contract/draft.ts';
@@ -11,7 +12,6 @@ import type { AliasTable } from '../../machines/leases/aliases.ts';
 import { ChangePage } from '../../machines/runtime/change-page.ts';
 import { changesInParts } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter } from '../../machines/runtime/registry.ts';
-import { TimeSlice } from '../core/time-slice.ts';
 import { toKeyValue } from '../wire/key-value.ts';
 import { encode } from '../wire/messages.ts';
 import { messageType } from '../wire/schema.ts';
@@ -31,8 +31,8 @@ export type Subscription = {
 
 /** A stream with responses to send. */
 export type Sender = {
-  /** Sends what it can in the time slice. To continue later, it calls `schedule`. */
-  flush(slice: TimeSlice): void;
+  /** Sends what it can in the time slice of all watches. To continue later, it calls `schedule`. */
+  flush(): void;
   /** Called if `flush` throws. */
   fail(error: unknown): void;
 };
@@ -52,9 +52,10 @@ export class WatchHub {
   readonly #senders = new Set<Sender>();
   /** The pages of the current flush, which watchers with equal filters share. */
   readonly #pages = new Map<string, EventPage>();
+  /** The page that is being collected over several turns. */
+  #largePage: EventPage | undefined;
   #size = 0;
   #revision = 0;
-  #isScheduled = false;
 
   constructor(getStates: () => States, requests: Pick<PendingRequests, 'awaitCommits'>) {
     this.#requests = requests;
@@ -103,9 +104,7 @@ export class WatchHub {
 
   schedule(sender: Sender): void {
     this.#senders.add(sender);
-    if (this.#isScheduled) return;
-    this.#isScheduled = true;
-    setImmediate(() => this.#flush());
+    watchScheduler.defer(this.#flush);
   }
 
   /** Returns the page of events after `cursor`, during a flush. The caller reads its parts. */
@@ -124,6 +123,15 @@ export class WatchHub {
     return page;
   }
 
+  /**
+   * Returns whether a page may be read beyond its first part. Only one may at a time, or watchers
+   * with different filters would each hold a partial copy of a very large revision.
+   */
+  startLargeRead(page: EventPage): boolean {
+    if (!page.isComplete) this.#largePage ??= page;
+    return page.isComplete || this.#largePage === page;
+  }
+
   #wakeMatching(sortedKeys: readonly string[], revision: number): void {
     for (const key of sortedKeys) {
       for (const subscription of this.#byKey.get(key) ?? []) subscription.wake(revision);
@@ -136,26 +144,25 @@ export class WatchHub {
     }
   }
 
-  #flush(): void {
-    this.#isScheduled = false;
-    const slice = new TimeSlice();
+  readonly #flush = (): void => {
     for (const sender of [...this.#senders]) {
       // The senders that are left stay first in line.
-      if (slice.isOver) {
+      if (watchScheduler.isOver) {
         this.schedule(sender);
         break;
       }
       this.#senders.delete(sender);
       try {
-        sender.flush(slice);
+        sender.flush();
       } catch (error) {
         sender.fail(error);
       }
     }
-    // The senders that are left may need the same pages, unless those are already complete.
-    for (const [key, page] of this.#pages)
-      if (page.isComplete || this.#senders.size === 0) this.#pages.delete(key);
-  }
+    // The watchers that began the large page may have gone, and others wait for it to end.
+    if (this.#senders.size === 0 || this.#largePage?.readPart() !== undefined)
+      this.#largePage = undefined;
+    for (const [key, page] of this.#pages) if (page !== this.#largePage) this.#pages.delete(key);
+  };
 }
 
 function encodeEvent({ key, revision, item, previous }: WatchChange<'keys'>, aliases: AliasTable) {

@@ -1,3 +1,4 @@
+import { watchScheduler } from '../../common/platform/watch-scheduler.ts';
 import { getKeysState } from '../../machines/etcd/state.ts';
 import { needsRangeRead } from '../../machines/kv/permissions.ts';
 import { oldestRevision } from '../../machines/kv/state.ts';
@@ -5,12 +6,12 @@ import type { AccessRule } from '../../server/access/access-control.ts';
 import { type Call, type ResponseStream, writeMaxBytes } from '../core/call.ts';
 import { dataRule, type EtcdCaller } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';
-import type { TimeSlice } from '../core/time-slice.ts';
 import { EtcdError, internalError } from '../wire/errors.ts';
 import { toBounds } from '../wire/key-value.ts';
 import {
   type Encoded,
   encode,
+  encodedBytes,
   type Int64,
   readBytes,
   toNumber,
@@ -37,6 +38,8 @@ type Watcher = Subscription & {
   cursor: number;
   /** The events after `cursor`, while reading them takes several turns. */
   page: EventPage | undefined;
+  /** Whether the next page is known to take several turns. */
+  hasLargePage: boolean;
   /** Whether no event was sent since the last periodic progress notification. */
   isIdle: boolean;
   stop(): void;
@@ -110,6 +113,7 @@ class WatchStream implements Sender {
       allowsFragments: request.fragment,
       cursor: startRevision === 0 ? revision : startRevision - 1,
       page: undefined,
+      hasLargePage: false,
       isIdle: true,
       wake: cursor => this.#wake(watcher, cursor),
       stop: () => {
@@ -149,15 +153,16 @@ class WatchStream implements Sender {
     }
   }
 
-  flush(slice: TimeSlice): void {
+  flush(): void {
     const revision = this.#hub.sync();
     // A watcher that is still behind after its turn is added again, and so comes last.
     for (const watcher of this.#behind) {
       if (this.#responses.isFull) break;
       this.#behind.delete(watcher);
       if (this.#sendEvents(watcher, revision)) this.#behind.add(watcher);
-      if (slice.isOver) break;
+      if (watchScheduler.isOver) break;
     }
+    if (this.#behind.size === 0) this.#responses.releaseReserved();
     if (this.#behind.size > 0) this.#continueLater();
     else this.#sendProgress(revision);
   }
@@ -222,17 +227,25 @@ class WatchStream implements Sender {
     if (denial !== undefined) this.#deny(watcher, denial);
     else if (watcher.cursor < oldest && watcher.page === undefined)
       this.cancel(watcher.id, { compact_revision: oldest + 1 });
-    else {
-      watcher.page ??= this.#hub.openPage(watcher.filter, watcher.cursor);
-      const through = watcher.page.readPart();
-      if (through === undefined) return true;
-      const events = watcher.page.changes;
-      watcher.page = undefined;
-      watcher.cursor = through;
-      if (events.length > 0) this.#sendPage(watcher, events);
-      return through < revision;
-    }
+    else return this.#readPage(watcher) < revision;
     return false;
+  }
+
+  /** Reads one part of the next page, sends the page if it can, and returns the cursor. */
+  #readPage(watcher: Watcher): number {
+    const page = watcher.page ?? this.#hub.openPage(watcher.filter, watcher.cursor);
+    // A page that has to wait is dropped, and read again from the history.
+    watcher.page = undefined;
+    if (watcher.hasLargePage && !this.#hub.startLargeRead(page)) return watcher.cursor;
+    const through = page.readPart();
+    watcher.hasLargePage = through === undefined;
+    if (through === undefined) {
+      if (this.#hub.startLargeRead(page)) watcher.page = page;
+    } else if (this.#responses.hasRoomFor(encodedBytes(page.changes))) {
+      watcher.cursor = through;
+      if (page.changes.length > 0) this.#sendPage(watcher, page.changes);
+    }
+    return watcher.cursor;
   }
 
   /** The header has the page's last revision, because some clients resume after that of a header. */

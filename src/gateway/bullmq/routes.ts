@@ -29,6 +29,7 @@ export const bullmqRoutes: readonly Route[] = [
   route({
     method: 'post',
     path: '/v1/bullmq/read',
+    isRead: true,
     permission: 'queues:read',
     body: jsonBody(
       z.strictObject({ queries: callsSchema(queriesPerRequestMax) }),
@@ -42,6 +43,7 @@ export const bullmqRoutes: readonly Route[] = [
   route({
     method: 'post',
     path: '/v1/bullmq/events',
+    isRead: true,
     permission: 'queues:read',
     body: jsonBody(eventPollSchema, '{"queue":"mail","after":0,"waitMs":0}'),
     async handle(ctx, { client, eventPoller }, { body }) {

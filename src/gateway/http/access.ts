@@ -99,6 +99,13 @@ export async function confirmAccess(
   }
 }
 
+/** Names a caller by its address and the ID of its token, which may not have been verified. */
+export function describeCaller(ctx: Exchange): string {
+  const address = ctx.req.socket.remoteAddress ?? 'an unknown address';
+  const id = parseToken(readBearerToken(ctx) ?? '')?.id;
+  return id === undefined ? address : `token ${id} at ${address}`;
+}
+
 /** Logs a 401 or 403 response. It names the route, because the path may contain a secret. */
 export function logDenial(
   ctx: Exchange,

@@ -30,13 +30,18 @@ export class FastExchange implements Exchange {
   readonly path: string;
   readonly querystring: string;
   readonly captures: readonly string[];
-  readonly state: GatewayState = { requestId: '', timeLeftMs: undefined, logIndex: undefined };
+  readonly state: GatewayState = {
+    requestId: '',
+    routeName: '',
+    timeLeftMs: undefined,
+    logIndex: undefined,
+  };
   respond = true;
   #status: number | undefined;
   /** An object is sent as JSON. For a string or Buffer, the route must set `type`. */
   body: unknown;
   /** Response headers. Names are case-sensitive here. */
-  readonly #headers: OutgoingHttpHeaders = {};
+  #headers: OutgoingHttpHeaders = {};
 
   constructor(req: IncomingMessage, res: ServerResponse, captures: readonly string[]) {
     const { method = '', url = '' } = req;
@@ -93,8 +98,16 @@ export class FastExchange implements Exchange {
     this.res.writeHead(this.status, this.#headers).flushHeaders();
   }
 
-  /** Sends the response. */
+  /** Forgets the response that has been set. */
+  reset(): void {
+    this.body = undefined;
+    this.#status = undefined;
+    this.#headers = {};
+  }
+
+  /** Sends the response, unless the route has taken that over. */
   end(): void {
+    if (!this.respond) return;
     const { body } = this;
     // A write error means that the client has disconnected.
     this.res.on('error', ignoreError);

@@ -1,8 +1,9 @@
+import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
 import { reportDescriptors, reportUsage, type Usage } from '../../common/resource-usage.ts';
 import type { GatewayContext } from './context.ts';
 
-/** Reports the gateway's own limits: connections, streams, file descriptors and overload. */
+/** Reports the gateway's own limits: connections, streams, file descriptors, buffers and overload. */
 export function reportGatewayLimits(
   { conditions, streams, limiter, ownServer }: GatewayContext,
   getConnections: () => Usage,
@@ -19,8 +20,9 @@ export function reportGatewayLimits(
       items: 'open streams',
       remedy: 'Close watches, add gateways, or raise limits.httpStreamsMax.',
     }),
-    // A server reports the descriptors of the process that it shares with its gateway.
+    // A server reports the descriptors and buffers of the process that it shares with its gateway.
     ...(ownServer === undefined ? reportDescriptors(owner, getDescriptorBudget()) : []),
+    ...(ownServer === undefined ? getBufferBudget().listConditions(owner) : []),
     ...limiter.overload.report(owner),
   ]);
 }

@@ -3,8 +3,10 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 
 /** A write's slot in the concurrency limiter. */
 export type WritePermit = {
-  /** Counts received body bytes. Returns an error if the shared byte limit is exceeded. */
-  addBytes(bytes: number): Error | undefined;
+  /** Gives up the slot while the body is arriving, so that a stalled upload holds none. */
+  suspend(): void;
+  /** Counts the complete body, and takes a slot again. Returns an error if there is no room. */
+  addBody(bytes: number): Error | undefined;
   /** Releases the slot early, for example before a long poll. */
   release(): void;
 };
@@ -12,6 +14,8 @@ export type WritePermit = {
 /** State that the gateway tracks for each request. */
 export type GatewayState = {
   requestId: string;
+  /** The path pattern of the route. */
+  routeName?: string;
   /** The hint to send if the outcome of this request is unknown. */
   retryHint?: string;
   /** The deadline as a `performance.now()` time, counted from the arrival of the headers. */
@@ -32,6 +36,11 @@ export type GatewayState = {
 export const queueTimeoutError = new ClusterError(
   'overloaded',
   'the gateway could not start the request in time for its deadline',
+);
+
+export const buffersFullError = new ClusterError(
+  'overloaded',
+  'the requests and responses of other clients have used up the memory of this gateway',
 );
 
 /**

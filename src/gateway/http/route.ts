@@ -10,6 +10,7 @@ import {
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { getArrivalTimeMs } from './guards/request-scheduler.ts';
+import { sendIfLarge } from './large-response.ts';
 import { type BodyReader, noBodyReader } from './request/bodies.ts';
 import { readIdempotency } from './request/idempotency.ts';
 import {
@@ -73,6 +74,8 @@ export function route<
     readonly headers?: Headers;
     readonly body?: BodyReader<Body>;
     readonly isWrite?: boolean;
+    /** True if the handler has no effect, and so may run twice. Defaults to true for GET. */
+    readonly isRead?: boolean;
     readonly retryHint?: string;
     readonly handle: (
       ctx: Exchange,
@@ -82,17 +85,20 @@ export function route<
   },
 ): Route {
   const { method, path, permission, handle, retryHint, isWrite = false } = fields;
+  const { isRead = method === 'get' } = fields;
   const params = (fields.params ?? emptySchema) as Params;
   const query = (fields.query ?? emptySchema) as Query;
   const headers = (fields.headers ?? emptySchema) as Headers;
   const body = (fields.body ?? noBodyReader) as BodyReader<Body>;
   const headerNames = Object.keys(headers.shape);
+  const routeName = formatRoutePath(path);
   const readers = {
     params: createParamsReader(params),
     query: createQueryReader(query),
     headers: createHeadersReader(headers, { takesIdempotencyKey: isWrite }),
   };
   const run = async (ctx: Exchange, context: GatewayContext): Promise<void> => {
+    ctx.state.routeName = routeName;
     if (retryHint !== undefined) ctx.state.retryHint = retryHint;
     const [params, query, headers] = [
       readers.params(ctx),
@@ -104,15 +110,13 @@ export function route<
     if (idempotency !== undefined) ctx.state.retryHint = idempotentRetryHint;
     const deadlineMs = requireTimeLeftMs(ctx);
     ctx.state.timeLeftMs = deadlineMs;
-    await handle(ctx, context, {
-      params,
-      query,
-      headers,
-      body: value,
-      bytes,
-      deadlineMs,
-      idempotency,
-    });
+    const request = { params, query, headers, body: value, bytes, deadlineMs, idempotency };
+    await handle(ctx, context, request);
+    const repeatRead = isRead
+      ? () => handle(ctx, context, { ...request, deadlineMs: requireTimeLeftMs(ctx) })
+      : undefined;
+    const waiting = sendIfLarge(ctx, repeatRead);
+    if (waiting !== undefined) await waiting;
   };
   const declaration = {
     method,

@@ -1,14 +1,13 @@
 import type { ServerResponse } from 'node:http';
+import type { BufferHolder, BufferOwner } from '../../common/memory/buffer-holder.ts';
+import { Outbox } from '../../common/memory/outbox.ts';
 import type { WatchReader } from '../watch/shared-watch.ts';
 
 /** How long a slow client has to read the `end` event before it is disconnected. */
 const closeGraceMs = 5000;
 
 /** The subset of ServerResponse that an event stream uses. */
-type Response = Pick<
-  ServerResponse,
-  'writableEnded' | 'writableLength' | 'write' | 'end' | 'destroy' | 'once' | 'on'
->;
+type Response = Pick<ServerResponse, 'destroyed' | 'write' | 'end' | 'destroy' | 'once' | 'on'>;
 
 /**
  * The server-sent event stream of one watch client. Writes after `end` are ignored: a stalled
@@ -16,21 +15,26 @@ type Response = Pick<
  */
 export class SseResponse implements WatchReader {
   seen: number;
+  readonly owner: BufferOwner;
   readonly #response: Response;
+  readonly #outbox: Outbox;
+  #isEnded = false;
 
-  constructor(response: Response, seen: number) {
+  constructor(response: Response, seen: number, holder: BufferHolder) {
     this.seen = seen;
+    this.owner = holder.owner;
     this.#response = response;
+    this.#outbox = new Outbox(response, holder);
     // Disconnects are handled through the `close` event.
     response.on('error', () => undefined);
   }
 
-  get backlogBytes(): number {
-    return this.#response.writableLength;
+  get isFull(): boolean {
+    return this.#outbox.isFull;
   }
 
   write(bytes: Buffer | string): void {
-    if (!this.#response.writableEnded) this.#response.write(bytes);
+    if (!this.#isEnded) this.#outbox.write(typeof bytes === 'string' ? Buffer.from(bytes) : bytes);
   }
 
   /** Sends a comment to keep an idle stream alive. */
@@ -40,14 +44,16 @@ export class SseResponse implements WatchReader {
 
   end(code: string, detail: string, extra: object = {}): void {
     const response = this.#response;
-    if (response.writableEnded) return;
-    response.end(formatEndEvent(code, detail, extra));
+    if (this.#isEnded) return;
+    this.write(formatEndEvent(code, detail, extra));
+    this.#isEnded = true;
+    this.#outbox.end(() => response.end());
     const timer = setTimeout(() => response.destroy(), closeGraceMs);
     response.once('close', () => clearTimeout(timer));
   }
 
   onceDrained(run: () => void): void {
-    this.#response.once('drain', run);
+    this.#outbox.onceDrained(run);
   }
 }
 

@@ -4,10 +4,11 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
-import type { WatchSubject } from '../watch/shared-watch.ts';
+import type { WatchSubject } from '../watch/paced-watch.ts';
 import { confirmAccess } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
+import { holdForRequest } from './request-buffers.ts';
 import { SseResponse } from './sse-response.ts';
 
 const reconnectDelayMs = 1000;
@@ -48,7 +49,7 @@ export async function streamEvents<Name extends WatchName>(
   ctx.respond = false;
   const { res } = ctx;
   res.writeHead(200, { 'Content-Type': 'text/event-stream', ...streamHeaders });
-  const reader = new SseResponse(res, after);
+  const reader = new SseResponse(res, after, holdForRequest(ctx, 'response'));
   // If the client disconnected during the revision lookup, `close` will not fire again.
   if (ctx.method === 'HEAD' || res.closed) {
     res.end();

@@ -18,7 +18,7 @@ import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
 import { transact } from '../http/transact.ts';
-import type { WatchSubject } from '../watch/shared-watch.ts';
+import type { WatchSubject } from '../watch/paced-watch.ts';
 
 const revisionSchema = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const queueParamsSchema = z.strictObject({ queue: queueNameSchema });

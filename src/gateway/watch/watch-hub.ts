@@ -1,19 +1,19 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
 import { journalBounds } from '../../client/read/read-journal.ts';
+import type { BufferOwner } from '../../common/memory/buffer-holder.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
-import { SharedWatch, type WatchReader, type WatchSubject } from './shared-watch.ts';
+import type { WatchSubject } from './paced-watch.ts';
+import { SharedWatch, type WatchReader } from './shared-watch.ts';
 import type { StreamLimiter } from './stream-limiter.ts';
 
 const revisionTimeoutMs = 1000;
-/**
- * Memory budget for the replay buffers of all watches together, as a multiple of one full buffer.
- */
+/** Limit on the replay buffers of all watches together, as a multiple of one full buffer. */
 const replayBuffersMax = 16;
 
 /** A shared watch on any state machine. */
-type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount'>;
+type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount' | 'isSuspended'>;
 
 /**
  * Manages the gateway's watches. Callers with the same token and filter share an upstream watch.
@@ -46,10 +46,11 @@ export class WatchHub {
     // Never share a watch between tokens. The server checks only the token that opened the watch,
     // so revoking another would not end its stream.
     const watchKey = JSON.stringify([caller.token, subject.machine, subject.filter]);
-    if (!this.#watches.has(watchKey)) {
-      const startRevision = await this.#getStartRevision(caller, subject.machine, reader.seen);
+    const canJoin = (): boolean => this.#watches.get(watchKey)?.isSuspended === false;
+    if (!canJoin()) {
+      const after = await this.#getStartRevision(caller, subject.machine, reader.seen);
       // Another request may have opened the watch during the await.
-      if (!this.#watches.has(watchKey)) this.#openShared(caller, watchKey, subject, startRevision);
+      if (!canJoin()) this.#openShared(caller, watchKey, { subject, after, owner: reader.owner });
     }
     const watch = this.#watches.get(watchKey);
     watch?.join(reader);
@@ -59,13 +60,11 @@ export class WatchHub {
   #openShared<Name extends WatchName>(
     caller: ClusterClient,
     watchKey: string,
-    subject: WatchSubject<Name>,
-    after: number,
+    start: { readonly subject: WatchSubject<Name>; readonly after: number; owner: BufferOwner },
   ): void {
     const watch: SharedWatch<Name> = new SharedWatch({
       open: options => caller.watch(options),
-      subject,
-      after,
+      ...start,
       bufferShare: readers => (replayBuffersMax * readers) / Math.max(1, this.#streamLimiter.count),
       onClose: () => {
         if (this.#watches.get(watchKey) === watch) this.#watches.delete(watchKey);

@@ -13,7 +13,7 @@ import type { CredentialStore } from '../../security/credential-store.ts';
 import type { DeniedRequest } from '../../security/denial-log.ts';
 import { parseTokenDigest } from '../../security/token.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
-import type { RpcCaller } from './rpc-caller.ts';
+import { formatPrincipal, type RpcCaller } from './rpc-caller.ts';
 
 /** The authorization check that a request must pass. */
 export type AccessRule = {
@@ -278,11 +278,6 @@ export class AccessControl {
   #recheckAll(): void {
     for (const recheck of this.#streamRechecks) recheck();
   }
-}
-
-function formatPrincipal(principal: Principal): string | undefined {
-  if (principal.kind === 'anonymous') return undefined;
-  return `${principal.kind} ${principal.kind === 'token' ? principal.id : principal.name}`;
 }
 
 export const denialToRefusal = ({ code, detail }: Denial): Refused => ({

@@ -63,6 +63,13 @@ export class RpcCaller {
     return this.#getCredentials().principal;
   }
 
+  /** Names the caller by its claimed identity and its host, for operators. */
+  describe(): string {
+    const host = this.address.replace(/:\d+$/, '');
+    const name = this.principal && formatPrincipal(this.principal);
+    return name === undefined ? host : `${name} at ${host}`;
+  }
+
   /**
    * Returns the caller identified by a token that a gateway forwarded in a request. Returns this
    * caller if no token was forwarded.
@@ -113,6 +120,11 @@ export class RpcCaller {
     this.#credentials ??= readCredentials(this.#call);
     return this.#credentials;
   }
+}
+
+export function formatPrincipal(principal: Principal): string | undefined {
+  if (principal.kind === 'anonymous') return undefined;
+  return `${principal.kind} ${principal.kind === 'token' ? principal.id : principal.name}`;
 }
 
 /**

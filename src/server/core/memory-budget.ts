@@ -1,19 +1,13 @@
-import { totalmem } from 'node:os';
-import { getHeapStatistics } from 'node:v8';
+import {
+  getOldSpaceBytes,
+  type ProcessMemory,
+  readProcessMemory,
+} from '../../common/memory/process-memory.ts';
 import { mebibyte } from '../../common/types.ts';
 import { memoryQuotaMinBytes } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 
 type MemoryLimits = Pick<LoadedConfiguration['limits'], 'memoryQuotaBytes' | 'tailMaxBytes'>;
-
-export type ProcessMemory = {
-  /** V8's limit for the old and the young generation together. */
-  readonly heapLimitBytes: number;
-  /** NODE_OPTIONS, followed by the Node.js flags of the command line. */
-  readonly nodeFlags: string;
-  /** The container's memory limit, or the machine's memory if that is less. */
-  readonly systemBytes: number;
-};
 
 /**
  * Fraction of the heap that the replicated state may use by default. Writing or installing a
@@ -50,19 +44,10 @@ export function memoryWarnings(limits: MemoryLimits, memory = readProcessMemory(
   ];
 }
 
-function defaultBudgetBytes({ heapLimitBytes, nodeFlags, systemBytes }: ProcessMemory): number {
-  // State lives in the old generation, whose limit V8 does not report separately.
-  const oldSpaceFlag = [...nodeFlags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1);
-  const heapBytes = Math.min(
-    heapLimitBytes,
-    Number(oldSpaceFlag?.[1]) * mebibyte || heapLimitBytes,
+function defaultBudgetBytes(memory: ProcessMemory): number {
+  const bytes = Math.min(
+    getOldSpaceBytes(memory) * stateHeapFraction,
+    memory.systemBytes * stateSystemMemoryFraction,
   );
-  const bytes = Math.min(heapBytes * stateHeapFraction, systemBytes * stateSystemMemoryFraction);
   return Math.max(memoryQuotaMinBytes, Math.floor(bytes / mebibyte) * mebibyte);
 }
-
-const readProcessMemory = (): ProcessMemory => ({
-  heapLimitBytes: getHeapStatistics().heap_size_limit,
-  nodeFlags: [process.env['NODE_OPTIONS'], ...process.execArgv].join(' '),
-  systemBytes: Math.min(totalmem(), process.constrainedMemory() || totalmem()),
-});

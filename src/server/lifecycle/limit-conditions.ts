@@ -1,3 +1,4 @@
+import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import { getDescriptorBudget } from '../../common/platform/descriptors.ts';
 import { reportDescriptors, reportUsage } from '../../common/resource-usage.ts';
 import { listTableConditions } from '../../host/core/table-conditions.ts';
@@ -7,8 +8,8 @@ import type { GrpcServer } from '../../transport/grpc/grpc-server.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
 /**
- * Reports the server's connections, file descriptors and waiting claims, and the cluster's tables
- * and backup age.
+ * Reports the server's connections, file descriptors, client buffers and waiting claims, and the
+ * cluster's tables and backup age.
  */
 export function reportServerLimits(context: ServerContext, grpc: GrpcServer): void {
   const { conditions, nodeId: owner, dispatcher, applyLoop, host } = context;
@@ -26,6 +27,7 @@ export function reportServerLimits(context: ServerContext, grpc: GrpcServer): vo
       remedy: 'End unused streams, or spread them over more connections.',
     }),
     ...reportDescriptors(owner, getDescriptorBudget()),
+    ...getBufferBudget().listConditions(owner),
     ...reportUsage(
       'connections',
       { count: dispatcher.waitingCount, max: waitingClaimsMax },

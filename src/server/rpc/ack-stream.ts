@@ -4,6 +4,7 @@ import type { AckEntriesReply } from '../../transport/generated/gossipraft/AckEn
 import type { AckEntriesRequest__Output as AckRequest } from '../../transport/generated/gossipraft/AckEntriesRequest.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
+import { CallBuffers } from './call-buffers.ts';
 import { endStreamWith } from './end-stream.ts';
 
 type AckMessage = {
@@ -33,7 +34,7 @@ export class AckStream {
     options: { readonly intervalMs: number; readonly isBusy: () => boolean },
   ) {
     this.#call = call;
-    this.#writer = new CountedWriter(call);
+    this.#writer = new CountedWriter(call, new CallBuffers(call, 'AckEntries').open('response'));
     this.#keepAliveTimer = setInterval(() => {
       if (!this.#hasWrittenRecently && options.isBusy()) this.#write([]);
       this.#hasWrittenRecently = false;

@@ -1,5 +1,7 @@
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
+import { mebibyte } from '../../common/types.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
 import { BackupCounter, type BackupItem, splitIntoChunks } from '../../formats/backup-items.ts';
 import {
@@ -22,11 +24,15 @@ import { getMalformedReason, requireCount } from '../../transport/wire/validate.
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { RequestAuditor } from './audit.ts';
+import { CallBuffers } from './call-buffers.ts';
 import { denyStream, endStreamWith } from './end-stream.ts';
 import { backupRule } from './permissions.ts';
 import { createRefusal, hostRejectionToRefusal, notLeaderRefusal } from './rejections.ts';
 
 type Call = ServerWritableStream<BackupRequest, BackupReply>;
+
+/** The chunks that grpc-js queues before it asks a writer to wait. */
+const queuedChunksMaxBytes = 4 * mebibyte;
 
 /**
  * Handles Backup. Without a range, the leader confirms its leadership and streams the state and the
@@ -150,26 +156,35 @@ class BackupItemSender {
   readonly #call: Call;
   readonly #assertAgrees: () => void;
   readonly #counter = new BackupCounter();
+  readonly #holder: BufferHolder;
   #itemCount = 0;
 
   constructor(context: ServerContext, call: Call) {
     this.#assertAgrees = context.repair.createGuard();
     this.#call = call;
+    this.#holder = new CallBuffers(call, 'Backup').open('response');
   }
 
   async send(item: BackupItem): Promise<void> {
+    const holder = this.#holder;
+    if (holder.bytes === 0 && !holder.tryAdd(queuedChunksMaxBytes))
+      await holder.waitFor(queuedChunksMaxBytes);
     this.#assertAgrees();
     this.#counter.add(item);
     for (const chunk of splitIntoChunks(item, this.#itemCount)) {
+      holder.setState('awaitsClient');
       await writeWithBackpressure(this.#call, { piece: writeBackupChunk(chunk) });
     }
+    holder.setState('busy');
     this.#itemCount += 1;
   }
 
   async end(gapReason = ''): Promise<void> {
     this.#assertAgrees();
+    this.#holder.setState('awaitsClient');
     await writeWithBackpressure(this.#call, {
       end: { totals: this.#counter.totals, gap: gapReason },
     });
+    this.#holder.close();
   }
 }

@@ -3,6 +3,7 @@ import type {
   handleServerStreamingCall,
   handleUnaryCall,
   ServerDuplexStream,
+  ServerUnaryCall,
   ServerWritableStream,
 } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
@@ -28,6 +29,7 @@ export type UnaryHandler<Request, Reply> = (
   reply: (reply: Reply) => void,
   remainingMs: number,
   caller: RpcCaller,
+  call: ServerUnaryCall<Request, unknown>,
 ) => Promise<void> | void;
 export type ServerStreamHandler<Request, Reply> = (
   call: ServerWritableStream<Request, Reply>,
@@ -69,7 +71,8 @@ export const wrapUnary =
     }
     const remainingMs = Number(call.getDeadline()) - Date.now();
     const caller = new RpcCaller(call).forward(request.token);
-    const run = async () => handle(request, reply => callback(null, reply), remainingMs, caller);
+    const run = async () =>
+      handle(request, reply => callback(null, reply), remainingMs, caller, call);
     run().catch(error => callback(failCall(guard, error)));
   };
 

@@ -6,17 +6,14 @@ import type { TransactCommand } from '../../machines/runtime/command.ts';
 import type { PutEntriesReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { PutEntriesRequest__Output as PutRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
-import {
-  ChunkAssembler,
-  type ReassemblyBudget,
-  ReassemblyBudgetExceeded,
-  reassembledMaxBytes,
-} from '../../transport/wire/chunks.ts';
+import { LocalServerCall } from '../../transport/local/local-call.ts';
+import { ChunkAssembler, NoRoomForChunk } from '../../transport/wire/chunks.ts';
 import { readCommands } from '../../transport/wire/commands.ts';
 import { getMalformedReason } from '../../transport/wire/validate.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { refuseDisallowed } from './allow-lists.ts';
+import { CallBuffers } from './call-buffers.ts';
 import type { StreamHandler } from './handlers.ts';
 import {
   admissionToRefusal,
@@ -37,8 +34,6 @@ type PutStream = {
 
 /** Maximum number of replies buffered for a client that is not reading. */
 const replyBacklogMaxMessages = 1000;
-/** Memory for partially received chunked requests, shared by all clients. */
-const reassemblyMaxBytes = 4 * reassembledMaxBytes;
 
 /** A client that sends no further chunk within this time is disconnected to free its memory. */
 const defaultChunkTimeoutMs = 30_000;
@@ -49,13 +44,15 @@ export function putEntries(
   workStreams: WorkStreams,
   chunkTimeoutMs = defaultChunkTimeoutMs,
 ): (call: Call) => StreamHandler<PutRequest> {
-  const reassemblyBudget: ReassemblyBudget = { usedBytes: 0, maxBytes: reassemblyMaxBytes };
   const overload = new OverloadDetector();
   context.conditions.addSource(() => overload.report(context.nodeId));
   return call => {
     call.sendMetadata(new Metadata());
     const sender = new RpcCaller(call);
-    const assembler = new ChunkAssembler(reassemblyBudget);
+    // The ports of this process have already counted the requests that they pass on.
+    const buffers =
+      call instanceof LocalServerCall ? undefined : new CallBuffers(call, 'PutEntries');
+    const assembler = new ChunkAssembler(buffers?.open('upload'));
     let chunkTimer: NodeJS.Timeout | undefined;
     const stop = (): void => {
       clearTimeout(chunkTimer);
@@ -150,8 +147,7 @@ function readPutRequest(
     return {};
   } catch (error) {
     if (error instanceof InvalidTransactions) return { refusal: error.refusal };
-    const reason =
-      error instanceof ReassemblyBudgetExceeded ? 'REFUSAL_OVERLOADED' : 'REFUSAL_INVALID';
+    const reason = error instanceof NoRoomForChunk ? 'REFUSAL_OVERLOADED' : 'REFUSAL_INVALID';
     return { refusal: createRefusal(reason, getMalformedReason(error)) };
   }
 }

@@ -1,4 +1,6 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
+import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
+import { isBacklogFull } from '../../common/memory/outbox.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { NumberedQuery__Output as NumberedQuery } from '../../transport/generated/gossipraft/NumberedQuery.ts';
 import type { NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
@@ -8,8 +10,10 @@ import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { CallBuffers } from './call-buffers.ts';
 import type { StreamHandler } from './handlers.ts';
 import { executeQuery } from './query.ts';
+import { runWithinBudget } from './query-result.ts';
 import { createRefusal } from './rejections.ts';
 
 type Call = ServerDuplexStream<QueriesRequest, QueriesReply>;
@@ -18,6 +22,8 @@ type Call = ServerDuplexStream<QueriesRequest, QueriesReply>;
 const backlogMaxBytes = 16 * mebibyte;
 /** Size of the responses encoded per event-loop iteration, so that heartbeats are not delayed. */
 const messageMaxBytes = mebibyte;
+/** The same while the buffer budget is tight. */
+const tightMessageMaxBytes = 64 * 1024;
 /** Maximum number of in-flight queries per stream. Queries can wait for an entry to be applied. */
 const inFlightQueriesMax = 10_000;
 const replyOverheadBytes = 64;
@@ -60,11 +66,19 @@ function handleQuery(
     responses.add(id, deadlineMs, () => ({ refused: createRefusal('REFUSAL_OVERLOADED', text) }));
   } else {
     responses.inFlight += 1;
-    const onResult = (encode: PendingResponse['encode']): void => {
-      responses.inFlight -= 1;
-      responses.add(id, deadlineMs, encode);
-    };
-    void executeQuery(context, query, remainingMs, sender.forward(query.token)).then(onResult);
+    const caller = sender.forward(query.token);
+    void runWithinBudget(
+      {
+        deadlineMs,
+        execute: timeoutMs => executeQuery(context, query, timeoutMs, caller),
+        openHolder: () => responses.buffers.open('result', caller, query.name),
+        onReply: ({ encode }, holder) => {
+          responses.inFlight -= 1;
+          responses.add(id, deadlineMs, encode, holder);
+        },
+      },
+      remainingMs,
+    );
   }
 }
 
@@ -74,29 +88,46 @@ type PendingResponse = {
   readonly deadlineMs: number;
   /** Encodes the response. */
   readonly encode: () => QueryReply;
+  /** Counts a large result until it is encoded. */
+  readonly holder: BufferHolder | undefined;
 };
 
 /** Batches the responses to one client and applies backpressure. */
 class ResponseBatcher {
   inFlight = 0;
+  readonly buffers: CallBuffers;
   readonly #call: Call;
+  readonly #backlog: BufferHolder;
   readonly #writer: CountedWriter<QueriesReply>;
   #pendingResponses: PendingResponse[] = [];
   #isSendScheduled = false;
 
   constructor(call: Call) {
     this.#call = call;
-    this.#writer = new CountedWriter(call);
+    this.buffers = new CallBuffers(call, 'Queries');
+    this.#backlog = this.buffers.open('result');
+    this.#writer = new CountedWriter(call, this.#backlog);
   }
 
-  add(id: number, deadlineMs: number, encode: PendingResponse['encode']): void {
-    this.#pendingResponses.push({ id, deadlineMs, encode });
+  add(
+    id: number,
+    deadlineMs: number,
+    encode: PendingResponse['encode'],
+    holder?: BufferHolder,
+  ): void {
+    if (!this.#writer.isOpen) return void (holder && this.buffers.release(holder));
+    this.#pendingResponses.push({ id, deadlineMs, encode, holder });
     this.#scheduleSend();
+  }
+
+  get #isFull(): boolean {
+    return isBacklogFull(this.#backlog, backlogMaxBytes);
   }
 
   #scheduleSend(): void {
     if (this.#isSendScheduled || this.#pendingResponses.length === 0) return;
-    if (this.#writer.waitingBytes > backlogMaxBytes) return;
+    if (this.#isFull) return void this.#call.pause();
+    if (!this.#writer.isOpen) return;
     this.#isSendScheduled = true;
     setImmediate(() => {
       this.#isSendScheduled = false;
@@ -108,9 +139,11 @@ class ResponseBatcher {
     const nowMs = performance.now();
     const replies: NumberedReply[] = [];
     let [sizeBytes, handledCount] = [0, 0];
-    for (const { id, deadlineMs, encode } of this.#pendingResponses) {
-      if (sizeBytes >= messageMaxBytes) break;
+    const maxBytes = this.#backlog.budget.isTight ? tightMessageMaxBytes : messageMaxBytes;
+    for (const { id, deadlineMs, encode, holder } of this.#pendingResponses) {
+      if (sizeBytes >= maxBytes) break;
       handledCount += 1;
+      if (holder !== undefined) this.buffers.release(holder);
       if (deadlineMs <= nowMs) continue;
       const reply = encode();
       const replyBytes = replyOverheadBytes + (reply.answer?.fields?.length ?? 0);
@@ -133,10 +166,10 @@ class ResponseBatcher {
 
   #write(replies: NumberedReply[], sizeBytes: number): void {
     this.#writer.write({ replies }, sizeBytes, () => {
-      if (this.#writer.waitingBytes > backlogMaxBytes) return;
+      if (this.#isFull) return;
       this.#call.resume();
       this.#scheduleSend();
     });
-    if (this.#writer.waitingBytes > backlogMaxBytes) this.#call.pause();
+    if (this.#isFull) this.#call.pause();
   }
 }

@@ -9,8 +9,15 @@ import { asWireMessage } from '../../transport/wire/validate.ts';
 import type { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { findDisallowed } from './allow-lists.ts';
+import { CallBuffers } from './call-buffers.ts';
 import type { UnaryHandler } from './handlers.ts';
 import { describeJobNotes } from './job-notes.ts';
+import {
+  estimateBytes,
+  type PreparedReply,
+  prepareReply,
+  runWithinBudget,
+} from './query-result.ts';
 import { runAuthorizedQuery } from './read-access.ts';
 import { createRefusal, hostRejectionToRefusal } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
@@ -34,32 +41,42 @@ const publicQueryName = 'auth.invitation';
 /** Handles Query: reads from one state machine and reports the consistency achieved. */
 export const query =
   (context: ServerContext): UnaryHandler<QueryRequest, QueryReply> =>
-  async (request, reply, remainingMs, caller) =>
-    reply((await executeQuery(context, request, remainingMs, caller))());
+  (request, reply, remainingMs, caller, call) =>
+    runWithinBudget(
+      {
+        deadlineMs: performance.now() + remainingMs,
+        execute: timeoutMs => executeQuery(context, request, timeoutMs, caller),
+        openHolder: () => new CallBuffers(call, 'Query').open('result', caller, request.name),
+        onReply: ({ encode }, holder) => {
+          holder?.close();
+          reply(encode());
+        },
+      },
+      remainingMs,
+    );
 
 /**
- * Runs a query within the client's remaining time and returns a function that encodes the reply.
- * The result shares memory with the state, while its encoding may take megabytes, so the caller
- * encodes it only when it can be sent.
+ * Runs a query within the client's remaining time. The encoding of its result may take megabytes,
+ * so the caller encodes the reply only when it can be sent.
  */
 export async function executeQuery(
   context: ServerContext,
   request: QueryRequest,
   remainingMs: number,
   caller: RpcCaller,
-): Promise<() => QueryReply> {
+): Promise<PreparedReply> {
   try {
-    const encode = await runQuery(context, request, remainingMs, caller);
-    return () => {
+    const reply = await runQuery(context, request, remainingMs, caller);
+    const encode = (): QueryReply => {
       try {
-        return encode();
+        return reply.encode();
       } catch (error) {
         return { refused: reportFailure(context, error) };
       }
     };
+    return { sizeBytes: reply.sizeBytes, encode };
   } catch (error) {
-    const refusal = reportFailure(context, error);
-    return () => ({ refused: refusal });
+    return prepareReply({ refused: reportFailure(context, error) });
   }
 }
 
@@ -68,21 +85,22 @@ async function runQuery(
   request: QueryRequest,
   remainingMs: number,
   caller: RpcCaller,
-): Promise<() => QueryReply> {
+): Promise<PreparedReply> {
   const parsedRequest = parseRequest(request, timeoutWaitFraction * remainingMs);
-  if ('refused' in parsedRequest) return () => parsedRequest;
+  if ('refused' in parsedRequest) return prepareReply(parsedRequest);
   const { name, fields } = parsedRequest;
   const { requestTimes } = context;
   const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
   const result = await runAuthorizedQuery(context, caller, parsedRequest, () =>
     mirrorRequest(context, name, fields),
   );
-  if ('denial' in result) return () => ({ refused: result.denial });
+  if ('denial' in result) return prepareReply({ refused: result.denial });
   const { answer } = result;
-  if (answer === undefined) return () => ({ refused: hostRejectionToRefusal(result.refused) });
+  if (answer === undefined)
+    return prepareReply({ refused: hostRejectionToRefusal(result.refused) });
   const violation = name === 'services.plan' ? checkPlan(context, fields) : undefined;
   if (violation !== undefined)
-    return () => ({ refused: createRefusal('REFUSAL_TOO_LARGE', `notAllowed ${violation}`) });
+    return prepareReply({ refused: createRefusal('REFUSAL_TOO_LARGE', `notAllowed ${violation}`) });
   if (name === 'services.duties') {
     requestTimes?.onAgentPolled(answer as QueryResult<'services.duties'>, receivedAtMs);
   }
@@ -90,7 +108,7 @@ async function runQuery(
   const consistency = writeConsistency(result.guarantee.consistency);
   const view = describeServerView(context, result.index);
   const jobNotes = describeJobNotes(context.applyLoop.state, name, answer);
-  return () => {
+  const encode = (): QueryReply => {
     const bytes = encodeQueryResult(name, answer);
     if (bytes.length > responseMaxBytes) {
       const detail = `the response has ${bytes.length} bytes, the limit is ${responseMaxBytes}`;
@@ -107,6 +125,7 @@ async function runQuery(
       }),
     };
   };
+  return { sizeBytes: estimateBytes(answer), encode };
 }
 
 /** A dry run refuses what the deployment would refuse, in the form of its other abort reasons. */

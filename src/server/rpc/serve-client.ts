@@ -18,6 +18,7 @@ import { writeAccessStatus } from '../../transport/wire/access.ts';
 import { type AccessRule, denialToRefusal } from '../access/access-control.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { CallBuffers } from './call-buffers.ts';
 import { runAuthorizedQuery } from './read-access.ts';
 import { refuseIfUpgrading } from './rejections.ts';
 
@@ -26,6 +27,7 @@ type CommandResult = { readonly data: string; readonly isDone: boolean };
 /** Existing clients use different package and service names for the same messages. */
 const serviceNames = ['raft.Raft', 'Raft', 'raft.RaftService', 'RaftService'];
 const usageMessage = 'expected "SET key value" or "GET key"';
+const memoryWaitMs = 5000;
 
 /**
  * Handles ServeClient, the plain-text compatibility RPC (`SET key value`, `GET key`). Only the
@@ -42,15 +44,18 @@ export function serveClient(
   const implementation = {
     ServeClient: (call: ServerUnaryCall<Args, Reply>, callback: sendUnaryData<Reply>) => {
       const caller = new RpcCaller(call);
-      executeLine({ context, session, caller, valueMaxBytes }, call.request.Request).then(
-        ({ data, isDone }) =>
-          callback(null, {
-            Data: data,
-            LeaderID: context.host.view().leader ?? '',
-            Success: isDone,
-          }),
-        callback,
-      );
+      const buffers = new CallBuffers(call, 'ServeClient');
+      executeLine({ context, session, caller, buffers, valueMaxBytes }, call.request.Request)
+        .then(
+          ({ data, isDone }) =>
+            callback(null, {
+              Data: data,
+              LeaderID: context.host.view().leader ?? '',
+              Success: isDone,
+            }),
+          callback,
+        )
+        .finally(() => buffers.releaseAll());
     },
   };
   return serviceNames.map(name => ({
@@ -63,11 +68,12 @@ type CommandContext = {
   readonly context: ServerContext;
   readonly session: InternalSession;
   readonly caller: RpcCaller;
+  readonly buffers: CallBuffers;
   readonly valueMaxBytes: number;
 };
 
 function executeLine(
-  { context, session, caller, valueMaxBytes }: CommandContext,
+  { context, session, caller, buffers, valueMaxBytes }: CommandContext,
   line: string,
 ): Promise<CommandResult> {
   const [name, key, ...valueWords] = line.trim().split(/\s+/);
@@ -76,7 +82,8 @@ function executeLine(
   if (length > keyMaxBytes || isReservedKey(key))
     return failWith(`a key must have 1 to ${keyMaxBytes} bytes and must not start with a NUL byte`);
   if (context.host.view().role !== 'leader') return failWith('');
-  if (name === 'GET' && valueWords.length === 0) return executeGet(context, caller, key);
+  if (name === 'GET' && valueWords.length === 0)
+    return executeGet({ context, caller, buffers }, key);
   if (name !== 'SET' || valueWords.length === 0) return failWith(usageMessage);
   // The value is the rest of the line, including spaces.
   const value = line.trim().replace(/^\S+\s+\S+\s+/, '');
@@ -91,8 +98,7 @@ const toAccessError = (refusal: Refused): Error =>
   Object.assign(new Error(refusal.detail), writeAccessStatus(refusal));
 
 async function executeGet(
-  context: ServerContext,
-  caller: RpcCaller,
+  { context, caller, buffers }: Pick<CommandContext, 'context' | 'caller' | 'buffers'>,
   key: string,
 ): Promise<CommandResult> {
   const start = encodeUtf8(key);
@@ -106,11 +112,14 @@ async function executeGet(
   if ('denial' in result) throw toAccessError(result.denial);
   if (result.answer === undefined) return { data: result.refused.detail, isDone: false };
   const value = result.answer.items[0]?.value;
+  const [holder, bytes] = [buffers.open('result'), value?.length ?? 0];
+  if (!holder.tryAdd(bytes) && !(await holder.waitFor(bytes, memoryWaitMs)))
+    return failWith('the memory for responses is used up; retry later');
   return { data: value === undefined ? '' : toBuffer(value).toString(), isDone: true };
 }
 
 async function executeSet(
-  { context, session, caller }: Omit<CommandContext, 'valueMaxBytes'>,
+  { context, session, caller }: Pick<CommandContext, 'context' | 'session' | 'caller'>,
   key: string,
   value: string,
 ): Promise<CommandResult> {

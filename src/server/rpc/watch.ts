@@ -1,6 +1,6 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
-import type { JournalEntry } from '../../host/core/journal-reader.ts';
+import { getJournal, type JournalEntry } from '../../host/core/journal-reader.ts';
 import { JournalWatch } from '../../host/core/journal-watch.ts';
 import { MachineWatch, type Watcher } from '../../host/core/machine-watch.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
@@ -11,17 +11,20 @@ import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WatchRequest__Output as WatchRequest } from '../../transport/generated/gossipraft/WatchRequest.ts';
-import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
 import type { AccessRule } from '../access/access-control.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { CallBuffers } from './call-buffers.ts';
 import { denyStream, endStreamWith } from './end-stream.ts';
 import { createRefusal, hostRejectionToRefusal } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
+import { WatchPacer } from './watch-pacer.ts';
 
 type Call = ServerWritableStream<WatchRequest, WatchReply>;
 
 const pingIntervalMs = 1000;
+/** Journal watches that lack more entries than this read their pages one at a time. */
+const farBehindEntries = 1000;
 
 /** Handles Watch: streams the changes of a state machine that match a filter, after a cursor. */
 export const watch = (context: ServerContext) => (call: Call) => {
@@ -69,51 +72,39 @@ function streamChanges<Name extends WatchName>(
     const rejection = rejectIfDiverged(context);
     if (rejection !== undefined) end(hostRejectionToRefusal(rejection));
   };
-  const writer = new CountedWriter<WatchReply>(call);
-  const watcher: Watcher<WatchChange<Name> | Uint8Array> = {
-    get isClosed() {
-      return !writer.isOpen;
+  const onFailure = (error: unknown): void => end(reportFailure(context, error));
+  const isFarBehind = (cursor: number): boolean =>
+    getJournal(context.applyLoop.state).lastSeq - cursor > farBehindEntries;
+  const pacer = new WatchPacer<WatchChange<Name> | Uint8Array>({
+    stream: call,
+    buffers: new CallBuffers(call, 'Watch'),
+    after: call.request.after,
+    createSource: (watcher, after) => {
+      const { continueLater } = watcher;
+      return createWatch(context, watcher, { name, filter, after, onFailure, continueLater });
     },
-    get waitingBytes() {
-      return writer.waitingBytes;
-    },
-    send: (changes, through) => {
+    isFarBehind: name === 'journal' ? isFarBehind : undefined,
+    encode: changes => {
       // The token may have expired since the last periodic check.
       const denial = access.isEnabled ? access.check(caller, rule) : undefined;
-      if (denial !== undefined) return denyStream(call, denial);
-      const encodedChanges = changes.map(change =>
+      if (denial !== undefined) return void denyStream(call, denial);
+      return changes.map(change =>
         change instanceof Uint8Array ? change : encodeChange(name, change),
       );
-      writer.write({ changes: encodedChanges, through }, estimateBytes(encodedChanges), advance);
     },
     end: refusal => end(hostRejectionToRefusal(refusal)),
-  };
-  const { after } = call.request;
-  const onFailure = (error: unknown): void => end(reportFailure(context, error));
-  const continueLater = coalesceImmediate(() => advance());
-  const machineWatch = createWatch(context, watcher, {
-    name,
-    filter,
-    after,
     onFailure,
-    continueLater,
   });
-  const advance = (): void => {
-    try {
-      machineWatch.advance();
-    } catch (error) {
-      onFailure(error);
-    }
-  };
-  const unsubscribe = requests.onAdvance(advance);
+  const unsubscribe = requests.onAdvance(pacer.advance);
   const stopAwaiting = requests.awaitCommits();
   // A server without a leader sends no pings, so that its clients time out and fail over.
   const pingTimer = setInterval(() => {
-    if (host.view().leader !== undefined) machineWatch.ping();
+    if (host.view().leader !== undefined) pacer.ping();
   }, pingIntervalMs);
   const stopMonitoring = access.monitor(caller, rule, denial => denyStream(call, denial));
   const stopRepairListener = context.repair.onDiverged(endIfDiverged);
   const stop = (): void => {
+    pacer.stop();
     stopRepairListener();
     stopMonitoring();
     clearInterval(pingTimer);
@@ -125,10 +116,8 @@ function streamChanges<Name extends WatchName>(
   call.on('close', stop);
   endIfDiverged();
   // The initial empty message gives the client its starting cursor.
-  machineWatch.ping();
-  advance();
-  // Report at once that the watch has caught up, even if no change matched its filter.
-  machineWatch.ping();
+  pacer.ping();
+  pacer.advance();
 }
 
 function createWatch<Name extends WatchName>(
@@ -156,19 +145,3 @@ function createWatch<Name extends WatchName>(
         watch,
       );
 }
-
-/** Returns a function that schedules `run` for the next turn, unless it is already scheduled. */
-function coalesceImmediate(run: () => void): () => void {
-  let isScheduled = false;
-  return () => {
-    if (isScheduled) return;
-    isScheduled = true;
-    setImmediate(() => {
-      isScheduled = false;
-      run();
-    });
-  };
-}
-
-const estimateBytes = (changes: readonly Uint8Array[]): number =>
-  changes.reduce((sum, { length }) => sum + length, 64);

@@ -12,6 +12,7 @@ import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
 import { toAccessRule } from '../access/access-control.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { CallBuffers } from './call-buffers.ts';
 import { AuthorizedClaims } from './claim-access.ts';
 import { denyStream } from './end-stream.ts';
 import type { StreamHandler } from './handlers.ts';
@@ -62,7 +63,7 @@ function connectToDispatcher(
   call: Call,
   { streamKey, end }: { readonly streamKey: string; readonly end: (ended: Refused) => void },
 ): AuthorizedClaims {
-  const writer = new CountedWriter<WorkReply>(call);
+  const writer = new CountedWriter<WorkReply>(call, new CallBuffers(call, 'Work').open('response'));
   const write = (reply: WorkReply): void => {
     if (writer.waitingBytes > backlogMaxBytes) call.end();
     else writer.write(reply, replyOverheadBytes + (reply.jobs?.length ?? 0));

@@ -15,7 +15,7 @@ import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { prepareChannel } from '../../transport/grpc/dialer.ts';
 import { ServerToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
-import { ChunkAssembler, reassembledMaxBytes } from '../../transport/wire/chunks.ts';
+import { ChunkAssembler } from '../../transport/wire/chunks.ts';
 import { writeEnvelope } from '../../transport/wire/gossip.ts';
 import { readTransferHeader, readTransferredBatch } from '../../transport/wire/snapshot.ts';
 import { requirePresent } from '../../transport/wire/validate.ts';
@@ -267,7 +267,7 @@ async function* receiveBatches(
   replies: AsyncGenerator<Reply>,
   onComplete?: (lastReply: Reply) => void,
 ): AsyncGenerator<ArchivedBatch> {
-  const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+  const assembler = new ChunkAssembler();
   let reply = firstJournalReply;
   for (; reply.part !== 'isComplete'; reply = await nextReply(replies)) {
     const batch = readTransferredBatch(reply, assembler);

@@ -1,3 +1,5 @@
+import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
+
 /** The writable side of a gRPC stream. */
 export type MessageStream<Message> = {
   write(message: Message, onFlushed: () => void): unknown;
@@ -11,9 +13,13 @@ export type MessageStream<Message> = {
  */
 export class CountedWriter<Message> {
   readonly #stream: MessageStream<Message>;
+  readonly #holder: BufferHolder | undefined;
   #bufferedBytes = 0;
 
-  constructor(stream: MessageStream<Message>) {
+  /** With a `holder`, the bytes also count in the buffer budget. */
+  constructor(stream: MessageStream<Message>, holder?: BufferHolder) {
+    this.#holder = holder;
+    holder?.setState('awaitsClient');
     this.#stream = stream;
   }
 
@@ -29,8 +35,11 @@ export class CountedWriter<Message> {
   write(message: Message, sizeBytes: number, onFlushed?: () => void): void {
     if (!this.isOpen) return;
     this.#bufferedBytes += sizeBytes;
+    this.#holder?.add(sizeBytes);
     this.#stream.write(message, () => {
       this.#bufferedBytes -= sizeBytes;
+      this.#holder?.add(-sizeBytes);
+      this.#holder?.setState('awaitsClient');
       onFlushed?.();
     });
   }

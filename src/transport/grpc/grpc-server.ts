@@ -14,6 +14,7 @@ import { serverOptions, toGrpcAddress } from './channel-options.ts';
 import { Listener } from './listener.ts';
 import { reflectionServices } from './reflection.ts';
 import { allowMassCancellation, limitStreams } from './server-limits.ts';
+import { countBuffers } from './stream-buffers.ts';
 import { StreamLimiter } from './stream-limiter.ts';
 
 export type GrpcService = {
@@ -79,7 +80,7 @@ export async function startGrpcServer(
 ): Promise<GrpcServer> {
   const connections = new ConnectionIndex();
   const streams = new StreamLimiter();
-  const interceptors = [limitStreams(streams), connections.interceptor];
+  const interceptors = [countBuffers, limitStreams(streams), connections.interceptor];
   const server = new Server({ ...serverOptions, interceptors });
   allowMassCancellation(server);
   for (const { definition, implementation } of services) {

@@ -26,7 +26,11 @@ export const reflectionServices = ['v1', 'v1alpha'].map(version => {
     responseSerialize: response => loadMethod(path).responseSerialize(response),
     responseDeserialize: bytes => loadMethod(path).responseDeserialize(bytes),
   };
-  const handle: Method['handle'] = call => loadMethod(path).handle(call);
+  const handle: Method['handle'] = call => {
+    loadMethod(path).handle(call);
+    // The library replies to every request, whether or not the client reads.
+    call.on('data', () => call.writableNeedDrain && call.pause()).on('drain', () => call.resume());
+  };
   return { definition: { [methodName]: method }, implementation: { [methodName]: handle } };
 });
 

@@ -19,7 +19,7 @@ export function allowMassCancellation(server: Server): void {
     create(...parameters).on('session', drainBeforeResetLimit);
 }
 
-/** Returns an interceptor that refuses streaming calls beyond the limits. It must be the first. */
+/** Returns an interceptor that refuses streaming calls beyond the limits. No wrapper may precede it. */
 export const limitStreams =
   (limiter: StreamLimiter): ServerInterceptor =>
   ({ path, requestStream, responseStream }, call) => {

@@ -3,7 +3,7 @@ import type { Message } from '../../consensus/state/types.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
 import { probeTls } from '../grpc/dialer.ts';
-import { ChunkAssembler, reassembledMaxBytes } from '../wire/chunks.ts';
+import { ChunkAssembler } from '../wire/chunks.ts';
 import { writeEnvelope } from '../wire/gossip.ts';
 import { readHeartbeatReply, readPullReply } from '../wire/messages.ts';
 
@@ -101,7 +101,7 @@ export class PeerConnection {
     if (this.#pullStream !== undefined) return this.#pullStream;
     this.#pullClient = this.#createClient();
     const call = this.#pullClient.pullEntries(new Metadata({ waitForReady: true }));
-    const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+    const assembler = new ChunkAssembler();
     this.#pullStream = this.#readReplies(call, reply => readPullReply(reply, assembler));
     return this.#pullStream;
   }

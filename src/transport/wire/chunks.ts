@@ -1,3 +1,4 @@
+import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Piece__Output as WirePiece } from '../generated/gossipraft/Piece.ts';
 import { MalformedMessage, requireCount } from './validate.ts';
@@ -29,28 +30,23 @@ export function* splitIntoChunks(payload: Uint8Array): Generator<Chunk> {
   }
 }
 
-/** A memory budget for incomplete payloads, shared by all senders. */
-export type ReassemblyBudget = { usedBytes: number; readonly maxBytes: number };
-
-/**
- * Thrown when the reassembly budget is exhausted. The chunk is valid and the sender can retry
- * later.
- */
-export class ReassemblyBudgetExceeded extends MalformedMessage {}
+/** Thrown when the buffer budget has no room. The chunk is valid and the sender can retry later. */
+export class NoRoomForChunk extends MalformedMessage {}
 
 /**
  * Reassembles a chunked payload. Memory is used only for the bytes received, never for the
  * announced size. A chunk must either continue the current payload or start a new one.
  */
 export class ChunkAssembler {
-  readonly #budget: ReassemblyBudget;
+  readonly #holder: BufferHolder | undefined;
   #payloadId = '';
   #totalBytes = 0;
   #chunks: Uint8Array[] = [];
   #receivedBytes = 0;
 
-  constructor(budget: ReassemblyBudget) {
-    this.#budget = budget;
+  /** A client's chunks count in the buffer budget through `holder`. */
+  constructor(holder?: BufferHolder) {
+    this.#holder = holder;
   }
 
   /**
@@ -73,7 +69,7 @@ export class ChunkAssembler {
     this.#totalBytes = totalBytes;
     this.#chunks.push(bytes);
     this.#receivedBytes += bytes.length;
-    this.#budget.usedBytes += bytes.length;
+    this.#holder?.setState('awaitsClient');
     if (this.#receivedBytes < totalBytes) return undefined;
     const payload = concatChunks(this.#chunks, totalBytes);
     this.drop();
@@ -87,7 +83,7 @@ export class ChunkAssembler {
 
   /** Discards the incomplete payload and releases its memory. */
   drop(): void {
-    this.#budget.usedBytes -= this.#receivedBytes;
+    this.#holder?.resize(0);
     this.#chunks = [];
     this.#receivedBytes = 0;
     this.#totalBytes = 0;
@@ -105,12 +101,11 @@ export class ChunkAssembler {
         `invalid chunk size: ${length} bytes at offset ${offset} of ${totalBytes}`,
       );
     }
-    if (this.#budget.usedBytes + length > this.#budget.maxBytes) {
+    if (this.#holder?.tryAdd(length) === false) {
+      this.#holder.reportDelay();
       // The sender retries from the first chunk, so release the memory for other senders.
       this.drop();
-      throw new ReassemblyBudgetExceeded(
-        'too many incomplete chunked payloads are buffered; retry later',
-      );
+      throw new NoRoomForChunk('the memory for requests and responses is used up; retry later');
     }
   }
 }

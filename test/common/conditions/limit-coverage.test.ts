@@ -35,6 +35,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'User or role name; token label; grant prefix',
     'Specification of a service with its files; of a deployment',
     'Volumes and bind mounts per service',
+    'Response of an etcd call',
   ],
   'tunes performance or logging, and rejects nothing': [
     'limits.tailMaxBytes',
@@ -64,6 +65,17 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Watches of a shared stream replaying history at once',
   ],
   'slows or drains one connection, and fails no call': ['Short calls', 'Cancelled calls'],
+  'describes how the limit on client buffers is enforced': [
+    'Disconnection',
+    'A call that comes alone',
+    'Small calls',
+    'Large reads',
+    'Uploads',
+    'Watches',
+    'HTTP, server on Linux',
+    'HTTP, server on another system',
+    'gRPC',
+  ],
   'is reached only by an admin, whose membership change is refused': ['Members'],
   'gives the answer that any held lock can give': ['Waiters per lock'],
 };

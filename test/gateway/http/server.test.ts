@@ -3,6 +3,7 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import test from 'ava';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { getBufferBudget } from '../../../src/common/memory/process-budget.ts';
 import { createApp } from '../../../src/gateway/app.ts';
 import { ConcurrencyLimiter } from '../../../src/gateway/http/guards/concurrency-limiter.ts';
 import {
@@ -225,7 +226,7 @@ test('a write over the concurrency limit gets 429 before its body arrives, and /
   await until('the next write is admitted', () => finishers.length === 2);
 });
 
-test('the limit on in-flight write bytes counts the body bytes received so far, not the declared Content-Length', async t => {
+test('the limit on in-flight write bytes counts a body once it is complete', async t => {
   const limiter = new ConcurrencyLimiter({ writesMax: 100, bytesMax: 50_000, hasLeader });
   const { ends: finishers, port } = slowApp(t, limiter);
   const [slow, other] = [new RawClient(t, await port), new RawClient(t, await port)];
@@ -233,10 +234,32 @@ test('the limit on in-flight write bytes counts the body bytes received so far, 
   slow.socket.write(put(45_000));
   other.socket.write(`${put(40_000)}${'x'.repeat(40_000)}`);
   await until('the second write is in flight', () => finishers.length === 1);
-  slow.socket.write('x'.repeat(20_000));
+  slow.socket.write('x'.repeat(45_000));
   await until('the first write is rejected', () => slow.received.includes('}'));
   t.like(slow.problem, { status: 429, code: 'overloaded', outcome: 'rejected' });
 });
+
+test.serial(
+  'a stalled upload holds no write slot, and takes one when its body is complete',
+  async t => {
+    const limiter = new ConcurrencyLimiter({ writesMax: 1, bytesMax: 50_000, hasLeader });
+    const { ends: finishers, port } = slowApp(t, limiter);
+    const [slow, other] = [new RawClient(t, await port), new RawClient(t, await port)];
+    const usedBytes = getBufferBudget().usedBytes;
+    slow.socket.write(`${put(45_000)}${'x'.repeat(44_999)}`);
+    await until('the upload has arrived', () => getBufferBudget().usedBytes !== usedBytes);
+    other.socket.write(`${put(10_000)}${'x'.repeat(10_000)}`);
+    await until('the other write is in flight', () => finishers.length === 1);
+    finishers[0]?.();
+    await until('the other write has ended', () => other.received.includes('}'));
+    slow.socket.write('x');
+    await until('the upload is in flight', () => finishers.length === 2);
+    other.received = '';
+    other.socket.write(`${put(1)}x`);
+    await until('the next write is rejected', () => other.received.includes('}'));
+    t.like(other.problem, { status: 429, code: 'overloaded' });
+  },
+);
 
 test('the gateway responds with 408 when the request body is still incomplete at the deadline set by X-Deadline-Ms', async t => {
   const limiter = new ConcurrencyLimiter({ writesMax: 100, bytesMax: 50_000, hasLeader });

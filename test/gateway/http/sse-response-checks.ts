@@ -1,5 +1,6 @@
 import { Writable } from 'node:stream';
 import { SseResponse } from '../../../src/gateway/http/sse-response.ts';
+import { TestBudget } from '../../common/memory/test-budget.ts';
 
 /* Checks an event stream with a stalled client. Shared by the unit tests and the mutants. */
 
@@ -15,11 +16,12 @@ class StalledResponse extends Writable {
 /** Checks the backlog and `end` handling for a stalled client. Returns the first failure. */
 export function checkSseResponse(): string | undefined {
   const response = new StalledResponse();
+  const holder = new TestBudget().open('client');
   // A Writable has every member of ServerResponse that the stream uses.
-  const reader = new SseResponse(response as never, 5);
+  const reader = new SseResponse(response as never, 5, holder);
   reader.write('a'.repeat(100));
   reader.write('b'.repeat(100));
-  if (reader.backlogBytes !== 200) return `the backlog is ${reader.backlogBytes} bytes, not 200`;
+  if (holder.bytes !== 200) return `the backlog is ${holder.bytes} bytes, not 200`;
   reader.end('lagging', 'too slow');
   if (response.destroyed) return 'the stream closed before the client could read the end event';
   reader.ping();

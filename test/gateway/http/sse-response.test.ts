@@ -3,6 +3,7 @@ import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import test from 'ava';
 import { SseResponse } from '../../../src/gateway/http/sse-response.ts';
+import { TestBudget } from '../../common/memory/test-budget.ts';
 import { checkSseResponse } from './sse-response-checks.ts';
 
 test('a server-sent events response writes nothing more after it has sent its "end" event', t => {
@@ -19,7 +20,7 @@ test('ping() and end() do not throw on an event stream that has ended while its 
   socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
   socket.pause();
   const [, response] = await once(server, 'request');
-  const reader = new SseResponse(response, 0);
+  const reader = new SseResponse(response, 0, new TestBudget().open('client'));
   reader.write('x'.repeat(8 * 1024 * 1024));
   reader.end('lagging', 'too slow');
   t.notThrows(() => {

@@ -1,3 +1,4 @@
+import { bufferBudgetCases } from '../../common/memory/buffer-budget-cases.ts';
 import { connectionCases } from '../../common/platform/connection-cases.ts';
 import { spareCapacityCases } from '../../gateway/spare-capacity-cases.ts';
 import { tableCases } from '../../host/core/table-cases.ts';
@@ -8,6 +9,7 @@ import type { Checker } from '../checker.ts';
 /** Checkers for exhausted resources, cheapest first. */
 export const checkers: readonly Checker[] = Object.entries({
   'connection limits': connectionCases,
+  'buffer budget': bufferBudgetCases,
   'disk space': diskSpaceCases,
   'full tables': tableCases,
   'spare capacity': spareCapacityCases,

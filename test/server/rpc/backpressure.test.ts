@@ -109,6 +109,10 @@ test('a stream write blocked by backpressure keeps waiting while the client read
   });
 });
 
+async function flushEventLoop(): Promise<void> {
+  for (let round = 0; round < 50; round += 1) await new Promise(resolve => setImmediate(resolve));
+}
+
 /** Sets the keys k1, k2, … with values of 1 MiB. */
 function setKeys(state: ReplicatedState, count: number): void {
   const entry = { term: 1, wallMs: 1, kind: 'command' as const };
@@ -121,7 +125,7 @@ function setKeys(state: ReplicatedState, count: number): void {
   }
 }
 
-test('the Watch RPC stops sending while the client does not read, and delivers every change once the client resumes', t => {
+test('the Watch RPC stops sending while the client does not read, and delivers every change once the client resumes', async t => {
   const state = createReplicatedState();
   const range = { start: encodeUtf8('k'), end: encodeUtf8('l') };
   const options = { ...range, puts: true, deletes: true, withPrevious: false };
@@ -154,8 +158,12 @@ test('the Watch RPC stops sending while the client does not read, and delivers e
       (sum, { changes }) => sum + (changes?.length ?? 0),
       0,
     );
+  await flushEventLoop();
   t.true(sentChanges() >= 4 && sentChanges() < 8);
-  for (let round = 0; round < 30; round += 1) call.drain();
+  for (let round = 0; round < 30; round += 1) {
+    call.drain();
+    await flushEventLoop();
+  }
   t.is(sentChanges(), 30);
   call.emit('close');
 });
@@ -214,9 +222,6 @@ test('the Queries RPC encodes large responses only as fast as the client reads, 
     leftMs: id === 19 ? 0 : 60_000,
   }));
   createQueriesHandler(context as never)(call as never).handle({ queries: batch } as never);
-  const flushEventLoop = async (): Promise<void> => {
-    for (let round = 0; round < 50; round += 1) await new Promise(resolve => setImmediate(resolve));
-  };
   await flushEventLoop();
   // Each response is several MiB.
   t.true(call.written.length <= 5, `${call.written.length} responses were encoded`);

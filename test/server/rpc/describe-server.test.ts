@@ -25,9 +25,13 @@ function createServer() {
       const reply = ({ description }: DescribeServerReply): void => {
         replies.push(description?.leadsTerm);
       };
-      handler({ isBrief: true, leadsWithinMs } as never, reply, 1000, {} as never)?.catch(
-        () => undefined,
-      );
+      handler(
+        { isBrief: true, leadsWithinMs } as never,
+        reply,
+        1000,
+        {} as never,
+        {} as never,
+      )?.catch(() => undefined);
     },
   };
 }

@@ -41,7 +41,13 @@ async function openDuringReplay(arrange: (proposed: Uint8Array) => Uint8Array[])
   const onReply = (value: OpenSessionReply): void => {
     reply = value;
   };
-  await openSession(context as never)({ nonce: 'n' } as never, onReply, 1000, {} as never);
+  await openSession(context as never)(
+    { nonce: 'n' } as never,
+    onReply,
+    1000,
+    {} as never,
+    {} as never,
+  );
   return reply;
 }
 

@@ -1,14 +1,16 @@
 import { EventEmitter } from 'node:events';
+import { Metadata } from '@grpc/grpc-js';
 import test from 'ava';
 import { ConditionMonitor } from '../../../src/common/conditions/monitor.ts';
+import { getBufferBudget } from '../../../src/common/memory/process-budget.ts';
 import { createClientHandlers } from '../../../src/server/rpc/client-service.ts';
 import { putEntries } from '../../../src/server/rpc/put-entries.ts';
 import { WorkStreams } from '../../../src/server/rpc/work-streams.ts';
 import type { PutEntriesReply } from '../../../src/transport/generated/gossipraft/PutEntriesReply.ts';
 import { chunkMaxBytes, reassembledMaxBytes } from '../../../src/transport/wire/chunks.ts';
+import { createOwner } from '../../common/memory/test-budget.ts';
 
 const chunk = Buffer.alloc(chunkMaxBytes);
-const chunksPerRequest = reassembledMaxBytes / chunkMaxBytes;
 
 /** Returns a function that opens PutEntries streams to one leader and records their replies. */
 function createStreamFactory() {
@@ -26,6 +28,8 @@ function createStreamFactory() {
       write: (reply: PutEntriesReply) => replies.push(reply),
       end: () => undefined,
       writableLength: 0,
+      metadata: new Metadata(),
+      getPeer: () => '127.0.0.1:1',
     });
     handlers.PutEntries(call as never);
     const send = (index: number): boolean =>
@@ -40,23 +44,26 @@ function createStreamFactory() {
   };
 }
 
-test('PutEntries rejects chunks as overloaded while the buffer for reassembling chunked requests is full', t => {
-  const openStream = createStreamFactory();
-  // Four clients nearly fill the memory by sending all but their last chunk.
-  const others = [1, 2, 3, 4].map(openStream);
-  for (const { send } of others) {
-    for (let index = 0; index < chunksPerRequest - 1; index += 1) send(index);
-  }
-  const lateStream = openStream();
-  for (let index = 0; index < 5; index += 1) lateStream.send(index);
-  t.is(lateStream.replies.length, 1);
-  t.is(lateStream.replies[0]?.refused?.reason, 'REFUSAL_OVERLOADED');
-  lateStream.send(0);
-  t.is(lateStream.replies.length, 1, 'the rejected request has released its memory');
-  others[0]?.close();
-  for (let index = 1; index < 5; index += 1) lateStream.send(index);
-  t.is(lateStream.replies.length, 1, 'a closed stream has released its memory');
-});
+test.serial(
+  'PutEntries rejects chunks as overloaded while other uploads fill the buffer budget',
+  t => {
+    const openStream = createStreamFactory();
+    const budget = getBufferBudget();
+    const uploads = budget.open(createOwner(), 'upload');
+    t.teardown(() => uploads.close());
+    uploads.add(budget.maxBytes - 2 * chunkMaxBytes);
+    const [other, lateStream] = [openStream(), openStream()];
+    for (let index = 0; index < 2; index += 1) other.send(index);
+    for (let index = 0; index < 2; index += 1) lateStream.send(index);
+    t.is(lateStream.replies.length, 1);
+    t.is(lateStream.replies[0]?.refused?.reason, 'REFUSAL_OVERLOADED');
+    t.is(budget.usedBytes, budget.maxBytes, 'the rejected request has released its memory');
+    other.close();
+    for (let index = 0; index < 5; index += 1) lateStream.send(index);
+    t.is(lateStream.replies.length, 1, 'a closed stream has released its memory');
+    lateStream.close();
+  },
+);
 
 test('the PutEntries RPC closes the stream after a timeout when the client sends only the first chunk of a multi-chunk request', async t => {
   const context = {

@@ -4,11 +4,7 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import type { PullEntriesReply } from '../../../src/transport/generated/gossipraft/PullEntriesReply.ts';
 import type { MessageStream } from '../../../src/transport/grpc/counted-writer.ts';
 import { PullReplyQueue } from '../../../src/transport/peer/pull-replies.ts';
-import {
-  ChunkAssembler,
-  chunkMaxBytes,
-  reassembledMaxBytes,
-} from '../../../src/transport/wire/chunks.ts';
+import { ChunkAssembler, chunkMaxBytes } from '../../../src/transport/wire/chunks.ts';
 import { readPullReply } from '../../../src/transport/wire/messages.ts';
 import { MalformedMessage } from '../../../src/transport/wire/validate.ts';
 import {
@@ -158,8 +154,7 @@ class Puller {
   }
 }
 
-const createAssembler = (): ChunkAssembler =>
-  new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+const createAssembler = (): ChunkAssembler => new ChunkAssembler();
 
 /** Returns a failure message if appended entries retain the large buffers that they arrived in. */
 export function checkTailBytes(): string | undefined {

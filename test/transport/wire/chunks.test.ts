@@ -2,16 +2,14 @@ import test from 'ava';
 import {
   ChunkAssembler,
   chunkMaxBytes,
-  type ReassemblyBudget,
-  ReassemblyBudgetExceeded,
+  NoRoomForChunk,
   reassembledMaxBytes,
   splitIntoChunks,
 } from '../../../src/transport/wire/chunks.ts';
+import { createOwner, TestBudget } from '../../common/memory/test-budget.ts';
 
-const createBudget = (maxBytes = reassembledMaxBytes): ReassemblyBudget => ({
-  usedBytes: 0,
-  maxBytes,
-});
+const createAssembler = (budget: TestBudget['budget']): ChunkAssembler =>
+  new ChunkAssembler(budget.open(createOwner(), 'upload'));
 const payload = Buffer.alloc(2.5 * chunkMaxBytes).map((_, index) => index % 251);
 const [first, second, third] = [...splitIntoChunks(payload)];
 if (first === undefined || second === undefined || third === undefined) {
@@ -19,8 +17,8 @@ if (first === undefined || second === undefined || third === undefined) {
 }
 
 test('ChunkAssembler returns the whole payload on the last chunk and stops counting its bytes against the memory limit', t => {
-  const budget = createBudget();
-  const assembler = new ChunkAssembler(budget);
+  const { budget } = new TestBudget();
+  const assembler = createAssembler(budget);
   t.is(assembler.add('a', first.bytes, first.piece), undefined);
   t.is(assembler.add('a', second.bytes, second.piece), undefined);
   t.is(budget.usedBytes, 2 * chunkMaxBytes);
@@ -29,17 +27,17 @@ test('ChunkAssembler returns the whole payload on the last chunk and stops count
 });
 
 test('ChunkAssembler allocates memory for the bytes received, not for the total size that the sender announces', t => {
-  const budget = createBudget();
+  const { budget } = new TestBudget();
   const bytesBefore = process.memoryUsage().arrayBuffers;
   const chunkHeader = { offset: 0, totalBytes: reassembledMaxBytes };
-  const assemblers = Array.from({ length: 50 }, () => new ChunkAssembler(budget));
+  const assemblers = Array.from({ length: 50 }, () => createAssembler(budget));
   for (const assembler of assemblers) assembler.add('a', first.bytes, chunkHeader);
   t.is(budget.usedBytes, 50 * chunkMaxBytes);
   t.true(process.memoryUsage().arrayBuffers - bytesBefore < reassembledMaxBytes);
 });
 
 test('ChunkAssembler rejects a chunk that neither starts a new payload nor directly follows the previous chunk', t => {
-  const assembler = new ChunkAssembler(createBudget());
+  const assembler = new ChunkAssembler();
   const expectedError = { name: 'MalformedMessage', message: /does not follow the previous chunk/ };
   t.throws(() => assembler.add('a', second.bytes, second.piece), expectedError);
   assembler.add('a', first.bytes, first.piece);
@@ -56,7 +54,7 @@ test('ChunkAssembler rejects a chunk that neither starts a new payload nor direc
 });
 
 test('ChunkAssembler rejects a chunk with an invalid length, offset or total payload size', t => {
-  const assembler = new ChunkAssembler(createBudget());
+  const assembler = new ChunkAssembler();
   const addChunk = (length: number, offset: number, totalBytes: number) => () =>
     assembler.add('a', Buffer.alloc(length), { offset, totalBytes });
   t.throws(addChunk(0, 0, 0), { message: /^invalid chunk size: 0 bytes/ });
@@ -73,12 +71,12 @@ test('ChunkAssembler rejects a chunk with an invalid length, offset or total pay
 });
 
 test('ChunkAssemblers that share a memory limit reject a chunk above it, and accept the chunk after one drops its partial payload', t => {
-  const budget = createBudget(3 * chunkMaxBytes);
-  const assemblers = Array.from({ length: 4 }, () => new ChunkAssembler(budget));
+  const { budget } = new TestBudget(3 * chunkMaxBytes);
+  const assemblers = Array.from({ length: 4 }, () => createAssembler(budget));
   const [firstAssembler, , , last] = assemblers;
   for (const assembler of assemblers.slice(0, 3)) assembler.add('a', first.bytes, first.piece);
   t.throws(() => last?.add('a', first.bytes, first.piece), {
-    instanceOf: ReassemblyBudgetExceeded,
+    instanceOf: NoRoomForChunk,
   });
   firstAssembler?.drop();
   t.is(last?.add('a', first.bytes, first.piece), undefined);

@@ -11,11 +11,7 @@ import type {
   Role,
 } from '../../../src/consensus/state/types.ts';
 import { ServerToServer } from '../../../src/transport/grpc/proto-definitions.ts';
-import {
-  ChunkAssembler,
-  chunkMaxBytes,
-  reassembledMaxBytes,
-} from '../../../src/transport/wire/chunks.ts';
+import { ChunkAssembler, chunkMaxBytes } from '../../../src/transport/wire/chunks.ts';
 import { readFact, writeFact } from '../../../src/transport/wire/fact.ts';
 import { readEnvelope, writeEnvelope } from '../../../src/transport/wire/gossip.ts';
 import { readMemberChange } from '../../../src/transport/wire/members.ts';
@@ -241,7 +237,7 @@ test('decoding and re-encoding a gossiped server state preserves unknown protobu
   }
 });
 
-const createAssembler = () => new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+const createAssembler = () => new ChunkAssembler();
 /** Encodes and decodes a pull reply, and returns the messages that the puller would receive. */
 const roundTrip = (reply: Extract<MessageBody, { type: 'pullBatch' | 'pullRefused' }>) => {
   const assembler = createAssembler();

@@ -34,7 +34,11 @@ export async function observe(
   await member.linearize();
   const waiter = new ChangeWaiter(hub, responses, caller, queue.rule);
   let leader: KeyEntry | undefined;
-  const sendIfNew = (states: States, revision: number, isContinuous: boolean): void => {
+  const sendIfNew = async (
+    states: States,
+    revision: number,
+    isContinuous: boolean,
+  ): Promise<void> => {
     const keys = getKeysState(states);
     const previous = leader;
     // A leader stays first while its key exists, unless an import compacts and adds older keys.
@@ -43,6 +47,10 @@ export async function observe(
     if (leader === undefined || leader[1].createRevision !== previous?.[1].createRevision)
       leader = queue.findFirst(keys, revision);
     if (leader === undefined || isSameVersion(leader, previous)) return;
+    while (!responses.hasRoomFor(leader[1].value.length)) {
+      await responses.drained();
+      if (!waiter.isActive()) return;
+    }
     const kv = toKeyValue(...leader, getLeasesState(states).aliases);
     responses.send([encode(leaderResponse, { header: member.header(revision), kv })]);
   };
@@ -56,7 +64,7 @@ export async function observe(
     for (const revision of revisions) {
       await queue.whenScanIsDue(keys);
       if (!waiter.isActive()) break;
-      sendIfNew(states, revision, !isCompacted);
+      await sendIfNew(states, revision, !isCompacted);
       if (responses.isFull) return revision;
     }
     return through;

@@ -4,7 +4,7 @@ import { getKeysState } from '../../../machines/etcd/state.ts';
 import { rootBranch, type StepOf } from '../../../machines/etcd/steps.ts';
 import type { KeyRecord } from '../../../machines/kv/record.ts';
 import { fromEtcdLeaseId } from '../../../machines/leases/aliases.ts';
-import type { Call, ResponseStream } from '../../core/call.ts';
+import { type Call, type ResponseStream, reserve } from '../../core/call.ts';
 import type { EtcdCaller } from '../../core/caller.ts';
 import type { EtcdMember } from '../../core/member.ts';
 import { EtcdError, toEtcdError } from '../../wire/errors.ts';
@@ -86,7 +86,7 @@ export class WaitQueues {
     const { caller, memory } = call;
     const { name, value = [] } = request;
     const queue = new Queue(name);
-    memory.reserve(name.length + value.length);
+    reserve(memory, name.length + value.length);
     await caller.admit(queue.rule);
     queue.requireRoom(getKeysState(this.#member.states), 1);
     const lease = await ensureLease(this.#member, request.lease, call);

@@ -33,12 +33,12 @@ const overloadedError = new ClusterError(
 /** The state of an admitted write. */
 type AdmittedWrite = {
   /** The number of writes in flight at admission, including this one. */
-  readonly concurrency: number;
-  /** When the latest body chunk arrived. Latency is measured from here to exclude upload time. */
+  concurrency: number;
+  /** When the body was complete. Latency is measured from here to exclude upload time. */
   receivedAtMs: number;
-  /** Body bytes received so far. */
   bytes: number;
-  isReleased: boolean;
+  /** False while the body is arriving, and after `release`. */
+  hasSlot: boolean;
 };
 
 /**
@@ -61,7 +61,7 @@ export class ConcurrencyLimiter {
   #recentConcurrency = 0;
   /** Every write has missed the latency target since this time. */
   #slowSinceMs: number | undefined;
-  /** Body bytes received so far, summed over all writes in flight. */
+  /** Body bytes, summed over all writes in flight. */
   #bytesInFlight = 0;
   /** The end time and duration of the backoff for each socket that had a write rejected. */
   readonly #backoffBySocket = new WeakMap<
@@ -97,18 +97,22 @@ export class ConcurrencyLimiter {
     this.#rejectedCount += 1;
   }
 
-  /** Runs a write, or rejects with `overloaded` if a limit is reached or it would time out. */
+  /**
+   * Runs a write, or rejects with `overloaded` if a limit is reached or it would time out. A write
+   * whose body is still arriving is checked again once the body is complete.
+   */
   async run(ctx: Exchange, run: () => Promise<void>): Promise<void> {
     const { req, state } = ctx;
     const backoffMs = this.#backoffBySocket.has(req.socket) ? await this.#delayEarlyRetry(ctx) : 0;
-    if (!this.#hasRoom(ctx)) {
+    if (!this.#hasRoom(ctx, Number(req.headers['content-length'] ?? 0))) {
       const refuse = (): Error => this.#refuse(ctx, backoffMs);
       if (this.#spare.writes >= spareWritesMax || !claimSpareCapacity(req, refuse)) throw refuse();
       return this.#runOnSpare(ctx, run);
     }
     const write = this.#admit();
     state.permit = {
-      addBytes: bytes => this.#addBytes(write, bytes),
+      suspend: () => this.#release(write),
+      addBody: bytes => this.#addBody(ctx, write, bytes),
       release: () => this.#release(write),
     };
     let hasSucceeded = false;
@@ -118,7 +122,7 @@ export class ConcurrencyLimiter {
     } finally {
       const latencyMs = this.#nowMs() - write.receivedAtMs;
       // Incomplete uploads, long polls and fast failures do not reflect the cluster's latency.
-      const isMeasured = req.complete && !write.isReleased;
+      const isMeasured = req.complete && write.hasSlot;
       if (isMeasured && (hasSucceeded || latencyMs > this.#recentLatencyMs)) {
         this.#recentLatencyMs += sampleWeight * (latencyMs - this.#recentLatencyMs);
         this.#recentConcurrency += sampleWeight * (write.concurrency - this.#recentConcurrency);
@@ -129,10 +133,9 @@ export class ConcurrencyLimiter {
     }
   }
 
-  #hasRoom(ctx: Exchange): boolean {
-    const contentLength = Number(ctx.req.headers['content-length'] ?? 0);
+  #hasRoom(ctx: Exchange, bodyBytes: number): boolean {
     const exceedsByteLimit =
-      this.#bytesInFlight > 0 && this.#bytesInFlight + contentLength > this.#inFlightBytesMax;
+      this.#bytesInFlight > 0 && this.#bytesInFlight + bodyBytes > this.#inFlightBytesMax;
     return !exceedsByteLimit && this.#writesInFlight < this.#limit && !this.#wouldTimeOut(ctx);
   }
 
@@ -145,20 +148,24 @@ export class ConcurrencyLimiter {
 
   async #runOnSpare({ state }: Exchange, run: () => Promise<void>): Promise<void> {
     const spare = this.#spare;
-    let ownBytes = 0;
-    const addBytes = (bytes: number): Error | undefined => {
-      ownBytes += bytes;
-      spare.bytes += bytes;
-      return spare.bytes > spareMaxBytes ? overloadedError : undefined;
+    const own = { writes: 0, bytes: 0 };
+    const hold = (writes: number, bytes: number): void => {
+      spare.writes += writes - own.writes;
+      spare.bytes += bytes - own.bytes;
+      Object.assign(own, { writes, bytes });
+    };
+    const addBody = (bytes: number): Error | undefined => {
+      hold(1, bytes);
+      const isFull = spare.writes > spareWritesMax || spare.bytes > spareMaxBytes;
+      return isFull ? overloadedError : undefined;
     };
     // A remedy is never a long poll, so it has no reason to release its slot early.
-    state.permit = { addBytes, release: () => undefined };
-    spare.writes += 1;
+    state.permit = { suspend: () => hold(0, 0), addBody, release: () => undefined };
+    hold(1, 0);
     try {
       await run();
     } finally {
-      spare.writes -= 1;
-      spare.bytes -= ownBytes;
+      hold(0, 0);
       delete state.permit;
     }
   }
@@ -197,22 +204,24 @@ export class ConcurrencyLimiter {
       concurrency: this.#writesInFlight,
       receivedAtMs: this.#nowMs(),
       bytes: 0,
-      isReleased: false,
+      hasSlot: true,
     };
   }
 
-  #addBytes(write: AdmittedWrite, bytes: number): Error | undefined {
-    write.receivedAtMs = this.#nowMs();
-    write.bytes += bytes;
+  #addBody(ctx: Exchange, write: AdmittedWrite, bytes: number): Error | undefined {
+    if (!write.hasSlot) {
+      const refuse = (): Error => this.#refuse(ctx, 0);
+      if (!this.#hasRoom(ctx, bytes) && !claimSpareCapacity(ctx.req, refuse)) return refuse();
+      Object.assign(write, this.#admit());
+    }
+    write.bytes = bytes;
     this.#bytesInFlight += bytes;
-    return this.#bytesInFlight > this.#inFlightBytesMax && this.#bytesInFlight > write.bytes
-      ? overloadedError
-      : undefined;
+    return undefined;
   }
 
   #release(write: AdmittedWrite): void {
-    if (write.isReleased) return;
-    write.isReleased = true;
+    if (!write.hasSlot) return;
+    write.hasSlot = false;
     this.#writesInFlight -= 1;
     this.#bytesInFlight -= write.bytes;
   }

@@ -6,7 +6,8 @@ export type LastResponses = WeakMap<Duplex, ServerResponse>;
 
 /**
  * Runs pipelined requests (RFC 9112 §9.3.2) one at a time, in order. Otherwise a DELETE could
- * overtake the PUT before it and leave the key in place.
+ * overtake the PUT before it and leave the key in place. A response gets the socket once its
+ * predecessor has been sent, so a client that does not read holds one response at most.
  */
 export function orderPipelinedRequests(
   lastResponses: LastResponses,
@@ -16,7 +17,7 @@ export function orderPipelinedRequests(
     const { socket } = request;
     const previousResponse = lastResponses.get(socket);
     lastResponses.set(socket, response);
-    if (previousResponse === undefined || previousResponse.writableEnded) handle(request, response);
+    if (previousResponse === undefined || response.socket !== null) handle(request, response);
     else previousResponse.once('close', () => socket.destroyed || handle(request, response));
   };
 }

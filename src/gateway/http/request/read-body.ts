@@ -4,8 +4,10 @@ import { createGunzip } from 'node:zlib';
 import rawBody from 'raw-body';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
+import { countUpload, finishUpload } from '../../../common/memory/count-upload.ts';
 import type { Exchange } from '../exchange.ts';
-import { type GatewayState, requireTimeLeftMs } from '../request-state.ts';
+import { holdForRequest } from '../request-buffers.ts';
+import { buffersFullError, requireTimeLeftMs } from '../request-state.ts';
 
 /** After an error, at most this multiple of the body limit is read and discarded. */
 const discardLimitFactor = 8;
@@ -18,8 +20,8 @@ export type BodyLimit = {
 
 /**
  * Reads the request body and decompresses gzip. The size limit also applies to the decompressed
- * bytes, which stops gzip bombs. Rejects if the deadline passes or the concurrency limiter's byte
- * limit is exceeded.
+ * bytes, which stops gzip bombs. Rejects if the deadline passes, or if the concurrency limiter has
+ * no room once the body is complete.
  */
 export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer> {
   const { req: request, state } = ctx;
@@ -35,9 +37,13 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
   const isGzip = encoding === 'gzip';
   const length = isGzip ? null : (request.headers['content-length'] ?? null);
   try {
-    if (isGzip) return await readGzip(request, state, maxBytes);
-    const bytes = readBuffered(request, state, maxBytes);
-    return bytes ?? (await readToEnd(request, state, { limit: maxBytes, length }));
+    const bytes = isGzip
+      ? await readGzip(ctx, maxBytes)
+      : (readBuffered(request, maxBytes) ??
+        (await readToEnd(request, ctx, { limit: maxBytes, length })));
+    const refusal = state.permit?.addBody(bytes.length);
+    if (refusal !== undefined) throw refusal;
+    return bytes;
   } catch (error) {
     discardRest(request, discardLimitFactor * maxBytes);
     throw toBodyError(error, limit);
@@ -45,17 +51,10 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
 }
 
 /** Returns the body synchronously if it is already fully buffered, which is the common case. */
-function readBuffered(
-  request: IncomingMessage,
-  { permit }: GatewayState,
-  maxBytes: number,
-): Buffer | undefined {
+function readBuffered(request: IncomingMessage, maxBytes: number): Buffer | undefined {
   if (!request.complete || request.destroyed || request.readableLength > maxBytes) return undefined;
   // From Node.js 26 on, `read()` without a size returns only the first chunk.
-  const bytes: Buffer = request.read(request.readableLength) ?? Buffer.alloc(0);
-  const problem = permit?.addBytes(bytes.length);
-  if (problem !== undefined) throw problem;
-  return bytes;
+  return request.read(request.readableLength) ?? Buffer.alloc(0);
 }
 
 /**
@@ -73,20 +72,30 @@ function discardRest(request: IncomingMessage, limitBytes: number): void {
 
 async function readToEnd(
   stream: Readable,
-  state: GatewayState,
+  ctx: Exchange,
   options: { readonly limit: number; readonly length?: string | null },
 ): Promise<Buffer> {
   // An error event aborts raw-body. The no-op listener covers errors after raw-body has detached.
   const abortRead = (error: Error): unknown => stream.emit('error', error);
   const ignoreError = (): void => undefined;
+  const timeLeftMs = requireTimeLeftMs(ctx);
+  const holder = holdForRequest(ctx, 'upload', () => abortRead(bodyStalledError));
+  const progress = { receivedBytes: 0, expectedBytes: Number(options.length ?? options.limit) };
   const countBytes = ({ length }: Buffer): void => {
-    const problem = state.permit?.addBytes(length);
-    if (problem !== undefined) abortRead(problem);
+    progress.receivedBytes += length;
+    countUpload(holder, stream, progress);
   };
-  const timer = setTimeout(() => abortRead(bodyTimeoutError), requireTimeLeftMs({ state }));
+  const expire = (): unknown => abortRead(holder.isWaiting ? buffersFullError : bodyTimeoutError);
+  const timer = setTimeout(expire, timeLeftMs);
+  ctx.state.permit?.suspend();
   stream.on('error', ignoreError).on('data', countBytes);
   try {
-    return await rawBody(stream, options);
+    const bytes = await rawBody(stream, options);
+    finishUpload(holder, bytes.length);
+    return bytes;
+  } catch (error) {
+    holder.close();
+    throw error;
   } finally {
     clearTimeout(timer);
     stream.off('error', ignoreError).off('data', countBytes);
@@ -99,17 +108,20 @@ const bodyTimeoutError = new RequestProblem(
   'Send the body faster, or allow more time with X-Deadline-Ms.',
 );
 
-async function readGzip(
-  request: IncomingMessage,
-  state: GatewayState,
-  limitBytes: number,
-): Promise<Buffer> {
+const bodyStalledError = new RequestProblem(
+  'requestTimeout',
+  'the body stopped arriving while other requests needed its memory',
+  'Send the body again without pausing.',
+);
+
+async function readGzip(ctx: Exchange, limitBytes: number): Promise<Buffer> {
+  const { req: request } = ctx;
   // A destroyed stream emits no more events, so the pipe would never finish.
   if (request.destroyed) throw new Error('aborted');
   const gunzip = createGunzip();
   request.on('error', error => gunzip.destroy(error));
   try {
-    return await readToEnd(request.pipe(gunzip), state, { limit: limitBytes });
+    return await readToEnd(request.pipe(gunzip), ctx, { limit: limitBytes });
   } finally {
     request.unpipe(gunzip);
     gunzip.destroy();

@@ -1,0 +1,109 @@
+import type { Http2Session, Http2Stream } from 'node:http2';
+import type { ServerInterceptingCall, ServerInterceptor } from '@grpc/grpc-js';
+import {
+  type BufferHolder,
+  type BufferStage,
+  uncountedMaxBytes,
+} from '../../common/memory/buffer-holder.ts';
+import { countUpload } from '../../common/memory/count-upload.ts';
+import { getBufferBudget } from '../../common/memory/process-budget.ts';
+import type { Ports } from '../../common/memory/send-queues.ts';
+
+/** Private members of the pinned grpc-js, which does not expose its streams and buffers. */
+type BaseCall = Pick<ServerInterceptingCall, 'getConnectionInfo' | 'sendMessage'> & {
+  readonly stream: Http2Stream;
+  readonly decoder: {
+    readonly readMessageSize: number;
+    readonly readMessageRemaining: number;
+    /** Each message gets a new array. */
+    readonly readPartialMessage: readonly Buffer[];
+  };
+};
+type WrappedCall = BaseCall | { readonly nextCall: WrappedCall };
+
+const peerPathPrefix = '/gossipraft.ServerToServer/';
+const clientPathPrefix = '/gossipraft.ClientToServer/';
+const connectionsBySession = new WeakMap<Http2Session, Ports>();
+
+/**
+ * Resets a stream and discards its unsent data. A gRPC status would wait behind that data. Clients
+ * report INTERNAL, which does not tell them that a write had no effect.
+ */
+export function resetStream(stream: Http2Stream): void {
+  stream.on('error', () => undefined).destroy(new Error('the client has stalled'));
+}
+
+/** Returns how to identify and end a handler's call, or undefined if it has no socket. */
+export function findCallStream(call: object): { connection: Ports; evict(): void } | undefined {
+  let inner = (call as { readonly call?: WrappedCall }).call;
+  while (inner !== undefined && 'nextCall' in inner) inner = inner.nextCall;
+  return inner && describeStream(inner);
+}
+
+function describeStream(call: BaseCall): { connection: Ports; evict(): void } {
+  const { session } = call.stream;
+  const connection = (session && connectionsBySession.get(session)) ?? call.getConnectionInfo();
+  if (session !== undefined) connectionsBySession.set(session, connection);
+  return { connection, evict: () => resetStream(call.stream) };
+}
+
+/**
+ * Counts half-received requests and unsent replies in the buffer budget. It must get the call from
+ * grpc-js itself, so it must be the first interceptor.
+ */
+export const countBuffers: ServerInterceptor = ({ path, responseStream }, call) => {
+  const baseCall = call as unknown as BaseCall;
+  const open = (stage: BufferStage): BufferHolder => {
+    const caller = call.getConnectionInfo().remoteAddress ?? 'an unknown address';
+    const describe = () => ({ caller, request: path.slice(path.lastIndexOf('/') + 1) });
+    return getBufferBudget().open({ ...describeStream(baseCall), describe }, stage);
+  };
+  const isPeer = path.startsWith(peerPathPrefix);
+  countRequests(baseCall, open, isPeer);
+  // The handlers of our own streams count their replies, including those that grpc-js has queued.
+  if (!isPeer && !(responseStream && path.startsWith(clientPathPrefix)))
+    countReplies(baseCall, open);
+  // grpc-js needs only the interface, so calls avoid the cost of a wrapper.
+  return call as ServerInterceptingCall;
+};
+
+function countRequests(
+  { stream, decoder }: BaseCall,
+  open: (stage: BufferStage) => BufferHolder,
+  isPeer: boolean,
+): void {
+  let upload: { readonly holder: BufferHolder; readonly message: object } | undefined;
+  const finish = (): void => {
+    upload?.holder.close();
+    upload = undefined;
+  };
+  stream.on('close', finish).on('data', () => {
+    const { readMessageSize: expectedBytes, readMessageRemaining, readPartialMessage } = decoder;
+    if (readMessageRemaining === 0 || upload?.message !== readPartialMessage) finish();
+    const receivedBytes = expectedBytes - readMessageRemaining;
+    if (readMessageRemaining === 0 || receivedBytes <= uncountedMaxBytes || stream.destroyed)
+      return;
+    upload ??= { holder: open('upload'), message: readPartialMessage };
+    // Clients must not be able to delay a peer's message.
+    if (isPeer) upload.holder.resize(receivedBytes);
+    countUpload(upload.holder, stream, { receivedBytes, expectedBytes });
+  });
+}
+
+function countReplies(call: BaseCall, open: (stage: BufferStage) => BufferHolder): void {
+  const { stream, sendMessage } = call;
+  call.sendMessage = (message, onFlushed) => {
+    let holder: BufferHolder | undefined;
+    const release = (): void => holder?.close();
+    sendMessage.call(call, message, () => {
+      stream.off('close', release);
+      release();
+      onFlushed();
+    });
+    if (stream.writableLength <= uncountedMaxBytes || stream.destroyed) return;
+    holder = open('result');
+    holder.setState('awaitsClient');
+    holder.add(stream.writableLength);
+    stream.once('close', release);
+  };
+}
