@@ -80,10 +80,10 @@ export const unitCases: readonly Case[] = [
   },
   {
     title:
-      'a small request, such as a deletion, fits when large ones have used up the buffer budget',
+      'a small request, such as a deletion, fits when other requests have used up the buffer budget',
     run: () => {
       const test = new TestBudget();
-      test.open('others', 'request').add(16 * mebibyte);
+      for (let call = 0; call < 256; call += 1) test.open('other', 'request').add(65_536);
       const receive = (bytes: number) => () =>
         new FrameReader(test.open('client')).add(
           Buffer.concat(frameMessage([Buffer.alloc(bytes)])),

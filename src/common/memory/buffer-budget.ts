@@ -141,7 +141,8 @@ export class BufferBudget implements Ledger {
     return true;
   }
 
-  #hasRoom({ stage, bytes }: Lane, ownBytes: number, bytesInLane: number): boolean {
+  #hasRoom(lane: Lane, ownBytes: number, bytesInLane: number): boolean {
+    const { stage, bytes } = lane;
     const { maxBytes } = this;
     const otherBytesInLane = bytes - bytesInLane;
     const [smallRequests, largeRequests] = this.#lanesByStage.request;
@@ -151,7 +152,9 @@ export class BufferBudget implements Ledger {
     if (stage === 'changes' && otherBytesInLane >= intermediateMaxBytes) return false;
     if (this.#usedBytes - ownBytes < maxBytes) return true;
     // A complete upload leaves its lane, so the guarantee alone would admit any number of them.
-    if (stage === 'upload' && requestBytes >= maxBytes) return false;
+    const [smallUploads] = this.#lanesByStage.upload;
+    const completedBytes = lane === smallUploads ? smallRequests.bytes : requestBytes;
+    if (stage === 'upload' && completedBytes >= maxBytes) return false;
     return otherBytesInLane < guaranteedFraction * maxBytes;
   }
 

@@ -28,7 +28,8 @@ export function sendIfLarge(
   if (content === undefined) return undefined;
   const holder = holdForRequest(ctx, 'response');
   const sizeBytes = Buffer.byteLength(content);
-  if (repeatRead !== undefined && ctx.status === 200 && !holder.tryAdd(sizeBytes)) {
+  const canWait = repeatRead !== undefined && ctx.status === 200 && !holder.isClosed;
+  if (canWait && !holder.tryAdd(sizeBytes)) {
     discardResponse(ctx);
     return repeatWhenReserved(ctx, sizeBytes, repeatRead);
   }
