@@ -223,3 +223,41 @@ test.serial(
     t.is((await healthy.call('KV/Range', request.create_request)).kvs.length, keys.length);
   },
 );
+
+/** Opens an event stream, and returns a function that counts the events of a type so far. */
+async function countEvents(t: ExecutionContext, path: string, type: string) {
+  let text = '';
+  (await openResponse(t, path)).on('data', chunk => {
+    text += chunk;
+  });
+  return (): number => text.split(`event:${type}\n`).length - 1;
+}
+
+test.serial(
+  'watchers that take turns with a large revision or a long journal each get all of it',
+  async t => {
+    const count = 5000;
+    const client = new EtcdClient(etcdPort);
+    t.teardown(() => client.close());
+    for (let first = 0; first < count; first += 1000) {
+      const then = times(1000, index => ({ op: 'put', key: `r/${first + index}`, value: '' }));
+      await cluster.send('POST', '/v1/txn', JSON.stringify({ then }), longDeadline);
+    }
+    await cluster.send('POST', '/put_all', JSON.stringify(times(count, () => ({}))), longDeadline);
+    const ends = ['r0', 'r0', 'r00', 'r01'];
+    const etcdWatches = ends.map(() => client.open('Watch/Watch'));
+    for (const [index, stream] of etcdWatches.entries())
+      await stream.next({ create_request: { key: 'r/', range_end: ends[index] } });
+    const counters = await Promise.all([
+      ...ends.map(end => countEvents(t, `/v1/watch?start=r/&end=${end}`, 'delete')),
+      ...times(3, () => countEvents(t, '/v1/entries/tail?from=1', 'entry')),
+    ]);
+    await cluster.send('DELETE', '/v1/kv?prefix=r/', undefined, longDeadline);
+    const listCounts = (): number[] => [
+      ...counters.map(getCount => getCount()),
+      ...etcdWatches.map(({ responses }) => responses[0]?.events.length ?? 0),
+    ];
+    await until('all watchers have all events', () => Math.min(...listCounts()) >= count, 90_000);
+    t.deepEqual(new Set(listCounts()), new Set([count]));
+  },
+);

@@ -4,8 +4,11 @@ import { type IncomingMessage, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import type { ClusterError } from '../../src/common/errors/cluster-error.ts';
+import { getBufferBudget } from '../../src/common/memory/process-budget.ts';
 import { mebibyte } from '../../src/common/types.ts';
-import { routes } from '../../src/gateway/app.ts';
+import { createApp, routes } from '../../src/gateway/app.ts';
+import type { Exchange } from '../../src/gateway/http/exchange.ts';
+import { ConcurrencyLimiter } from '../../src/gateway/http/guards/concurrency-limiter.ts';
 import { backlogMin, RequestQueue } from '../../src/gateway/http/guards/request-queue.ts';
 import { isRemedyRequest } from '../../src/gateway/http/guards/spare-capacity.ts';
 import { InProcessCluster } from '../corruption/in-process-cluster.ts';
@@ -14,6 +17,7 @@ import { deleteKey, putKey, txn } from '../fixtures/commands.ts';
 import { connectToFakeServers } from '../fixtures/fake-servers.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
+import { InMemoryGateway } from './in-memory-gateway.ts';
 
 const headers = { 'content-type': 'application/json', 'x-gossip-raft': '1' };
 const deletion = '{"then":[{"op":"delete","key":"a"}]}';
@@ -101,17 +105,44 @@ export const spareCapacityCases: readonly Case[] = [
     },
   ),
   gatewayCase(
-    'a gateway whose write buffer is held by a slow upload serves diagnosis and remedies',
+    'a stalled upload that exceeds the write buffer blocks no other write',
     { uncommittedMaxBytes: 100_000 },
-    async (callers, job) => {
+    async callers => {
       await callers.hoard(
         1,
         'PUT /v1/kv/c HTTP/1.1\r\nX-Deadline-Ms: 60000\r\nContent-Length: 200000',
       );
       callers.sockets[0]?.write(Buffer.alloc(150_000));
-      await callers.expectOnlyRemedies(job, /^429 .*overloaded/);
+      await until('the upload has arrived', () => getBufferBudget().usedBytes >= 150_000);
+      assert.match(await callers.send('PUT', '/v1/kv/b', '1'), /^20/);
     },
   ),
+  {
+    title: 'a gateway whose write buffer is full serves remedies, and rejects other writes',
+    run: async () => {
+      const limiter = new ConcurrencyLimiter({
+        writesMax: 10,
+        bytesMax: 10,
+        hasLeader: () => true,
+      });
+      const gateway = new InMemoryGateway(context => createApp({ ...context, limiter }));
+      await gateway.post('/v1/txn', insertion);
+      const slowWrite = { req: { socket: {}, headers: {} }, state: {} } as Exchange;
+      await limiter.run(slowWrite, async () => {
+        slowWrite.state.permit?.addBody(100);
+        const responses = [
+          await gateway.post('/v1/txn', insertion),
+          await gateway.request({ method: 'PUT', path: '/v1/kv/b', body: '1' }),
+          await gateway.request({ method: 'DELETE', path: '/v1/kv/a' }),
+          await gateway.post('/v1/txn', deletion),
+        ];
+        assert.deepEqual(
+          responses.map(({ status }) => status),
+          [429, 429, 200, 200],
+        );
+      });
+    },
+  },
   {
     title: 'an urgent request passes a backlog without being shed, and takes turns with it',
     run: () => {

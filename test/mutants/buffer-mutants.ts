@@ -50,7 +50,7 @@ export const bufferMutants: readonly Mutant[] = [
     '',
   ),
   bufferMutant(
-    'a call that comes alone is limited by its own size',
+    'a call is limited by its own size',
     budget,
     'if (this.#usedBytes - ownBytes < maxBytes) return true;',
     'if (this.#usedBytes < maxBytes) return true;',

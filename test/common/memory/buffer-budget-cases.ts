@@ -107,10 +107,11 @@ export const bufferBudgetCases: readonly Case[] = [
     },
   },
   {
-    title: 'a call that comes alone may exceed the budget, and may stall',
+    title: 'a call may exceed the budget and stall, as long as other calls leave room',
     run: async () => {
       const test = new TestBudget();
-      const holder = test.open('alone');
+      test.open('other').add(2 * mebibyte);
+      const holder = test.open('large');
       for (let step = 0; step < 10; step += 1) assert.ok(holder.tryAdd(10 * mebibyte));
       holder.setState('awaitsClient');
       await test.sweep(2 * stallSweeps);
