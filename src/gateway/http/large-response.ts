@@ -1,4 +1,5 @@
 import { Readable } from 'node:stream';
+import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
 import { Outbox } from '../../common/memory/outbox.ts';
 import type { Exchange } from './exchange.ts';
 import { FastExchange } from './fast-exchange.ts';
@@ -12,6 +13,21 @@ const uncountedMaxLength = 32 * 1024;
 const pausedStreamBytes = 256 * 1024;
 /** The part of the remaining time that a read may wait for memory. It needs the rest to run. */
 const waitFraction = 0.8;
+
+/** The reads that wait for memory, by URL. */
+const waitingReads = new Map<string, { readonly sizeBytes: number; count: number }>();
+
+/**
+ * Makes a read wait before it runs if an identical one is waiting, because its response would only
+ * be dropped too. Returns undefined otherwise.
+ */
+export function joinWaitingReads(
+  ctx: Exchange,
+  read: () => Promise<void> | void,
+): Promise<void> | undefined {
+  const waiting = waitingReads.size > 0 && ctx.method === 'GET' && waitingReads.get(ctx.url);
+  return waiting ? repeatWhenReserved(ctx, waiting.sizeBytes, read) : undefined;
+}
 
 /**
  * Sends the response that a route has set, if it is large, and counts it in the buffer budget.
@@ -55,13 +71,24 @@ async function repeatWhenReserved(
 ): Promise<void> {
   const reservation = holdForRequest(ctx, 'response');
   try {
-    const timeoutMs = waitFraction * requireTimeLeftMs(ctx);
-    if (!(await reservation.waitFor(sizeBytes, timeoutMs))) throw buffersFullError;
+    if (!(await reserve(ctx, reservation, sizeBytes))) throw buffersFullError;
     await repeatRead();
   } finally {
     reservation.close();
   }
   await sendIfLarge(ctx, undefined);
+}
+
+async function reserve(ctx: Exchange, holder: BufferHolder, sizeBytes: number): Promise<boolean> {
+  const timeoutMs = waitFraction * requireTimeLeftMs(ctx);
+  const { url } = ctx;
+  const waiting = waitingReads.get(url) ?? { sizeBytes, count: 0 };
+  waitingReads.set(url, waiting);
+  waiting.count += 1;
+  const hasRoom = await holder.waitFor(sizeBytes, timeoutMs);
+  waiting.count -= 1;
+  if (waiting.count === 0) waitingReads.delete(url);
+  return hasRoom;
 }
 
 /** Converts an object to JSON, and returns the body if it is large and complete. */

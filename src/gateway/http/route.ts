@@ -10,7 +10,7 @@ import {
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { getArrivalTimeMs } from './guards/request-scheduler.ts';
-import { sendIfLarge } from './large-response.ts';
+import { joinWaitingReads, sendIfLarge } from './large-response.ts';
 import { type BodyReader, noBodyReader } from './request/bodies.ts';
 import { readIdempotency } from './request/idempotency.ts';
 import {
@@ -111,10 +111,12 @@ export function route<
     const deadlineMs = requireTimeLeftMs(ctx);
     ctx.state.timeLeftMs = deadlineMs;
     const request = { params, query, headers, body: value, bytes, deadlineMs, idempotency };
-    await handle(ctx, context, request);
     const repeatRead = isRead
       ? () => handle(ctx, context, { ...request, deadlineMs: requireTimeLeftMs(ctx) })
       : undefined;
+    const joined = repeatRead && joinWaitingReads(ctx, repeatRead);
+    if (joined !== undefined) return joined;
+    await handle(ctx, context, request);
     const waiting = sendIfLarge(ctx, repeatRead);
     if (waiting !== undefined) await waiting;
   };
