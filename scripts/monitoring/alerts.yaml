@@ -394,7 +394,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: A gateway or the leader keeps rejecting requests that it has no capacity for{{ with $labels.server }} ({{ . }}){{ end }}
+          summary: A gateway or a server keeps rejecting or delaying requests that it has no capacity for{{ with $labels.server }} ({{ . }}){{ end }}
           description: Reduce or batch the requests, add gateways, or check the disks and links of the voters.
       - alert: GossipRaftBuffersFull
         expr: max by (job, server) (gossip_raft_condition{code="buffersFull"}) == 1
