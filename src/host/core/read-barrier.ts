@@ -6,7 +6,7 @@ import {
   type ReadRejection,
   rejectIfDiverged,
 } from './rejection.ts';
-import { nextWholeIndex } from './whole-state.ts';
+import { halfAppliedIndex } from './whole-state.ts';
 
 /** The consistency level of a read. `quorum` is Raft's ReadIndex. */
 export type Consistency = 'lease' | 'quorum' | 'bounded' | 'local';
@@ -166,7 +166,7 @@ export class ReadBarrier {
     timeoutMs?: number,
   ): void {
     const { requests, applyLoop } = this.#context;
-    const index = Math.max(minIndex, nextWholeIndex(applyLoop.state));
+    const index = Math.max(minIndex, halfAppliedIndex(applyLoop.state));
     const reason = timeoutMs === undefined ? 'overloaded' : 'tooStale';
     const onWaitEnded = (isApplied: boolean): void => {
       if (isApplied) this.#unlessDiverged(reply, run);

@@ -9,9 +9,9 @@ import type { ApplyLoop } from './apply-loop.ts';
 
 type Loop = Pick<ApplyLoop, 'state' | 'afterEntry'>;
 
-/** The lowest applied index at which the state can next be read. */
-export const nextWholeIndex = ({ appliedIndex, isMidEntry }: ReplicatedState): number =>
-  isMidEntry ? appliedIndex + 1 : appliedIndex;
+/** The index of the half-applied entry, or 0 if there is none. */
+export const halfAppliedIndex = ({ appliedIndex, isMidEntry }: ReplicatedState): number =>
+  isMidEntry ? appliedIndex + 1 : 0;
 
 /** Calls `run` now, or as soon as the half-applied entry has ended. Calls keep their order. */
 export function whenWhole(loop: Loop, run: () => void): void {
