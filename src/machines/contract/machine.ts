@@ -13,7 +13,8 @@ import type { WhenFull } from './when-full.ts';
 
 /**
  * Defines a write operation. It must be deterministic: it may use only the draft and its input. No
- * rule has a default, so that the author of an operation decides each one. A release pins them all.
+ * rule has a default, so that the author of an operation decides each one. See
+ * docs/internals/operations.md.
  */
 export type OperationRule<Input extends FieldCodecs, Output extends FieldCodecs> = {
   /** Identifies the operation in log entries. Must never change. */
