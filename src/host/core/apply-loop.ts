@@ -135,19 +135,25 @@ export class ApplyLoop {
       const entry = entries[offset];
       // A snapshot has replaced the state since these entries were read.
       if (entry?.index !== this.state.appliedIndex + 1) return entries.length;
-      const pendingEntry = this.#pendingEntry ?? new PendingEntry(this.state, entry);
-      this.#pendingEntry = pendingEntry;
-      while (pendingEntry.prepareStep()) if (this.#isSliceOver()) return offset;
-      const wasPaused = this.state.isMidEntry;
-      if (!wasPaused) this.#listener.applying?.();
-      const items = pendingEntry.apply(this.#timers.slice(entrySliceMaxMs, 'entry'));
-      if (items === undefined) return offset;
-      this.#pendingEntry = undefined;
-      // Waiting reads get a turn before the next entry, which could pause too.
-      if (wasPaused) this.#isSliceOver = () => true;
-      this.#listener.applied(entry, items);
+      if (!this.#applyEntry(entry)) return offset;
       if (this.#isSliceOver()) return offset + 1;
     }
     return entries.length;
+  }
+
+  /** Returns false if the entry continues in the next time slice. */
+  #applyEntry(entry: Entry): boolean {
+    const pendingEntry = this.#pendingEntry ?? new PendingEntry(this.state, entry);
+    this.#pendingEntry = pendingEntry;
+    while (pendingEntry.prepareStep()) if (this.#isSliceOver()) return false;
+    const wasPaused = this.state.isMidEntry;
+    if (!wasPaused) this.#listener.applying?.();
+    const items = pendingEntry.apply(this.#timers.slice(entrySliceMaxMs, 'entry'));
+    if (items === undefined) return false;
+    this.#pendingEntry = undefined;
+    // Waiting reads get a turn before the next entry, which could pause too.
+    if (wasPaused) this.#isSliceOver = () => true;
+    this.#listener.applied(entry, items);
+    return true;
   }
 }

@@ -1,5 +1,5 @@
 import { featureLevels } from '../../common/feature-levels.ts';
-import { type Steps } from '../../common/steps.ts';
+import type { Steps } from '../../common/steps.ts';
 import { formatDenial } from '../auth/principal.ts';
 import type { TransactionEffects } from '../contract/call-effects.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';

@@ -1,4 +1,4 @@
-import { type Steps } from '../../common/steps.ts';
+import type { Steps } from '../../common/steps.ts';
 import type { States } from '../contract/draft.ts';
 import { resolveLease } from '../etcd/leases.ts';
 import { getKeysState } from '../etcd/state.ts';

@@ -10,7 +10,7 @@ import {
   text,
   type Variant,
 } from '../../common/codec/codecs.ts';
-import { type Steps } from '../../common/steps.ts';
+import type { Steps } from '../../common/steps.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { needs, type Permission } from '../contract/permission.ts';

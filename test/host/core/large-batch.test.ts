@@ -82,7 +82,10 @@ test('a large batch gives the same entries in chunks as whole, even if it is mal
       valid,
     );
     const { read, expected } = createServer(text);
-    t.is((await read(skipped + 1, 10_000)).join('\n'), expected.slice(skipped, skipped + 10_000).join('\n'));
+    t.is(
+      (await read(skipped + 1, 10_000)).join('\n'),
+      expected.slice(skipped, skipped + 10_000).join('\n'),
+    );
   });
   await fc.assert(property, { seed: 1, numRuns: 25 });
 });
