@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import { ConditionMonitor } from '../../src/common/conditions/monitor.ts';
 import type { AckSubscriber } from '../../src/host/core/pending-requests.ts';
@@ -114,7 +115,7 @@ async function checkAcks(): Promise<void> {
   );
 }
 
-function checkWatch(): void {
+async function checkWatch(): Promise<void> {
   const log = new LogHarness();
   log.open();
   const applyEvents = new EventEmitter();
@@ -133,6 +134,8 @@ function checkWatch(): void {
   log.do(putKey('k', 'v', 1000));
   try {
     assert.doesNotThrow(() => applyEvents.emit('entry'));
+    // Once the watches' time slice is used up, a watch continues in the next turn.
+    await nextTurn();
   } finally {
     close();
   }
