@@ -5,7 +5,17 @@ import test from 'ava';
 import { parse } from 'yaml';
 import { mutants } from '../mutants/mutants.ts';
 import { gateMutantsMax, selectForGate } from '../mutants/select-mutants.ts';
-import { findStage, hasPrefix, listedPrefixes, listTestFiles, stages } from './stages.ts';
+import { readDurations } from './durations.ts';
+import {
+  findStage,
+  hasPrefix,
+  isExclusive,
+  isInGate,
+  isQuick,
+  listedPrefixes,
+  listTestFiles,
+  stages,
+} from './stages.ts';
 import { StepRunner } from './step-runner.ts';
 
 test('every listed path matches a test file, and every stage has one', t => {
@@ -15,6 +25,24 @@ test('every listed path matches a test file, and every stage has one', t => {
     [],
   );
   t.is(new Set(files.map(findStage)).size, stages.length);
+});
+
+test('the recorded durations of npm test and of the gate fit their budgets', t => {
+  const durations = readDurations();
+  // Two cores share the unit tests and the cluster tests that need not run alone.
+  const estimateSeconds = (file: string): number => {
+    const { seconds = 0, cpuSeconds = 0 } = durations.get(file) ?? {};
+    if (findStage(file) === 'fast') return cpuSeconds / 2;
+    return isExclusive(file) ? seconds : seconds / 2;
+  };
+  const sumSeconds = (files: string[]) =>
+    files.reduce((sum, file) => sum + estimateSeconds(file), 0);
+  const files = listTestFiles();
+  const [quick, gate] = [files.filter(isQuick), files.filter(isInGate)];
+  t.true(sumSeconds(quick) < 270, `npm test: ${sumSeconds(quick)} s; lower quickMaxCpuSeconds`);
+  t.true(sumSeconds(gate) < 540, `the gate: ${sumSeconds(gate)} s; choose quicker files`);
+  const unrecorded = [...quick, ...gate].filter(file => !durations.has(file));
+  t.true(unrecorded.length <= 30, 'record the durations again; see docs/internals/testing.md');
 });
 
 test('.ci/run and the nightly workflow run every stage', t => {

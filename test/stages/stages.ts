@@ -71,34 +71,32 @@ const exclusive = [
 ];
 
 /**
- * The cluster tests that the gate runs: at least one for each feature. Together they should take about
- * five minutes, and need only the packages that `.ci/run` installs for the gate.
+ * The cluster tests that the gate runs: one for each feature, usually its quickest. They must fit the
+ * budget in stages.test.ts, and need only the packages that `.ci/run` installs for the gate.
  */
 const gate: Readonly<Record<string, readonly string[]>> = {
   failover: ['e2e/failover.'],
   upgrade: [`compatibility/rolling-upgrade.${Object.keys(releases).at(-1)}.`],
-  security: ['e2e/security-rollout.', 'server/access/enforcement.'],
-  startScripts: ['e2e/scripts.', 'e2e/start.'],
-  membership: ['e2e/configuration-reload.', 'e2e/non-voters.'],
+  security: ['server/access/enforcement.'],
+  startScripts: ['e2e/scripts.'],
+  membership: ['e2e/non-voters.'],
   storage: ['e2e/corrupt-files.'],
   divergence: ['e2e/diverged-replica.'],
-  signals: ['e2e/signals.'],
-  backup: ['e2e/backup.'],
-  monitoring: ['e2e/health.', 'e2e/observability.'],
+  backup: ['e2e/backup-age.'],
+  monitoring: ['e2e/observability.'],
   httpApi: ['e2e/curl-examples.'],
   keysAndJournal: ['sdk/client/conformance.', 'gateway/kv/watch-routes.'],
   locks: ['cli/lock-command.'],
-  jobs: ['e2e/jobs.', 'sdk/jobs/conformance.'],
-  bullmq: ['sdk/bullmq/'],
-  endpointFailover: ['sdk/endpoints/'],
-  customMachines: ['sdk/client/machine.', 'e2e/machine-mistakes.'],
+  jobs: ['sdk/jobs/conformance.'],
+  bullmq: ['sdk/bullmq/conformance.'],
+  customMachines: ['sdk/client/machine.'],
   etcdApi: ['e2e/etcd/etcdctl.'],
-  services: ['e2e/services.'],
+  services: ['e2e/service-updates.'],
   console: ['e2e/console/security.'],
 };
 
 /** `npm test` leaves out the files of the fast stage that need more CPU time than this. */
-const quickMaxCpuSeconds = 4;
+const quickMaxCpuSeconds = 3.5;
 const durations = readDurations();
 
 /** The gate also runs the slower unit tests of these areas. Its seeds cover the state machines. */
