@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { Agent, get, type IncomingMessage } from 'node:http';
+import { createInterface } from 'node:readline';
 import test from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
 import { processMemoryMiB } from '../bench/processes.ts';
@@ -90,7 +91,7 @@ test.serial(
 );
 
 test.serial(
-  'the gateway disconnects watch clients that stop reading, and its memory use stays bounded meanwhile',
+  'the gateway stops watching for clients that stop reading, with bounded memory, and continues when one reads again',
   async t => {
     const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
     const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
@@ -112,10 +113,18 @@ test.serial(
     // Separate buffers would take at least 4 MiB per watcher.
     t.true(grownMiB < 150, `${grownMiB} MiB`);
     await until(
-      'all stalled watchers to be disconnected',
+      'the upstream watch of the stalled watchers to close',
       async () => (await countUpstreamWatches(cluster)) === 0,
     );
-    for (const response of stuck) response.destroy();
+    const [resumed = t.fail('no watcher'), ...others] = stuck;
+    for (const response of others) response.destroy();
+    let eventCount = 0;
+    createInterface({ input: resumed })
+      .on('error', () => undefined)
+      .on('line', line => {
+        if (line === 'event:put') eventCount += 1;
+      });
+    await until('the missed events', () => eventCount === 60);
   },
 );
 

@@ -86,7 +86,8 @@ export class SharedWatch<Name extends WatchName> {
 
   /** The number of open upstream watches, including catch-up watches. */
   get upstreamCount(): number {
-    return 1 + this.#catchUpWatches.size;
+    const watches = [this.#upstream, ...this.#catchUpWatches.values()];
+    return watches.filter(({ isSuspended }) => !isSuspended).length;
   }
 
   /** Whether it has stopped for its slow readers. A new reader should not have to wait for it. */
