@@ -16,6 +16,8 @@ export type TestImports = {
   readonly setupImporters?: RegExp;
   /** Test files that tests load by path instead of importing them. */
   readonly programs?: readonly string[];
+  /** Whether the tests of a file run one at a time, even if they are declared as concurrent. */
+  readonly isSerial?: boolean;
 };
 
 /**
@@ -42,6 +44,7 @@ export function testOwnTests(
       const project = await ReleaseProject.create(t, release);
       await compileTests(project, imports, [file, ...(imports.programs ?? [])]);
       const ava = ['node_modules/.bin/ava', '--tap', '--timeout=4m', toOutputPath(file)];
+      if (imports.isSerial) ava.push('--serial');
       const { stdout, stderr } = await project.runNode('.', ava);
       const report = `${stdout}\n${stderr}`;
       // A crash, a timeout and a failed hook are also reported as "not ok".

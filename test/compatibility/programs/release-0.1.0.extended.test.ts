@@ -7,4 +7,5 @@ testManualRequests('0.1.0', 17);
 
 // test/gateway/bad-input.test.ts does not run. Its tests assert wording, internals, a corrected batch
 // state, or that the term is 1, which a busy machine makes false.
-testOwnTests('0.1.0', { entryPoints: {} }, { 'test/gateway/keys-http.test.ts': 5 });
+// Each test starts two unbundled processes. Together they would miss the release's 30 s timeout.
+testOwnTests('0.1.0', { entryPoints: {}, isSerial: true }, { 'test/gateway/keys-http.test.ts': 5 });
