@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 
-/** What one test file took. The CPU time includes the processes that the file started. */
+/** What one test file took. The CPU time includes its child processes. */
 export type Duration = { readonly seconds: number; readonly cpuSeconds: number };
 
 const path = 'test/stages/durations.tsv';
