@@ -52,9 +52,10 @@ type Batch = {
 };
 
 /**
- * Proposes the commands of clients. From `featureLevels.customEffects` on, it first runs their calls of custom
- * state machines and adds the effects. A transaction that cannot run yet, or whose effects turn out
- * to be stale, waits in a queue. If leadership is lost, its client sends it to the next leader.
+ * Proposes the commands of clients. From `featureLevels.customEffects` on, it first runs their
+ * calls of custom state machines and adds the effects. A transaction that cannot run yet, or whose
+ * effects turn out to be stale, waits in a queue. If leadership is lost, its client sends it to the
+ * next leader.
  */
 export class CommandExecutor implements Proposer {
   readonly speculation: SpeculativeState;

@@ -112,8 +112,9 @@ const formatActivation = (machine: string, version: number, isStart: boolean): s
   `MACHINE ${isStart ? 'START' : 'MIGRATE'} ${quoteToken(machine)} ${version}`;
 
 /**
- * Below `featureLevels.customEffects`, starts a machine from its initial state or, with `fromRevision`, migrates
- * it from the previous version. The leader proposes it once every member has the code.
+ * Below `featureLevels.customEffects`, starts a machine from its initial state or, with
+ * `fromRevision`, migrates it from the previous version. The leader proposes it once every member
+ * has the code.
  */
 const activate = operation({
   code: 2,

@@ -99,6 +99,7 @@ export const midEntryCases: readonly Case[] = [
       const index = cluster.state.appliedIndex + 1;
       const outcomes: unknown[] = [];
       const positionAt: Parameters<typeof snapshotter.takeSnapshot>[1] = at => {
+        assert.ok(!cluster.state.isMidEntry, 'the snapshot started in the middle of the entry');
         outcomes.push(at);
         return host.view().positionAt(at);
       };
