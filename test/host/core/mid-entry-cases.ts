@@ -81,6 +81,8 @@ export const midEntryCases: readonly Case[] = [
       const cluster = await startCluster();
       const { timers } = cluster.process.host;
       timers.slice = (_, scope) => () => scope === 'entry';
+      // The next two entries queue behind this one, so they commit and are read together.
+      cluster.send(putKey('a', '1'));
       cluster.send(addJob, addJob);
       await pauseIn(cluster, [addJob, addJob]);
       const seen: number[] = [];
