@@ -1,6 +1,5 @@
 import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { status } from '@grpc/grpc-js';
 import { ConditionMonitor } from '../../src/common/conditions/monitor.ts';
 import type { AckSubscriber } from '../../src/host/core/pending-requests.ts';
@@ -45,7 +44,10 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
     getDeadline: () => Number.POSITIVE_INFINITY,
     getPeer: () => '',
     sendMetadata: () => undefined,
-    end: () => undefined,
+    writableEnded: false,
+    end: () => {
+      call.writableEnded = true;
+    },
   });
   const fail = ({ code }: { code: number }) => statuses.push(code);
   call.on('error', fail);
@@ -134,8 +136,8 @@ async function checkWatch(): Promise<void> {
   log.do(putKey('k', 'v', 1000));
   try {
     assert.doesNotThrow(() => applyEvents.emit('entry'));
-    // Once the watches' time slice is used up, a watch continues in the next turn.
-    await nextTurn();
+    // Once the watches' time slice is used up, a watch continues in a later turn.
+    await until('the end of the watch', () => replies.at(-1)?.ended !== undefined);
   } finally {
     close();
   }

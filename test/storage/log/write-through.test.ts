@@ -41,7 +41,8 @@ test('LogFile.writeThrough writes to a file renamed after opening, and close() r
   renameSync(first, moved);
   await file.writeThrough(Buffer.from('ab'), 2);
   t.is(readFileSync(moved, 'utf8'), '..ab..');
-  if (isLinux) t.deepEqual(new Set(readDsyncFlags(moved)), new Set([false, true]));
+  const byValue = (a: boolean, b: boolean) => Number(a) - Number(b);
+  if (isLinux) t.deepEqual(readDsyncFlags(moved).sort(byValue), [false, true]);
   await file.close();
   if (isLinux) t.deepEqual(readDsyncFlags(moved), []);
 });
