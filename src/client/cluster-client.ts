@@ -40,6 +40,12 @@ export type TransactOptions = {
   readonly idempotency?: Idempotency | undefined;
 };
 
+/** The key of an option for this package's own code. See `EncodedWrite.onBulk`. */
+export const onBulkKey = Symbol('onBulk');
+export type InternalTransactOptions = TransactOptions & {
+  readonly [onBulkKey]?: (() => void) | undefined;
+};
+
 type InternalOptions = {
   /** The client whose connections to share. */
   readonly shared?: ClusterClient;
@@ -129,7 +135,7 @@ export class ClusterClient {
   /** Connects to the leader and advertises the address of the gateway that uses this client. */
   registerGateway(gateway: Door): void {
     this.#argumentChecks?.registerGateway(gateway);
-    this.#selectedLink.pipeline.start(gateway);
+    this.#selectedLink.writes.main.start(gateway);
   }
 
   /** @deprecated Use `registerGateway`. */
@@ -167,13 +173,13 @@ export class ClusterClient {
 
   /** Total size of the writes that are not acknowledged yet. */
   get pendingBytes(): number {
-    return this.#links.all.reduce((sum, { pipeline }) => sum + pipeline.pendingBytes, 0);
+    return this.#links.all.reduce((sum, { writes }) => sum + writes.pendingBytes, 0);
   }
 
   /** Number of commands sent, and of the batched messages that carried them. */
   get sent(): CommandPipeline['sent'] {
     return this.#links.all
-      .map(({ pipeline }) => pipeline.sent)
+      .map(({ writes }) => writes.sent)
       .reduce((a, b) => ({ commands: a.commands + b.commands, messages: a.messages + b.messages }));
   }
 
@@ -181,11 +187,10 @@ export class ClusterClient {
   async transact(fields: Sparse<Transaction>, options: TransactOptions): Promise<TransactResponse> {
     const transaction = fields as Transaction;
     this.#argumentChecks?.transact(transaction, options);
-    const { timeoutMs, idempotency } = options;
-    const response = await this.#selectedLink.pipeline.submit(
+    const { timeoutMs, idempotency, [onBulkKey]: onBulk } = options as InternalTransactOptions;
+    const response = await this.#selectedLink.writes.submit(
       { transaction, idempotency },
-      capTimeout(timeoutMs),
-      this.#forwardedToken,
+      { timeoutMs: capTimeout(timeoutMs), token: this.#forwardedToken, onBulk },
     );
     return toTransactResponse(response);
   }
@@ -257,6 +262,7 @@ export class ClusterClient {
     this.#argumentChecks?.openWork(listener);
     const dependencies = {
       ...this.#selectedLink,
+      pipeline: this.#selectedLink.writes.main,
       leader: this.leader,
       token: this.#forwardedToken,
     };

@@ -5,7 +5,7 @@ import { LeaderFinder } from './connection/leader-finder.ts';
 import { ServerCalls } from './connection/server-calls.ts';
 import type { ServerAddress } from './connection/server-connection.ts';
 import { ServerDirectory } from './connection/server-directory.ts';
-import { CommandPipeline } from './write/command-pipeline.ts';
+import { WriteLanes } from './write/write-lanes.ts';
 
 export type ClusterClientOptions = {
   /** Must match `clusterName` in the configuration of the servers. */
@@ -31,12 +31,12 @@ export type ClusterClientOptions = {
   readonly security?: ClientSecurity | undefined;
 };
 
-/** Connections to all servers, with one write session. */
+/** Connections to all servers, with their write sessions. */
 export type ClusterLink = {
   readonly directory: ServerDirectory;
   readonly finder: LeaderFinder;
   readonly calls: ServerCalls;
-  readonly pipeline: CommandPipeline;
+  readonly writes: WriteLanes;
 };
 
 /**
@@ -55,11 +55,11 @@ export class ClusterLinks {
     this.#localServer = localServer;
     this.#options = options;
     this.main = this.#openLink(false);
-    if (options.connectsAtOnce) this.main.pipeline.start();
+    if (options.connectsAtOnce) this.main.writes.main.start();
   }
 
   get leader(): string | undefined {
-    return this.#forwardingLink?.pipeline.leader ?? this.main.pipeline.leader;
+    return this.#forwardingLink?.writes.main.leader ?? this.main.writes.main.leader;
   }
 
   /** Returns the link that can carry the token. Throws a ClusterError if there is none. */
@@ -82,8 +82,8 @@ export class ClusterLinks {
   }
 
   close(): void {
-    for (const { pipeline, directory } of this.all) {
-      pipeline.close();
+    for (const { writes, directory } of this.all) {
+      writes.close();
       directory.close();
     }
   }
@@ -101,9 +101,9 @@ export class ClusterLinks {
       this.#localServer,
     );
     const finder = new LeaderFinder(directory);
-    const pipeline = new CommandPipeline({ directory, finder, pendingMaxBytes, stallMs });
+    const writes = new WriteLanes({ directory, finder, pendingMaxBytes, stallMs });
     const calls = new ServerCalls(directory, finder, () => this.leader);
-    const link = { directory, finder, pipeline, calls };
+    const link = { directory, finder, writes, calls };
     this.all.push(link);
     directory.start();
     return link;

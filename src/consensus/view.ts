@@ -68,6 +68,8 @@ export type View = {
   readonly canStartRepair: boolean;
   /** Whether this server is the leader and has uncommitted entries. */
   readonly isCommitting: boolean;
+  /** The round trip to the nearest majority of the voters, without queueing. */
+  readonly quorumRoundTripMs: number;
   /** The number of extra heartbeat rounds sent for ReadIndex reads since startup. */
   readonly readRounds: number;
   /** The time of the last clock jump. Durations that started earlier may be underestimated. */
@@ -215,6 +217,14 @@ class ReplicaView implements View {
 
   get isCommitting(): boolean {
     return (this.#replica.leadership?.uncommittedBytes ?? 0) > 0;
+  }
+
+  get quorumRoundTripMs(): number {
+    const { config, peers } = this.#replica;
+    const roundTripsMs = (config?.members ?? [])
+      .flatMap(({ id, isVoter }) => (isVoter ? [peers.get(id)?.baseRoundTripMs ?? 0] : []))
+      .sort((a, b) => a - b);
+    return roundTripsMs[Math.floor(roundTripsMs.length / 2)] ?? 0;
   }
 
   get readRounds(): number {

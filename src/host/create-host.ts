@@ -28,6 +28,7 @@ import { watchRetryTables } from './core/retry-conditions.ts';
 import { SnapshotInstaller } from './core/snapshot-installer.ts';
 import { Snapshotter } from './core/snapshotter.ts';
 import { waitForEntry } from './core/whole-state.ts';
+import { WriteScheduler } from './core/write-scheduler.ts';
 import { type CodeLimits, CodeRunner } from './custom/code-runner.ts';
 import { CommandExecutor } from './custom/command-executor.ts';
 import { CustomMachineManager } from './custom/custom-machines.ts';
@@ -73,6 +74,8 @@ export type HostOptions = RetentionOptions & {
 export type CreatedHost = HostContext & {
   readonly queries: QueryExecutor;
   readonly dispatcher: JobDispatcher;
+  /** Decides when the expensive commands of clients are proposed. */
+  readonly writes: WriteScheduler;
   /** Proposes the commands of clients. */
   readonly executor: CommandExecutor;
   readonly meter: JobMeter;
@@ -214,10 +217,11 @@ function createTasks(
     retention,
     runner,
   });
-  context.conditions.addSource(() => queries.listConditions());
+  const writes = new WriteScheduler(context);
+  context.conditions.addSource(() => [...queries.listConditions(), ...writes.listConditions()]);
   const repair = new StateRepair(context, { verifier, store: options.snapshotStore, emit });
   const services = { queries, dispatcher, executor, nodeLease, customMachines, verifier, repair };
-  return { backgroundTasks: [...backgroundTasks, repair], ...services, retention };
+  return { backgroundTasks: [...backgroundTasks, repair], ...services, retention, writes };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */

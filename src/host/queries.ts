@@ -1,12 +1,12 @@
 import type { ConditionReport } from '../common/conditions/condition.ts';
-import { describePrincipal } from '../machines/auth/caller.ts';
-import type { Principal } from '../machines/auth/principal.ts';
+import { CostScheduler, type SchedulerLimits } from '../common/cost-scheduler.ts';
 import { Aborted } from '../machines/contract/draft.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
 import { executeQuery, queryCost } from '../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
 import { listAssignments } from '../machines/services/queries.ts';
 import { type ServicesState, servicesSlot } from '../machines/services/state.ts';
+import { describeCaller, type RequestCaller } from './core/describe-caller.ts';
 import type { Archive } from './core/environment.ts';
 import type { HostContext } from './core/host-context.ts';
 import {
@@ -17,7 +17,6 @@ import {
 } from './core/journal-reader.ts';
 import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
-import { ReadScheduler } from './core/read-scheduler.ts';
 import {
   fromQueryError,
   minIndexRejection,
@@ -80,6 +79,15 @@ const staleDiskReadRejection: ReadRejection = {
   detail: 'the data exceeded the maximum staleness while it was being read from disk',
 };
 
+/**
+ * Expensive reads may take about 10 ms between two turns of the event loop. Started reads can wait at
+ * the read barrier and then run together, so they count until they end.
+ */
+export const readLimits: SchedulerLimits = {
+  getBudgetRows: () => 10_000,
+  isPerTurn: true,
+  waitingMax: 10_000,
+};
 /** The longest time for which a read waits behind expensive ones. */
 const turnWaitMaxMs = 10_000;
 const noTurnRejection: ReadRejection = {
@@ -88,30 +96,32 @@ const noTurnRejection: ReadRejection = {
     'too many expensive reads are waiting on this server; read smaller pages, or fewer at once',
 };
 
-/** The sender of a query. Without a principal, its address identifies it. */
-export type QueryCaller = { readonly address: string; readonly principal: Principal | undefined };
-
 /** Executes state machine queries at the requested consistency level. */
 export class QueryExecutor {
   readonly #context: QueryServices;
   readonly #barrier: ReadBarrier;
-  readonly #scheduler: ReadScheduler;
+  readonly #scheduler: CostScheduler;
 
   constructor(context: QueryServices) {
     this.#context = context;
     this.#barrier = new ReadBarrier(context);
-    this.#scheduler = new ReadScheduler(context);
+    this.#scheduler = new CostScheduler(context, readLimits);
   }
 
   listConditions(): ConditionReport[] {
-    return this.#scheduler.listConditions(this.#context.host.view().identity.id);
+    const backlog = this.#scheduler.findBacklog();
+    if (backlog === undefined) return [];
+    const { id } = this.#context.host.view().identity;
+    const cause = `${id} is delaying ${backlog.count} expensive reads, mainly ${backlog.source}`;
+    const remedy = 'Make that client read smaller pages or ranges, or fewer at once.';
+    return [{ code: 'overloaded', cause, remedy }];
   }
 
   async run<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
     options: ReadOptions,
-    caller?: QueryCaller,
+    caller?: RequestCaller,
   ): Promise<QueryReply<Name>> {
     const receivedAtMs = this.#context.host.now();
     const mustWait = options.minIndex > this.#context.applyLoop.state.appliedIndex;
@@ -126,7 +136,7 @@ export class QueryExecutor {
     if (!this.#scheduler.tryStart(rows)) {
       const waitedMs = this.#context.host.now() - receivedAtMs;
       const waitMaxMs = Math.min(turnWaitMaxMs, (options.waitMaxMs ?? turnWaitMaxMs) - waitedMs);
-      const read = { query: name, caller: this.#describeCaller(caller), rows, waitMaxMs };
+      const read = { kind: name, caller: describeCaller(this.#context, caller), rows, waitMaxMs };
       if (!(await this.#scheduler.wait(read)))
         return { answer: undefined, refused: noTurnRejection };
     }
@@ -135,11 +145,6 @@ export class QueryExecutor {
     } finally {
       this.#scheduler.finish(rows);
     }
-  }
-
-  #describeCaller(caller: QueryCaller | undefined): string {
-    if (caller?.principal === undefined) return caller?.address ?? 'this server';
-    return describePrincipal(this.#context.applyLoop.state.states, caller.principal);
   }
 
   async #serve<Name extends QueryName>(

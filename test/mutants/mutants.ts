@@ -1,4 +1,5 @@
 import { accessMutants } from './access-mutants.ts';
+import { admissionMutants } from './admission-mutants.ts';
 import { agentAccessMutants } from './agent-access-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
 import { authMutants } from './auth-mutants.ts';
@@ -74,6 +75,7 @@ export const mutants: readonly Mutant[] = [
   ...quotaMutants,
   ...limitMutants,
   ...bufferMutants,
+  ...admissionMutants,
   ...customMutants,
   ...effectMutants,
   ...authMutants,

@@ -8,7 +8,7 @@ const mutant = (name: string, file: string, from: string, to: string): Mutant =>
   withFocus('gateway')(`validation: ${name}`, inFile(file, from, to));
 
 export const validationMutants: readonly Mutant[] = [
-  mutant('the failure branch is skipped', transaction, "'failure', failure,", "'failure', [],"),
+  mutant('the failure branch is skipped', transaction, "['success', 'failure']", "['success']"),
   mutant('a batch may be an object', transaction, '!jsonScan.isArray', 'false'),
   mutant('a batch may hold scalars', transaction, 'jsonScan.firstNonObject !== undefined', 'false'),
   mutant('the count is trusted', transaction, 'jsonScan.elementCount === count', 'true'),

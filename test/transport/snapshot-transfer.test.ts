@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { status } from '@grpc/grpc-js';
 import test, { type ExecutionContext } from 'ava';
+import { systemTimers } from '../../src/common/platform/system-timers.ts';
 import type { ClusterId, LogIndex, NodeId, Position } from '../../src/consensus/state/types.ts';
 import { journalSlot } from '../../src/machines/journal/machine.ts';
 import { type KeysState, keysSlot } from '../../src/machines/kv/state.ts';
@@ -13,7 +14,6 @@ import {
   type ReplicatedState,
 } from '../../src/machines/runtime/replicated-state.ts';
 import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
-import { systemTimers } from '../../src/server/lifecycle/environment.ts';
 import { SnapshotFetcher } from '../../src/server/snapshot/snapshot-fetcher.ts';
 import { SnapshotSource } from '../../src/server/snapshot/snapshot-source.ts';
 import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';

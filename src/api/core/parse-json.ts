@@ -1,4 +1,7 @@
+import { isUtf8 } from 'node:buffer';
+import { jsonStepBytes, parseJsonInSteps } from '../../common/codec/parse-json-steps.ts';
 import { endOfString, isSpace } from '../../common/codec/split-json-array.ts';
+import type { Steps } from '../../common/steps.ts';
 import { jsonDepthMax } from '../../machines/runtime/input-rules.ts';
 import { RequestProblem } from './problem.ts';
 
@@ -33,6 +36,24 @@ export function parseJsonBody(body: Uint8Array): ParsedBody {
   }
   const value = parse(text);
   return { bytes: wasRepaired ? removeBytes(body, trailingCommas) : body, value, wasRepaired };
+}
+
+/** Like `parseJsonBody`, for a body that can be large. */
+export function* parseJsonBodyInSteps(body: Uint8Array): Steps<ParsedBody> {
+  if (body.length <= jsonStepBytes) return parseJsonBody(body);
+  const { isTooDeep, trailingCommas } = scanStructure(body);
+  const wasRepaired = trailingCommas.length > 0;
+  const bytes = wasRepaired ? removeBytes(body, trailingCommas) : body;
+  yield;
+  try {
+    if (!isTooDeep && isUtf8(bytes))
+      return { bytes, value: yield* parseJsonInSteps(bytes), wasRepaired };
+  } catch (error) {
+    if (!(error instanceof SyntaxError)) throw error;
+  }
+  yield;
+  // This throws the error with its position.
+  return parseJsonBody(body);
 }
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });

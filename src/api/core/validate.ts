@@ -1,5 +1,6 @@
 import type { z } from 'zod';
 import { type MessageOptions, validateValue } from '../../common/errors/validation-message.ts';
+import type { Steps } from '../../common/steps.ts';
 import { RequestProblem, type RequestProblemCode } from './problem.ts';
 
 /** The error code, hint and field naming used to report a validation failure. */
@@ -24,4 +25,19 @@ export function validateInput<Schema extends z.ZodType>(
   const validation = validateValue(schema, value, format);
   if (validation.type === 'valid') return validation.value;
   throw new RequestProblem(format.code, validation.problem, format.hint);
+}
+
+/** Like `validateInput` for each element of the body's array `field`, one per step. */
+export function* validateElements<Schema extends z.ZodType>(
+  schema: Schema,
+  values: readonly unknown[],
+  field: string,
+): Steps<z.output<Schema>[]> {
+  const elements: z.output<Schema>[] = [];
+  for (const [index, value] of values.entries()) {
+    const describePath = (path: string): string => `"${field}.${index}${path && '.'}${path}"`;
+    yield;
+    elements.push(validateInput(schema, value, { ...bodyErrorFormat, describePath }));
+  }
+  return elements;
 }

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { type ByteString, encodeUtf8, toByteString } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
+import type { Steps } from '../../common/steps.ts';
 import { resultMaxBytes } from '../../machines/jobs/job.ts';
 import type { KeyBounds } from '../../machines/kv/reserved.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
@@ -20,10 +21,10 @@ import type { ComparisonBody, OperationBody, TransactionBody } from './schema.ts
 type BranchName = 'then' | 'else';
 
 /** Converts a validated request body to a transaction. Embedded user JSON keeps its exact bytes. */
-export function parseTransaction(body: TransactionBody, bytes: Uint8Array): Transaction {
+export function* parseTransaction(body: TransactionBody, bytes: Uint8Array): Steps<Transaction> {
   const compare = body.compare.map(parseCondition);
-  const success = parseBranch(body, 'then', bytes);
-  const failure = parseBranch(body, 'else', bytes);
+  const success = yield* parseBranch(body, 'then', bytes);
+  const failure = yield* parseBranch(body, 'else', bytes);
   if (compare.length + success.length + failure.length > operationsMax) {
     const detail = `the transaction has more than ${operationsMax} comparisons and operations`;
     throw new RequestProblem('wrongShape', detail, 'Split it into smaller transactions.');
@@ -42,16 +43,24 @@ const hasRawJson = (body: OperationBody): body is RawJsonOperation =>
   body.op === 'complete_job' ||
   body.op === 'call';
 
-function parseBranch(body: TransactionBody, branch: BranchName, bytes: Uint8Array): Operation[] {
-  const operations = body[branch];
-  const rawOperations = operations.some(hasRawJson)
-    ? splitJsonArray(getRawMember(bytes, branch))
-    : [];
-  return operations.map((operation, index) =>
-    hasRawJson(operation)
-      ? parseRawOperation(operation, rawOperations[index] ?? bytes, `${branch}.${index}`)
-      : parseOperation(operation),
-  );
+function* parseBranch(
+  body: TransactionBody,
+  branch: BranchName,
+  bytes: Uint8Array,
+): Steps<Operation[]> {
+  const rawBranch = body[branch].some(hasRawJson) ? getRawMember(bytes, branch) : undefined;
+  if (rawBranch !== undefined) yield;
+  const rawOperations = rawBranch === undefined ? [] : splitJsonArray(rawBranch);
+  const operations: Operation[] = [];
+  for (const [index, operation] of body[branch].entries()) {
+    yield;
+    operations.push(
+      hasRawJson(operation)
+        ? parseRawOperation(operation, rawOperations[index] ?? bytes, `${branch}.${index}`)
+        : parseOperation(operation),
+    );
+  }
+  return operations;
 }
 
 function parseRawOperation(body: RawJsonOperation, text: Uint8Array, path: string): Operation {

@@ -1,9 +1,11 @@
 import { z } from 'zod';
+import type { Steps } from '../../common/steps.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { operationsMax } from '../../machines/runtime/transaction.ts';
 import { hasLoneSurrogate } from '../core/fields.ts';
+import { validateElements, validateInput } from '../core/validate.ts';
 import { machineName } from '../custom/call-fields.ts';
 import { anyJsonSchema, existingJobIdSchema, jobTokenSchema } from '../jobs/job-fields.ts';
 import { newJobsSchema } from '../jobs/new-jobs.ts';
@@ -186,5 +188,17 @@ export const transactionSchema = z.strictObject({
   else: z.array(operationSchema).max(operationsMax, tooMany).default([]),
 });
 export type TransactionBody = z.infer<typeof transactionSchema>;
+
+const uncheckedBranch = z.array(z.unknown()).max(operationsMax, tooMany).default([]);
+// biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
+const outlineSchema = transactionSchema.extend({ then: uncheckedBranch, else: uncheckedBranch });
+
+/** Validates like `transactionSchema`, one operation per step. */
+export function* validateTransactionBody(value: unknown): Steps<TransactionBody> {
+  const outline = validateInput(outlineSchema, value);
+  const then = yield* validateElements(operationSchema, outline.then, 'then');
+  return { ...outline, then, else: yield* validateElements(operationSchema, outline.else, 'else') };
+}
+
 export type ComparisonBody = z.infer<typeof comparisonSchema>;
 export type OperationBody = z.infer<typeof operationSchema>;

@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { systemTimers } from '../../common/platform/system-timers.ts';
 import type { LogIndex, Position, Term } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
@@ -19,7 +20,6 @@ import {
   UnreadableEntry,
   upgradeIfLegacy,
 } from '../../machines/runtime/replicated-state.ts';
-import { systemTimers } from '../../server/lifecycle/environment.ts';
 import { type LoadedState, loadState } from '../../server/snapshot/load-state.ts';
 import { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { isPendingInstall } from '../../storage/directory/install-state.ts';

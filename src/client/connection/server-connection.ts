@@ -208,8 +208,12 @@ export class ServerConnection {
   }
 
   /** Opens the session's acknowledgement stream and advertises the gateway, if there is one. */
-  openAcks(sessionId: number, gateway?: Door): ClientReadableStream<AckReply> {
-    const request = { ...this.#getCluster(), sessionId, door: gateway ?? null };
+  openAcks(
+    sessionId: number,
+    gateway?: Door,
+    isBulkSession = false,
+  ): ClientReadableStream<AckReply> {
+    const request = { ...this.#getCluster(), sessionId, door: gateway ?? null, isBulkSession };
     const metadata = this.#createMetadata();
     return (
       this.#pool.openLocal('AckEntries', metadata, request) ??

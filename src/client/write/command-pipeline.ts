@@ -3,18 +3,14 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { Backoff, failoverBackoff } from '../../common/platform/backoff.ts';
 import { mebibyte } from '../../common/types.ts';
-import {
-  encodeRequest,
-  encodeTransact,
-  type TransactRequest,
-} from '../../machines/runtime/command.ts';
+import { encodeTransact } from '../../machines/runtime/command.ts';
 import { decodeResult } from '../../machines/runtime/result.ts';
 import type { Ack__Output as Ack } from '../../transport/generated/gossipraft/Ack.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { PutEntriesReply__Output as PutReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
-import { type ForwardedToken, readAccessStatus, writeTokens } from '../../transport/wire/access.ts';
+import { readAccessStatus, writeTokens } from '../../transport/wire/access.ts';
 import { isChunked, writeCommands } from '../../transport/wire/commands.ts';
 import { Attachments } from '../connection/attachments.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
@@ -30,7 +26,7 @@ import { LeaderStreams } from './leader-streams.ts';
 import {
   type CommandResponse,
   commandTimeoutError,
-  getSpareBytes,
+  type EncodedWrite,
   type PendingCommand,
   rejectionError,
   unknownOutcomeError,
@@ -39,19 +35,33 @@ import { StallDetector } from './stall-detector.ts';
 
 const messageMaxBytes = mebibyte;
 const attemptTimeoutMs = 1000;
+/** A write that gets its turn needs this much of its deadline to commit, or else a quarter. */
+const commitReserveMs = 500;
+
+export type PipelineOptions = {
+  readonly directory: ServerDirectory;
+  readonly finder: LeaderFinder;
+  /** Time without progress on pending commands before the leader is looked up again. */
+  readonly stallMs: number;
+};
+
+/** Sends a write that the leader found too expensive to accept at once. */
+export type Divert = (write: EncodedWrite) => Promise<CommandResponse>;
 
 /**
  * Sends commands to the leader over one session and one stream, batching those that arrive while a
  * message is in flight. After a leader change, unacknowledged commands are resent with their
  * original sequence numbers, which the state machine uses to apply each only once.
+ *
+ * Without `divert`, the pipeline is for expensive writes: each travels alone, and waits on the
+ * leader for its turn. See `WriteLanes`.
  */
 export class CommandPipeline {
   /** Claim requests that travel with the next message. */
   readonly attachments = new Attachments();
   readonly #directory: ServerDirectory;
   readonly #leaderFinder: LeaderFinder;
-  /** Backpressure limit: commands beyond this many pending bytes are rejected. */
-  readonly #pendingMaxBytes: number;
+  readonly #divert: Divert | undefined;
   readonly #stallDetector: StallDetector;
   #gateway: Door | undefined;
   #sessionId: number | undefined;
@@ -77,16 +87,10 @@ export class CommandPipeline {
   #isFlushScheduled = false;
   readonly #groupCommit = new GroupCommit(() => this.#flush());
 
-  constructor(options: {
-    readonly directory: ServerDirectory;
-    readonly finder: LeaderFinder;
-    readonly pendingMaxBytes: number;
-    /** Time without progress on pending commands before the leader is looked up again. */
-    readonly stallMs: number;
-  }) {
+  constructor(options: PipelineOptions, divert?: Divert) {
     this.#directory = options.directory;
     this.#leaderFinder = options.finder;
-    this.#pendingMaxBytes = options.pendingMaxBytes;
+    this.#divert = divert;
     this.#stallDetector = new StallDetector(options, successor => this.#reconnect(successor));
   }
 
@@ -115,26 +119,20 @@ export class CommandPipeline {
   }
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
-  submit(
-    transaction: TransactRequest,
-    timeoutMs: number,
-    token?: ForwardedToken,
-  ): Promise<CommandResponse> {
+  submit({ request, token, kind, endsAtMs, onBulk }: EncodedWrite): Promise<CommandResponse> {
     if (this.#closeController.signal.aborted) return Promise.reject(closedError());
-    const request = encodeRequest(transaction);
-    const excessBytes = this.#pendingBytes + request.length - this.#pendingMaxBytes;
-    if (excessBytes > 0 && excessBytes > getSpareBytes(transaction)) {
-      const message = 'too many uncommitted writes are pending in this client or gateway';
-      return Promise.reject(new ClusterError('overloaded', message));
-    }
+    const timeoutMs = Math.ceil(endsAtMs - performance.now());
     this.#pendingBytes += request.length;
     return new Promise((resolve, reject) => {
       const command: PendingCommand = {
         request,
         token,
+        kind,
+        endsAtMs,
+        onBulk,
         resolve,
         reject,
-        timer: setTimeout(() => this.#failOnTimeout(command), timeoutMs),
+        timer: setTimeout(() => this.#failOnTimeout(command), Math.max(0, timeoutMs)),
         sequence: undefined,
         mayHaveEffect: false,
         attempt: undefined,
@@ -175,8 +173,17 @@ export class CommandPipeline {
       return;
     }
     if (this.#streams.isWriting || this.#isPaused || this.#queue.length === 0) return;
-    if (!this.#groupCommit.isDue(this.#queue.length, this.#inFlight)) return;
-    const batch = this.#takeBatch();
+    if (!this.#isBulk && !this.#groupCommit.isDue(this.#queue.length, this.#inFlight)) return;
+    this.#send(this.#streams, this.#takeBatch());
+    if (this.#isBulk && this.#queue.length > 0) this.#scheduleFlush();
+  }
+
+  get #isBulk(): boolean {
+    return this.#divert === undefined;
+  }
+
+  #send(streams: LeaderStreams, batch: readonly PendingCommand[]): void {
+    const turnWaitMs = this.#getTurnWaitMs(batch);
     this.#groupCommit.markSent();
     this.#requestCount += 1;
     this.#commandCount += batch.length;
@@ -190,19 +197,29 @@ export class CommandPipeline {
     const request = {
       requestId,
       refusalsOnly: true,
+      ...(turnWaitMs !== undefined && { turnWaitMs }),
       ...this.#directory.cluster,
       ...writeTokens(batch),
       work: this.attachments.take(isChunked(commands)),
     };
-    this.#streams.write(writeCommands(request, commands));
+    streams.write(writeCommands(request, commands));
     this.#expectAck();
+  }
+
+  /** A write that may have committed cannot change its session, so it waits as long as it must. */
+  #getTurnWaitMs(batch: readonly PendingCommand[]): number | undefined {
+    if (batch.some(({ mayHaveEffect }) => mayHaveEffect)) return undefined;
+    if (!this.#isBulk) return 0;
+    const remainingMs = (batch[0]?.endsAtMs ?? 0) - performance.now();
+    return Math.max(1, Math.floor(remainingMs - Math.min(commitReserveMs, remainingMs / 4)));
   }
 
   #takeBatch(): PendingCommand[] {
     // Send retried commands in a batch of their own. Otherwise new commands that keep getting the
     // batch rejected would starve the retries.
     const firstUnsentIndex = this.#queue.findIndex(({ sequence }) => sequence === undefined);
-    const countMax = firstUnsentIndex > 0 ? firstUnsentIndex : this.#queue.length;
+    const readyCount = firstUnsentIndex > 0 ? firstUnsentIndex : this.#queue.length;
+    const countMax = this.#isBulk ? 1 : readyCount;
     const count = countRequestsThatFit(this.#queue, { bytesMax: messageMaxBytes, countMax });
     const batch = this.#queue.splice(0, count);
     for (const command of batch) {
@@ -244,7 +261,8 @@ export class CommandPipeline {
     this.#requeue(commands);
     const isRetryable =
       refused?.reason === 'REFUSAL_OVERLOADED' || refused?.reason === 'REFUSAL_TRANSFERRING';
-    if (isRetryable) this.#pause();
+    const hadNoTurn = refused?.reason === 'REFUSAL_OVERLOADED' && refused.transactions.length > 0;
+    if (isRetryable && !hadNoTurn) this.#pause();
     else if (isWrongServer(refused)) this.#reconnect(refused?.leader);
     else this.#reject(commands, refused);
   }
@@ -256,6 +274,10 @@ export class CommandPipeline {
       if (rejectedIndexes.length > 0 && !rejectedIndexes.includes(command.attempt?.index ?? 0))
         continue;
       this.#remove(command);
+      if (this.#divert && refused?.reason === 'REFUSAL_OVERLOADED' && !command.mayHaveEffect) {
+        command.resolve(this.#divert(command));
+        continue;
+      }
       const error = rejectionError(refused, command.attempt?.index ?? 0);
       command.reject(command.mayHaveEffect ? unknownOutcomeError(error.message) : error);
     }
@@ -398,6 +420,7 @@ export class CommandPipeline {
     const streams = await LeaderStreams.open(connection, {
       session: this.#sessionId ?? 0,
       gateway,
+      isBulk: this.#isBulk,
       timeoutMs: attemptTimeoutMs,
       closed: this.#closeController.signal,
     });

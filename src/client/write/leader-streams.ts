@@ -22,6 +22,7 @@ type OpenStreamsOptions = {
   readonly session: number;
   /** The gateway address to advertise to the leader. */
   readonly gateway: Door | undefined;
+  readonly isBulk: boolean;
   readonly timeoutMs: number;
   /** Aborts when the client is closed. */
   readonly closed: AbortSignal;
@@ -56,9 +57,9 @@ export class LeaderStreams {
    */
   static async open(
     connection: ServerConnection,
-    { session, gateway, timeoutMs, closed }: OpenStreamsOptions,
+    { session, gateway, isBulk, timeoutMs, closed }: OpenStreamsOptions,
   ): Promise<LeaderStreams | Refused> {
-    const ackStream = connection.openAcks(session, gateway);
+    const ackStream = connection.openAcks(session, gateway, isBulk);
     const refusal = await awaitFirstReply(ackStream, timeoutMs, closed);
     if (refusal !== undefined) return refusal;
     if (closed.aborted) {

@@ -1,7 +1,4 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { mebibyte } from '../../common/types.ts';
-import type { TransactRequest } from '../../machines/runtime/command.ts';
-import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
 import type { Result } from '../../machines/runtime/result.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { type ForwardedToken, isDenial } from '../../transport/wire/access.ts';
@@ -20,11 +17,20 @@ export type CommandResponse = {
   readonly leader: string;
 };
 
-export type PendingCommand = {
+export type EncodedWrite = {
   /** The encoded transaction. The pipeline adds the session when it sends it. */
   readonly request: Uint8Array;
   readonly token: ForwardedToken;
-  readonly resolve: (response: CommandResponse) => void;
+  /** The name of its first operation. */
+  readonly kind: string;
+  /** The deadline, as a `performance.now()` time. */
+  readonly endsAtMs: number;
+  /** Called if the write starts to wait behind other expensive writes. */
+  readonly onBulk: (() => void) | undefined;
+};
+
+export type PendingCommand = EncodedWrite & {
+  readonly resolve: (response: CommandResponse | Promise<CommandResponse>) => void;
   readonly reject: (error: ClusterError) => void;
   readonly timer: NodeJS.Timeout;
   /** Sequence number within the session, assigned on the first send. */
@@ -77,7 +83,3 @@ export function commandTimeoutError(
   }
   return refusal === undefined ? finder.noLeaderError : refusalError(refusal);
 }
-
-/** Returns the bytes by which a request may exceed the limit on pending writes. */
-export const getSpareBytes = ({ transaction }: TransactRequest): number =>
-  isRemedyTransaction(transaction) ? mebibyte : 0;

@@ -1,3 +1,4 @@
+import type { Steps } from '../steps.ts';
 import { ByteReader, MalformedBytes } from './byte-reader.ts';
 import { ByteWriter, EncodeError } from './byte-writer.ts';
 import type { Layout } from './layout.ts';
@@ -16,6 +17,8 @@ export type Codec<Value> = {
   write(writer: ByteWriter, value: Value): void;
   /** Throws MalformedBytes. */
   read(reader: ByteReader): Value;
+  /** Like `read`, but yields after each `pausable` part. Absent if the value has none. */
+  readonly readInSteps?: ((reader: ByteReader) => Steps<Value>) | undefined;
 };
 
 /** The type of the values that a codec encodes. */
@@ -44,6 +47,22 @@ export function decode<Value>(codec: Codec<Value>, bytes: Uint8Array): Value {
   const value = codec.read(reader);
   reader.end();
   return value;
+}
+
+/** A smaller input is decoded in a few milliseconds, and faster without steps. */
+const singleStepMaxBytes = 128 * 1024;
+
+/** Like `decode`, for input that can be large. */
+export function* decodeInSteps<Value>(codec: Codec<Value>, bytes: Uint8Array): Steps<Value> {
+  if (bytes.length <= singleStepMaxBytes) return decode(codec, bytes);
+  const reader = new ByteReader(bytes);
+  const value = yield* readPart(codec, reader);
+  reader.end();
+  return value;
+}
+
+export function* readPart<Value>(codec: Codec<Value>, reader: ByteReader): Steps<Value> {
+  return codec.readInSteps === undefined ? codec.read(reader) : yield* codec.readInSteps(reader);
 }
 
 /** Throws an EncodeError unless the value to encode is valid. */

@@ -1,8 +1,10 @@
+import type { Steps } from '../steps.ts';
 import { type ByteReader, MalformedBytes } from './byte-reader.ts';
 import type { ByteString } from './byte-string.ts';
 import {
   type Codec,
   type FieldCodecs,
+  readPart,
   requireEncodable,
   requireWellFormed,
   type ValuesOf,
@@ -154,6 +156,23 @@ export const optional = <Value>(codec: Codec<Value>): Codec<Value | undefined> =
   read: reader => (flag.read(reader) ? codec.read(reader) : undefined),
 });
 
+/** Marks a part of a large value, after which `decodeInSteps` yields. */
+export const pausable = <Value>(codec: Codec<Value>): Codec<Value> => ({
+  ...codec,
+  *readInSteps(reader) {
+    const value = codec.read(reader);
+    yield;
+    return value;
+  },
+});
+
+function readLength(reader: ByteReader, max: number): number {
+  const length = reader.count();
+  // Each element takes at least one byte, so a forged length cannot force a large allocation.
+  if (length <= max && length <= reader.remainingBytes) return length;
+  throw new MalformedBytes(`list length ${length} exceeds the limit or the remaining input`);
+}
+
 /** Codec for a length-prefixed array of at most `max` elements. */
 export const list = <Value>(
   codec: Codec<Value>,
@@ -166,15 +185,19 @@ export const list = <Value>(
     for (const value of values) codec.write(writer, value);
   },
   read: reader => {
-    const length = reader.count();
-    // Each element takes at least one byte, so a forged length cannot force a large allocation.
-    if (length > max || length > reader.remainingBytes) {
-      throw new MalformedBytes(`list length ${length} exceeds the limit or the remaining input`);
-    }
+    const length = readLength(reader, max);
     const values = new Array<Value>(length);
     for (let index = 0; index < length; index += 1) values[index] = codec.read(reader);
     return values;
   },
+  readInSteps:
+    codec.readInSteps &&
+    function* (reader) {
+      const values: Value[] = [];
+      for (let count = readLength(reader, max); count > 0; count -= 1)
+        values.push(yield* readPart(codec, reader));
+      return values;
+    },
 });
 
 /**
@@ -197,7 +220,15 @@ export function fields<Fields extends FieldCodecs>(codecs: Fields): Codec<Values
     read: reader => ({ ${readExpressions.join(' ')} }),
   };`;
   const { write, read } = new Function(...parameters, source)(...Object.values(codecs));
-  return { layout: { type: 'object', fields: codecs }, write, read };
+  function* readInSteps(reader: ByteReader): Steps<ValuesOf<Fields>> {
+    const value: Record<string, unknown> = {};
+    for (const [name, codec] of Object.entries(codecs))
+      value[name] = yield* readPart(codec, reader);
+    return value as ValuesOf<Fields>;
+  }
+  const hasSteps = Object.values(codecs).some(codec => codec.readInSteps !== undefined);
+  const layout = { type: 'object', fields: codecs } as const;
+  return { layout, write, read, readInSteps: hasSteps ? readInSteps : undefined };
 }
 
 /** Adds a validity check to a codec, for both encoding and decoding. */
@@ -216,6 +247,13 @@ export const refined = <Value>(
     requireWellFormed(isValid(value), violation);
     return value;
   },
+  readInSteps:
+    codec.readInSteps &&
+    function* (reader) {
+      const value = yield* readPart(codec, reader);
+      requireWellFormed(isValid(value), violation);
+      return value;
+    },
 });
 
 /** A variant of a tagged union. Its numeric `code` is written to disk and must never change. */
@@ -240,7 +278,19 @@ export function oneOf<Value extends object>(
     if (variantsByCode.has(code)) throw new Error(`two ${tag} variants share the code ${code}`);
     variantsByCode.set(code, { name, shape: codec });
   }
+  const readVariant = (reader: ByteReader) => {
+    const code = reader.count();
+    const variant = variantsByCode.get(code);
+    if (variant === undefined) throw new UnknownVariant(`unknown ${tag} code ${code}`);
+    return variant;
+  };
+  function* readInSteps(reader: ByteReader): Steps<Value> {
+    const { name, shape } = readVariant(reader);
+    return Object.assign((yield* readPart(shape, reader)) as Value, { [tag]: name });
+  }
+  const hasSteps = Object.values(variants).some(({ shape }) => shape.readInSteps !== undefined);
   return {
+    readInSteps: hasSteps ? readInSteps : undefined,
     layout: { type: 'union', tag, variants: variantsByName },
     write: (writer, value) => {
       const variant = variantsByName.get(String(value[tag]));
@@ -249,9 +299,7 @@ export function oneOf<Value extends object>(
       variant.shape.write(writer, value);
     },
     read: reader => {
-      const code = reader.count();
-      const variant = variantsByCode.get(code);
-      if (variant === undefined) throw new UnknownVariant(`unknown ${tag} code ${code}`);
+      const variant = readVariant(reader);
       const value = variant.shape.read(reader) as Record<string, unknown>;
       value[tag] = variant.name;
       return value as Value;

@@ -72,7 +72,7 @@ export function* findArrayChunks(
 }
 
 /** Finds the array's first comma from `minEnd` on, or its closing bracket. `start` begins an element. */
-function findChunkEnd(bytes: Buffer, start: number, minEnd: number) {
+export function findChunkEnd(bytes: Buffer, start: number, minEnd: number) {
   let [end, depth, elementCount] = [start, 0, 1];
   for (; end < bytes.length; end += 1) {
     const byte = bytes[end] ?? 0;

@@ -54,6 +54,7 @@ export const limitConditions = {
       'overloaded',
       'Its commands waiting on the leader',
       'Waiting expensive reads per server',
+      'Waiting expensive writes on the leader',
       'Waiting password checks per server',
     ],
   },

@@ -46,7 +46,10 @@ export class LeaderLink {
     token: ForwardedToken,
   ): Promise<{ readonly result: ResultOf<Op['op']>; readonly index: number }> {
     const request = { transaction: singleOperation(operation), idempotency: undefined };
-    const response = await this.#select(token).pipeline.submit(request, requestTimeoutMs, token);
+    const response = await this.#select(token).writes.submit(request, {
+      timeoutMs: requestTimeoutMs,
+      token,
+    });
     const { result, index } = toTransactResponse(response);
     if (result.type === 'aborted') throw fromAbortReason(result.reason);
     return { result: result.answers[0] as ResultOf<Op['op']>, index };

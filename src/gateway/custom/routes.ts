@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { parseJsonBody } from '../../api/core/parse-json.ts';
+import { parseJsonBodyInSteps } from '../../api/core/parse-json.ts';
 import { machineName, toInputText, toResultField } from '../../api/custom/call-fields.ts';
 import {
   minVersionParam,
@@ -12,6 +12,7 @@ import { customLimits } from '../../machines/custom/limits.ts';
 import { checkCsrf, requireJson } from '../http/guards/origin-check.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type BodyReader, formatCurlFlags } from '../http/request/bodies.ts';
+import { computeOnBody } from '../http/request/compute.ts';
 import { readBody } from '../http/request/read-body.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
@@ -26,7 +27,7 @@ const inputBody: BodyReader<string | undefined> = {
     const body = await readBody(ctx, { maxBytes, hint: 'Split the data into several calls.' });
     if (body.length === 0) return { value: undefined, bytes: body };
     requireJson(ctx, formatCurlFlags('{"by":1}'));
-    const { bytes } = parseJsonBody(body);
+    const { bytes } = await computeOnBody(ctx, body, parseJsonBodyInSteps(body));
     return { value: toInputText(bytes, 'the body'), bytes };
   },
 };

@@ -9,6 +9,8 @@ export type WritePermit = {
   addBody(bytes: number): Error | undefined;
   /** Releases the slot early, for example before a long poll. */
   release(): void;
+  /** Gives up the slot of a write that waits behind expensive ones. Its body still counts. */
+  readonly markBulk?: () => void;
 };
 
 /** State that the gateway tracks for each request. */

@@ -1,6 +1,7 @@
 import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
 import { sendWithOptionalNotes } from '../../api/jobs/job-notes.ts';
 import { requireApplied } from '../../api/transaction-result.ts';
+import { type InternalTransactOptions, onBulkKey } from '../../client/cluster-client.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
@@ -40,9 +41,12 @@ export async function sendTransaction(
 ): Promise<TransactResponse> {
   const refusal = isRemedyTransaction(transaction) ? undefined : takePendingRefusal(ctx.req);
   if (refusal !== undefined) throw refusal;
-  const response = await sendWithOptionalNotes(transaction, sent =>
-    client.transact(sent, { timeoutMs: deadlineMs, idempotency }),
-  );
+  const options: InternalTransactOptions = {
+    timeoutMs: deadlineMs,
+    idempotency,
+    [onBulkKey]: ctx.state.permit?.markBulk,
+  };
+  const response = await sendWithOptionalNotes(transaction, sent => client.transact(sent, options));
   setWriteHeaders(ctx, response);
   if (!response.isReplay) ctx.state.logIndex = response.index;
   return response;

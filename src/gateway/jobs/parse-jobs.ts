@@ -1,11 +1,13 @@
-import { parseJsonBody } from '../../api/core/parse-json.ts';
+import { type ParsedBody, parseJsonBodyInSteps } from '../../api/core/parse-json.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
 import type { JobToAdd } from '../../api/jobs/add-operation.ts';
 import { newJobsSchema, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import { splitJsonArray, trimJson } from '../../common/codec/split-json-array.ts';
+import type { Steps } from '../../common/steps.ts';
 import { getMediaType, requireJson } from '../http/guards/origin-check.ts';
 import { type BodyReader, formatCurlFlags, largeBodyLimit } from '../http/request/bodies.ts';
+import { computeOnBody } from '../http/request/compute.ts';
 import { readBody } from '../http/request/read-body.ts';
 
 /** Newline-delimited JSON. It needs no CSRF check because HTML forms cannot send this type. */
@@ -34,19 +36,18 @@ export const jobsBody: BodyReader<ParsedJobs> = {
     const isNdjson = getMediaType(ctx) === ndjsonType;
     if (!isNdjson) requireJson(ctx, formatCurlFlags(exampleBody));
     const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
-    const jsonValues = isNdjson ? parseNdjson(bytes) : parseJsonValues(bytes);
-    return { value: parseJobs(jsonValues), bytes };
+    return { value: await computeOnBody(ctx, bytes, parseJobs(bytes, isNdjson)), bytes };
   },
 };
 
-function parseJsonValues(body: Uint8Array): JsonValues {
-  const { value, bytes } = parseJsonBody(body);
+function* parseJsonValues(body: Uint8Array): Steps<JsonValues> {
+  const { value, bytes } = yield* parseJsonBodyInSteps(body);
   return Array.isArray(value)
     ? { values: value, texts: splitJsonArray(bytes), isSingle: false }
     : { values: [value], texts: [bytes], isSingle: true };
 }
 
-function parseNdjson(body: Uint8Array): JsonValues {
+function* parseNdjson(body: Uint8Array): Steps<JsonValues> {
   const values: unknown[] = [];
   const rawValues: Uint8Array[] = [];
   let lineNumber = 0;
@@ -57,23 +58,26 @@ function parseNdjson(body: Uint8Array): JsonValues {
     lineNumber += 1;
     // Blank lines are allowed.
     if (line.length === 0) continue;
-    const { value, bytes } = parseLine(line, lineNumber);
+    yield;
+    const { value, bytes } = yield* parseLine(line, lineNumber);
     values.push(value);
     rawValues.push(bytes);
   }
   return { values, texts: rawValues, isSingle: false };
 }
 
-function parseLine(line: Uint8Array, lineNumber: number) {
+function* parseLine(line: Uint8Array, lineNumber: number): Steps<ParsedBody> {
   try {
-    return parseJsonBody(line);
+    return yield* parseJsonBodyInSteps(line);
   } catch (error) {
     if (!(error instanceof RequestProblem)) throw error;
     throw new RequestProblem(error.code, `line ${lineNumber}: ${error.message}`, error.hint);
   }
 }
 
-function parseJobs({ values, texts, isSingle }: JsonValues): ParsedJobs {
+function* parseJobs(body: Uint8Array, isNdjson: boolean): Steps<ParsedJobs> {
+  const { values, texts, isSingle } = yield* isNdjson ? parseNdjson(body) : parseJsonValues(body);
+  yield;
   const createPayloadReader = (index: number) => (limit: JsonSizeLimit) =>
     extractRawMember(texts[index] ?? emptyBytes, 'payload', limit);
   return { jobs: parseNewJobs(values, createPayloadReader, { isSingle }), isSingle };

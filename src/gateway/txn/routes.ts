@@ -1,7 +1,9 @@
 import { parseTransaction } from '../../api/txn/parse.ts';
 import { toTransactionBody } from '../../api/txn/response.ts';
-import { transactionSchema } from '../../api/txn/schema.ts';
+import { transactionSchema, validateTransactionBody } from '../../api/txn/schema.ts';
 import { jsonBody } from '../http/request/bodies.ts';
+import { computeOnBody } from '../http/request/compute.ts';
+import { requireTimeLeftMs } from '../http/request-state.ts';
 import { type Route, route } from '../http/route.ts';
 import { sendTransaction } from '../http/transact.ts';
 
@@ -14,13 +16,17 @@ export const transactionRoutes: readonly Route[] = [
     method: 'post',
     path: '/v1/txn',
     permission: 'perOperation',
-    body: jsonBody(transactionSchema, exampleBody, { isLarge: true }),
+    body: jsonBody(transactionSchema, exampleBody, {
+      isLarge: true,
+      validateInSteps: validateTransactionBody,
+    }),
     isWrite: true,
     retryHint:
       'Read the affected data before retrying. A transaction is safe to retry if it ' +
       'compares the mod_revision of a key that it writes.',
-    async handle(ctx, context, { body, bytes, ...options }) {
-      const transaction = parseTransaction(body, bytes);
+    async handle(ctx, context, { body, bytes, idempotency }) {
+      const transaction = await computeOnBody(ctx, bytes, parseTransaction(body, bytes));
+      const options = { deadlineMs: requireTimeLeftMs(ctx), idempotency };
       ctx.body = toTransactionBody(body, await sendTransaction(ctx, context, transaction, options));
     },
   }),

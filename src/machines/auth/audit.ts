@@ -3,7 +3,7 @@ import { text } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
 import { needsServer } from './permissions.ts';
@@ -46,6 +46,7 @@ export const recordAuditAction = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { author, action }) => {
     appendAuditRecord(draft, author, action);
     return {};

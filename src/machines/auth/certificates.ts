@@ -12,6 +12,7 @@ import {
   type CertificateRecord,
   certificateFields,
   certificateMemberCodec,
+  getAuthState,
   isSerialRevoked,
   listValues,
   updateAuth,
@@ -28,6 +29,7 @@ export const registerCertificate = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: (_, states) => getAuthState(states).certificates.size,
   apply: (draft, { serial, name, expiresAtMs, member }) => {
     if (isSerialRevoked(draft.states, serial)) return {};
     saveCertificate(draft, { serial, name, expiresAtMs, member, isRevoked: false });
@@ -46,6 +48,7 @@ export const revokeCertificate = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: (_, states) => getAuthState(states).certificates.size,
   apply: (draft, { serial, name, expiresAtMs }) => {
     saveCertificate(draft, { serial, name, expiresAtMs, member: undefined, isRevoked: true });
     return {};

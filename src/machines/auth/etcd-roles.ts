@@ -8,7 +8,7 @@ import { builtInRoles, formatGrant, type Grant, prefixMaxBytes } from './grant.t
 import { updateRights } from './invariants.ts';
 import { needsAdmin } from './permissions.ts';
 import { formatChanges, putRole, removeRole, requireCustomRole } from './roles.ts';
-import { authSlot, listValues, nameCodec } from './state.ts';
+import { authSlot, estimateRightsChange, listValues, nameCodec } from './state.ts';
 
 /*
  * The role changes of etcd's API that depend on the current state. Reading that state before
@@ -26,6 +26,7 @@ export const addRole = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name }) => {
     const exists = builtInRoles.has(name) || draft.get(authSlot).roles.has(name);
     draft.require(!exists, `roleExists role "${name}" already exists`);
@@ -53,6 +54,7 @@ export const setKeyAccess = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name, ...access }) => {
     const { grants } = requireCustomRole(draft, name);
     const otherGrants = grants.filter(
@@ -83,6 +85,7 @@ export const purgeRole = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name }) => {
     requireCustomRole(draft, name);
     const { users } = draft.get(authSlot);

@@ -1,7 +1,7 @@
 import { count, flag } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { operation, type TimerRule } from '../contract/machine.ts';
+import { operation, type TimerRule, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
 import { requireAtMost } from './invariants.ts';
@@ -26,6 +26,7 @@ export const createInvitation = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { name, proofHash, sealed, ttlMs }) => {
     const expiresAtMs = draft.at.wallMs + ttlMs;
     const invitation = { name, proofHash, sealed, expiresAtMs };
@@ -47,6 +48,7 @@ export const removeInvitation = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { name }) => {
     const { invitations } = draft.get(authSlot);
     updateAuth(draft, { invitations: invitations.without(name) });

@@ -1,7 +1,7 @@
 import { count, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { hourMs } from '../../common/units.ts';
-import { operation } from '../contract/machine.ts';
+import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
 import { needsServer } from './permissions.ts';
@@ -24,6 +24,7 @@ export const recordBackup = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, input) => {
     const { lastBackup } = draft.get(authSlot);
     const maxAgeMs = input.maxAgeMs ?? lastBackup?.maxAgeMs ?? defaultBackupMaxAgeMs;

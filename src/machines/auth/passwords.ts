@@ -6,7 +6,14 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
 import { requireAtMost, requireUser } from './invariants.ts';
 import { needsAdmin } from './permissions.ts';
-import { authLimits, authSlot, hashCodec, passwordFields, updateAuth } from './state.ts';
+import {
+  authLimits,
+  authSlot,
+  estimateRightsChange,
+  hashCodec,
+  passwordFields,
+  updateAuth,
+} from './state.ts';
 import { addToken, revokeToken } from './tokens.ts';
 import { addUser } from './users.ts';
 
@@ -29,6 +36,7 @@ export const setPassword = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { user, id, salt, hash, addsUser }) => {
     if (addsUser) addUser.apply(draft, { name: user, roles: [] });
     requireUser(draft, user);

@@ -17,6 +17,7 @@ import { needsAdmin } from './permissions.ts';
 import {
   authLimits,
   authSlot,
+  estimateRightsChange,
   grantsCodec,
   listValues,
   nameCodec,
@@ -36,6 +37,7 @@ export const putRole = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name, grants }) => {
     requireValidName(draft, name);
     requireNotBuiltIn(draft, name);
@@ -58,6 +60,7 @@ export const changeRole = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name, add, remove }) => {
     const grants = indexGrants(requireCustomRole(draft, name).grants);
     for (const grant of indexGrants(remove).keys()) {
@@ -81,6 +84,7 @@ export const removeRole = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name }) => {
     requireCustomRole(draft, name);
     const { users, roles } = draft.get(authSlot);

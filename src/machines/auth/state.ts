@@ -170,6 +170,12 @@ export const authSlot: Slot<AuthState, 'auth'> = {
 
 export const getAuthState = (states: States): AuthState => states[authSlot.name] as AuthState;
 
+/** The `cost` of a change of rights, which checks the users and their tokens. */
+export function estimateRightsChange(_: unknown, states: States): number {
+  const { users, tokens } = getAuthState(states);
+  return users.size + tokens.size;
+}
+
 export const updateAuth = (draft: Draft, changes: Partial<AuthState>): void =>
   draft.set(authSlot, { ...draft.get(authSlot), ...changes });
 

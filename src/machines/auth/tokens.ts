@@ -11,6 +11,7 @@ import { tokenIdCodec } from './principal.ts';
 import {
   authLimits,
   authSlot,
+  estimateRightsChange,
   hashCodec,
   isTokenValid,
   listValues,
@@ -39,6 +40,7 @@ export const createToken = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { id, hash, user, label, ttlMs }) => {
     requireUser(draft, user);
     const expiresAtMs = ttlMs === undefined ? undefined : draft.at.wallMs + ttlMs;
@@ -60,6 +62,7 @@ export const revokeToken = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { id }) => {
     const { tokens, passwords } = draft.get(authSlot);
     const token = tokens.get(id);
@@ -89,6 +92,7 @@ export const recordTokenUse = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: ({ uses }) => uses.length,
   apply: (draft, { uses }) => {
     const { wallMs } = draft.at;
     let { tokens, tokenUses } = draft.get(authSlot);
@@ -118,6 +122,7 @@ export const bootstrapAdminToken = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { id, hash }) => {
     const { isBootstrapped, tokens } = draft.get(authSlot);
     draft.require(!isBootstrapped, 'bootstrapped the first admin token was already installed');
@@ -142,6 +147,7 @@ export const recoverAdminToken = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { id, hash }) => {
     addAdminToken(draft, { id, hash, label: 'recovery' });
     return {};

@@ -11,6 +11,7 @@ import { formatChanges, requireCustomRole } from './roles.ts';
 import {
   authLimits,
   authSlot,
+  estimateRightsChange,
   listValues,
   nameCodec,
   roleNamesCodec,
@@ -27,6 +28,7 @@ export const addUser = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name, roles: requestedRoles }) => {
     const { users } = draft.get(authSlot);
     requireValidName(draft, name);
@@ -51,6 +53,7 @@ export const changeUser = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name, add, remove }) => {
     const user = requireUser(draft, name);
     for (const role of remove) {
@@ -78,6 +81,7 @@ export const removeUser = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRightsChange,
   apply: (draft, { name }) => {
     requireUser(draft, name);
     const { users, tokens, passwords } = draft.get(authSlot);

@@ -53,6 +53,7 @@ export const add = followedOperation({
   isAudited: false,
   whenFull: refused,
   resultBytes: ({ jobs }) => sumBytes(jobs, ({ id }) => resultWeights.jobOutcome + stringBytes(id)),
+  cost: ({ jobs }) => jobs.length,
   apply: (draft, { atMs, jobs, isFlow }) => {
     const outcomes = jobs.map(request => {
       const outcome = addJob(draft, request);

@@ -2,7 +2,7 @@ import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, enumeration, flag, integer, list } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import type { Draft } from '../contract/draft.ts';
+import { type Draft, getState, type States } from '../contract/draft.ts';
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
@@ -26,6 +26,7 @@ import { dropScheduler } from './schedulers.ts';
 import {
   bullmqSlot,
   changeState,
+  countEvents,
   createQueueRecord,
   getQueueRecord,
   valuesWithPrefix,
@@ -70,6 +71,7 @@ export const steerMany = followedOperation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: ({ ids }) => sumBytes(ids, stringBytes),
+  cost: estimateAction,
   apply: (draft, request) => {
     const { queue, action, limit } = request;
     if (action.type === 'cleaned') emit(draft, queue, 'cleaned', 'count', String(action.count));
@@ -99,6 +101,15 @@ function listStates(action: Action): readonly BullState[] {
       : ['waiting', 'prioritized'];
   if (action.type === 'cleaned') return [];
   return ['active', 'delayed', 'completed', 'waiting', 'prioritized', 'failed', 'waiting-children'];
+}
+
+/** An action with `untilMs` may scan a whole list before it finds a job that is old enough. */
+function estimateAction({ queue, action, limit }: Request, states: States): number {
+  const index = getState(states, jobsSlot).table.queue(queue);
+  const jobCount = listStates(action).reduce((sum, state) => sum + countJobs(index, state), 0);
+  if ('untilMs' in action) return jobCount;
+  const trimsEvents = action.type === 'obliterate' && jobCount < limit;
+  return Math.min(jobCount, limit) + (trimsEvents ? countEvents(states) : 0);
 }
 
 function selectJobs(draft: Draft, { queue, action, limit }: Request): JobRecord[] {

@@ -2,7 +2,8 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import type { Draft } from '../contract/draft.ts';
+import { type Draft, getState } from '../contract/draft.ts';
+import { unitCost } from '../contract/machine.ts';
 import { noResultBytes, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy, remedyWithReserve } from '../contract/when-full.ts';
@@ -134,6 +135,7 @@ export const fetch = followedOperation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { queue, atMs, request }) => ({ fetched: fetchJob(draft, queue, request, atMs) }),
   text: ({ queue, request }) => `BULLMQ FETCH ${quoteToken(queue)} ${quoteToken(request.worker)}`,
 });
@@ -166,6 +168,7 @@ export const extend = followedOperation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: ({ locks }) => locks.length,
   apply: (draft, { queue, locks, lockMs: leaseMs }) => ({
     lost: locks.flatMap(({ id, token }, index) => {
       const { nowMs } = draft.at;
@@ -191,6 +194,8 @@ export const recover = followedOperation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: ({ ids }) => sumBytes(ids, stringBytes),
+  cost: ({ queue }, states) =>
+    getState(states, jobsSlot).table.queue(queue)?.countOf('claimed') ?? 0,
   apply: (draft, { queue, stallsMax }) => {
     const { table } = draft.get(jobsSlot);
     const stalled: JobRecord[] = [];

@@ -5,6 +5,7 @@ import { count, enumeration, fields, flag, integer, text } from '../../common/co
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
+import { unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, remedy } from '../contract/when-full.ts';
@@ -49,6 +50,7 @@ export const update = followedOperation({
   isAudited: false,
   whenFull: { ...refused, quotaFactor: () => jobOutputQuotaFactor },
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { change, ...ref }) => {
     const job = getJob(draft, ref);
     if (job === undefined) return { code: codes.noJob, lineCount: 0 };
@@ -122,6 +124,7 @@ export const steer = followedOperation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { action, atMs, ...ref }) => {
     const job = getJob(draft, ref);
     if (job !== undefined) return { code: steerJob(draft, job, action, atMs) };

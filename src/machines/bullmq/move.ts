@@ -5,6 +5,7 @@ import { count, fields, flag, integer, optional, text } from '../../common/codec
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
+import { unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
@@ -96,6 +97,7 @@ export const move = followedOperation({
     quotaFactor: request => getOutputQuotaFactor(measureOutput(request)),
   },
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, request) => {
     const { queue, to, next, atMs } = request;
     const job = getJob(draft, request);

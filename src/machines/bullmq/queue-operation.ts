@@ -25,7 +25,14 @@ import {
   metaFieldsMax,
   type QueueRecord,
 } from './records.ts';
-import { bullmqSlot, changeQueue, changeState, ensureQueue, getQueueRecord } from './state.ts';
+import {
+  bullmqSlot,
+  changeQueue,
+  changeState,
+  countEvents,
+  ensureQueue,
+  getQueueRecord,
+} from './state.ts';
 import { variants } from './variants.ts';
 
 const changeCodec = variants({
@@ -82,6 +89,7 @@ export const configure = followedOperation({
     recordRoom: 'share',
   },
   resultBytes: noResultBytes,
+  cost: ({ change }, states) => (change.type === 'trimEvents' ? countEvents(states) : 1),
   apply: (draft, { queue, change }) => ({
     count: applyChange(draft, queue, change),
     atMs: draft.at.wallMs,

@@ -1,7 +1,7 @@
 import { count, enumeration, integer } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import type { Draft, States } from '../contract/draft.ts';
+import { type Draft, getState, type States } from '../contract/draft.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
@@ -17,7 +17,7 @@ import { codes, findJob, getJob } from './job-view.ts';
 import type { ChildStatus } from './records.ts';
 import { dropJob, hasDependents } from './removal.ts';
 import { findOwningScheduler } from './scheduler-jobs.ts';
-import { type BullmqState, bullmqSlot } from './state.ts';
+import { type BullmqState, bullmqSlot, type JobRef } from './state.ts';
 
 /** Every server blocks while it removes a flow. */
 export const removedJobsMax = 50_000;
@@ -45,6 +45,14 @@ function listDescendants(
   return [...jobs.values()].slice(1);
 }
 
+/** Counting the descendants would cost as much as removing them, so all links count. */
+function estimateRemoval(ref: JobRef, states: States): number {
+  const state = getState(states, bullmqSlot);
+  const root = findJob(getState(states, jobsSlot).table, ref);
+  const [firstChild] = root === undefined ? [] : listChildren(state, root.number);
+  return firstChild === undefined ? 1 : Math.min(state.links.size, removedJobsMax);
+}
+
 /** Removes a job, the job with all its descendants, or its descendants that have not started. */
 export const remove = followedOperation({
   code: 8,
@@ -65,6 +73,7 @@ export const remove = followedOperation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateRemoval,
   apply: (draft, { scope, ...ref }) => {
     const root = getJob(draft, ref);
     if (root === undefined) return { code: codes.ok };

@@ -3,6 +3,7 @@ import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { counterMax } from '../../common/types.ts';
 import type { Draft } from '../contract/draft.ts';
+import { unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, remedy } from '../contract/when-full.ts';
@@ -143,6 +144,7 @@ export const schedule = followedOperation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, request) => {
     const { queue, id, atMs, templateOptions, job } = request;
     const { everyMs, offsetMs } = request.timing;
@@ -199,6 +201,7 @@ export const advance = followedOperation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { startedId, nextAtMs, atMs, job, ...ref }) => {
     const scheduler = findScheduler(draft, ref);
     if (scheduler === undefined || startedId !== toScheduledJobId(ref.id, scheduler.nextAtMs))
@@ -229,6 +232,7 @@ export const resume = followedOperation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { lastAtMs, nextAtMs, ...ref }) => {
     const { unattended } = draft.get(bullmqSlot);
     const scheduler = unattended.has(toRefKey(ref)) ? findScheduler(draft, ref) : undefined;
@@ -256,6 +260,7 @@ export const unschedule = followedOperation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, ref) => {
     const scheduler = findScheduler(draft, ref);
     if (scheduler === undefined) return { wasThere: false };

@@ -1,7 +1,7 @@
 import { TreeWeigher } from '../../common/collections/btree-weight.ts';
 import { ExpiringMap, toSortable } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import type { Draft, Slot } from '../contract/draft.ts';
+import { type Draft, getState, type Slot, type States } from '../contract/draft.ts';
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { toQueueKey } from '../jobs/job.ts';
 import { type EventStream, emptyStream } from './event-stream.ts';
@@ -129,3 +129,7 @@ export function changeQueue(draft: Draft, queue: string, changes: Partial<QueueR
 export function ensureQueue(draft: Draft, queue: string): void {
   if (!draft.get(bullmqSlot).queues.has(queue)) changeQueue(draft, queue, {});
 }
+
+/** The retained events of all queues, which a trim of one queue's events scans. */
+export const countEvents = (states: States): number =>
+  getState(states, bullmqSlot).stream.events.length;

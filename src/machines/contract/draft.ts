@@ -26,6 +26,9 @@ export type Slot<State extends object = object, Name extends string = string> = 
   readonly create: () => State;
 };
 
+export const getState = <State extends object>(states: States, slot: Slot<State>): State =>
+  states[slot.name] as State;
+
 /**
  * Receives data for a local client's response that is too large to cache as a result. It exists on
  * some servers only, so it must not throw or change anything that an operation reads.

@@ -41,6 +41,17 @@ export type OperationRule<Input extends FieldCodecs, Output extends FieldCodecs>
    * that `Draft.addResultBytes` counted.
    */
   resultBytes(result: ValuesOf<Output>): number;
+  /**
+   * Estimates the rows that the operation reads or writes, such as keys or jobs, without scanning
+   * them. The leader adds the size of the input, and lets cheap writes pass expensive ones. Unlike
+   * the other rules, it is not replicated behaviour. `estimateLeaseEnds` covers the data that other
+   * machines have attached to leases.
+   */
+  cost(
+    input: NoInfer<ValuesOf<Input>>,
+    states: States,
+    estimateLeaseEnds: (leases: readonly number[], states: States) => number,
+  ): number;
   /** Applies the operation. Throws `Aborted` to roll back the transaction. */
   apply(draft: Draft, operation: ValuesOf<Input>): ValuesOf<Output>;
   /** Formats the operation as a line of logs.txt. */
@@ -54,6 +65,8 @@ export type ConditionRule<Input extends FieldCodecs> = {
   readonly input: Input;
   /** The rights that the caller needs. A condition reveals data, so it counts as a read. */
   permission(input: ValuesOf<Input>, states: States): Permission;
+  /** Like the `cost` of an operation. */
+  cost(input: NoInfer<ValuesOf<Input>>, states: States): number;
   holds(draft: Draft, condition: ValuesOf<Input>): boolean;
 };
 
@@ -265,7 +278,7 @@ export const changeFeed = <State, Input extends FieldCodecs, Output extends Fiel
   rule: ChangeFeedRule<State, Input, Output>,
 ): ChangeFeedRule<State, Input, Output> => rule;
 
-/** The `cost` of a query that reads a few rows, or that must never wait, such as a renewal. */
+/** The `cost` of a request that touches a few rows, or that must never wait, such as a renewal. */
 export const unitCost = (): number => 1;
 
 /** The `due` rule of a machine that has no timers. */

@@ -94,6 +94,7 @@ const call = operation({
   whenFull: refused,
   // The text may take two bytes per character, of which the session counts one.
   resultBytes: ({ result }) => result?.length ?? 0,
+  cost: unitCost,
   apply: (draft, { machine, command, input, minVersion }) => {
     const record = requireActive(draft.get(customSlot), machine, minVersion);
     const { state, stamp, result } =
@@ -126,6 +127,7 @@ const activate = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { machine, version, fromRevision }) => {
     draft.require(draft.level < featureLevels.customEffects, 'machineChanged');
     const record = draft.get(customSlot).records.get(machine);
@@ -158,6 +160,7 @@ const stage = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { position, part }) => {
     const state = draft.get(customSlot);
     const staged = state.staged.slice(0, position).concat(part ?? []);
@@ -188,6 +191,7 @@ const install = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { machine, version, fromStamp, toStamp, stagedCount, lastPart }) => {
     const { records, staged } = draft.get(customSlot);
     const record = records.get(machine);
@@ -215,6 +219,7 @@ const checkpoint = operation({
   isAudited: false,
   whenFull: maintenanceRemedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { machine }) => {
     saveWithCheckpoint(draft, requireActive(draft.get(customSlot), machine, undefined));
     return {};
@@ -233,6 +238,7 @@ const remove = operation({
   isAudited: false,
   whenFull: maintenanceRemedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { machine }) => {
     save(draft, { ...requireActive(draft.get(customSlot), machine, undefined), state: undefined });
     return {};

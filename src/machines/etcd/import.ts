@@ -57,6 +57,7 @@ export const importOperation = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: ({ keys }) => keys.length,
   apply: (draft, { revision: sourceRevision, keys }) => {
     for (const imported of keys) {
       const { createRevision, modRevision } = imported;

@@ -1,11 +1,12 @@
 import { count } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { Aborted, type Draft, type States } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, remedy } from '../contract/when-full.ts';
 import { currentRevision } from '../kv/change.ts';
+import { estimateLeaseEnds } from '../kv/costs.ts';
 import { keysSlot, newestRevision, oldestRevision } from '../kv/state.ts';
 import {
   type AliasTable,
@@ -68,6 +69,7 @@ export const grantOperation = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { id, ttlMs }) => {
     draft.require(resolveLease(draft.states, id) === undefined, 'leaseExists');
     const base = id === noLeaseId ? ensureLeaseBase(draft) : 0;
@@ -98,6 +100,10 @@ export const revokeOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: ({ id }, states) => {
+    const lease = resolveLease(states, id);
+    return lease === undefined ? 1 : estimateLeaseEnds([lease], states);
+  },
   apply: (draft, { id }) => {
     endLeases(draft, [requireLease(draft, id)]);
     return { revision: currentRevision(draft) };

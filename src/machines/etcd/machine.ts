@@ -2,11 +2,19 @@ import { count, fields, text } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { machine, noTimers, operation, persisted, persistedMap } from '../contract/machine.ts';
+import {
+  machine,
+  noTimers,
+  operation,
+  persisted,
+  persistedMap,
+  unitCost,
+} from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
 import { currentRevision } from '../kv/change.ts';
+import { estimateCompaction } from '../kv/costs.ts';
 import { appendRevision } from '../kv/history.ts';
 import { compactToRevision, keysSlot, newestRevision } from '../kv/state.ts';
 import { importOperation } from './import.ts';
@@ -32,6 +40,7 @@ const publishOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { member, address }) => {
     const state = draft.get(etcdSlot);
     draft.set(etcdSlot, { ...state, endpoints: state.endpoints.with(member, { member, address }) });
@@ -61,6 +70,7 @@ const compactOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: ({ revision }, states) => estimateCompaction(revision, states),
   apply: (draft, { revision }) => {
     const { compacted = -1, endpoints, leaseBase } = draft.get(etcdSlot);
     const keys = draft.get(keysSlot);

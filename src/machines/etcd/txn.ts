@@ -8,6 +8,7 @@ import { resultWeights } from '../contract/memory-estimate.ts';
 import { needs, type Permission } from '../contract/permission.ts';
 import { remedyIf } from '../contract/when-full.ts';
 import { currentRevision, deleteKeys, scannedKeysMax, writeKey } from '../kv/change.ts';
+import { estimateComparison, estimateDeletion } from '../kv/costs.ts';
 import { scanRange } from '../kv/operations.ts';
 import { needsRangeRead, needsRangeWrite, withLease } from '../kv/permissions.ts';
 import { isReservedKey, toKeyRange } from '../kv/reserved.ts';
@@ -65,6 +66,7 @@ export const txnOperation = operation({
       level >= featureLevels.maintenanceRemedies && steps.every(({ kind }) => kind !== 'put'),
   ),
   resultBytes: ({ branches }) => branches.length * resultWeights.number,
+  cost: ({ steps }, states) => steps.reduce((sum, step) => sum + estimateStep(step, states), 0),
   apply: (draft, { call, steps }) => {
     const outcome = runSteps(draft, steps);
     draft.observer?.(call, outcome);
@@ -120,6 +122,13 @@ function chooseBranches(draft: Draft, steps: readonly Step[]): ReadonlySet<numbe
     branches.add(branchOf(index, succeeded));
   }
   return branches;
+}
+
+/** Counts every branch, because the one that will run is unknown. */
+function estimateStep(step: Step, states: States): number {
+  if (step.kind === 'delete') return 1 + estimateDeletion(toUserBounds(step), states);
+  if (step.kind !== 'txn') return 1;
+  return step.compare.reduce((sum, one) => sum + estimateComparison(toUserBounds(one), states), 1);
 }
 
 function runStep(draft: Draft, step: Step): StepOutcome {

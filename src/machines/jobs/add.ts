@@ -90,6 +90,7 @@ export const addJobsOperation = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: ({ jobs }) => jobs.length * resultWeights.jobOutcome,
+  cost: ({ jobs }) => jobs.length,
   apply: (draft, { jobs }) => ({
     jobs: jobs.map((spec, index) => addUnlessDuplicate(draft, spec, index)),
   }),

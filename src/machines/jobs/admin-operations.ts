@@ -2,7 +2,7 @@ import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, enumeration, fields, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import type { Draft } from '../contract/draft.ts';
+import { type Draft, getState, type States } from '../contract/draft.ts';
 import { operation, query } from '../contract/machine.ts';
 import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
@@ -65,6 +65,7 @@ export const manageJobs = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: ({ outcomes }) => outcomes.length * resultWeights.jobOutcome,
+  cost: ({ ids }) => ids.length,
   apply: (draft, { action, ids }) => ({
     outcomes: ids.map(id => applyAction(draft, action, id)),
   }),
@@ -114,6 +115,10 @@ export function selectJobs(
   return { jobs, next: undefined };
 }
 
+/** The `cost` of an operation that calls `selectJobs`. */
+export const estimateSelection = ({ queue, state }: JobSelector, states: States): number =>
+  Math.min(getState(states, jobsSlot).table.queue(queue)?.countOf(state) ?? 0, jobsPerActionMax);
+
 /** Applies an admin action to one page of matching jobs. Repeat from `next` to cover them all. */
 export const manageMatchingJobs = operation({
   code: 5,
@@ -125,6 +130,7 @@ export const manageMatchingJobs = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateSelection,
   apply: (draft, { action, ...selector }) => {
     const state = draft.get(jobsSlot);
     const { jobs, next } = selectJobs(state, selector, draft.at.wallMs);

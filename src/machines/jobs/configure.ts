@@ -2,7 +2,7 @@ import { enumeration, fields, list } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
@@ -46,6 +46,7 @@ export const configureQueue = operation({
   isAudited: false,
   whenFull: { ...remedyWithReserve, quotaFactor: getSettingsQuotaFactor },
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { queue, settings: updates, unset }) => {
     const state = draft.get(jobsSlot);
     const existingConfig = state.configured.get(queue);

@@ -3,7 +3,7 @@ import { count, fields, flag, list, optional } from '../../common/codec/codecs.t
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, remedyWithReserve } from '../contract/when-full.ts';
@@ -50,6 +50,7 @@ export const addDeduplicated = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: ({ jobs }) => jobs.length * resultWeights.jobOutcome,
+  cost: ({ jobs }) => jobs.length,
   apply: (draft, { jobs }) => ({
     jobs: jobs.map(({ deduplication, ...spec }, index) =>
       deduplication === undefined
@@ -125,6 +126,7 @@ export const releaseDeduplication = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { queue, id }) => {
     const key = findKey(draft, queue, id);
     if (key !== undefined) releaseDeduplicationKey(draft, key);

@@ -2,11 +2,17 @@ import { count, enumeration, list, optional } from '../../common/codec/codecs.ts
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
-import { jobCursorCodec, jobsPerActionMax, selectJobs, selector } from './admin-operations.ts';
+import {
+  estimateSelection,
+  jobCursorCodec,
+  jobsPerActionMax,
+  selectJobs,
+  selector,
+} from './admin-operations.ts';
 import { getJobId, type JobRecord, jobIdCodec } from './job.ts';
 import { dropIdleGroup, removeJob } from './lifecycle.ts';
 import { needsJobs } from './permissions.ts';
@@ -34,6 +40,7 @@ export const deleteJob = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { id }) => {
     const job = draft.get(jobsSlot).table.find(id);
     return { type: job === undefined ? ('notFound' as const) : tryDelete(draft, job) };
@@ -55,6 +62,7 @@ export const clean = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: ({ ids }) => sumBytes(ids, stringBytes),
+  cost: estimateSelection,
   apply: (draft, { limit, ...selection }) => {
     const { jobs, next } = selectJobs(draft.get(jobsSlot), selection, draft.at.wallMs);
     const ids: string[] = [];

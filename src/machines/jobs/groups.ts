@@ -2,7 +2,7 @@ import { fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { operation, query } from '../contract/machine.ts';
+import { operation, query, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
@@ -37,6 +37,7 @@ export const configureGroups = operation({
   isAudited: false,
   whenFull: { ...remedyWithReserve, quotaFactor: getSettingsQuotaFactor },
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { queue, removesRate, ...updates }) => {
     const state = draft.get(jobsSlot);
     const before = describeRules(state, queue);

@@ -27,6 +27,7 @@ export const appendLog = operation({
   isAudited: false,
   whenFull: { ...refused, recordRoom: 'reserve' },
   resultBytes: noResultBytes,
+  cost: ({ lines }) => lines.length,
   apply: (draft, { id, token, lines }) => {
     const state = draft.get(jobsSlot);
     const job = state.table.find(id);

@@ -1,6 +1,6 @@
 import { count } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { machine, noLeases, operation, persistedValue } from '../contract/machine.ts';
+import { machine, noLeases, operation, persistedValue, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { maintenanceRemedy } from '../contract/when-full.ts';
@@ -52,6 +52,7 @@ const setSizeLimit = operation({
   isAudited: false,
   whenFull: maintenanceRemedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { bytesMax }) => {
     draft.set(jobsSlot, { ...draft.get(jobsSlot), bytesMax });
     return {};

@@ -85,6 +85,7 @@ export const claimOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: ({ takers }) => takers.reduce((sum, { max }) => sum + max, 0),
   apply: (draft, { takers: requests }) => {
     const { table } = draft.get(jobsSlot);
     const tokens: number[] = [];
@@ -203,6 +204,7 @@ export const settleOperation = operation({
     recordRoom: 'spare',
   },
   resultBytes: ({ outcomes }) => outcomes.length * resultWeights.jobOutcome,
+  cost: ({ words }) => words.length,
   apply: (draft, { words: requests }) => ({
     outcomes: requests.map(request => settleJob(draft, request)),
   }),
@@ -273,6 +275,7 @@ export const claimHeldCondition = condition({
   code: 1,
   input: claimRefFields,
   permission: ({ id }, states) => needsJobs('read', [id], states),
+  cost: unitCost,
   holds: (draft, { id, token }) => isHeldUnder(draft.get(jobsSlot).table.find(id), token),
 });
 
@@ -291,6 +294,7 @@ export const finishOperation = operation({
     recordRoom: 'reserveForAll',
   },
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { id, token, result }) => {
     const job = draft.get(jobsSlot).table.find(id);
     if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');

@@ -85,6 +85,7 @@ const appendOperation = operation({
     quotaFactor: () => unlimitedQuota,
   },
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { batchId, count, data }) => {
     const state = draft.get(journalSlot);
     const batch = { batchId, first: state.lastSeq + 1, last: state.lastSeq + count };
@@ -121,6 +122,7 @@ const trimOperation = operation({
   isAudited: true,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { before }) => {
     const state = draft.get(journalSlot);
     const { firstSeq, lastSeq } = state;

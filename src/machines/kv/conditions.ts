@@ -2,6 +2,7 @@ import { byteString, count, enumeration } from '../../common/codec/codecs.ts';
 import type { Draft } from '../contract/draft.ts';
 import { condition } from '../contract/machine.ts';
 import { countScannedKeys } from './change.ts';
+import { estimateComparison } from './costs.ts';
 import { rangeBoundCodec } from './item.ts';
 import { needsRangeRead } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
@@ -51,6 +52,7 @@ const numericCondition = (
     code,
     input: { ...boundsFields, is, number: count() },
     permission: needsRangeRead,
+    cost: estimateComparison,
     holds: (draft, { is, number, ...range }) =>
       holdsInRange(draft, range, record => compare(record?.[field] ?? 0, is, number)),
   });
@@ -70,6 +72,7 @@ export const value = condition({
     value: byteString(),
   },
   permission: needsRangeRead,
+  cost: estimateComparison,
   holds: (draft, { is, value, ...range }) =>
     holdsInRange(draft, range, record =>
       record === undefined ? is === '!=' : compare(record.value, is, value),

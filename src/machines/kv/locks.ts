@@ -3,7 +3,7 @@ import { count, flag, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
-import { condition, operation } from '../contract/machine.ts';
+import { condition, operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, remedyWithReserve } from '../contract/when-full.ts';
@@ -71,6 +71,7 @@ export const acquireLock = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { lock, holder, waits, ...leaseRequest }) => {
     draft.require(
       (leaseRequest.ttlMs === undefined) !== (leaseRequest.lease === undefined),
@@ -209,6 +210,7 @@ export const renewLock = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { lock, token, ttlMs }) => {
     const { lease } = requireLockHeld(draft, lock, token);
     // A shared lease keeps its TTL, because other keys may be attached to it.
@@ -228,6 +230,7 @@ export const releaseLock = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { lock, token }) => {
     const record = requireLockHeld(draft, lock, token);
     deleteKeys(draft, [[lockKey(lock), record]]);
@@ -253,6 +256,7 @@ export const leaveWaitQueue = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { lock, ticket }) => {
     const key = waiterKey(lock, ticket);
     const waiter = draft.get(keysSlot).keys.get(key);
@@ -276,6 +280,7 @@ export const guardLock = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { lock, token }) => {
     requireLockHeld(draft, lock, token);
     return { revision: currentRevision(draft) };
@@ -288,5 +293,6 @@ export const lockTokenCondition = condition({
   code: 6,
   input: { lock: nameCodec, token },
   permission: ({ lock }) => needs.lock('read', lock),
+  cost: unitCost,
   holds: (draft, { lock, token }) => getLock(draft, lock)?.token === token,
 });

@@ -2,7 +2,7 @@ import { type ByteString, endOfKey } from '../../common/codec/byte-string.ts';
 import { byteString, count, flag, integer, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes, resultWeights, stringBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { maintenanceRemedy, refused, remedy, remedyWithReserve } from '../contract/when-full.ts';
@@ -15,6 +15,7 @@ import {
   ttlCodec,
 } from '../leases/lease-table.ts';
 import { countScannedKeys, currentRevision, deleteKeys, writeKey } from './change.ts';
+import { countRangeRows, estimateCompaction, estimateDeletion } from './costs.ts';
 import {
   contentTypeCodec,
   type Item,
@@ -65,6 +66,7 @@ export const putKey = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: ({ item }) => item.key.length + stringBytes(item.type),
+  cost: unitCost,
   apply: (draft, { key, value, type, ttlMs, lease, wantsPrevious }) => {
     requireUserKey(draft, key);
     const previousRecord = draft.get(keysSlot).keys.get(key);
@@ -118,6 +120,7 @@ export const deleteRange = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: ({ previous }) => previous.length * resultWeights.object,
+  cost: estimateDeletion,
   apply: (draft, { wantsPrevious, ...bounds }) => {
     const range = toKeyRange(bounds);
     requireUserKey(draft, range.start);
@@ -178,6 +181,7 @@ export const range = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: ({ items }) => items.length * resultWeights.object,
+  cost: (input, states) => Math.min(input.limit, countRangeRows(input, states)),
   apply: (draft, { limit, withValues, ...bounds }) => {
     const state = draft.get(keysSlot);
     const keyRange = toKeyRange(bounds);
@@ -206,6 +210,7 @@ export const incrementKey = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: ({ item }) => item.key.length + stringBytes(item.type),
+  cost: unitCost,
   apply: (draft, { key, by: delta }) => {
     requireUserKey(draft, key);
     const previousRecord = draft.get(keysSlot).keys.get(key);
@@ -234,6 +239,7 @@ export const compactKeyHistory = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: ({ revision }, states) => estimateCompaction(revision, states),
   apply: (draft, { revision }) => {
     const state = draft.get(keysSlot);
     if (revision > newestRevision(state)) throw new Aborted('futureRevision');
@@ -266,6 +272,7 @@ export const limit = operation({
   isAudited: false,
   whenFull: maintenanceRemedy,
   resultBytes: noResultBytes,
+  cost: (_, states) => estimateCompaction(Number.MAX_SAFE_INTEGER, states),
   apply: (draft, limits) => {
     draft.set(keysSlot, enforceHistoryLimits({ ...draft.get(keysSlot), limits }));
     return getHistoryBounds(draft);

@@ -49,6 +49,7 @@ const grantOperation = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { ttlMs }) => ({
     lease: grantLease(draft, { ttlMs, isPrivate: false }),
     ttlMs,
@@ -67,6 +68,7 @@ const revokeOperation = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: ({ leases }, states, estimateLeaseEnds) => estimateLeaseEnds(leases, states),
   apply: (draft, { leases }) => ({ ended: endLeases(draft, leases) }),
   text: ({ leases }) => `REVOKE ${leases.join(' ')}`,
 });
@@ -87,6 +89,11 @@ const expireOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: ({ leases }, states, estimateLeaseEnds) =>
+    estimateLeaseEnds(
+      leases.map(({ lease }) => lease),
+      states,
+    ),
   apply: (draft, { leases }) => {
     const expiredLeases = leases.filter(
       ({ lease, renewals }) => getLease(draft, lease)?.renewals === renewals,
@@ -112,6 +119,7 @@ const checkpointOperation = operation({
   isAudited: false,
   whenFull: maintenanceRemedy,
   resultBytes: noResultBytes,
+  cost: ({ keptAlive }) => keptAlive.length,
   apply: (draft, { keptAlive }) => {
     checkpointLeases(draft, keptAlive);
     return {};
@@ -123,6 +131,7 @@ const leaseAliveCondition = condition({
   code: 1,
   input: { lease: count() },
   permission: needsLeaseStatus,
+  cost: unitCost,
   holds: (draft, { lease }) => getLease(draft, lease) !== undefined,
 });
 

@@ -1,7 +1,8 @@
 import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
-import { type Codec, decode, encode } from '../../common/codec/codec.ts';
+import { type Codec, decode, decodeInSteps, encode } from '../../common/codec/codec.ts';
 import { count, fields, list, oneOf, optional, text } from '../../common/codec/codecs.ts';
+import type { Steps } from '../../common/steps.ts';
 import type { Principal } from '../auth/principal.ts';
 import type { TransactionEffects } from '../contract/call-effects.ts';
 import type { ClaimRequest } from '../jobs/worker-operations.ts';
@@ -127,19 +128,38 @@ export const encodeCommand = (command: Command): Buffer => encode(commandCodec, 
 
 /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a command from a newer version. */
 export function decodeCommand(bytes: Uint8Array): Command {
-  if (!hasClaims(bytes)) return decodeWithEffects(bytes);
-  const { claims, command: innerCommand } = readClaims(bytes);
-  const command = decodeWithEffects(innerCommand);
-  if (command.type === 'transact') return { ...command, claims };
-  throw new MalformedBytes('only transactions can carry claims');
+  const envelopes = readEnvelopes(bytes);
+  return addEnvelopes(decode(commandCodec, envelopes.body), envelopes);
 }
 
-function decodeWithEffects(bytes: Uint8Array): Command {
-  if (!hasEffects(bytes)) return decodeClientCommand(bytes);
-  const { transactions, command: innerCommand } = readEffects(bytes);
-  const command = decodeClientCommand(innerCommand);
-  if (command.type === 'transact') return { ...command, effects: transactions };
-  throw new MalformedBytes('only transactions can have effects');
+/** Like `decodeCommand`, but yields between the operations of a large command. */
+export function* decodeCommandInSteps(bytes: Uint8Array): Steps<Command> {
+  const envelopes = readEnvelopes(bytes);
+  return addEnvelopes(yield* decodeInSteps(commandCodec, envelopes.body), envelopes);
+}
+
+/** Separates what the leader has added from the client's command, outermost first. */
+function readEnvelopes(bytes: Uint8Array) {
+  const claims = hasClaims(bytes) ? readClaims(bytes) : undefined;
+  const unclaimed = claims?.command ?? bytes;
+  const effects = hasEffects(unclaimed) ? readEffects(unclaimed) : undefined;
+  const attributed = effects?.command ?? unclaimed;
+  const attribution = isAttributed(attributed) ? readAttribution(attributed) : undefined;
+  return { claims, effects, attribution, body: attribution?.command ?? attributed };
+}
+
+function addEnvelopes(
+  body: Command,
+  { claims, effects, attribution }: ReturnType<typeof readEnvelopes>,
+): Command {
+  let command = attribution === undefined ? body : addAttribution(body, attribution);
+  if (effects !== undefined) {
+    if (command.type !== 'transact') throw new MalformedBytes('only transactions can have effects');
+    command = { ...command, effects: effects.transactions };
+  }
+  if (claims === undefined) return command;
+  if (command.type === 'transact') return { ...command, claims: claims.claims };
+  throw new MalformedBytes('only transactions can carry claims');
 }
 
 /** Encodes a command with the identities of its callers, if it has any. It omits the effects. */
@@ -151,10 +171,10 @@ export function encodeAttributed(command: TransactCommand): Buffer {
   return isAnonymous ? payload : attributeCommand(payload, { owner, principals });
 }
 
-function decodeClientCommand(bytes: Uint8Array): Command {
-  if (!isAttributed(bytes)) return decode(commandCodec, bytes);
-  const { owner, principals, command: innerCommand } = readAttribution(bytes);
-  const command = decode(commandCodec, innerCommand);
+function addAttribution(
+  command: Command,
+  { owner, principals }: ReturnType<typeof readAttribution>,
+): Command {
   if (command.type === 'openSession') return { ...command, owner };
   if (command.type !== 'transact' || command.items.length !== principals.length) {
     throw new MalformedBytes('an attributed command must have one principal for each transaction');

@@ -1,4 +1,4 @@
-import type { Steps } from '../../common/steps.ts';
+import { runToEnd, type Steps } from '../../common/steps.ts';
 import type { States } from '../contract/draft.ts';
 import { resolveLease } from '../etcd/leases.ts';
 import { getKeysState } from '../etcd/state.ts';
@@ -20,36 +20,39 @@ const getRoots = ({ appliedIndex, clock, token, states }: ReplicatedState): Root
 });
 
 /**
- * The next log entry to apply, which can pause between two operations. If it ends a lease with many
- * keys, most of that work can be done beforehand, in steps that leave the state unchanged.
+ * The next log entry to apply, which can pause between two operations. Steps that leave the state
+ * unchanged come first: decoding, and most of the work of ending a lease with many keys.
  */
 export class PendingEntry {
   readonly #state: ReplicatedState;
   readonly #entry: AppliedEntry;
-  readonly #command: Command | undefined;
-  #steps: ReturnType<typeof prepareDeletions> | undefined;
+  readonly #preparation: Steps<void>;
+  #command: Command | undefined;
   #deletions: ReplicatedState['preparedDeletions'];
   #applySteps: Steps<readonly AppliedItem[]> | undefined;
   /** The entry's changes so far, while it is paused. */
   #hiddenRoots: Roots | undefined;
 
-  /** Throws `UnreadableEntry` for an unsupported entry. */
   constructor(state: ReplicatedState, entry: AppliedEntry) {
     this.#state = state;
     this.#entry = entry;
-    this.#command = readCommand(entry, state.limits);
-    const leases = this.#command && listLargeEndingLeases(state.states, this.#command);
-    if (leases?.length) this.#steps = prepareDeletions(getKeysState(state.states), leases);
+    this.#preparation = this.#prepare();
   }
 
-  /** Does one step of bounded size. Returns false if none was left. */
+  /**
+   * Does one step of bounded size. Returns false if none was left. Throws `UnreadableEntry` for an
+   * unsupported entry.
+   */
   prepareStep(): boolean {
-    const step = this.#steps?.next();
-    if (step === undefined) return false;
-    if (!step.done) return true;
-    this.#steps = undefined;
-    this.#deletions = step.value;
-    return false;
+    return this.#preparation.next().done !== true;
+  }
+
+  *#prepare(): Steps<void> {
+    const state = this.#state;
+    this.#command = yield* readCommand(this.#entry, state.limits);
+    const leases = this.#command && listLargeEndingLeases(state.states, this.#command);
+    if (leases?.length)
+      this.#deletions = yield* prepareDeletions(getKeysState(state.states), leases);
   }
 
   /**
@@ -57,6 +60,7 @@ export class PendingEntry {
    * During the pause, the state shows the previous entry and has `isMidEntry` set.
    */
   apply(shouldPause = (): boolean => false): readonly AppliedItem[] | undefined {
+    runToEnd(this.#preparation);
     const state = this.#state;
     const previousRoots = getRoots(state);
     if (this.#hiddenRoots !== undefined) Object.assign(state, this.#hiddenRoots);

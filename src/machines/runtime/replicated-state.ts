@@ -7,7 +7,7 @@ import { leaderHooks } from './access-hooks.ts';
 import { applyTransactions } from './apply-transactions.ts';
 import { createCallRecords, expireCallRecords } from './call-records.ts';
 import { measureClockStep } from './clock-step.ts';
-import { type Command, decodeCommand } from './command.ts';
+import { type Command, decodeCommandInSteps } from './command.ts';
 import { commitDraft, createDraft, toApplyPoint } from './entry-draft.ts';
 import { eraseCopies } from './erase.ts';
 import { createIdempotencyKeys } from './idempotency-keys.ts';
@@ -74,7 +74,7 @@ export const isInitialState = ({ clock, token, legacy }: ReplicatedState): boole
  * `UnreadableEntry` for an unsupported entry, because skipping it would make replicas diverge.
  */
 export const applyEntry = (state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] =>
-  runToEnd(applyInSteps(state, entry, readCommand(entry, state.limits)));
+  runToEnd(applyInSteps(state, entry, runToEnd(readCommand(entry, state.limits))));
 
 /** Like `applyEntry`. Between two steps, the state is inconsistent; `PendingEntry` hides that. */
 export function* applyInSteps(
@@ -124,13 +124,13 @@ export function* applyInSteps(
 }
 
 /** Returns undefined for a no-op or an entry of version 0.1. Throws `UnreadableEntry`. */
-export function readCommand(
+export function* readCommand(
   { index, kind, payload }: AppliedEntry,
   limits: StateLimits,
-): Command | undefined {
+): Steps<Command | undefined> {
   if (kind === 'noop' || isLegacyCommand(payload)) return undefined;
   try {
-    const command = decodeCommand(payload);
+    const command = yield* decodeCommandInSteps(payload);
     if (command.type !== 'raiseLevel' || command.level <= limits.supportedLevel) return command;
     throw new MalformedBytes(`it enables feature level ${command.level}`);
   } catch (error) {

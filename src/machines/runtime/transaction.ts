@@ -6,6 +6,7 @@ import {
   list,
   oneOf,
   optional,
+  pausable,
   refined,
   text,
   type Variant,
@@ -14,6 +15,7 @@ import type { Steps } from '../../common/steps.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { needs, type Permission } from '../contract/permission.ts';
+import { estimateLeaseEnds } from '../kv/costs.ts';
 import { type Condition, machines, type Operation, type OperationResult } from './registry.ts';
 
 /** Maximum total number of operations and conditions in one transaction. */
@@ -115,7 +117,7 @@ const conditionCodec = oneOf<Condition>(
 
 const listLimit = { max: operationsMax };
 const conditionsCodec = list(conditionCodec, listLimit);
-const operationsCodec = list(operationCodec, listLimit);
+const operationsCodec = list(pausable(operationCodec), listLimit);
 export const transactionCodec: Codec<Transaction> = refined(
   fields({ compare: conditionsCodec, success: operationsCodec, failure: operationsCodec }),
   ({ compare, success, failure }) =>
@@ -144,6 +146,24 @@ export function requiredFeatureLevel({ compare, success, failure }: Transaction)
     level = Math.max(level, since, inputLevel?.(operation) ?? 0);
   }
   return level;
+}
+
+/** Estimates the rows that a transaction touches, in its conditions and its more expensive branch. */
+export function transactionCost(
+  states: States,
+  { compare, success, failure }: Transaction,
+): number {
+  let rows = Math.max(branchCost(states, success), branchCost(states, failure));
+  for (const comparison of compare)
+    rows += Math.max(1, getRule(conditionRules, comparison.on).cost(comparison, states));
+  return rows;
+}
+
+function branchCost(states: States, operations: readonly Operation[]): number {
+  let rows = 0;
+  for (const operation of operations)
+    rows += Math.max(1, getOperationRule(operation).cost(operation, states, estimateLeaseEnds));
+  return rows;
 }
 
 /** Formats an operation as a line of logs.txt. */

@@ -64,6 +64,7 @@ const putSchedule = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, input) => {
     const { id, timing, queue, type, group, payload, priority } = input;
     const { ttlMs, rules, missed, overlap } = input;
@@ -112,6 +113,7 @@ const removeSchedule = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { id }) => {
     const { schedules } = draft.get(schedulesSlot);
     draft.set(schedulesSlot, { schedules: schedules.without(id) });
@@ -140,6 +142,7 @@ const fire = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
+  cost: ({ slotsMs }) => slotsMs.length,
   apply: (draft, { id, slotsMs: occurrencesMs, throughMs: processedThroughMs }) => {
     const { schedules } = draft.get(schedulesSlot);
     const existingSchedule = schedules.get(id);

@@ -2,7 +2,7 @@ import { count, text } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
@@ -35,6 +35,7 @@ const exec = operation({
   isAudited: true,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { deployment, service, instance: id, epoch }) => {
     const instance = draft.get(servicesSlot).instances.get(id);
     // The caller supplies the names, and must not be able to falsify the audit record.
@@ -58,6 +59,7 @@ const publishAllowList = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: unitCost,
   apply: (draft, { node, allow }) => {
     const state = draft.get(servicesSlot);
     let { allowLists } = state;

@@ -33,7 +33,7 @@ import {
   unitsPerDeploymentMax,
 } from './unit.ts';
 import { findLimitViolation } from './unit-traits.ts';
-import { changeFleet } from './update.ts';
+import { changeFleet, estimateFleetChange, estimatePlacement } from './update.ts';
 import { beginUpdates } from './updates/begin.ts';
 import { chooseRollbackTarget, isSameUnitSpec } from './updates/rollback-target.ts';
 import { recoverVolumes } from './volumes/recovery.ts';
@@ -171,6 +171,11 @@ export const deploy = operation({
   isAudited: true,
   whenFull: refused,
   resultBytes: ({ placed }) => placed.length * resultWeights.object,
+  cost: ({ units }, states) =>
+    estimatePlacement(
+      units.reduce((sum, { replicas }) => sum + replicas, 0),
+      states,
+    ),
   apply: (draft, input) => ({
     isChanged: changeFleet(draft, fleet => applyDeployment(fleet, input, draft.level)),
     placed: listPlacements(draft, input.name),
@@ -190,6 +195,7 @@ export const removeDeployment = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { name }) => {
     const didExist = draft.get(servicesSlot).deployments.has(name);
     if (didExist) {
@@ -275,6 +281,7 @@ const scaleOperation = operation({
         : unlimitedQuota,
   },
   resultBytes: ({ placed }) => placed.length * resultWeights.object,
+  cost: ({ replicas }, states) => estimatePlacement(replicas, states),
   apply: (draft, input) => {
     const { replicas } = input;
     changeUnits(draft, input, (_, { unit, version }) => ({
@@ -298,6 +305,7 @@ const restartOperation = operation({
   isAudited: true,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, input) => {
     changeUnits(draft, input, (fleet, { unit }) => ({ unit, version: fleet.nextToken() }));
     return {};
@@ -317,6 +325,7 @@ const rollBack = operation({
   isAudited: true,
   whenFull: refused,
   resultBytes: ({ placed }) => placed.length * resultWeights.object,
+  cost: estimateFleetChange,
   apply: (draft, { name, by: requestedBy }) => {
     changeFleet(draft, fleet => {
       const { before: previousPlan } = requireDeployment(fleet, name);

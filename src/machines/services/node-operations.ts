@@ -36,7 +36,7 @@ import { replaceInstance } from './reconcile.ts';
 import { observeReport } from './scheduling-rules.ts';
 import { policyChangeCodec, policyCodec, servicesSlot } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
-import { changeFleet } from './update.ts';
+import { changeFleet, estimateFleetChange } from './update.ts';
 import { clearMoveFailures, moveWithVolumes } from './volumes/start-move.ts';
 import { getWording } from './wording.ts';
 
@@ -66,6 +66,7 @@ const moveInstance = operation({
   isAudited: true,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { deployment, instance: id, to, by: requestedBy }) => {
     changeFleet(draft, fleet => {
       const instance = fleet.instance(id);
@@ -106,6 +107,7 @@ const markNode = operation({
   isAudited: true,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { node: name, as: nodeState }) => {
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
@@ -156,6 +158,7 @@ const renewNodeLeases = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { nodes, leader, isFirst: restartsGracePeriod }) => {
     changeFleet(draft, fleet => {
       fleet.setLeader(leader);
@@ -252,6 +255,7 @@ const reportInstanceStatus = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, input) => {
     const reportedInstance = draft.get(servicesSlot).instances.get(input.instance);
     // A delayed report may arrive after the instance has exited.
@@ -292,6 +296,7 @@ const registerAgent = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { node: name }) => {
     const epoch = draft.nextToken();
     changeFleet(draft, fleet => {
@@ -316,6 +321,7 @@ const deregisterAgent = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { node: name, epoch }) =>
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
@@ -346,6 +352,7 @@ const configurePlacement = operation({
   isAudited: true,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { change }) =>
     changeFleet(draft, fleet => {
       const { weights, balancing, ...timeouts } = change;

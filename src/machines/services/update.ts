@@ -1,5 +1,5 @@
 import { featureLevels } from '../../common/feature-levels.ts';
-import type { Draft } from '../contract/draft.ts';
+import { type Draft, getState, type States } from '../contract/draft.ts';
 import { releaseFromLostNodes } from './fencing.ts';
 import { Fleet } from './fleet.ts';
 import { evictInstance } from './lifecycle.ts';
@@ -18,4 +18,14 @@ export function changeFleet<Result>(draft: Draft, change: (fleet: Fleet) => Resu
   reconcile(fleet);
   draft.set(servicesSlot, fleet.finish());
   return result;
+}
+
+/** The `cost` of an operation that calls `changeFleet`, which visits every instance and node. */
+export const estimateFleetChange = (_: unknown, states: States): number =>
+  estimatePlacement(0, states);
+
+/** Like `estimateFleetChange`, for an operation that also places up to `replicas` instances. */
+export function estimatePlacement(replicas: number, states: States): number {
+  const { instances, nodes } = getState(states, servicesSlot);
+  return instances.size + nodes.size * (1 + replicas);
 }

@@ -32,6 +32,7 @@ import {
   uncheckedClient,
 } from '../../client/cluster-client.ts';
 import { decodeUtf8Bytes, endOfKey } from '../../common/codec/byte-string.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
 import type {
@@ -96,7 +97,7 @@ export class GrpcTransport implements Transport {
 
   async transact(text: string, attempt: Attempt): Promise<TransactionResponseBody> {
     const body = validateInput(transactionSchema, JSON.parse(text));
-    const transaction = parseTransaction(body, Buffer.from(text));
+    const transaction = runToEnd(parseTransaction(body, Buffer.from(text)));
     const response = await sendWithOptionalNotes(transaction, sent =>
       this.#cluster.transact(sent, toTransactOptions(attempt, text)),
     );

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { systemTimers } from '../../common/platform/system-timers.ts';
 import type { NodeId } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import type { SnapshotStore } from '../../host/core/environment.ts';
@@ -20,7 +21,6 @@ import type { TextMirror } from '../mirrors/text-mirror.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
 import { SnapshotFetcher } from '../snapshot/snapshot-fetcher.ts';
 import { SnapshotSource } from '../snapshot/snapshot-source.ts';
-import { systemTimers } from './environment.ts';
 import { resolvePeerAddresses } from './peer-addresses.ts';
 
 type Storage = ServerStorage<LoadedState>;

@@ -1,10 +1,10 @@
 import { version } from '../../common/platform/package.ts';
+import { systemTimers } from '../../common/platform/system-timers.ts';
 import { hasLegacyData, indexLegacyJournal } from '../../host/core/upgrading.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
-import { systemTimers } from './environment.ts';
 
 /**
  * Prepares a data directory written by version 0.1 for its upgrade. Call the returned function with

@@ -1,3 +1,4 @@
+import { processSlices } from '../../common/platform/slice-queue.ts';
 import type { NodeId } from '../../common/types.ts';
 import { authorizeSession } from '../../machines/runtime/authorize.ts';
 import { encodeResult, type Result } from '../../machines/runtime/result.ts';
@@ -18,8 +19,8 @@ import { refuseUnappliedSession, sessionOwnerRule } from './write-access.ts';
 export const ackEntries =
   (context: ServerContext): ServerStreamHandler<AckRequest, AckEntriesReply> =>
   call => {
-    const { requests, host, callers, access } = context;
-    const { sessionId, door: endpoint } = call.request;
+    const { requests, host, callers, access, applyLoop, writes } = context;
+    const { sessionId, isBulkSession, door: endpoint } = call.request;
     const refusal = checkSession(context, sessionId) ?? refuseUnappliedSession(context, sessionId);
     if (refusal !== undefined) {
       endStreamWith(call, { ended: refusal });
@@ -31,7 +32,8 @@ export const ackEntries =
     if (denial !== undefined) return denyStream(call, denial);
     const ackStream = new AckStream(call, {
       intervalMs: host.view().timings.heartbeatIntervalMs,
-      isBusy: () => host.view().isCommitting,
+      isBusy: () =>
+        host.view().isCommitting || applyLoop.isPaused || writes.hasWaiters || processSlices.isBusy,
     });
     const unsubscribe = requests.subscribe(sessionId, {
       acknowledged: ({ sequence, position, result }) => {
@@ -57,7 +59,7 @@ export const ackEntries =
     };
     // A gateway opens a second session for the tokens it forwards. That session advertises no
     // address; skip it so that the gateway is listed once.
-    if (kind !== 'gateway' || endpoint) callers.add(caller);
+    if (!isBulkSession && (kind !== 'gateway' || endpoint)) callers.add(caller);
     const stop = (): void => {
       callers.delete(caller);
       ackStream.stop();

@@ -18,7 +18,7 @@ const backlogMaxBytes = 16 * mebibyte;
 const ackOverheadBytes = 64;
 
 /**
- * Batches acknowledgements that are produced together into one message. While a commit is pending,
+ * Batches acknowledgements that are produced together into one message. While writes are pending,
  * it also sends keep-alives. A large entry can take long to replicate over a slow link, and the
  * client would otherwise presume the leader dead and resend it.
  */

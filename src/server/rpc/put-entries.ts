@@ -1,35 +1,34 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
+import { processSlices } from '../../common/platform/slice-queue.ts';
 import { OverloadDetector } from '../../common/resource-usage.ts';
-import { checkAdmission } from '../../host/core/admission.ts';
-import { checkDiskSpace } from '../../host/core/disk-admission.ts';
 import type { TransactCommand } from '../../machines/runtime/command.ts';
 import type { PutEntriesReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { PutEntriesRequest__Output as PutRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { LocalServerCall } from '../../transport/local/local-call.ts';
 import { ChunkAssembler, NoRoomForChunk } from '../../transport/wire/chunks.ts';
-import { readCommands } from '../../transport/wire/commands.ts';
+import { isChunked, readCommands } from '../../transport/wire/commands.ts';
 import { getMalformedReason } from '../../transport/wire/validate.ts';
 import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { refuseDisallowed } from './allow-lists.ts';
 import { CallBuffers } from './call-buffers.ts';
 import type { StreamHandler } from './handlers.ts';
+import { proposeInTurn, type ReplyStream } from './propose-writes.ts';
+import { createRefusal, notLeaderRefusal } from './rejections.ts';
 import {
-  admissionToRefusal,
-  coreRejectionToRefusal,
-  createRefusal,
-  notLeaderRefusal,
-} from './rejections.ts';
-import { InvalidTransactions, readTransactions } from './validate-commands.ts';
+  InvalidTransactions,
+  readTransactions,
+  readTransactionsInSteps,
+} from './validate-commands.ts';
 import type { WorkStreams } from './work-streams.ts';
 import { WriteBatch } from './write-access.ts';
 
 type Call = ServerDuplexStream<PutRequest, PutEntriesReply>;
-type PutStream = {
+type PutStream = ReplyStream & {
   readonly assembler: ChunkAssembler;
   readonly sender: RpcCaller;
-  readonly write: (reply: PutEntriesReply) => void;
+  pause(): void;
+  resume(): void;
 };
 
 /** Maximum number of replies buffered for a client that is not reading. */
@@ -54,7 +53,9 @@ export function putEntries(
       call instanceof LocalServerCall ? undefined : new CallBuffers(call, 'PutEntries');
     const assembler = new ChunkAssembler(buffers?.open('upload'));
     let chunkTimer: NodeJS.Timeout | undefined;
+    let isClosed = false;
     const stop = (): void => {
+      isClosed = true;
       clearTimeout(chunkTimer);
       assembler.drop();
     };
@@ -67,11 +68,23 @@ export function putEntries(
       if (call.writableLength > replyBacklogMaxMessages) call.end();
       else call.write(reply);
     };
+    const stream: PutStream = {
+      assembler,
+      sender,
+      write,
+      pause: () => call.pause(),
+      resume: () => call.resume(),
+      isClosed: () => isClosed,
+      getAddress: () => call.getPeer(),
+      fail: error => {
+        context.onRequestError(error);
+        call.end();
+      },
+    };
     return {
       handle: request => {
         clearTimeout(chunkTimer);
-        const propose = (): void =>
-          handlePutRequest(context, request, { assembler, sender, write });
+        const propose = (): void => handlePutRequest(context, request, stream);
         if (request.work.length === 0) propose();
         else
           context.dispatcher.batch(() => {
@@ -93,92 +106,87 @@ export function putEntries(
 }
 
 function handlePutRequest(context: ServerContext, request: PutRequest, stream: PutStream): void {
-  const { write } = stream;
-  const { requestId, refusalsOnly } = request;
-  const { requestTimes } = context;
-  const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
-  const { commands, decodedCommands, refusal } = readPutRequest(context, request, stream);
-  if (refusal !== undefined) write({ requestId, refused: refusal });
+  const receivedAtMs = context.requestTimes === undefined ? 0 : performance.now();
+  const { requestId, refusalsOnly, turnWaitMs } = request;
+  const { role, leader } = context.host.view();
+  const refuse = (refused: Refused): void => stream.write({ requestId, refused });
+  // A follower rejects the first chunk, so that the client does not send the rest.
+  if (request.piece !== null && role !== 'leader') {
+    refuse(notLeaderRefusal(leader));
+    return;
+  }
+  const commands = orRefuse(() => readCommands(request, stream.assembler), refuse);
+  // More chunks may be expected.
   if (commands === undefined) return;
-  mirrorRequests(context, decodedCommands ?? []);
-  // The commands are accepted or rejected together, so the first result applies to all.
-  let hasReplied = false;
-  context.executor.propose(commands, decodedCommands ?? [], result => {
-    if (result.type === 'appended') requestTimes?.proposed(result.position.index, receivedAtMs);
-    if (hasReplied) return;
-    hasReplied = true;
-    if (result.type !== 'appended') write({ requestId, refused: coreRejectionToRefusal(result) });
-    else if (!refusalsOnly) write({ requestId, accepted: result.position });
-  });
+  const accept = (decodedCommands: readonly TransactCommand[]): void => {
+    const batch = orRefuse(
+      () => authorize(context, request, stream, { commands, decodedCommands }),
+      refuse,
+    );
+    if (batch === undefined) return;
+    const message = { requestId, refusalsOnly, turnWaitMs, receivedAtMs, commands: batch.commands };
+    const refusal = proposeInTurn(context, message, batch.decodedCommands, stream);
+    if (refusal !== undefined) refuse(refusal);
+  };
+  const [firstCommand] = commands;
+  if (firstCommand === undefined || !isChunked(commands)) {
+    const decodedCommands = orRefuse(() => readTransactions(commands), refuse);
+    if (decodedCommands !== undefined) accept(decodedCommands);
+    return;
+  }
+  // Later messages wait, which keeps the session's order and bounds the undecoded bytes.
+  stream.pause();
+  processSlices
+    .run(firstCommand.length, readTransactionsInSteps(commands))
+    .then(accept, error => refuse(toRefusal(error)))
+    .then(stream.resume, stream.fail);
 }
 
-/**
- * Decodes, validates and authorizes a request. Returns an empty object if more chunks are expected,
- * or if authorization failed, in which case this function sends the refusal later.
- */
-function readPutRequest(
-  context: ServerContext,
-  request: PutRequest,
-  { assembler, sender, write }: PutStream,
-): {
-  readonly commands?: readonly Uint8Array[];
-  readonly decodedCommands?: readonly TransactCommand[];
-  readonly refusal?: Refused;
-} {
-  const { role, leader } = context.host.view();
-  const isChunk = request.piece !== null;
-  // A follower rejects the first chunk, so that the client does not send the rest.
-  if (isChunk && role !== 'leader') return { refusal: notLeaderRefusal(leader) };
+function orRefuse<Value>(read: () => Value, refuse: (refused: Refused) => void): Value | undefined {
   try {
-    const commands = readCommands(request, assembler);
-    if (commands === undefined) return {};
-    const decodedCommands = readTransactions(commands);
-    if (!context.access.isEnabled) return admitPut(context, { commands, decodedCommands });
-    if (role !== 'leader') return { refusal: notLeaderRefusal(leader) };
-    const batch = new WriteBatch(context, sender, request, decodedCommands);
-    if (batch.check(false) === undefined) return admitPut(context, batch.attribute(commands));
-    context.access.whenCurrent(isCurrent => {
-      const retryRefusal = createRefusal(
-        'REFUSAL_TRANSFERRING',
-        'the leader checked permissions against outdated state; retry the request',
-      );
-      write({ requestId: request.requestId, refused: batch.check(isCurrent) ?? retryRefusal });
-    });
-    return {};
+    return read();
   } catch (error) {
-    if (error instanceof InvalidTransactions) return { refusal: error.refusal };
-    const reason = error instanceof NoRoomForChunk ? 'REFUSAL_OVERLOADED' : 'REFUSAL_INVALID';
-    return { refusal: createRefusal(reason, getMalformedReason(error)) };
+    refuse(toRefusal(error));
+    return undefined;
   }
 }
 
-function admitPut(
-  context: ServerContext,
-  {
-    commands,
-    decodedCommands,
-  }: { commands: readonly Uint8Array[]; decodedCommands: readonly TransactCommand[] },
-) {
-  const sizeBytes = commands.reduce((sum, { length }) => sum + length, 0);
-  const refusal =
-    admissionToRefusal(
-      checkDiskSpace(context, decodedCommands, sizeBytes) ??
-        checkAdmission(context, decodedCommands),
-    ) ?? checkAllowLists(context, decodedCommands);
-  return refusal === undefined ? { commands, decodedCommands } : { refusal };
+function toRefusal(error: unknown): Refused {
+  if (error instanceof InvalidTransactions) return error.refusal;
+  const reason = error instanceof NoRoomForChunk ? 'REFUSAL_OVERLOADED' : 'REFUSAL_INVALID';
+  return createRefusal(reason, getMalformedReason(error));
 }
 
-/** A follower's copy of the allow lists may be outdated, and it refuses the request anyway. */
-const checkAllowLists = (
-  { host, applyLoop }: ServerContext,
-  commands: readonly TransactCommand[],
-): Refused | undefined =>
-  host.view().role === 'leader' ? refuseDisallowed(applyLoop.state.states, commands) : undefined;
+type CommandBatch = {
+  readonly commands: readonly Uint8Array[];
+  readonly decodedCommands: readonly TransactCommand[];
+};
 
-function mirrorRequests(
-  { textMirror, host }: ServerContext,
-  commands: readonly TransactCommand[],
-): void {
-  if (textMirror === undefined || host.view().role !== 'leader') return;
-  for (const command of commands) textMirror.requested(command);
+/**
+ * Returns the commands with the identities of their callers. If they are not allowed, it returns
+ * undefined and sends the refusal, possibly later.
+ */
+function authorize(
+  context: ServerContext,
+  request: PutRequest,
+  { sender, write }: PutStream,
+  unattributed: CommandBatch,
+): CommandBatch | undefined {
+  if (!context.access.isEnabled) return unattributed;
+  const { requestId } = request;
+  const { role, leader } = context.host.view();
+  if (role !== 'leader') {
+    write({ requestId, refused: notLeaderRefusal(leader) });
+    return undefined;
+  }
+  const batch = new WriteBatch(context, sender, request, unattributed.decodedCommands);
+  if (batch.check(false) === undefined) return batch.attribute(unattributed.commands);
+  context.access.whenCurrent(isCurrent => {
+    const retryRefusal = createRefusal(
+      'REFUSAL_TRANSFERRING',
+      'the leader checked permissions against outdated state; retry the request',
+    );
+    write({ requestId, refused: batch.check(isCurrent) ?? retryRefusal });
+  });
+  return undefined;
 }

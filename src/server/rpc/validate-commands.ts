@@ -1,17 +1,18 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
+import { runToEnd, type Steps } from '../../common/steps.ts';
 import { isAttributed } from '../../machines/runtime/attribution.ts';
 import { hasClaims } from '../../machines/runtime/claims-envelope.ts';
 import {
   type Command,
-  decodeCommand,
+  decodeCommandInSteps,
   findUndecodableItem,
   type TransactCommand,
 } from '../../machines/runtime/command.ts';
 import { hasEffects } from '../../machines/runtime/effects-envelope.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { MalformedMessage } from '../../transport/wire/validate.ts';
-import { validateTransaction } from '../validation/transaction.ts';
+import { validateTransactionInSteps } from '../validation/transaction.ts';
 import { createRefusal } from './rejections.ts';
 
 const commandsPerRequestMax = 10_000;
@@ -34,13 +35,19 @@ export class InvalidTransactions extends MalformedMessage {
  * Decodes and validates a client's commands. A committed entry cannot be taken back, so invalid
  * commands must never reach the log. Throws a MalformedMessage.
  */
-export function readTransactions(commands: readonly Uint8Array[]): readonly TransactCommand[] {
+export const readTransactions = (commands: readonly Uint8Array[]): readonly TransactCommand[] =>
+  runToEnd(readTransactionsInSteps(commands));
+
+export function* readTransactionsInSteps(
+  commands: readonly Uint8Array[],
+): Steps<readonly TransactCommand[]> {
   const { length } = commands;
   if (length === 0 || length > commandsPerRequestMax) {
     throw new MalformedMessage(`expected 1 to ${commandsPerRequestMax} commands, got ${length}`);
   }
   let itemCount = 0;
-  const transactions = commands.map((bytes, commandIndex) => {
+  const transactions: TransactCommand[] = [];
+  for (const [commandIndex, bytes] of commands.entries()) {
     if (isAttributed(bytes)) {
       throw new MalformedMessage(
         `command ${commandIndex} contains caller identities, which only the leader may add`,
@@ -56,21 +63,25 @@ export function readTransactions(commands: readonly Uint8Array[]): readonly Tran
         `command ${commandIndex} contains the claims of workers, which only the leader may add`,
       );
     }
-    const command = decodeOrThrow(bytes, commandIndex, itemCount);
+    const command = yield* decodeOrThrow(bytes, commandIndex, itemCount);
     // Only servers may propose the other command types.
     if (command.type !== 'transact') {
       throw new MalformedMessage(`command ${commandIndex} is not a transaction`);
     }
     itemCount += command.items.length;
-    return command;
-  });
-  assertValidTransactions(transactions);
+    transactions.push(command);
+  }
+  yield* assertValidTransactions(transactions);
   return transactions;
 }
 
-function decodeOrThrow(bytes: Uint8Array, commandIndex: number, itemsBefore: number): Command {
+function* decodeOrThrow(
+  bytes: Uint8Array,
+  commandIndex: number,
+  itemsBefore: number,
+): Steps<Command> {
   try {
-    return decodeCommand(bytes);
+    return yield* decodeCommandInSteps(bytes);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     const detail = `command ${commandIndex} cannot be read: ${error.message}`;
@@ -80,11 +91,11 @@ function decodeOrThrow(bytes: Uint8Array, commandIndex: number, itemsBefore: num
   }
 }
 
-function assertValidTransactions(commands: readonly TransactCommand[]): void {
+function* assertValidTransactions(commands: readonly TransactCommand[]): Steps<void> {
   const invalidIndexes: number[] = [];
   const violations: string[] = [];
   for (const [index, { transaction }] of commands.flatMap(({ items }) => items).entries()) {
-    const violation = validateTransaction(transaction);
+    const violation = yield* validateTransactionInSteps(transaction);
     if (violation === undefined) continue;
     invalidIndexes.push(index);
     violations.push(truncateUtf8(violation, violationMaxBytes));

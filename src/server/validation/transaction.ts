@@ -1,4 +1,5 @@
 import { scanJson } from '../../common/codec/scan-json.ts';
+import { runToEnd, type Steps } from '../../common/steps.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import {
@@ -21,19 +22,30 @@ import {
   validateSettlement,
 } from './jobs.ts';
 
+const branchNames = ['success', 'failure'] as const;
+
 /**
  * Validates both branches of a transaction against the input rules that neither decoding nor the
  * state machines enforce. It runs before the entry is appended, so the rules can change without a
  * new feature level. Names are checked only on creation, so objects already stored under invalid
  * names can still be removed.
  */
-export function validateTransaction(transaction: Transaction): Violation {
-  const { success, failure } = transaction;
-  return (
-    validateAuthIsolation(transaction) ??
-    validateEach('success', success, validateOperation) ??
-    validateEach('failure', failure, validateOperation)
-  );
+export const validateTransaction = (transaction: Transaction): Violation =>
+  runToEnd(validateTransactionInSteps(transaction));
+
+export function* validateTransactionInSteps(transaction: Transaction): Steps<Violation> {
+  const authViolation = validateAuthIsolation(transaction);
+  if (authViolation !== undefined) return authViolation;
+  for (const branch of branchNames) {
+    let index = 0;
+    for (const operation of transaction[branch]) {
+      if (index > 0) yield;
+      const violation = validateOperation(operation);
+      if (violation !== undefined) return `${branch}[${index}].${violation}`;
+      index += 1;
+    }
+  }
+  return undefined;
 }
 
 /**

@@ -5,6 +5,7 @@ import { append, txn } from '../../fixtures/commands.ts';
 import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
 import { until } from '../../fixtures/until.ts';
 import { inFlightCases } from './in-flight-cases.ts';
+import { writeLaneCases } from './write-lanes-cases.ts';
 
 type Transact = Extract<Command, { type: 'transact' }>;
 
@@ -47,4 +48,5 @@ test('the client resends a write rejected as overloaded with the same sequence n
   t.true(receivedCommands.every(({ ackedBelow }) => ackedBelow === 1));
 });
 
-for (const { title, run } of inFlightCases) test(title, t => t.notThrowsAsync(async () => run()));
+for (const { title, run } of [...inFlightCases, ...writeLaneCases])
+  test(title, t => t.notThrowsAsync(async () => run()));

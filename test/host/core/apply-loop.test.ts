@@ -1,10 +1,10 @@
 import test from 'ava';
+import { systemTimers } from '../../../src/common/platform/system-timers.ts';
 import type { LogIndex } from '../../../src/common/types.ts';
 import { ApplyLoop } from '../../../src/host/core/apply-loop.ts';
 import { getKeysState } from '../../../src/machines/etcd/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
-import { systemTimers } from '../../../src/server/lifecycle/environment.ts';
 import { MemoryStore } from '../../../src/storage/log/memory-store.ts';
 import { makeEntries } from '../../consensus/fixtures.ts';
 import { until } from '../../fixtures/until.ts';

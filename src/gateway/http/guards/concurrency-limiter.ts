@@ -1,6 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { OverloadDetector } from '../../../common/resource-usage.ts';
+import { cheapWriteMaxBytes } from '../../../machines/runtime/write-cost.ts';
 import type { Exchange } from '../exchange.ts';
 import { requireTimeLeftMs } from '../request-state.ts';
 import { claimSpareCapacity } from './spare-capacity.ts';
@@ -39,12 +40,15 @@ type AdmittedWrite = {
   bytes: number;
   /** False while the body is arriving, and after `release`. */
   hasSlot: boolean;
+  /** The size of the body, once the write has moved to the bulk lane. */
+  bulkBytes: number;
 };
 
 /**
  * Adaptive concurrency limit for writes, which applies backpressure to clients. The limit shrinks
  * when latency stays above 2 s and grows while busy and below 500 ms. Excess writes are rejected
  * with `overloaded` (HTTP 429), and so are writes whose deadline is too close for the recent latency.
+ * Writes in the bulk lane wait by design, so they hold no slot and their latency is not measured.
  */
 export class ConcurrencyLimiter {
   readonly overload = new OverloadDetector();
@@ -63,6 +67,8 @@ export class ConcurrencyLimiter {
   #slowSinceMs: number | undefined;
   /** Body bytes, summed over all writes in flight. */
   #bytesInFlight = 0;
+  /** Body bytes of the writes in the bulk lane. They leave cheap writes their room. */
+  #bulkBytes = 0;
   /** The end time and duration of the backoff for each socket that had a write rejected. */
   readonly #backoffBySocket = new WeakMap<
     object,
@@ -113,7 +119,11 @@ export class ConcurrencyLimiter {
     state.permit = {
       suspend: () => this.#release(write),
       addBody: bytes => this.#addBody(ctx, write, bytes),
-      release: () => this.#release(write),
+      release: () => {
+        this.#release(write);
+        this.#releaseBulk(write);
+      },
+      markBulk: () => this.#markBulk(write),
     };
     let hasSucceeded = false;
     try {
@@ -130,12 +140,13 @@ export class ConcurrencyLimiter {
       if (isMeasured && (hasSucceeded || latencyMs > targetLatencyMs))
         this.#adjustLimit(Math.max(write.concurrency, this.#writesInFlight), latencyMs);
       this.#release(write);
+      this.#releaseBulk(write);
     }
   }
 
   #hasRoom(ctx: Exchange, bodyBytes: number): boolean {
-    const exceedsByteLimit =
-      this.#bytesInFlight > 0 && this.#bytesInFlight + bodyBytes > this.#inFlightBytesMax;
+    const usedBytes = this.#bytesInFlight + (bodyBytes > cheapWriteMaxBytes ? this.#bulkBytes : 0);
+    const exceedsByteLimit = usedBytes > 0 && usedBytes + bodyBytes > this.#inFlightBytesMax;
     return !exceedsByteLimit && this.#writesInFlight < this.#limit && !this.#wouldTimeOut(ctx);
   }
 
@@ -205,6 +216,7 @@ export class ConcurrencyLimiter {
       receivedAtMs: this.#nowMs(),
       bytes: 0,
       hasSlot: true,
+      bulkBytes: 0,
     };
   }
 
@@ -224,6 +236,18 @@ export class ConcurrencyLimiter {
     write.hasSlot = false;
     this.#writesInFlight -= 1;
     this.#bytesInFlight -= write.bytes;
+  }
+
+  #markBulk(write: AdmittedWrite): void {
+    if (!write.hasSlot) return;
+    this.#release(write);
+    write.bulkBytes = write.bytes;
+    this.#bulkBytes += write.bytes;
+  }
+
+  #releaseBulk(write: AdmittedWrite): void {
+    this.#bulkBytes -= write.bulkBytes;
+    write.bulkBytes = 0;
   }
 
   #adjustLimit(concurrency: number, latencyMs: number): void {

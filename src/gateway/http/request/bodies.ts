@@ -3,12 +3,16 @@ import {
   countObjects,
   type ParsedBody,
   parseJsonBody,
+  parseJsonBodyInSteps,
   requireObject,
 } from '../../../api/core/parse-json.ts';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { validateInput } from '../../../api/core/validate.ts';
+import { jsonStepBytes } from '../../../common/codec/parse-json-steps.ts';
+import type { Steps } from '../../../common/steps.ts';
 import type { Exchange } from '../exchange.ts';
 import { checkCsrf, requireJson } from '../guards/origin-check.ts';
+import { computeOnBody } from './compute.ts';
 import { type BodyLimit, readBody } from './read-body.ts';
 
 /** A parsed request body and its raw bytes. */
@@ -81,21 +85,38 @@ export const binaryBody: BodyReader<Buffer> = {
   },
 };
 
-/** Reads a JSON body that matches the schema. `isLarge` raises the limit to `bodyMaxBytes`. */
+type JsonBodyOptions<Body> = {
+  /** Raises the limit to `bodyMaxBytes`. */
+  readonly isLarge?: boolean;
+  /** Validates like the schema. Needed if the schema allows more than about 10,000 objects. */
+  readonly validateInSteps?: (value: unknown) => Steps<Body>;
+};
+
+/** Reads a JSON body that matches the schema. */
 export const jsonBody = <Schema extends z.ZodType>(
   schema: Schema,
   example: string,
-  { isLarge = false } = {},
+  { isLarge = false, validateInSteps }: JsonBodyOptions<z.output<Schema>> = {},
 ): BodyReader<z.output<Schema>> => ({
   schema,
   example,
   async read(ctx, bodyMaxBytes) {
     requireJson(ctx, formatCurlFlags(example));
     const body = await readBody(ctx, isLarge ? largeBodyLimit(bodyMaxBytes) : smallBodyLimit);
-    const { value, bytes } = parseJsonBody(body);
-    return { value: validateInput(schema, value), bytes };
+    return computeOnBody(ctx, body, parseAndValidate(body, schema, validateInSteps));
   },
 });
+
+function* parseAndValidate<Schema extends z.ZodType>(
+  body: Uint8Array,
+  schema: Schema,
+  validateInSteps: JsonBodyOptions<z.output<Schema>>['validateInSteps'],
+): Steps<ReceivedBody<z.output<Schema>>> {
+  const { value, bytes } = yield* parseJsonBodyInSteps(body);
+  if (validateInSteps === undefined || body.length <= jsonStepBytes)
+    return { value: validateInput(schema, value), bytes };
+  return { value: yield* validateInSteps(value), bytes };
+}
 
 /** Like `jsonBody`, but treats an empty body as `{}`. */
 export const optionalJsonBody = <Schema extends z.ZodType>(
@@ -134,7 +155,8 @@ const batchBody = (
   async read(ctx, bodyMaxBytes) {
     requireJson(ctx, formatCurlFlags(example));
     const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
-    return { value: toBatch(parseJsonBody(bytes)), bytes };
+    const parsed = computeOnBody(ctx, bytes, parseJsonBodyInSteps(bytes));
+    return { value: toBatch(parsed instanceof Promise ? await parsed : parsed), bytes };
   },
 });
 

@@ -10,7 +10,7 @@ import { Fleet } from '../fleet.ts';
 import { forgetDeployment } from '../scheduling-rules.ts';
 import type { ServicesState } from '../state.ts';
 import { nodeNameCodec, serviceNameCodec } from '../unit.ts';
-import { changeFleet } from '../update.ts';
+import { changeFleet, estimateFleetChange } from '../update.ts';
 import { type ListedCopy, listCopies, listedCopyCodec, recordInventory } from './inventory.ts';
 import { deleteCopies, removeVolumes } from './removal.ts';
 import { reportedCopyCodec, storedCopyCodec } from './stored-copy.ts';
@@ -31,6 +31,7 @@ const reportOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, report) => {
     changeFleet(draft, fleet => recordInventory(fleet, report));
     return {};
@@ -54,6 +55,7 @@ const removeOperation = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { deployment, volume }) => ({
     removed: changeFleet(draft, fleet => removeVolumes(fleet, deployment, volume)),
   }),
@@ -72,6 +74,7 @@ const removeWithVolumesOperation = operation({
   isAudited: true,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { name }) =>
     changeFleet(draft, fleet => {
       if (fleet.deployment(name) === undefined) return { wasThere: false };

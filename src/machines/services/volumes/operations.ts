@@ -10,7 +10,7 @@ import { requester } from '../deploy.ts';
 import type { FleetView } from '../fleet-view.ts';
 import type { ServicesState } from '../state.ts';
 import { nodeNameCodec, serviceNameCodec } from '../unit.ts';
-import { changeFleet } from '../update.ts';
+import { changeFleet, estimateFleetChange } from '../update.ts';
 import { claimVolumes } from './claims.ts';
 import { beginCopy, finishCopy } from './moves.ts';
 import { moveWithVolumes } from './start-move.ts';
@@ -41,6 +41,7 @@ const claimOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, request) => changeFleet(draft, fleet => claimVolumes(fleet, request)),
   text: ({ instance, epoch }) => `VOLUMES ${quoteToken(instance)} ${epoch}`,
 });
@@ -56,6 +57,7 @@ const beginCopyOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, { deployment, node }) => ({
     move: changeFleet(draft, fleet => beginCopy(fleet, deployment, node)),
   }),
@@ -77,6 +79,7 @@ const finishCopyOperation = operation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, result) => ({ isCurrent: changeFleet(draft, fleet => finishCopy(fleet, result)) }),
   text: ({ deployment, attempt, error }) =>
     `COPY ${quoteToken(deployment)} ${attempt} ${error === undefined ? 'VERIFIED' : 'FAILED'}`,
@@ -114,6 +117,7 @@ const moveEmptyOperation = operation({
   isAudited: true,
   whenFull: remedy,
   resultBytes: noResultBytes,
+  cost: estimateFleetChange,
   apply: (draft, request) => {
     changeFleet(draft, fleet => moveWithoutData(fleet, request));
     return {};

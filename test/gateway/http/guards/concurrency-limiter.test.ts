@@ -106,3 +106,37 @@ test('a busy limiter rejects writes whose deadline is too close for the recent l
   const burstCount = await send(100, 300, 'answered', 1000);
   t.true(burstCount > 150 && burstCount <= 200, `${burstCount} admitted after 100 took 100 ms`);
 });
+
+test('writes in the bulk lane hold no slot, lower no limit, and use up the bytes of large writes only', async t => {
+  let nowMs = 0;
+  const limiter = new ConcurrencyLimiter({
+    writesMax: 20,
+    bytesMax: 5_000_000,
+    hasLeader: () => true,
+    nowMs: () => nowMs,
+  });
+  const ends: (() => void)[] = [];
+  const write = (bytes: number, isBulk: boolean): Promise<string> => {
+    const req = { socket: {}, headers: { 'content-length': bytes }, complete: true };
+    const ctx = { req, state: {} } as unknown as Exchange;
+    const run = async (): Promise<void> => {
+      ctx.state.permit?.addBody(bytes);
+      if (!isBulk) return;
+      ctx.state.permit?.markBulk?.();
+      await new Promise<void>(resolve => ends.push(resolve));
+    };
+    return limiter.run(ctx, run).then(
+      () => 'admitted',
+      error => error.code,
+    );
+  };
+  const bulk = Array.from({ length: 50 }, () => write(100_000, true));
+  t.deepEqual([await write(100_000, false), await write(100, false)], ['overloaded', 'admitted']);
+  for (const end of ends) {
+    nowMs += 10_000;
+    end();
+    await new Promise(resolve => setImmediate(resolve));
+  }
+  t.deepEqual(new Set(await Promise.all(bulk)), new Set(['admitted']));
+  t.deepEqual([limiter.limit, await write(5_000_000, false)], [20, 'admitted']);
+});

@@ -1,11 +1,9 @@
 import { setImmediate as flushPromises } from 'node:timers/promises';
 import test from 'ava';
-import {
-  cheapReadMaxRows,
-  ReadScheduler,
-  rowsPerTurn,
-  waitingReadsMax,
-} from '../../../src/host/core/read-scheduler.ts';
+import { CostScheduler, cheapMaxRows } from '../../src/common/cost-scheduler.ts';
+import { readLimits } from '../../src/host/queries.ts';
+
+const rowsPerTurn = readLimits.getBudgetRows();
 
 /** A scheduler on virtual time. `turns` lists the reads that ran in each turn of the event loop. */
 function createScheduler() {
@@ -19,9 +17,9 @@ function createScheduler() {
   };
   const yieldToEventLoop = () => new Promise<void>(resolve => yields.push(resolve));
   const clock = { monotonicNow: () => world.nowMs };
-  const scheduler = new ReadScheduler({ clock, timers: { after, yieldToEventLoop } } as never);
+  const scheduler = new CostScheduler({ clock, timers: { after, yieldToEventLoop } }, readLimits);
   const read = async (caller: string, rows: number, name = caller): Promise<void> => {
-    const request = { query: 'keys.range', caller, rows, waitMaxMs: 5000 };
+    const request = { kind: 'keys.range', caller, rows, waitMaxMs: 5000 };
     if (scheduler.tryStart(rows) || (await scheduler.wait(request))) {
       world.turns.at(-1)?.push(name);
       scheduler.finish(rows);
@@ -48,7 +46,7 @@ function createScheduler() {
 test('300 expensive reads run one per turn, and a cheap read does not wait', async t => {
   const { world, send, runTurns } = createScheduler();
   send(300, 'bulk', 100_000);
-  send(1, 'bulk', cheapReadMaxRows, 'cheap');
+  send(1, 'bulk', cheapMaxRows, 'cheap');
   await runTurns(299);
   t.deepEqual(world.turns, [['bulk', 'cheap'], ...Array.from({ length: 299 }, () => ['bulk'])]);
 });
@@ -98,24 +96,19 @@ test('a waiting read is reported with its caller, and refused at its deadline', 
   const { world, scheduler, send, runTurns, pass } = createScheduler();
   send(3, 'user report', 100_000);
   send(5, 'user shop', 100);
-  t.deepEqual(scheduler.listConditions('n0'), []);
+  t.is(scheduler.findBacklog(), undefined);
   await pass(2000);
-  t.like(scheduler.listConditions('n0'), [
-    {
-      code: 'overloaded',
-      cause: 'n0 is delaying 7 expensive reads, mainly keys.range from user report',
-    },
-  ]);
+  t.deepEqual(scheduler.findBacklog(), { count: 7, source: 'keys.range from user report' });
   await pass(3000);
   await runTurns(2);
   t.deepEqual([world.refused.length, world.turns.flat().length], [7, 1]);
-  t.deepEqual(scheduler.listConditions('n0'), []);
+  t.is(scheduler.findBacklog(), undefined);
   t.true(scheduler.tryStart(1000));
 });
 
 test('a read beyond the limit of the queue is refused at once', async t => {
   const { world, send, pass } = createScheduler();
-  send(waitingReadsMax + 2, 'a', 100_000);
+  send(readLimits.waitingMax + 2, 'a', 100_000);
   await pass(0);
   t.is(world.refused.length, 1);
 });

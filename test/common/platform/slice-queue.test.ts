@@ -1,0 +1,60 @@
+import test from 'ava';
+import { SliceQueue } from '../../../src/common/platform/slice-queue.ts';
+import type { Steps } from '../../../src/common/steps.ts';
+
+/** A queue on virtual time, in which a step takes 1 ms. `turns` lists the steps of each turn. */
+function createQueue() {
+  const turns: string[][] = [[]];
+  const callbacks: (() => void)[] = [];
+  const queue = new SliceQueue({
+    nowMs: () => turns.flat().length,
+    atNextTurn: run => callbacks.push(run),
+  });
+  function* work(name: string, stepCount: number): Steps<string> {
+    for (let step = 1; step <= stepCount; step += 1) {
+      turns.at(-1)?.push(name);
+      if (step < stepCount) yield;
+    }
+    return name;
+  }
+  const drain = (): string[] => {
+    while (queue.isBusy) {
+      turns.push([]);
+      for (const run of callbacks.splice(0)) run();
+    }
+    return turns.map(names => names.join(''));
+  };
+  return { queue, work, drain };
+}
+
+test('300 short computations share 5 ms per turn, and only those that wait are reported', t => {
+  const { queue, work, drain } = createQueue();
+  let waitCount = 0;
+  for (let count = 0; count < 300; count += 1)
+    void queue.run(100_000, work('a', 1), () => (waitCount += 1));
+  t.deepEqual(drain(), new Array(60).fill('aaaaa'));
+  t.is(waitCount, 295);
+});
+
+test('inputs of one size run in order, and a smaller input takes turns with them', async t => {
+  const { queue, work, drain } = createQueue();
+  const results = [
+    queue.run(8e6, work('a', 9)),
+    queue.run(8e6, work('b', 3)),
+    queue.run(2e4, work('s', 2)),
+  ];
+  t.deepEqual(drain(), ['aaaaa', 'asasa', 'abbb']);
+  t.deepEqual(await Promise.all(results), ['a', 'b', 's']);
+});
+
+test('a computation that throws fails only its own promise', async t => {
+  const { queue, work, drain } = createQueue();
+  function* fail(): Steps<void> {
+    yield* work('a', 7);
+    throw new Error('invalid');
+  }
+  const [failed, next] = [queue.run(1e5, fail()), queue.run(1e5, work('b', 1))];
+  drain();
+  await t.throwsAsync(failed, { message: 'invalid' });
+  t.is(await next, 'b');
+});
