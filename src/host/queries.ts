@@ -1,5 +1,9 @@
 import type { ConditionReport } from '../common/conditions/condition.ts';
-import { CostScheduler, type SchedulerLimits } from '../common/cost-scheduler.ts';
+import {
+  CostScheduler,
+  type ScheduledRequest,
+  type SchedulerLimits,
+} from '../common/cost-scheduler.ts';
 import { Aborted } from '../machines/contract/draft.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
 import { executeQuery, queryCost } from '../machines/runtime/query.ts';
@@ -115,6 +119,25 @@ export class QueryExecutor {
     const cause = `${id} is delaying ${backlog.count} expensive reads, mainly ${backlog.source}`;
     const remedy = 'Make that client read smaller pages or ranges, or fewer at once.';
     return [{ code: 'overloaded', cause, remedy }];
+  }
+
+  /**
+   * Gives a turn to a read that the caller runs itself, and in time slices. Resolves to false if it
+   * gets none. Returns undefined if it need not wait.
+   */
+  takeTurn(
+    rows: number,
+    describe: () => Omit<ScheduledRequest, 'rows'>,
+  ): Promise<boolean> | undefined {
+    const scheduler = this.#scheduler;
+    if (scheduler.tryStart(rows)) {
+      scheduler.finish(rows);
+      return undefined;
+    }
+    return scheduler.wait({ ...describe(), rows }).then(hasTurn => {
+      if (hasTurn) scheduler.finish(rows);
+      return hasTurn;
+    });
   }
 
   async run<Name extends QueryName>(

@@ -135,6 +135,26 @@ export const apiCases: readonly EtcdCase[] = [
     },
   },
   {
+    title: 'a read of one key passes the expensive reads that its connection sent before it',
+    run: async ({ client }) => {
+      for (let batch = 0; batch < 50; batch += 1) {
+        const success = Array.from({ length: 120 }, (_, index) => put(`wide/${batch}/${index}`));
+        await client.call('KV/Txn', { success });
+      }
+      const compare = [{ ...prefix('wide/'), target: 'VERSION', result: 'EQUAL', version: 1 }];
+      let doneCount = 0;
+      const expensive = Array.from({ length: 60 }, async () => {
+        const { succeeded } = await client.call('KV/Txn', { compare });
+        doneCount += 1;
+        return succeeded;
+      });
+      await client.get('wide/0/0');
+      assert.ok(doneCount < 50, `the read came after ${doneCount} expensive ones`);
+      assert.deepEqual(new Set(await Promise.all(expensive)), new Set([true]));
+      await client.call('KV/DeleteRange', prefix('wide/'));
+    },
+  },
+  {
     title:
       'a range without a limit returns every key, and limits, filters and sorting keep the count',
     run: async ({ client }) => {

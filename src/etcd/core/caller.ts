@@ -1,4 +1,5 @@
 import { Metadata } from '@grpc/grpc-js';
+import type { RequestCaller } from '../../host/core/describe-caller.ts';
 import type { States } from '../../machines/contract/draft.ts';
 import type { Permission } from '../../machines/contract/permission.ts';
 import { authorize } from '../../machines/runtime/authorize.ts';
@@ -47,6 +48,12 @@ export class EtcdCaller {
 
   describe(): string {
     return this.#rpcCaller.describe();
+  }
+
+  identify(): RequestCaller {
+    const { address, socket } = this.connection;
+    const principal = this.#access.isEnabled ? this.#access.identify(this.#rpcCaller) : undefined;
+    return { address: `${address}:${socket.remotePort}`, principal };
   }
 
   /** The credentials with which the leader checks a forwarded request. Empty for none. */

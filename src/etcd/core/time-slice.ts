@@ -1,7 +1,14 @@
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import pLimit from 'p-limit';
 
 /** Longest time that one call keeps the event loop from handling peer messages. */
 const sliceMs = 5;
+
+const turns = pLimit(1);
+
+/** Runs one piece of work per event-loop iteration, so that concurrent calls cannot delay heartbeats. */
+export const inTurn = <Result>(work: () => Result): Promise<Result> =>
+  turns(() => yieldToEventLoop().then(work));
 
 export class TimeSlice {
   #endsAtMs = performance.now() + sliceMs;
@@ -11,7 +18,7 @@ export class TimeSlice {
   }
 
   async renew(): Promise<void> {
-    await yieldToEventLoop();
+    await inTurn(() => undefined);
     this.#endsAtMs = performance.now() + sliceMs;
   }
 }

@@ -1,12 +1,10 @@
-import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
-import pLimit from 'p-limit';
 import { branchOf, type Step, type StepOf } from '../../machines/etcd/steps.ts';
 import type { StepOutcome, TxnOutcome } from '../../machines/etcd/txn.ts';
 import { matchesFilter, sortKeys } from '../../machines/kv/read-range.ts';
 import { toKeyRange } from '../../machines/kv/reserved.ts';
 import { countKeys, type KeyEntry, scanKeys } from '../../machines/kv/select.ts';
 import type { ResponseMeter } from '../core/response-meter.ts';
-import { TimeSlice } from '../core/time-slice.ts';
+import { inTurn, TimeSlice } from '../core/time-slice.ts';
 import { toKeyValue } from '../wire/key-value.ts';
 import { type Encoded, embed, encode } from '../wire/messages.ts';
 import { messageType } from '../wire/schema.ts';
@@ -29,11 +27,6 @@ const keyOverheadBytes = 48;
 const sortedKeyBytes = 80;
 const inlineSortMaxKeys = 100;
 const emptyChunk = new Uint8Array(0);
-
-const sortQueue = pLimit(1);
-/** Runs one sort per event-loop iteration, so that concurrent sorts cannot delay heartbeats. */
-export const inSortTurn = <Result>(sort: () => Result): Promise<Result> =>
-  sortQueue(() => yieldToEventLoop().then(sort));
 
 type Selection = Pick<RangeOptions, 'limit' | 'withValues'> & {
   readonly filter?: RangeOptions;
@@ -129,7 +122,7 @@ export class ResponseEncoder {
     const isLargeSort = step.isSorted && count > inlineSortMaxKeys;
     if (isLargeSort) this.#meter.add(count * sortedKeyBytes);
     const sortInTurn = () =>
-      this.#meter.isMeasuring ? scanKeys(keys, range, revision) : inSortTurn(select);
+      this.#meter.isMeasuring ? scanKeys(keys, range, revision) : inTurn(select);
     const entries = countOnly ? [] : isLargeSort ? await sortInTurn() : select();
     return await this.#encodeKeys(entries, {
       limit,

@@ -125,7 +125,7 @@ function chooseBranches(draft: Draft, steps: readonly Step[]): ReadonlySet<numbe
 }
 
 /** Counts every branch, because the one that will run is unknown. */
-function estimateStep(step: Step, states: States): number {
+export function estimateStep(step: Step, states: States): number {
   if (step.kind === 'delete') return 1 + estimateDeletion(toUserBounds(step), states);
   if (step.kind !== 'txn') return 1;
   return step.compare.reduce((sum, one) => sum + estimateComparison(toUserBounds(one), states), 1);

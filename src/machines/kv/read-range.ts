@@ -88,7 +88,11 @@ type RangeRequest = KeyBounds &
   RevisionFilter &
   SortOrder & { readonly limit: number; readonly revision: number; readonly countOnly: boolean };
 
-function estimateRows(state: KeysState, request: RangeRequest): number {
+export function estimateRows(
+  state: KeysState,
+  request: Pick<RangeRequest, 'start' | 'end' | 'revision' | 'countOnly' | 'sort' | 'limit'> &
+    RevisionFilter,
+): number {
   const { start, end } = toKeyRange(request);
   // Most reads are of one key, and need no count.
   if (isSingleKeyRange({ start, end })) return 1;

@@ -6,10 +6,10 @@ import { countKeys, type KeyEntry, scanKeys } from '../../../machines/kv/select.
 import type { KeysState } from '../../../machines/kv/state.ts';
 import type { AccessRule } from '../../../server/access/access-control.ts';
 import { dataRule } from '../../core/caller.ts';
+import { inTurn } from '../../core/time-slice.ts';
 import { etcdError } from '../../wire/errors.ts';
 import { toBounds } from '../../wire/key-value.ts';
 import { type Bytes, readBytes } from '../../wire/messages.ts';
-import { inSortTurn } from '../txn-response.ts';
 
 const inlineScanMaxKeys = 100;
 
@@ -33,7 +33,7 @@ export class Queue {
 
   /** Await it before a scan, so that many scans of a long queue cannot delay heartbeats. */
   whenScanIsDue(keys: KeysState): Promise<void> | undefined {
-    return this.#count(keys) > inlineScanMaxKeys ? inSortTurn(() => undefined) : undefined;
+    return this.#count(keys) > inlineScanMaxKeys ? inTurn(() => undefined) : undefined;
   }
 
   /** Throws if the queue, with `addedCount` more keys, is too long to scan. */
