@@ -13,6 +13,8 @@ export type Exchange = {
 };
 
 const dayMs = 24 * 60 * 60 * 1000;
+/** The first requests to a cold server on a busy machine can miss the default deadline. */
+const longDeadline = { 'x-deadline-ms': '60000' };
 
 /** An HTTP client that keeps every response. */
 export class RecordingClient {
@@ -34,7 +36,7 @@ export class RecordingClient {
     const [method = '', path = ''] = request.split(' ');
     const isRaw = typeof input === 'string' || input instanceof Uint8Array;
     const content = isRaw ? input : JSON.stringify(input);
-    const response = await this.#cluster.send(method, path, content, headers);
+    const response = await this.#cluster.send(method, path, content, { ...longDeadline, ...headers });
     const isJson = response.headers.get('content-type')?.includes('json');
     const body = isJson ? JSON.parse(response.body) : response.body;
     const exchange = { request, status: response.status, body };

@@ -21,7 +21,7 @@ async function compareResponses(cluster: TestCluster, release: ReleaseFiles, sou
 }
 
 for (const release of listRecordedReleases()) {
-  test(`a server started on data from release ${release.version} gives the same HTTP responses, metric names and SQLite rows as that release`, async t => {
+  test.serial(`a server started on data from release ${release.version} gives the same HTTP responses, metric names and SQLite rows as that release`, async t => {
     const cluster = await createCluster(t, release);
     t.deepEqual(await compareResponses(cluster, release, 'data-directory'), []);
 
@@ -35,7 +35,7 @@ for (const release of listRecordedReleases()) {
     t.deepEqual(await compare(), []);
   });
 
-  test(`a cluster restored from a backup of release ${release.version} gives the same responses as that release`, async t => {
+  test.serial(`a cluster restored from a backup of release ${release.version} gives the same responses as that release`, async t => {
     const cluster = await createCluster(t, release);
     t.deepEqual(await compareResponses(cluster, release, 'backup'), []);
   });

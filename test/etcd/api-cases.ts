@@ -141,7 +141,7 @@ export const apiCases: readonly EtcdCase[] = [
         const success = Array.from({ length: 120 }, (_, index) => put(`wide/${batch}/${index}`));
         await client.call('KV/Txn', { success });
       }
-      const compare = [{ ...prefix('wide/'), target: 'VERSION', result: 'EQUAL', version: 1 }];
+      const compare = [{ ...prefix('wide'), target: 'VERSION', result: 'EQUAL', version: 1 }];
       let doneCount = 0;
       const expensive = Array.from({ length: 60 }, async () => {
         const { succeeded } = await client.call('KV/Txn', { compare });
@@ -151,7 +151,7 @@ export const apiCases: readonly EtcdCase[] = [
       await client.get('wide/0/0');
       assert.ok(doneCount < 50, `the read came after ${doneCount} expensive ones`);
       assert.deepEqual(new Set(await Promise.all(expensive)), new Set([true]));
-      await client.call('KV/DeleteRange', prefix('wide/'));
+      await client.call('KV/DeleteRange', prefix('wide'));
     },
   },
   {
