@@ -39,6 +39,7 @@ const mayCampaign = (replica: Replica): boolean =>
 export function onTick(replica: Replica, step: StepContext): void {
   if (step.now >= replica.heartbeatDeadline) updateLocalHealth(replica, step.now);
   deferElectionAfterPause(replica, step);
+  accountForPause(replica, step);
   if (step.now >= replica.heartbeatDeadline) onHeartbeatTimer(replica, step);
   if (mayCampaign(replica) && step.now >= replica.election.deadline) startPreVote(replica, step);
 }
@@ -54,6 +55,23 @@ function deferElectionAfterPause(replica: Replica, step: StepContext): void {
   const graceMs = Math.min(tickDelayMs, 2 * heartbeatIntervalMs);
   const earliestDeadline = addMs(step.now, graceMs);
   if (replica.election.deadline < earliestDeadline) replica.election.deadline = earliestDeadline;
+}
+
+/**
+ * Reports a long pause of the process, and leaves every pause out of the age of pending writes. A
+ * process that is paused or busy can neither issue a write nor notice its completion, so that time
+ * says nothing about the disk.
+ */
+function accountForPause(replica: Replica, step: StepContext): void {
+  const { heartbeatDeadline, bootedAt, timings, disk } = replica;
+  const tickDelayMs = step.now - heartbeatDeadline;
+  // The ordinary inaccuracy of timers must not delay the detection of a stalled disk.
+  if (tickDelayMs <= timings.heartbeatIntervalMs / 4) return;
+  for (const write of disk.unpersisted)
+    write.appendedAt = Math.min(step.now, write.appendedAt + tickDelayMs) as MonotonicMs;
+  // The first tick waits for the rest of the server to start.
+  if (tickDelayMs >= timings.electionTimeoutMs / 2 && heartbeatDeadline > bootedAt)
+    emit(step, { type: 'processPaused', durationMs: Math.round(tickDelayMs) });
 }
 
 /** Sends heartbeats and does the other work that is due once per heartbeat interval. */

@@ -121,6 +121,14 @@ export const livenessMutants: readonly Mutant[] = [
     inFile(stalledLeader, 'isNeededForQuorum || ', 'isNeededForQuorum || replica.leader || '),
   ),
   mutant(
+    'a pause of the process counts as a stalled disk',
+    inFile('consensus/tick.ts', 'write.appendedAt + tickDelayMs', 'write.appendedAt'),
+  ),
+  mutant(
+    'every pause of the process restarts the detection of a stalled disk',
+    inFile('consensus/tick.ts', 'write.appendedAt + tickDelayMs', 'step.now'),
+  ),
+  mutant(
     'the replication stall timeout ignores the round-trip time',
     inFile(stalledLeader, 'roundTripsToResume = 4', 'roundTripsToResume = 0'),
   ),

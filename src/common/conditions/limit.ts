@@ -66,6 +66,15 @@ export const limitConditions = {
       'Make the named client read its responses and finish its uploads, use smaller pages, or give the process more memory.',
     limits: ['Client buffers per process'],
   },
+  processPaused: {
+    check: 'limits',
+    severity: 'warning',
+    summary:
+      "A server's process has been paused or busy for half an election timeout, three times in a minute",
+    remedy:
+      'Check for CPU limits, swapping, other load on the machine, and pauses of its virtual machine or container.',
+    isAdvisory: true,
+  },
   tableLow: {
     check: 'limits',
     severity: 'warning',

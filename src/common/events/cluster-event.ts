@@ -181,6 +181,8 @@ export type ClusterEvent =
       readonly theirs: Timing;
       readonly ours: Timing;
     }
+  /** The process handled no events for at least `durationMs`. */
+  | { readonly type: 'processPaused'; readonly durationMs: number }
   | { readonly type: 'diskStalled' }
   | { readonly type: 'diskRecovered' }
   | { readonly type: 'peerReached'; readonly peer: NodeId }

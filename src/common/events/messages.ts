@@ -188,6 +188,7 @@ const eventFormatters: EventFormatters = {
       `timing settings differ between ${peer} (${formatTiming(theirs)}) and this server ` +
         `(${formatTiming(ours)}); make them the same, then restart the servers one at a time`,
     ),
+  processPaused: ({ durationMs }) => warn(`the process was paused or busy for ${durationMs} ms`),
   diskStalled: () => warn('disk writes have stalled'),
   diskRecovered: () => info('disk writes have resumed'),
   peerReached: ({ peer }) => info(`connected to ${peer}`),

@@ -1,6 +1,7 @@
 import { unreachable } from '../../common/assert.ts';
 import type { Effect, LogIndex, Message } from '../../consensus/state/types.ts';
 import type { LogStore, MetadataStore } from '../../storage/log-store.ts';
+import { PauseHistory } from '../time/pause-history.ts';
 import type { Counters } from './counters.ts';
 import type { HostListener, Observer, Outbox } from './environment.ts';
 import type { Host } from './host.ts';
@@ -19,13 +20,15 @@ export type EffectRunnerOptions = {
  * durable before a message reveals it.
  */
 export function createEffectRunner({
-  context: { host, log, applyLoop, requests, counters, snapshots },
+  context: { host, log, applyLoop, requests, counters, snapshots, clock, conditions },
   metadata,
   outbox,
   observer,
   listener,
 }: EffectRunnerOptions): (effect: Effect) => void {
   const persist = (write: () => void): void => persistOrFail(write, listener);
+  const pauses = new PauseHistory(clock);
+  conditions.addSource(() => pauses.listConditions(host.view().identity.id));
   return effect => {
     switch (effect.type) {
       case 'persistVote':
@@ -63,6 +66,7 @@ export function createEffectRunner({
       case 'deposed':
         return requests.deposed(effect);
       case 'tell':
+        if (effect.event.type === 'processPaused') pauses.record(effect.event.durationMs);
         return observer.onEvent(effect.event);
       case 'halt':
         // Stop first, so that events already in the inbox produce no further effects.

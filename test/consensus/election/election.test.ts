@@ -213,15 +213,16 @@ test('an isolated leader steps down (check-quorum), but a leader whose heartbeat
 test('a leader whose log write stalls stops starting heartbeat rounds and emits diskStalled', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
+  stepAt(server, 1000, { type: 'tick' });
   stepAt(server, 1010, {
     type: 'propose',
     proposals: [{ id: 1, payload: new Uint8Array(1) }],
     wallMs: 5 as never,
   });
-  stepAt(server, 1100, { type: 'tick' });
+  for (let nowMs = 1100; nowMs <= 1500; nowMs += 100) stepAt(server, nowMs, { type: 'tick' });
   const roundBefore = server.leadership?.round;
 
-  const effects = stepAt(server, 1700, { type: 'tick' });
+  const effects = stepAt(server, 1600, { type: 'tick' });
 
   t.is(server.leadership?.round, roundBefore);
   t.deepEqual(

@@ -273,6 +273,31 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
+    title: 'a write that is pending during a pause of the process is reported as that pause',
+    holds: () => listDiskEvents([1100, 1800, 1900]) === 'processPaused 1800',
+  },
+  {
+    title: 'a slow startup is not reported as a pause of the process',
+    holds: () =>
+      ofType(stepAt(replica({ term: 1 }), 5000, { type: 'tick' }), 'tell').every(
+        ({ event }) => event.type !== 'processPaused',
+      ),
+  },
+  {
+    title: 'a write that is pending in a busy process is not reported as a stalled disk',
+    holds: () => listDiskEvents([1100, 1400, 1700, 2000]) === '',
+  },
+  {
+    title: 'a stalled disk is reported after half an election timeout despite inexact timers',
+    holds: () => listDiskEvents([1100, 1205, 1310, 1415, 1520, 1625]) === 'diskStalled 1520',
+  },
+  {
+    title: 'a stalled disk is reported although the process pauses, and stays reported',
+    holds: () =>
+      listDiskEvents([1100, 1200, 1300, 2000, 2100, 2200, 2500, 2600]) ===
+      'processPaused 2000, diskStalled 2200',
+  },
+  {
     title: 'a leader whose replication stalls steps down and delays its next campaign',
     holds: () => {
       const { server, endedAtMs } = runStalledLeader({});
@@ -343,4 +368,23 @@ function runStalledLeader({
     for (const id of others) acknowledge(id, nowMs, at(1, isCatchingUp ? nowMs / 100 : 1));
   }
   return { server, endedAtMs: 6000 };
+}
+
+/** Ticks a leader whose write of time 1010 never completes. Lists its events with their times. */
+function listDiskEvents(tickTimesMs: readonly number[]): string {
+  const server = replica({ terms: [1] });
+  makeLeader(server, 1000);
+  stepAt(server, 1000, { type: 'tick' });
+  persistAll(server, 1001);
+  const proposals = [{ id: 1, payload: new Uint8Array(1) }];
+  stepAt(server, 1010, { type: 'propose', proposals, wallMs: 5 as never });
+  const listEvents = (nowMs: number): string[] => {
+    const seen = { term: server.term, round: server.leadership?.round ?? 0 };
+    const known = { term: server.term, sequence: nowMs, leader: nodeId('n0'), seen };
+    receiveFacts(server, nowMs, fact('n1', known));
+    return ofType(stepAt(server, nowMs, { type: 'tick' }), 'tell')
+      .filter(({ event }) => /^(?:disk|process)/.test(event.type))
+      .map(({ event }) => `${event.type} ${nowMs}`);
+  };
+  return tickTimesMs.flatMap(listEvents).join(', ');
 }
