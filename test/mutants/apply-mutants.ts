@@ -81,7 +81,7 @@ export const applyMutants: readonly Mutant[] = [
     inFile(
       leaseManager,
       'const deadlineMs = now + leaseRecord.ttlMs;',
-      'const deadlineMs = now + leaseRecord.ttlMs * (this.#grantedLeases === undefined ? 0.5 : 1);',
+      'const deadlineMs = now + leaseRecord.ttlMs * (this.#takeover === undefined ? 1 : 0.5);',
     ),
   ),
   mutant(

@@ -12,7 +12,23 @@ const upgrading = 'host/core/upgrading.ts';
 export const leaderMutants: readonly Mutant[] = [
   mutant(
     'leases expire immediately after an event-loop stall',
-    inFile(leaseManager, 'this.#extensions.record(stall, this.#deadlines.first?.atMs);', ''),
+    inFile(leaseManager, 'this.#extensions.record(stall, this.#firstDeadlineMs);', ''),
+  ),
+  mutant(
+    'a new leader does not know a lease until its takeover reaches it',
+    inFile(
+      leaseManager,
+      '? undefined : this.#find(lease)',
+      '? undefined : this.#trackedLeases.get(lease)',
+    ),
+  ),
+  mutant(
+    'a stall during the takeover does not extend the leases that are tracked later',
+    inFile(
+      leaseManager,
+      '      countedUntilMs,\n',
+      '      countedUntilMs: Math.max(countedUntilMs, this.#context.host.now()),\n',
+    ),
   ),
   mutant(
     'leases expire immediately after a system suspend',
@@ -30,8 +46,8 @@ export const leaderMutants: readonly Mutant[] = [
     'a keep-alive succeeds after the expiry of the lease was proposed',
     inFile(
       leaseManager,
-      'this.#expiringLeases.has(lease)\n        ? undefined\n        : this.#trackedLeases.get(lease)',
-      'this.#trackedLeases.get(lease)',
+      'this.#expiringLeases.has(lease) ? undefined : this.#find(lease)',
+      'this.#find(lease)',
     ),
   ),
   mutant(
@@ -241,7 +257,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: a new leader restarts every TTL',
-    inFile(leaseManager, 'now - elapsedMs', 'now'),
+    inFile(leaseManager, 'startedAtMs - elapsedMs', 'startedAtMs'),
   ),
   mutant(
     'lease checkpoint: holders get no time to renew after a stall',

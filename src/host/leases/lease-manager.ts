@@ -35,6 +35,19 @@ const staleDeadlinesMax = 1000;
 /** Maximum number of deadlines, including stale ones, that one update takes from the heap. */
 export const deadlinesPerUpdateMax = 5000;
 
+/** Maximum number of inherited leases that a new leader starts to track in one step. */
+export const leasesPerTakeoverStepMax = 2000;
+
+/** The leases at the start of a term, while some of them are not tracked yet. */
+type Takeover = {
+  readonly state: LeasesState;
+  readonly logTimeMs: number;
+  /** The monotonic time from which their deadlines count, however late they are tracked. */
+  readonly startedAtMs: number;
+  readonly remaining: Iterator<readonly [string, Lease]>;
+  cancelStep: (() => void) | undefined;
+};
+
 type TrackedLease = LeaseDeadline & {
   readonly lease: Lease;
   /** The deadline under which the lease is in the heap, or undefined if it is not in the heap. */
@@ -61,6 +74,7 @@ export class LeaseManager {
   readonly #stalls: StallMonitor;
   readonly #extensions = new StallExtensions();
   #grantedLeases: PersistentMap<Lease> | undefined;
+  #takeover: Takeover | undefined;
   /** The term in which this server is tracking deadlines, or undefined if it is not the leader. */
   #leaderTerm: number | undefined;
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
@@ -90,6 +104,7 @@ export class LeaseManager {
     this.#unsubscribe();
     this.#stalls.stop();
     this.#checkpointer.reset();
+    this.#endTakeover();
     this.#cancelTimer();
   }
 
@@ -123,9 +138,7 @@ export class LeaseManager {
   keepAlive(leases: readonly number[], fromMs: number): readonly KeepAliveResult[] {
     this.#syncWithState();
     return leases.map(lease => {
-      const trackedLease = this.#expiringLeases.has(lease)
-        ? undefined
-        : this.#trackedLeases.get(lease);
+      const trackedLease = this.#expiringLeases.has(lease) ? undefined : this.#find(lease);
       if (trackedLease === undefined) return { lease, ttlMs: 0 };
       const { ttlMs } = trackedLease.lease;
       // The heap keeps the old deadline. The lease is requeued when that deadline is popped.
@@ -148,11 +161,16 @@ export class LeaseManager {
     // Keep-alives wait for a paused apply loop, so a live holder could lose its lease.
     if (!this.#context.applyLoop.isPaused) this.#expireDueLeases();
     this.#watchForStalls();
-    this.#checkpointer.schedule(this.#deadlines.first?.atMs);
+    this.#checkpointer.schedule(this.#firstDeadlineMs);
+  }
+
+  /** No deadline is earlier than this, including those of leases that are not tracked yet. */
+  get #firstDeadlineMs(): number | undefined {
+    return this.#takeover?.startedAtMs ?? this.#deadlines.first?.atMs;
   }
 
   #watchForStalls(): void {
-    const firstDeadlineMs = this.#deadlines.first?.atMs;
+    const firstDeadlineMs = this.#firstDeadlineMs;
     if (firstDeadlineMs === undefined) return;
     const intervalMs = stallResolution * (firstDeadlineMs - this.#context.host.now());
     this.#stalls.watch(Math.min(timerDelayMaxMs, Math.max(stallResolutionMinMs, intervalMs)));
@@ -160,13 +178,13 @@ export class LeaseManager {
 
   /** Returns a lease whose deadline includes all stalls so far. */
   #getExtended(lease: number): TrackedLease | undefined {
-    const trackedLease = this.#trackedLeases.get(lease);
+    const trackedLease = this.#find(lease);
     if (trackedLease !== undefined) this.#extensions.extend(trackedLease, trackedLease.lease.ttlMs);
     return trackedLease;
   }
 
   #recordStall(stall: Stall): void {
-    this.#extensions.record(stall, this.#deadlines.first?.atMs);
+    this.#extensions.record(stall, this.#firstDeadlineMs);
   }
 
   /**
@@ -185,6 +203,7 @@ export class LeaseManager {
       // Wait for an entry of this term: it follows all lease changes made by previous leaders.
       if (host.view().positionAt(appliedIndex as LogIndex).term !== term) return;
       this.#leaderTerm = term;
+      this.#startTakeover();
     }
     const { granted: grantedLeases } = states[leasesSlot.name] as LeasesState;
     if (grantedLeases !== this.#grantedLeases) this.#trackChanges(grantedLeases);
@@ -192,46 +211,91 @@ export class LeaseManager {
 
   #trackChanges(grantedLeases: PersistentMap<Lease>): void {
     const now = this.#context.host.now();
-    const previousLeases = this.#grantedLeases;
-    const changes =
-      previousLeases === undefined
-        ? Array.from(grantedLeases.entries(), ([key, after]) => ({ key, after }))
-        : grantedLeases.differences(previousLeases);
-    for (const { key, after } of changes) {
+    for (const { key, after } of grantedLeases.differences(this.#grantedLeases ?? grantedLeases)) {
       const lease = parseLeaseKey(key);
       if (after === undefined) {
         this.#trackedLeases.delete(lease);
         this.#expiringLeases.delete(lease);
-      } else {
-        const elapsedMs = previousLeases === undefined ? this.#elapsedMs(lease, after) : 0;
-        this.#trackLease(lease, after, now - elapsedMs);
-      }
+      } else this.#trackLease(lease, after, now);
     }
     this.#grantedLeases = grantedLeases;
   }
 
-  /** The part of the TTL that has certainly passed, according to the log. */
-  #elapsedMs(lease: number, { ttlMs }: Lease): number {
-    const { states, clock } = this.#context.applyLoop.state;
-    const deadlineMs = readDeadlineMs(states[leasesSlot.name] as LeasesState, lease);
+  #startTakeover(): void {
+    const { host, applyLoop } = this.#context;
+    const state = applyLoop.state.states[leasesSlot.name] as LeasesState;
+    this.#grantedLeases = state.granted;
+    this.#takeover = {
+      state,
+      logTimeMs: applyLoop.state.clock.nowMs,
+      startedAtMs: host.now(),
+      remaining: state.granted.entries(),
+      cancelStep: undefined,
+    };
+    this.#continueTakeover(this.#takeover);
+  }
+
+  #continueTakeover(takeover: Takeover): void {
+    for (let count = 0; count < leasesPerTakeoverStepMax; count += 1) {
+      const next = takeover.remaining.next();
+      if (next.done === true) {
+        this.#endTakeover();
+        return;
+      }
+      this.#find(parseLeaseKey(next.value[0]));
+    }
+    takeover.cancelStep = this.#context.timers.after(0, () => {
+      this.#syncWithState();
+      if (this.#takeover !== takeover) return;
+      this.#continueTakeover(takeover);
+      this.#update();
+    });
+  }
+
+  #endTakeover(): void {
+    this.#takeover?.cancelStep?.();
+    this.#takeover = undefined;
+  }
+
+  /** Returns a live lease. If the takeover has not reached it yet, starts to track it. */
+  #find(lease: number): TrackedLease | undefined {
+    const trackedLease = this.#trackedLeases.get(lease);
+    const takeover = this.#takeover;
+    if (trackedLease !== undefined || takeover === undefined) return trackedLease;
+    // A lease that was granted or renewed in this term is tracked already.
+    const leaseRecord = this.#grantedLeases?.get(leaseKey(lease));
+    if (leaseRecord === undefined) return undefined;
+    const elapsedMs = this.#elapsedMs(takeover, lease, leaseRecord);
+    return this.#trackLease(
+      lease,
+      leaseRecord,
+      takeover.startedAtMs - elapsedMs,
+      takeover.startedAtMs,
+    );
+  }
+
+  /** The part of the TTL that had certainly passed at the takeover, according to the log. */
+  #elapsedMs({ state, logTimeMs }: Takeover, lease: number, { ttlMs }: Lease): number {
+    const deadlineMs = readDeadlineMs(state, lease);
     if (deadlineMs === undefined) return 0;
-    return Math.max(0, ttlMs - Math.max(electionGraceMs, deadlineMs - clock.nowMs));
+    return Math.max(0, ttlMs - Math.max(electionGraceMs, deadlineMs - logTimeMs));
   }
 
   /** Starts a lease's TTL at `now`. An earlier heap deadline stays, and is requeued when popped. */
-  #trackLease(lease: number, leaseRecord: Lease, now: number): void {
+  #trackLease(lease: number, leaseRecord: Lease, now: number, countedUntilMs = now): TrackedLease {
     const deadlineMs = now + leaseRecord.ttlMs;
     const { queuedAtMs } = this.#trackedLeases.get(lease) ?? {};
     const trackedLease = {
       lease: leaseRecord,
       deadlineMs,
       queuedAtMs,
-      countedUntilMs: this.#context.host.now(),
+      countedUntilMs,
       hasUsedGrace: false,
     };
     this.#trackedLeases.set(lease, trackedLease);
     if (queuedAtMs === undefined || queuedAtMs > deadlineMs)
       this.#queueDeadline(lease, trackedLease);
+    return trackedLease;
   }
 
   #queueDeadline(lease: number, trackedLease: TrackedLease): void {
@@ -254,6 +318,7 @@ export class LeaseManager {
     this.#stalls.stop();
     this.#leaderTerm = undefined;
     this.#grantedLeases = undefined;
+    this.#endTakeover();
     this.#trackedLeases.clear();
     this.#expiringLeases.clear();
     this.#deadlines.clear();
