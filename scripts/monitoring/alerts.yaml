@@ -404,6 +404,14 @@ groups:
         annotations:
           summary: Requests, responses and watches have used up their memory in a server or a gateway, so calls are delayed or stalled clients are disconnected{{ with $labels.server }} ({{ . }}){{ end }}
           description: Make the named client read its responses and finish its uploads, use smaller pages, or give the process more memory.
+      - alert: GossipRaftSchedulesLate
+        expr: max by (job, server) (gossip_raft_condition{code="schedulesLate"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A schedule has been due for over 5 s and has not added its job{{ with $labels.server }} ({{ . }}){{ end }}
+          description: If jobs are refused, add workers, or raise the "maxJobs" of the queue, limits.jobsMaxBytes or the memory quota. Otherwise check the disks of the voters, or run fewer or less frequent schedules.
       - alert: GossipRaftTableLow
         expr: max by (job, server) (gossip_raft_condition{code="tableLow"}) == 1
         for: 5m

@@ -34,10 +34,11 @@ import { CustomMachineManager } from './custom/custom-machines.ts';
 import { ExpiryTicker, type LeaderSettings } from './expiry.ts';
 import { StateRepair } from './integrity/state-repair.ts';
 import { StateVerifier } from './integrity/state-verifier.ts';
-import { BullmqScheduler } from './jobs/bullmq-scheduler.ts';
+import { createBullmqScheduler } from './jobs/bullmq-scheduler.ts';
 import { JobDispatcher } from './jobs/dispatcher.ts';
 import { JobMeter } from './jobs/metrics.ts';
-import { Scheduler } from './jobs/scheduler.ts';
+import { ScheduleLateness } from './jobs/schedule-lateness.ts';
+import { createScheduler } from './jobs/scheduler.ts';
 import { LeaseManager } from './leases/lease-manager.ts';
 import { QueryExecutor } from './queries.ts';
 import { createRetention, type RetentionOptions } from './retention/create-retention.ts';
@@ -76,6 +77,7 @@ export type CreatedHost = HostContext & {
   /** Proposes the commands of clients. */
   readonly executor: CommandExecutor;
   readonly meter: JobMeter;
+  readonly lateness: ScheduleLateness;
   readonly retention: JournalRetention;
   readonly customMachines: CustomMachineManager;
   readonly verifier: StateVerifier;
@@ -180,7 +182,10 @@ function createTasks(
   const expiryTicker = new ExpiryTicker(context, options.limits);
   const dispatcher = new JobDispatcher(context);
   const timekeeper = new Timekeeper(context);
-  const scheduler = new Scheduler(context, options.calendar, timekeeper);
+  const scheduler = createScheduler(context, options.calendar, timekeeper);
+  const bullmqScheduler = createBullmqScheduler(context, options.calendar);
+  const lateness = new ScheduleLateness({ schedules: scheduler, bullmq: bullmqScheduler });
+  context.conditions.addSource(() => lateness.listConditions());
   const nodeLease = new NodeLease(context);
   const nodeMonitor = new NodeMonitor(context);
   const emit = (event: ClusterEvent): void => observer.onEvent(event);
@@ -199,7 +204,7 @@ function createTasks(
     dispatcher,
     executor,
     scheduler,
-    new BullmqScheduler(context, options.calendar),
+    bullmqScheduler,
     nodeMonitor,
     customMachines,
     verifier,
@@ -217,7 +222,7 @@ function createTasks(
   context.conditions.addSource(() => queries.listConditions());
   const repair = new StateRepair(context, { verifier, store: options.snapshotStore, emit });
   const services = { queries, dispatcher, executor, nodeLease, customMachines, verifier, repair };
-  return { backgroundTasks: [...backgroundTasks, repair], ...services, retention };
+  return { backgroundTasks: [...backgroundTasks, repair], ...services, retention, lateness };
 }
 
 /** Wires up the components of a host. Nothing runs until `start` is called. */

@@ -60,11 +60,11 @@ export const clockMutants: readonly Mutant[] = [
   ),
   mutant(
     'a cron schedule fires in a burst after a step forward of the clock',
-    inFile('host/jobs/scheduler.ts', 'this.#mergeSteppedOver(runTimesMs)', 'runTimesMs'),
+    inFile('host/jobs/scheduler.ts', 'mergeSteppedOver(runTimesMs, clockSteps)', 'runTimesMs'),
   ),
   mutant(
     'a schedule fires before a step of the clock is in the log',
-    inFile('host/jobs/scheduler.ts', 'if (this.#clockSteps.isStepPending)', 'if (nowMs < 0)'),
+    inFile('host/jobs/scheduler.ts', '() => clockSteps.isStepPending', '() => false'),
   ),
   mutant(
     'every stall restarts the leases',

@@ -1,6 +1,8 @@
 import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
 /** These mutants are checked against the jobs reference model instead of the simulator. */
+const dueProposer = 'host/jobs/due-proposer.ts';
+const dueIndex = 'host/jobs/due-index.ts';
 const jobMutant = withFocus('jobs');
 const sdkMutant = withFocus('gateway');
 
@@ -291,7 +293,23 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'a schedule whose queue is full is proposed in a loop',
-    inFile('host/jobs/scheduler.ts', '    this.#recentlyFiredSchedules.add(schedule);\n', ''),
+    inFile(dueProposer, 'else this.#retryLater(item);', 'else index.enqueue(item);'),
+  ),
+  mutant(
+    'a refused schedule undoes the other schedules of its entry again',
+    inFile(dueProposer, '      item.isIsolated ||= isApplied;\n', ''),
+  ),
+  mutant(
+    'due schedules fire in the order of their names',
+    inFile(dueIndex, 'insert(item.dueMs, item)', 'insert(item.dueMs > 0 ? 0 : 1, item)'),
+  ),
+  mutant(
+    'a changed schedule stays queued at its old time',
+    inFile(dueIndex, '      if (item !== undefined) this.dequeue(item);\n', ''),
+  ),
+  mutant(
+    'a new leader finds the due times of all schedules without a pause',
+    inFile(dueIndex, '!this.isComplete && !isSliceOver()', '!this.isComplete'),
   ),
   sdkMutant(
     'jobs SDK: close releases a started at-most-once job',

@@ -66,6 +66,13 @@ export const limitConditions = {
       'Make the named client read its responses and finish its uploads, use smaller pages, or give the process more memory.',
     limits: ['Client buffers per process'],
   },
+  schedulesLate: {
+    check: 'limits',
+    severity: 'warning',
+    summary: 'A schedule has been due for over 5 s and has not added its job',
+    remedy:
+      'If jobs are refused, add workers, or raise the "maxJobs" of the queue, limits.jobsMaxBytes or the memory quota. Otherwise check the disks of the voters, or run fewer or less frequent schedules.',
+  },
   processPaused: {
     check: 'limits',
     severity: 'warning',

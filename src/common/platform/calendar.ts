@@ -12,21 +12,33 @@ export type Calendar = {
 /** Five cron fields, six with seconds or seven with years, or a shortcut such as `@daily`. */
 const cronSyntaxPattern = /^(?:@\w+|\S+(?:\s+\S+){4,6})$/;
 
+/** Many schedules share a pattern and fire together, and one result costs up to a millisecond. */
+const recentResults = new Map<string, number | undefined>();
+const recentResultsMax = 1000;
+
 /** A calendar based on Croner and the time zone data of Node.js. */
 export const cronCalendar: Calendar = {
   next(pattern, timezone, afterMs) {
-    // `?` can mean the time of parsing, which differs between servers.
-    if (!cronSyntaxPattern.test(pattern) || pattern.includes('?')) return undefined;
-    try {
-      return (
-        findRunInMidnightGap(pattern, timezone, afterMs) ??
-        findNextRunMs(pattern, timezone, afterMs)
-      );
-    } catch {
-      return undefined;
-    }
+    const key = JSON.stringify([pattern, timezone, afterMs]);
+    if (recentResults.has(key)) return recentResults.get(key);
+    if (recentResults.size >= recentResultsMax) recentResults.clear();
+    const nextMs = evaluatePattern(pattern, timezone, afterMs);
+    recentResults.set(key, nextMs);
+    return nextMs;
   },
 };
+
+function evaluatePattern(pattern: string, timezone: string, afterMs: number): number | undefined {
+  // `?` can mean the time of parsing, which differs between servers.
+  if (!cronSyntaxPattern.test(pattern) || pattern.includes('?')) return undefined;
+  try {
+    return (
+      findRunInMidnightGap(pattern, timezone, afterMs) ?? findNextRunMs(pattern, timezone, afterMs)
+    );
+  } catch {
+    return undefined;
+  }
+}
 
 /**
  * Times without a wildcard or step run exactly once across a DST change: a skipped time at the end

@@ -16,8 +16,8 @@ const jobOperationPattern = /^(?:jobs|bullmq)\./;
 export const encodeClaim = (takers: readonly ClaimRequest[]): Uint8Array =>
   encodeTick({ op: 'jobs.claim', takers });
 
-export const encodeTick = (operation: Operation): Uint8Array =>
-  encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [operation] });
+export const encodeTick = (...operations: readonly Operation[]): Uint8Array =>
+  encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
 
 /**
  * Adds claims to the last of these client commands. Below feature level 13, they follow in an entry

@@ -4,14 +4,13 @@ import type { ScheduleRecord } from './schedule.ts';
 
 /** Adjusts the schedules after dates have jumped by `stepMs` to the draft's time. */
 export function followClockStep(draft: Draft, stepMs: number): void {
-  const { schedules: previousSchedules } = draft.get(schedulesSlot);
-  let schedules = previousSchedules;
-  for (const [id, schedule] of previousSchedules.entries()) {
+  const { schedules } = draft.get(schedulesSlot);
+  const changes: [string, ScheduleRecord][] = [];
+  schedules.visit((id, schedule) => {
     const throughMs = findProgressMs(schedule, stepMs, draft.at.wallMs);
-    if (throughMs !== schedule.throughMs)
-      schedules = schedules.with(id, { ...schedule, throughMs });
-  }
-  if (schedules !== previousSchedules) draft.set(schedulesSlot, { schedules });
+    if (throughMs !== schedule.throughMs) changes.push([id, { ...schedule, throughMs }]);
+  });
+  if (changes.length > 0) draft.set(schedulesSlot, { schedules: schedules.withAll(changes) });
 }
 
 function findProgressMs(

@@ -114,6 +114,7 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
       ...collectMachineMetrics(context.applyLoop.state),
       { machine: 'custom', name: 'diverged', value: context.customMachines.divergedCount },
       ...context.verifier.figures,
+      ...context.lateness.figures,
       ...listBackupFigures(context),
       ...collectMemoryMetrics(context.applyLoop.state),
     ],

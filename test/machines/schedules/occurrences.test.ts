@@ -1,7 +1,10 @@
 import test from 'ava';
 import { cronCalendar } from '../../../src/common/platform/calendar.ts';
-import { nextOccurrence, occurrencesBetween } from '../../../src/machines/schedules/occurrences.ts';
+import { runToEnd } from '../../../src/common/steps.ts';
+import { findOccurrences, nextOccurrence } from '../../../src/machines/schedules/occurrences.ts';
 
+const occurrencesBetween = (...input: Parameters<typeof findOccurrences>): number[] =>
+  runToEnd(findOccurrences(...input));
 const cron = (pattern: string, timezone = 'UTC') => ({ type: 'cron', pattern, timezone }) as const;
 const at = (text: string): number => Date.parse(text);
 const dates = (times: readonly number[]): string[] =>
@@ -20,7 +23,7 @@ test('a daily schedule fires exactly once per day across DST changes', t => {
   t.is(october.length, 3);
 });
 
-test("occurrencesBetween finds a schedule's most recent run times after a year of downtime without iterating over all missed runs", t => {
+test("findOccurrences finds a schedule's most recent run times after a year of downtime without iterating over all missed runs", t => {
   const span = { throughMs: at('2025-01-01T00:00:00Z'), nowMs: at('2026-01-01T00:00:00Z') };
   let calls = 0;
   const calendar = {
