@@ -163,7 +163,8 @@ export const schedulerCases: readonly Case[] = [
         entries.map(({ length }) => length),
         [jobsPerRoundMax, jobsPerRoundMax, jobsPerRoundMax],
       );
-      assert.equal((entries[0]?.[0] as { id?: string }).id, 'report');
+      const [first] = entries.flat();
+      assert.equal(first?.op === 'schedules.fire' && first.id, 'report');
     },
   },
   {
