@@ -1,11 +1,11 @@
 import { unreachable } from '../../common/assert.ts';
 import type { Effect, LogIndex, Message } from '../../consensus/state/types.ts';
 import type { LogStore, MetadataStore } from '../../storage/log-store.ts';
-import { PauseHistory } from '../time/pause-history.ts';
 import type { Counters } from './counters.ts';
 import type { HostListener, Observer, Outbox } from './environment.ts';
 import type { Host } from './host.ts';
 import type { HostContext } from './host-context.ts';
+import { PauseHistory } from './pause-history.ts';
 
 export type EffectRunnerOptions = {
   readonly context: HostContext;

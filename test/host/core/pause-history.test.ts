@@ -1,5 +1,5 @@
 import test from 'ava';
-import { ScriptedCluster } from './scripted-cluster.ts';
+import { ScriptedCluster } from '../time/scripted-cluster.ts';
 
 test('repeated pauses of a writing leader are reported as pauses for a minute', async t => {
   const cluster = await ScriptedCluster.start();

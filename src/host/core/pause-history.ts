@@ -1,5 +1,5 @@
 import type { ConditionReport } from '../../common/conditions/condition.ts';
-import type { Clock } from '../core/environment.ts';
+import type { Clock } from './environment.ts';
 
 /** A single pause is only logged. This many within `windowMs` are a condition. */
 const reportedCountMin = 3;
