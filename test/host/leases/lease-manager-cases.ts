@@ -8,6 +8,8 @@ import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { createLeader } from './fake-leader.ts';
+import { peakHeapSize } from './peak-heap-size.ts';
+import { takeoverCases } from './takeover-cases.ts';
 
 const countKeys = ({ states }: ReplicatedState): number => (states['keys'] as KeysState).keys.size;
 
@@ -15,23 +17,8 @@ const byNumber = (a: number, b: number): number => a - b;
 
 const grant = (ttlMs: number): Operation => ({ op: 'leases.grant', ttlMs });
 
-/** Returns the peak size of any deadline heap after an addition by `run`, or 0 without one. */
-function peakHeapSize(run: () => void): number {
-  const { add } = DeadlineHeap.prototype;
-  let peak = 0;
-  DeadlineHeap.prototype.add = function counted(deadline) {
-    add.call(this, deadline);
-    peak = Math.max(peak, this.size);
-  };
-  try {
-    run();
-  } finally {
-    DeadlineHeap.prototype.add = add;
-  }
-  return peak;
-}
-
 export const leaseManagerCases: readonly Case[] = [
+  ...takeoverCases,
   {
     title: 'a lease expires exactly at its deadline',
     run: () => {
