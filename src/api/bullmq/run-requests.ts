@@ -3,6 +3,7 @@ import { fieldSchemas } from '../../client/arguments/codec-schema.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { FieldCodecs } from '../../common/codec/codec.ts';
 import { fields } from '../../common/codec/codecs.ts';
+import { mapInSteps, type Steps } from '../../common/steps.ts';
 import { bullmq } from '../../machines/bullmq/machine.ts';
 import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
@@ -49,11 +50,9 @@ function createParser<Call>(tag: 'op' | 'query', rules: Rules): (call: unknown) 
 const parseOperation = createParser<BullOperation>('op', bullmq.operations);
 const parseQuery = createParser<BullQuery>('query', bullmq.queries);
 
-export const parseOperations = (operations: readonly unknown[]): Transaction => ({
-  compare: [],
-  success: operations.map(parseOperation),
-  failure: [],
-});
+export function* parseOperations(operations: readonly unknown[]): Steps<Transaction> {
+  return { compare: [], success: yield* mapInSteps(operations, parseOperation), failure: [] };
+}
 
 export const runQueries = (
   client: Pick<ClusterClient, 'query'>,

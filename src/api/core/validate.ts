@@ -1,6 +1,6 @@
 import type { z } from 'zod';
 import { type MessageOptions, validateValue } from '../../common/errors/validation-message.ts';
-import type { Steps } from '../../common/steps.ts';
+import { mapInSteps, type Steps } from '../../common/steps.ts';
 import { RequestProblem, type RequestProblemCode } from './problem.ts';
 
 /** The error code, hint and field naming used to report a validation failure. */
@@ -28,16 +28,12 @@ export function validateInput<Schema extends z.ZodType>(
 }
 
 /** Like `validateInput` for each element of the body's array `field`, one per step. */
-export function* validateElements<Schema extends z.ZodType>(
+export const validateElements = <Schema extends z.ZodType>(
   schema: Schema,
   values: readonly unknown[],
   field: string,
-): Steps<z.output<Schema>[]> {
-  const elements: z.output<Schema>[] = [];
-  for (const [index, value] of values.entries()) {
+): Steps<z.output<Schema>[]> =>
+  mapInSteps(values, (value, index) => {
     const describePath = (path: string): string => `"${field}.${index}${path && '.'}${path}"`;
-    yield;
-    elements.push(validateInput(schema, value, { ...bodyErrorFormat, describePath }));
-  }
-  return elements;
-}
+    return validateInput(schema, value, { ...bodyErrorFormat, describePath });
+  });

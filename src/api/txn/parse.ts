@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { type ByteString, encodeUtf8, toByteString } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
-import type { Steps } from '../../common/steps.ts';
+import { mapInSteps, type Steps } from '../../common/steps.ts';
 import { resultMaxBytes } from '../../machines/jobs/job.ts';
 import type { KeyBounds } from '../../machines/kv/reserved.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
@@ -51,16 +51,11 @@ function* parseBranch(
   const rawBranch = body[branch].some(hasRawJson) ? getRawMember(bytes, branch) : undefined;
   if (rawBranch !== undefined) yield;
   const rawOperations = rawBranch === undefined ? [] : splitJsonArray(rawBranch);
-  const operations: Operation[] = [];
-  for (const [index, operation] of body[branch].entries()) {
-    yield;
-    operations.push(
-      hasRawJson(operation)
-        ? parseRawOperation(operation, rawOperations[index] ?? bytes, `${branch}.${index}`)
-        : parseOperation(operation),
-    );
-  }
-  return operations;
+  return yield* mapInSteps(body[branch], (operation, index) =>
+    hasRawJson(operation)
+      ? parseRawOperation(operation, rawOperations[index] ?? bytes, `${branch}.${index}`)
+      : parseOperation(operation),
+  );
 }
 
 function parseRawOperation(body: RawJsonOperation, text: Uint8Array, path: string): Operation {

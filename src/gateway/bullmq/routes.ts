@@ -3,6 +3,8 @@ import { operationsPerRequestMax, queriesPerRequestMax } from '../../api/bullmq/
 import { eventPollSchema, parseOperations, runQueries } from '../../api/bullmq/run-requests.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { jsonBody } from '../http/request/bodies.ts';
+import { computeInSlices } from '../http/request/compute.ts';
+import { requireTimeLeftMs } from '../http/request-state.ts';
 import { type Route, route } from '../http/route.ts';
 import { transact } from '../http/transact.ts';
 
@@ -21,8 +23,14 @@ export const bullmqRoutes: readonly Route[] = [
     ),
     isWrite: true,
     retryHint: 'Without an Idempotency-Key, a retry can apply the operations twice.',
-    async handle(ctx, context, { body, ...options }) {
-      const { answers } = await transact(ctx, context, parseOperations(body.operations), options);
+    async handle(ctx, context, { body, bytes, idempotency }) {
+      const transaction = await computeInSlices(
+        ctx,
+        bytes.length,
+        parseOperations(body.operations),
+      );
+      const options = { deadlineMs: requireTimeLeftMs(ctx), idempotency };
+      const { answers } = await transact(ctx, context, transaction, options);
       ctx.body = { outcomes: answers };
     },
   }),

@@ -12,7 +12,7 @@ import { customLimits } from '../../machines/custom/limits.ts';
 import { checkCsrf, requireJson } from '../http/guards/origin-check.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type BodyReader, formatCurlFlags } from '../http/request/bodies.ts';
-import { computeOnBody } from '../http/request/compute.ts';
+import { computeInSlices } from '../http/request/compute.ts';
 import { readBody } from '../http/request/read-body.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
@@ -27,7 +27,7 @@ const inputBody: BodyReader<string | undefined> = {
     const body = await readBody(ctx, { maxBytes, hint: 'Split the data into several calls.' });
     if (body.length === 0) return { value: undefined, bytes: body };
     requireJson(ctx, formatCurlFlags('{"by":1}'));
-    const { bytes } = await computeOnBody(ctx, body, parseJsonBodyInSteps(body));
+    const { bytes } = await computeInSlices(ctx, body.length, parseJsonBodyInSteps(body));
     return { value: toInputText(bytes, 'the body'), bytes };
   },
 };

@@ -7,7 +7,7 @@ import { splitJsonArray, trimJson } from '../../common/codec/split-json-array.ts
 import type { Steps } from '../../common/steps.ts';
 import { getMediaType, requireJson } from '../http/guards/origin-check.ts';
 import { type BodyReader, formatCurlFlags, largeBodyLimit } from '../http/request/bodies.ts';
-import { computeOnBody } from '../http/request/compute.ts';
+import { computeInSlices } from '../http/request/compute.ts';
 import { readBody } from '../http/request/read-body.ts';
 
 /** Newline-delimited JSON. It needs no CSRF check because HTML forms cannot send this type. */
@@ -36,7 +36,7 @@ export const jobsBody: BodyReader<ParsedJobs> = {
     const isNdjson = getMediaType(ctx) === ndjsonType;
     if (!isNdjson) requireJson(ctx, formatCurlFlags(exampleBody));
     const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
-    return { value: await computeOnBody(ctx, bytes, parseJobs(bytes, isNdjson)), bytes };
+    return { value: await computeInSlices(ctx, bytes.length, parseJobs(bytes, isNdjson)), bytes };
   },
 };
 

@@ -9,8 +9,10 @@ import {
   toPutSchedule,
 } from '../../api/jobs/schedule-fields.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
+import { mapInSteps } from '../../common/steps.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
+import { computeInSlices } from '../http/request/compute.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
@@ -51,6 +53,9 @@ const getScheduleRoute = route({
   },
 });
 
+/** Computing a schedule's next time can take as long as parsing this much JSON. */
+const scheduleWorkBytes = 8192;
+
 const listSchedulesRoute = route({
   method: 'get',
   path: schedulesPath,
@@ -70,9 +75,10 @@ const listSchedulesRoute = route({
       : client.query('schedules.inQueue', { queue, ...args }, readOptions, deadlineMs));
     setReadHeaders(ctx, view);
     const { schedules, count, next = null } = answer;
-    const schedulesJson = schedules.map(serializeSchedule).join(',');
+    const sizeBytes = schedules.length * scheduleWorkBytes;
+    const texts = await computeInSlices(ctx, sizeBytes, mapInSteps(schedules, serializeSchedule));
     ctx.type = 'application/json';
-    ctx.body = `{"schedules":[${schedulesJson}],"count":${count},"next":${JSON.stringify(next)}}`;
+    ctx.body = `{"schedules":[${texts.join(',')}],"count":${count},"next":${JSON.stringify(next)}}`;
   },
 });
 

@@ -3,6 +3,7 @@ import type { EventPage, EventPoll } from '../../api/bullmq/requests.ts';
 import { parseOperations, runQueries } from '../../api/bullmq/run-requests.ts';
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
+import { runToEnd } from '../../common/steps.ts';
 import type { Attempt } from '../session/attempt.ts';
 import type { BullTransport } from './transport.ts';
 
@@ -21,7 +22,8 @@ export class GrpcBullTransport implements BullTransport {
   }
 
   async write(calls: readonly string[], { timeoutMs }: Attempt): Promise<readonly object[]> {
-    const { result } = await this.#cluster.transact(parseOperations(parseCalls(calls)), {
+    const transaction = runToEnd(parseOperations(parseCalls(calls)));
+    const { result } = await this.#cluster.transact(transaction, {
       timeoutMs,
     });
     return requireApplied(result).answers;

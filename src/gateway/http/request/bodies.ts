@@ -12,7 +12,7 @@ import { jsonStepBytes } from '../../../common/codec/parse-json-steps.ts';
 import type { Steps } from '../../../common/steps.ts';
 import type { Exchange } from '../exchange.ts';
 import { checkCsrf, requireJson } from '../guards/origin-check.ts';
-import { computeOnBody } from './compute.ts';
+import { computeInSlices } from './compute.ts';
 import { type BodyLimit, readBody } from './read-body.ts';
 
 /** A parsed request body and its raw bytes. */
@@ -103,7 +103,7 @@ export const jsonBody = <Schema extends z.ZodType>(
   async read(ctx, bodyMaxBytes) {
     requireJson(ctx, formatCurlFlags(example));
     const body = await readBody(ctx, isLarge ? largeBodyLimit(bodyMaxBytes) : smallBodyLimit);
-    return computeOnBody(ctx, body, parseAndValidate(body, schema, validateInSteps));
+    return computeInSlices(ctx, body.length, parseAndValidate(body, schema, validateInSteps));
   },
 });
 
@@ -155,7 +155,7 @@ const batchBody = (
   async read(ctx, bodyMaxBytes) {
     requireJson(ctx, formatCurlFlags(example));
     const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
-    const parsed = computeOnBody(ctx, bytes, parseJsonBodyInSteps(bytes));
+    const parsed = computeInSlices(ctx, bytes.length, parseJsonBodyInSteps(bytes));
     return { value: toBatch(parsed instanceof Promise ? await parsed : parsed), bytes };
   },
 });

@@ -5,16 +5,16 @@ import type { Exchange } from '../exchange.ts';
 import { requireTimeLeftMs } from '../request-state.ts';
 
 /**
- * Runs work in proportion to a request's body. A large body takes turns with other requests, and is
- * rejected with `overloaded` once its deadline has passed. Call it only before the request has an effect.
+ * Runs work in proportion to a body of `sizeBytes`. Large work takes turns with other requests, and
+ * is rejected with `overloaded` at the deadline, so call this only while the request has had no effect.
  */
-export function computeOnBody<Result>(
+export function computeInSlices<Result>(
   ctx: Exchange,
-  { length }: Uint8Array,
+  sizeBytes: number,
   steps: Steps<Result>,
 ): Result | Promise<Result> {
-  if (length <= cheapWriteMaxBytes) return runToEnd(steps);
-  return processSlices.run(length, untilDeadline(ctx, steps), ctx.state.permit?.markBulk);
+  if (sizeBytes <= cheapWriteMaxBytes) return runToEnd(steps);
+  return processSlices.run(sizeBytes, untilDeadline(ctx, steps), ctx.state.permit?.markBulk);
 }
 
 function* untilDeadline<Result>(ctx: Exchange, steps: Steps<Result>): Steps<Result> {
