@@ -215,7 +215,7 @@ export function toArguments(
 
 /** Writes the files that the rows name. */
 export function writeInputFiles(folder: string): void {
-  const command = [process.execPath, '-e', 'console.log("hello"); setTimeout(() => {}, 60000)'];
+  const command = [process.execPath, '-e', 'console.log("hello"); setTimeout(() => {}, 900000)'];
   const web = { command, stop_grace_period: '200ms' };
   for (const [name, content] of Object.entries({
     'entries.json': `{"n":${bigNumber}}`,
