@@ -11,6 +11,7 @@ import type {
 import { parseDefinition } from '../machines/custom/define.ts';
 import type { Untyped } from './untyped.ts';
 
+export { type ListKeysOptions, listKeys } from '../machines/custom/list-keys.ts';
 export type { MachineCommandContext, MachineDefinition, MachineQueryContext };
 
 // Declared as a method, so that a function may annotate its input with any type.

@@ -1,3 +1,5 @@
+import type { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { type KeyIterator, keysFrom } from './list-keys.ts';
 import { type Storable, type StoreChild, storable } from './store-value.ts';
 import {
   indexEnd,
@@ -32,6 +34,21 @@ export function wasEnumerated(draft: unknown): boolean {
   return handler instanceof ObjectDraft && handler.wasEnumerated;
 }
 
+let listingObserver: ((object: StoredObject) => void) | undefined;
+
+/** Calls `observe` each time that user code in `run` is about to list all keys of an object. */
+export function observeListings<Result>(
+  run: () => Result,
+  observe: (object: StoredObject) => void,
+): Result {
+  listingObserver = observe;
+  try {
+    return run();
+  } finally {
+    listingObserver = undefined;
+  }
+}
+
 /** Node.js prints the target of a proxy, so the target must supply the content for debugging. */
 const objectTarget: object = Object.assign(Object.create(null), {
   [Symbol.for('nodejs.util.inspect.custom')](): unknown {
@@ -48,6 +65,8 @@ class ObjectDraft implements ProxyHandler<object>, Storable {
   /** Assigned properties and child drafts. Undefined marks a deleted property. */
   readonly #slots = new Map<string, Slot | undefined>();
   #nextOrder: number;
+  /** The sorted keys as of the last page, and the keys that were assigned or deleted since. */
+  #index: { keys: PersistentMap<object>; readonly changed: Set<string> } | undefined;
 
   constructor(base: StoredObject) {
     this.#base = base;
@@ -61,6 +80,7 @@ class ObjectDraft implements ProxyHandler<object>, Storable {
 
   get(_: object, key: string | symbol): unknown {
     if (key === storable) return this;
+    if (key === keysFrom) return (start => this.#iterateKeys(start)) satisfies KeyIterator;
     const slot = this.#find(key);
     if (slot === undefined || !isContainer(slot.value)) return slot?.value;
     const value = createDraft(slot.value);
@@ -71,12 +91,28 @@ class ObjectDraft implements ProxyHandler<object>, Storable {
   set(_: object, key: string | symbol, value: unknown): boolean {
     if (typeof key === 'symbol') throw new TypeError('the state cannot have symbol keys');
     this.#slots.set(key, { order: this.#find(key)?.order ?? this.#nextOrder++, value });
+    this.#index?.changed.add(key);
     return true;
   }
 
   deleteProperty(_: object, key: string | symbol): boolean {
-    if (typeof key === 'string') this.#slots.set(key, undefined);
+    if (typeof key === 'symbol') return true;
+    this.#slots.set(key, undefined);
+    this.#index?.changed.add(key);
     return true;
+  }
+
+  /** Each change enters the index once, so a page does not cost more after many changes. */
+  *#iterateKeys(start: string): Generator<string> {
+    this.#index ??= { keys: this.#base.properties, changed: new Set(this.#slots.keys()) };
+    const index = this.#index;
+    for (const key of index.changed) {
+      const slot = this.#slots.get(key);
+      if (slot === undefined) index.keys = index.keys.without(key);
+      else if (!index.keys.has(key)) index.keys = index.keys.with(key, slot);
+    }
+    index.changed.clear();
+    for (const [key] of index.keys.entries(start)) yield key;
   }
 
   has(_: object, key: string | symbol): boolean {
@@ -85,6 +121,7 @@ class ObjectDraft implements ProxyHandler<object>, Storable {
 
   ownKeys(): string[] {
     this.wasEnumerated = true;
+    listingObserver?.(this.#base);
     const keys: { readonly key: string; readonly order: number }[] = listProperties(
       this.#base,
     ).filter(({ key }) => !this.#slots.has(key));
