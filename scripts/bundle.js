@@ -13,6 +13,8 @@ import './bundle-commonjs.js';
 const folder = 'dist';
 /** Entry points of threads and child processes. */
 const threads = [
+  'cli/machines/code-child',
+  'cli/machines/code-supervisor',
   'orchestrator/watchdog/watchdog-process',
   'sdk/jobs/renewal/lease-renewer-thread',
   'server/mirrors/sqlite-thread',

@@ -226,7 +226,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: A custom state machine is not loaded, is too slow, cannot migrate or has diverged{{ with $labels.server }} ({{ . }}){{ end }}
+          summary: A custom state machine is not loaded, is too slow, crashes, cannot migrate or has diverged{{ with $labels.server }} ({{ . }}){{ end }}
           description: Read the server's log, correct the state machine and restart the server with it.
       - alert: GossipRaftStateDisputed
         expr: max by (job, server) (gossip_raft_condition{code="stateDisputed"}) == 1

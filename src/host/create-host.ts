@@ -188,6 +188,7 @@ function createTasks(
   const executor = new CommandExecutor(context, dispatcher, runner);
   const halt = (reason: string): void => listener.onHalt(reason);
   const customMachines = new CustomMachineManager(context, { runner, executor, emit, halt });
+  context.conditions.addSource(() => customMachines.listConditions());
   const verifier = new StateVerifier(context, options.hashing);
   const retention = createRetention(context, options, compactor);
   const settingsTasks = [expiryTicker, new FeatureLevelManager(context), new QuotaManager(context)];

@@ -1,8 +1,8 @@
 import type { ConditionReport } from '../common/conditions/condition.ts';
 import { describePrincipal } from '../machines/auth/caller.ts';
 import type { Principal } from '../machines/auth/principal.ts';
-import { Aborted } from '../machines/contract/draft.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
+import { customState, isActive } from '../machines/custom/state.ts';
 import { executeQuery, queryCost } from '../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
 import { listAssignments } from '../machines/services/queries.ts';
@@ -151,7 +151,9 @@ export class QueryExecutor {
     const readResult = await this.#read(effectiveConsistency(name, options), () => ({
       index: this.#context.applyLoop.state.appliedIndex,
       answer:
-        options.isAllowed?.() === false ? undefined : this.#execute(name, query, receivedAtMs),
+        options.isAllowed?.() === false
+          ? undefined
+          : this.#execute(name, query, receivedAtMs, options.waitMaxMs),
     }));
     if ('refused' in readResult) return { answer: undefined, refused: readResult.refused };
     const readAtMs = this.#context.host.now();
@@ -196,6 +198,7 @@ export class QueryExecutor {
     name: Name,
     query: QueryFields<Name>,
     receivedAtMs: number,
+    waitMaxMs: number | undefined,
   ): () => unknown {
     const upgradeMessage = describeUpgrade(this.#context);
     if (upgradeMessage !== undefined) {
@@ -233,7 +236,8 @@ export class QueryExecutor {
       return this.#keepAlive(query as QueryFields<'leases.keepAlive'>, receivedAtMs);
     }
     try {
-      if (name === 'custom.read') return this.#queryMachine(query as QueryFields<'custom.read'>);
+      if (name === 'custom.read')
+        return this.#queryMachine(query as QueryFields<'custom.read'>, waitMaxMs);
       const { states } = this.#context.applyLoop.state;
       const answer = executeQuery(states, name, query, this.view());
       return () => answer;
@@ -245,22 +249,23 @@ export class QueryExecutor {
   }
 
   /** Takes the machine's state now and may run the query later, because that state is immutable. */
-  #queryMachine(query: QueryFields<'custom.read'>) {
+  #queryMachine(query: QueryFields<'custom.read'>, waitMaxMs: number | undefined) {
     const { customMachines, applyLoop, runner } = this.#context;
     const { detail, isTransient } = customMachines.checkQuery(query) ?? {};
     if (detail !== undefined)
       throw isTransient ? new UndecidedError(detail) : new UpgradingError(detail);
     const [{ states }, view] = [applyLoop.state, this.view()];
+    const record = customState(states).records.get(query.machine);
+    if (!isActive(record) || record.version < (query.minVersion ?? 0)) {
+      // The query fails before it reaches user code.
+      return () => executeQuery(states, 'custom.read', query, view);
+    }
+    const call = { ...query, context: { nowMs: view.nowMs, wallMs: view.wallMs } };
     return async (): Promise<QueryResult<'custom.read'>> => {
-      let answer: QueryResult<'custom.read'> | undefined;
-      const outcome = await runner.runQuery(query, () => {
-        answer = executeQuery(states, 'custom.read', query, view);
-      });
-      if (outcome === 'overloaded')
+      const answer = await runner.queries.run(call, record, waitMaxMs);
+      if (answer === undefined)
         throw new BusyError('slow state machine code keeps this server busy');
-      if (answer !== undefined) return answer;
-      const { reason } = new Aborted(runner.toAbortReason('query', query.machine, query.query));
-      return { result: undefined, failure: reason };
+      return { result: answer.result, failure: answer.failure };
     };
   }
 

@@ -18,6 +18,7 @@ import type { Transport } from '../transport/peer/transport.ts';
 import { AccessControl } from './access/access-control.ts';
 import { containRejections } from './core/contain-rejections.ts';
 import { ForeignPeerTracker } from './core/foreign-peers.ts';
+import { describeMachineCode, type MachineSource } from './core/machine-code.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import { type ServerContext, withServerContext } from './core/server-context.ts';
 import { assertServerOptions, type ServerOptions, throwUncaught } from './core/server-options.ts';
@@ -82,11 +83,28 @@ const segmentMaxBytes = 64 * mebibyte;
 const listenRetryMs = 5000;
 
 /** Starts one server of the cluster. Throws a StartupError if it cannot start. */
-export async function runServer(serverOptions: ServerOptions): Promise<RunningServer> {
+export function runServer(serverOptions: ServerOptions): Promise<RunningServer> {
+  return runServerWithSource(serverOptions, {});
+}
+
+type StartOptions = ServerOptions &
+  Pick<MachineSource, 'channel'> &
+  Pick<ServerContext, 'describeMachineCode'>;
+
+/** Like `runServer`, for machines that were loaded from files. */
+export async function runServerWithSource(
+  serverOptions: ServerOptions,
+  source: MachineSource,
+): Promise<RunningServer> {
   assertPosixPlatform('running a server');
   assertServerOptions(serverOptions);
   const machines = parseDefinitions(serverOptions.machines ?? [], 'runServer: options.machines');
-  const options = { ...serverOptions, machines: machines.map(containRejections) };
+  const options = {
+    ...serverOptions,
+    machines: machines.map(containRejections),
+    channel: source.channel,
+    describeMachineCode: describeMachineCode(machines, source),
+  };
   const { configuration, dataRoot, nodeId, logFormat = 'text' } = options;
   const endpoint = findEndpoint(options);
   const logFilePath = join(resolveOutputRoot(dataRoot, nodeId), 'logs', `${nodeId}.log`);
@@ -102,7 +120,7 @@ export async function runServer(serverOptions: ServerOptions): Promise<RunningSe
 }
 
 async function start(
-  options: ServerOptions,
+  options: StartOptions,
   endpoint: PeerAddress,
   eventLog: EventLog,
   security: ServerSecurity,
@@ -252,12 +270,11 @@ type Dependencies = {
 };
 
 function assembleComponents(
-  options: ServerOptions,
+  options: StartOptions,
   storage: Storage,
   { eventLog, fatal, addresses, security, database }: Dependencies,
 ): Components {
   const { log, archive, loaded } = storage;
-  const nodeId = options.nodeId as NodeId;
   assertCodeIsLoaded(loaded, options);
   const replica = bootReplica(options, storage);
   const raftView = view(replica);
@@ -285,7 +302,7 @@ function assembleComponents(
     outbox: transport,
     observer: createObserver(raftView, eventLog, textMirror, { ...monitors, serviceReporter }),
     listener: createHostListener(options, onConfig, fatal, eventLog),
-    ...toHostLimits(options.configuration, storage.space),
+    ...toHostLimits(options.configuration, storage.space, options.channel),
     machines: options.machines,
   });
   onConfig();
@@ -298,7 +315,7 @@ function assembleComponents(
     ...monitors,
     credentials: security.credentials,
     security,
-    nodeId,
+    nodeId: options.nodeId as NodeId,
     startedAtWallMs: Date.now(),
     archive,
     transport,
@@ -308,6 +325,7 @@ function assembleComponents(
     onRequestError: error => eventLog.requestFailed(error),
     callers: new Set(),
     openChanges: [],
+    describeMachineCode: options.describeMachineCode,
     ...createDiskStatus(storage, scrubber),
     snapshotOnRequest: createSnapshotOnRequest(options, { host, textMirror, database, eventLog }),
     probe: createServerProbe(options, host.host),

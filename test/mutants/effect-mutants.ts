@@ -5,6 +5,8 @@ const machine = 'machines/custom/machine.ts';
 const diff = 'machines/custom/create-patch.ts';
 const executor = 'host/custom/command-executor.ts';
 const speculation = 'host/custom/speculative-state.ts';
+const transactionRunner = 'host/custom/transaction-runner.ts';
+const isolated = 'host/custom/isolation/isolated-code.ts';
 
 /** Faults in running custom state machines on the leader and replicating their effects. */
 export const effectMutants: readonly Mutant[] = [
@@ -28,8 +30,8 @@ export const effectMutants: readonly Mutant[] = [
     'effects: a stamp is a count of changes, which two states can share',
     inFile(
       speculation,
-      'Math.max(this.#lastStamp, record?.stamp ?? 0) + 1',
-      '(record?.stamp ?? 0) + 1',
+      'Math.max(lastStamp, record?.stamp ?? 0) + 1',
+      'Math.max(0 * lastStamp, record?.stamp ?? 0) + 1',
     ),
   ),
   mutant(
@@ -63,6 +65,42 @@ export const effectMutants: readonly Mutant[] = [
   mutant(
     'effects: slow code runs without a pause',
     inFile('host/custom/code-runner.ts', 'owedMs > busyMaxMs / busyPerIdle', 'owedMs < 0'),
+  ),
+  mutant(
+    'effects: slow calls follow each other without a turn of the event loop',
+    inFile('host/custom/code-runner.ts', '    await timers.yieldToEventLoop();\n', ''),
+  ),
+  mutant(
+    'effects: a command that has crashed the code process runs again',
+    inFile(
+      transactionRunner,
+      'this.#stopped.set(item, { reason, position });',
+      'void [item, reason];',
+    ),
+  ),
+  mutant(
+    'effects: a late outcome is given to another transaction',
+    inFile(transactionRunner, 'plan?.item !== ran.item', 'plan === undefined'),
+  ),
+  mutant(
+    'effects: a slow command keeps an index that another entry has taken',
+    inFile(transactionRunner, 'plan.index !== ran.index', 'plan.index < 0'),
+  ),
+  mutant(
+    'effects: a call fails because the code process had ended before it',
+    inFile(
+      isolated,
+      'reply.position === undefined && !isRetry',
+      'reply.position === undefined && isRetry',
+    ),
+  ),
+  mutant(
+    'effects: a query reads an uncommitted state of an earlier term',
+    inFile(
+      isolated,
+      'this.#mirror.add(record, term);',
+      'this.#mirror.add(record, Math.max(term, this.#options.getTerm()));',
+    ),
   ),
   mutant(
     'effects: a snapshot loses the stamp',

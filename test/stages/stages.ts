@@ -48,6 +48,7 @@ const exclusive = [
   'e2e/job-workers.',
   'e2e/large-cluster.',
   'e2e/large-values.',
+  'e2e/machine-isolation.',
   'e2e/machine-mistakes.',
   'e2e/many-watches.',
   'e2e/partition.',

@@ -13,7 +13,7 @@ import { firstUserKey } from '../../machines/kv/reserved.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
 import { containRejections } from '../../server/core/contain-rejections.ts';
 import { lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
-import { loadMachines } from '../support/load-machines.ts';
+import { loadMachines } from '../machines/load-machines.ts';
 import {
   assertDataDirectory,
   type DirectoryInspection,

@@ -13,7 +13,7 @@ import { createDataDirectory } from '../../storage/directory/data-directory.ts';
 import { finishInstall, isPendingInstall } from '../../storage/directory/install-state.ts';
 import { lockDirectory, lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { loadMachines } from '../support/load-machines.ts';
+import { loadMachines } from '../machines/load-machines.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
 import {
   assertDataDirectory,

@@ -14,9 +14,9 @@ import {
   runInternalGateway,
 } from '../../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
+import { loadMachines } from '../machines/load-machines.ts';
 import { formatCurlFlags, prepareSecureConfiguration } from '../security/local-cluster.ts';
 import { exitWithError } from '../support/fail.ts';
-import { loadMachines } from '../support/load-machines.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { ensureConfiguration } from './ensure-configuration.ts';

@@ -7,11 +7,12 @@ import { type LoadedConfiguration, loadConfiguration } from '../../config/load-c
 import { notifyParent, onClusterShutdown, trackCutPeers } from '../../launcher/parent-ipc.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { getServerContext } from '../../server/core/server-context.ts';
+import type { ServerOptions } from '../../server/core/server-options.ts';
 import { createLocalServer } from '../../server/rpc/local-server.ts';
-import { type RunningServer, runServer } from '../../server/run-server.ts';
+import { type RunningServer, runServerWithSource } from '../../server/run-server.ts';
+import { openMachineFiles } from '../machines/machine-files.ts';
 import { disablePretenuring } from '../startup/v8-flags.ts';
 import { exitWithError } from '../support/fail.ts';
-import { loadMachines } from '../support/load-machines.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
 import { ConfigReloader } from './config-reloader.ts';
@@ -73,11 +74,11 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   const localConfiguration = { ...configuration, localServer: bind && { id: nodeId, bind } };
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
-  const machines = await loadMachines(options.machine);
+  const machineFiles = await openMachineFiles(options.machine);
   const cutPeers = new Set<string>();
   // No agent will return to the services of a removed server, or of a local cluster that ends.
   let isFinalStop = false;
-  const serverPromise = runServer({
+  const serverOptions: ServerOptions = {
     nodeId,
     configuration: { ...configuration, nodes },
     dataRoot,
@@ -85,7 +86,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     settings: { ...settings, bind },
     hasTextRecords: options.textRecords === true,
     hasDatabase: options.sqlite === true,
-    machines,
+    machines: machineFiles.definitions,
     troubles: withLinkCuts(faults, cutPeers),
     // The disk may have failed, so exit without writing or acknowledging anything more.
     onFatal: () => process.exit(1),
@@ -95,8 +96,13 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
       // The removal can arrive before startup has finished.
       serverPromise.then(() => stop()).then(() => process.exit(0), exitWithError);
     },
+  };
+  const serverPromise = runServerWithSource(serverOptions, machineFiles);
+  const server = await serverPromise.catch(async error => {
+    await machineFiles.close();
+    throw error;
   });
-  const server = await serverPromise;
+  if (machineFiles.warning !== undefined) server.say('warn', machineFiles.warning);
   if (faults !== undefined)
     server.say('warn', `fault injection is enabled: ${describeFaults(faults)}`);
   const apis: { stop(): Promise<void> }[] = [];
@@ -107,6 +113,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     await agent?.stop({ stopsAll: isFinalStop });
     await Promise.all(apis.map(api => api.stop()));
     await server.stop();
+    await machineFiles.close();
   };
   await startApis(apis, server, { ...options, configuration: localConfiguration }).catch(
     async error => {

@@ -7,6 +7,7 @@ import type { ClusterClient, ServerDescription } from '../cluster-client.ts';
 import { unreachableError } from '../connection/server-calls.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
 import { assessHealth, degradeHealth, type HealthReport } from './health.ts';
+import { compareMachineCode } from './machine-code.ts';
 import { buildMemberView, type MemberView } from './member-view.ts';
 import { addLowQuota } from './memory-status.ts';
 
@@ -132,13 +133,11 @@ export function mergeViews(
   };
   // Of several reports of one problem, the most up-to-date server's is kept.
   const reporters = freshestServer === undefined ? [] : [freshestServer, ...descriptions];
-  return addConditions(
-    view,
-    addLowQuota(
-      reporters.flatMap(({ conditions = [] }) => conditions),
-      members,
-    ),
-  );
+  const reported = reporters.flatMap(({ conditions = [] }) => conditions);
+  return addConditions(view, [
+    ...addLowQuota(reported, members),
+    ...compareMachineCode(descriptions, Date.now()),
+  ]);
 }
 
 /** Adds conditions to a view, and lowers its health accordingly. */

@@ -57,22 +57,28 @@ export class ServerCalls {
     return reply;
   }
 
-  /** Tries each server in turn until one serves the request. */
+  /**
+   * Tries each server in turn until one serves the request. With `mayBeSlow`, the first server that
+   * did not respond in time then gets the rest of the timeout.
+   */
   async callAny<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
     send: (connection: ServerConnection, attemptLimitMs: number) => Promise<Reply>,
+    { mayBeSlow = false } = {},
   ): Promise<Reply> {
     const deadline = Date.now() + timeoutMs;
     await this.#directory.identify();
     let refusal: Refused | undefined;
     const servers = this.#rotateServers();
-    for (const [index, connection] of servers.entries()) {
+    const attempts = [...servers];
+    for (const [index, connection] of attempts.entries()) {
       const remainingMs = deadline - Date.now();
       if (remainingMs <= 0) break;
-      // Leave time for the remaining servers.
-      const isLast = index === servers.length - 1;
-      const attemptLimitMs = Math.min(attemptTimeoutMs, isLast ? remainingMs : remainingMs / 2);
+      const attemptLimitMs = limitAttempt(remainingMs, servers.length - 1 - index);
+      const sentAtMs = Date.now();
       const reply = await send(connection, attemptLimitMs).catch(() => undefined);
+      const mayRepeat = mayBeSlow && attempts.length === servers.length;
+      if (mayRepeat && hasWaitedSince(sentAtMs, attemptLimitMs)) attempts.push(connection);
       if (reply === undefined)
         this.#unresponsiveUntil.set(connection.id, performance.now() + unresponsivePenaltyMs);
       else this.#unresponsiveUntil.delete(connection.id);
@@ -108,15 +114,17 @@ export class ServerCalls {
   /**
    * Retries until the leader serves the request or the timeout expires. With `isChange`, an attempt
    * that got no response may have taken effect, so a timeout is reported as `outcomeUnknown`.
+   * With `mayBeSlow`, a server that still leads after such an attempt gets the rest of the timeout.
    */
   async callLeader<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
     send: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
-    { isChange = false } = {},
+    { isChange = false, mayBeSlow = false } = {},
   ): Promise<Reply> {
     const backoff = new Backoff(failoverBackoff);
     let mayHaveEffect = false;
     let lastRefusal: Refused | undefined;
+    let slowLeader: ServerConnection | undefined;
     let leaderHint = this.#getLeaderHint() ?? this.#leader;
     const deadline = Date.now() + timeoutMs;
     if (!this.#directory.isIdentified) await this.#directory.identify();
@@ -124,7 +132,8 @@ export class ServerCalls {
       const connection =
         this.#directory.get(leaderHint) ?? (await this.#leaderFinder.find(undefined, remainingMs));
       if (this.#directory.isClosed) break;
-      const attemptMs = Math.min(attemptTimeoutMs, deadline - Date.now());
+      const limitMs = mayBeSlow && connection === slowLeader ? timeoutMs : attemptTimeoutMs;
+      const attemptMs = Math.min(limitMs, deadline - Date.now());
       if (connection === undefined || attemptMs <= 0) break;
       const sentAtMs = Date.now();
       const reply = await send(connection, attemptMs).catch((error: unknown) => {
@@ -134,7 +143,8 @@ export class ServerCalls {
       this.#leader = isFromLeader(reply) ? connection.id : undefined;
       leaderHint = this.#leader;
       if (reply !== undefined && !reply.refused) return reply;
-      const hasWaited = 2 * (Date.now() - sentAtMs) >= attemptMs;
+      const hasWaited = hasWaitedSince(sentAtMs, attemptMs);
+      slowLeader = hasWaited ? connection : undefined;
       lastRefusal = requireRetryable(reply, mayHaveEffect, hasWaited) ?? lastRefusal;
       await wait(Math.min(backoff.nextMs(), remainingMs));
     }
@@ -145,6 +155,15 @@ export class ServerCalls {
     return this.#directory.isClosed ? closedError() : this.#leaderFinder.noLeaderError;
   }
 }
+
+/** Leaves time for the servers that follow. `laterCount` is negative for a repeated attempt. */
+function limitAttempt(remainingMs: number, laterCount: number): number {
+  if (laterCount < 0) return remainingMs;
+  return Math.min(attemptTimeoutMs, laterCount === 0 ? remainingMs : remainingMs / 2);
+}
+
+const hasWaitedSince = (sentAtMs: number, attemptMs: number): boolean =>
+  2 * (Date.now() - sentAtMs) >= attemptMs;
 
 const isFromLeader = (reply: { refused?: Refused | null } | undefined): boolean =>
   reply !== undefined &&

@@ -6,6 +6,7 @@ import type { Description__Output as Description } from '../../transport/generat
 import type { Diagnostics__Output as Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
 import type { Figure__Output as Figure } from '../../transport/generated/gossipraft/Figure.ts';
 import type { Foreigner__Output as Foreigner } from '../../transport/generated/gossipraft/Foreigner.ts';
+import type { MachineCode__Output as MachineCode } from '../../transport/generated/gossipraft/MachineCode.ts';
 import type { QueueActivity__Output as QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
 import type { SecurityStatus__Output as SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
 import type { Telemetry__Output as Telemetry } from '../../transport/generated/gossipraft/Telemetry.ts';
@@ -55,6 +56,8 @@ export type ServerDescription = {
   readonly omittedQueues?: number;
   /** Divergence and failed migrations of the server's custom state machines. */
   readonly machineProblems?: readonly string[];
+  /** Identifies the code of the server's custom state machines; empty before version 0.6. */
+  readonly machineCode?: readonly MachineCode[];
   /** The problems that the server sees; empty before version 0.5. */
   readonly conditions?: readonly ActiveCondition[];
   /** Latencies, links and recent leaders; undefined if the server does not measure them. */
@@ -91,6 +94,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   queues: description.queues,
   omittedQueues: description.omittedQueues,
   machineProblems: description.machineProblems,
+  machineCode: description.machineCode,
   conditions: description.conditions.map(readCondition),
   telemetry: description.telemetry ?? undefined,
   upgradeOutage: description.upgradeOutage,

@@ -68,12 +68,14 @@ export async function sendQuery<Name extends QueryName>(
   const sendAttempt = (connection: ServerConnection, attemptMs: number): Promise<QueryReply> =>
     connection.query(request, attemptMs);
   const allowsFollower = consistency === 'bounded' || consistency === 'local';
+  // User code can take longer than an attempt, and each retry would start it again.
+  const patience = { mayBeSlow: name === 'custom.read' };
   const reply =
     server !== undefined
       ? await calls.callServer(server, connection => sendAttempt(connection, timeoutMs))
       : await (allowsFollower
-          ? calls.callAny(timeoutMs, sendAttempt)
-          : calls.callLeader(timeoutMs, sendAttempt));
+          ? calls.callAny(timeoutMs, sendAttempt, patience)
+          : calls.callLeader(timeoutMs, sendAttempt, patience));
   return decodeOrThrow(() => parseQueryReply(name, reply));
 }
 

@@ -110,14 +110,15 @@ export const clusterConditions = {
   machineMismatch: {
     check: 'versions',
     severity: 'warning',
-    summary: 'The servers have loaded different custom state machines',
+    summary: 'The servers have different custom state machines, or different code for one',
     remedy: 'Restart the servers one at a time with the same --machine files.',
     isAdvisory: true,
   },
   machineFailed: {
     check: 'versions',
     severity: 'error',
-    summary: 'A custom state machine is not loaded, is too slow, cannot migrate or has diverged',
+    summary:
+      'A custom state machine is not loaded, is too slow, crashes, cannot migrate or has diverged',
     remedy: "Read the server's log, correct the state machine and restart the server with it.",
     limits: ['limits.machineTimeoutMs', 'limits.migrationTimeoutMs'],
   },

@@ -156,7 +156,7 @@ export type ClusterEvent =
   | { readonly type: 'machineRemoved'; readonly machine: string }
   /** A version of a custom state machine cannot become active because of some members. */
   | { readonly type: 'machineWaiting'; readonly why: string }
-  /** A command or query of a custom state machine reached the time limit. */
+  /** A command or query of a custom state machine crashed or reached the time limit. */
   | { readonly type: 'machineStopped'; readonly why: string }
   /** A trial of a migration failed, so the previous version stays active. */
   | {

@@ -167,9 +167,7 @@ const eventFormatters: EventFormatters = {
   machineWaiting: ({ why }) => info(why),
   machineStopped: ({ why }) => warn(`${why}; the call failed and changed nothing`),
   migrationTried: ({ machine, version }) =>
-    info(
-      `trying to migrate the state machine "${machine}" to version ${version}, which blocks this server`,
-    ),
+    info(`trying to migrate the state machine "${machine}" to version ${version}`),
   migrationFailed: ({ machine, version, why }) =>
     error(
       `cannot migrate the state machine "${machine}" to version ${version}, so the previous ` +

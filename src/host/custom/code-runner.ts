@@ -1,157 +1,144 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { MonotonicMs } from '../../consensus/state/types.ts';
-import type { Clock, Timers } from '../core/environment.ts';
+import { Aborted } from '../../machines/contract/draft.ts';
+import { type ActiveMachine, customState, isActive } from '../../machines/custom/state.ts';
+import type { HostContext } from '../core/host-context.ts';
+import {
+  batchMaxMs,
+  executeTask,
+  type Stop,
+  type Task,
+  type TaskEnvironment,
+  type TaskResult,
+} from './code-task.ts';
+import { IsolatedCode } from './isolation/isolated-code.ts';
+import type { CodeChannel } from './isolation/protocol.ts';
+import { QueryQueue } from './query-queue.ts';
 
-export type CodeLimits = {
+export type CodeLimits = Pick<TaskEnvironment, 'runWithin'> & {
   /** The time limit of a query, or of all commands in a transaction. */
   readonly callMs: number;
   readonly migrationMs: number;
-  /** Runs a synchronous function. Returns false if it was stopped after `limitMs`, at any point. */
-  runWithin(limitMs: number, run: () => void): boolean;
+  /** The process that runs user code. Without one, the server runs it. */
+  readonly channel?: CodeChannel | undefined;
 };
 
-/** Calls that share a time limit start within this time, because setting one is expensive. */
-const batchMaxMs = 10;
-/** User code may run this long without a pause. */
+/**
+ * How long the event loop waits for the code process. A result within this time costs no extra log
+ * entry, and a later one delays no other request.
+ */
+const resultWaitMs = 2 * batchMaxMs;
+/** User code may block the event loop this long without a pause. */
 const busyMaxMs = 50;
 /** The time that user code may run for each millisecond in which it does not. */
 const busyPerIdle = 3;
-const queryWaitMaxMs = 10_000;
-/** A stopped query fails at once for this long. Otherwise its retries would keep the server busy. */
-const queryBanMs = 10_000;
 /** How long health reports that a function was stopped. */
 const reportMs = 60_000;
 
-type CallKind = 'command' | 'query';
-type QueryCall = {
-  readonly machine: string;
-  readonly query: string;
-  readonly input: string | undefined;
-};
-type QueryOutcome = 'done' | 'stopped' | 'overloaded';
-
-type WaitingQuery = QueryCall & {
-  readonly run: () => void;
-  readonly deadlineMs: number;
-  readonly resolve: (outcome: QueryOutcome) => void;
-  readonly reject: (error: unknown) => void;
-};
-
-type Context = { readonly clock: Clock; readonly timers: Timers };
+type Context = Pick<HostContext, 'clock' | 'timers' | 'applyLoop' | 'host'>;
 
 /**
- * Runs user code under a time limit, and pauses it after a long run. So no number of slow calls can
- * keep the server from sending heartbeats and serving other requests.
+ * Runs one task of user code at a time, and pauses after one that has blocked the event loop for
+ * long. So no number of slow calls can keep the server from sending heartbeats and serving other
+ * requests.
  */
 export class CodeRunner {
+  readonly limits: CodeLimits;
+  readonly queries: QueryQueue;
   readonly #context: Context;
-  readonly #limits: CodeLimits;
   readonly #emit: (event: ClusterEvent) => void;
-  readonly #queries: WaitingQuery[] = [];
-  #bans: readonly (QueryCall & { readonly untilMs: number })[] = [];
+  readonly #isolated: IsolatedCode | undefined;
+  readonly #waiters: (() => void)[] = [];
+  #isBusy = false;
   /** The time at which the server will have had its share of time without user code. */
   #repaidAtMs = Number.NEGATIVE_INFINITY;
-  #resumeAtMs = Number.NEGATIVE_INFINITY;
   #lastStop: { readonly problem: string; readonly atMs: MonotonicMs } | undefined;
 
   constructor(context: Context, limits: CodeLimits, emit: (event: ClusterEvent) => void) {
     this.#context = context;
-    this.#limits = limits;
+    this.limits = limits;
     this.#emit = emit;
-  }
-
-  /** The time until calls may run again. */
-  get pauseMs(): number {
-    return Math.max(0, this.#resumeAtMs - this.#context.clock.monotonicNow());
-  }
-
-  /** Calls `runNext` until it returns false or the batch is over. Returns false after a stop. */
-  runBatch(runNext: () => boolean): boolean {
-    const { clock, timers } = this.#context;
-    const isOver = timers.slice(batchMaxMs);
-    const limitMs = this.#limits.callMs + batchMaxMs;
-    const startMs = clock.monotonicNow();
-    const hasEnded = this.#limits.runWithin(limitMs, () => {
-      while (runNext() && !isOver());
-    });
-    const endMs = clock.monotonicNow();
-    // Anything above the limit was a pause of the whole process.
-    const owedMs =
-      Math.max(0, this.#repaidAtMs - startMs) + Math.min(endMs - startMs, limitMs) / busyPerIdle;
-    this.#repaidAtMs = endMs + owedMs;
-    if (owedMs > busyMaxMs / busyPerIdle) this.#resumeAtMs = this.#repaidAtMs;
-    return hasEnded;
-  }
-
-  /** Runs a query after any pause. The queries of one event-loop iteration form a batch. */
-  runQuery({ machine, query, input }: QueryCall, run: () => void): Promise<QueryOutcome> {
-    return new Promise((resolve, reject) => {
-      const deadlineMs = this.#context.clock.monotonicNow() + queryWaitMaxMs;
-      const waiting = { machine, query, input, run, deadlineMs, resolve, reject };
-      if (this.#queries.push(waiting) > 1) return;
-      this.#runQueries().catch(error => {
-        for (const other of this.#queries.splice(0)) other.reject(error);
+    this.queries = new QueryQueue(context, this);
+    this.#isolated =
+      limits.channel &&
+      new IsolatedCode(limits.channel, {
+        runWithin: limits.runWithin,
+        getTerm: () => context.host.view().term,
+        getOldestStamp: machine => this.#getOldestStamp(machine),
       });
-    });
   }
 
-  async #runQueries(): Promise<void> {
+  /** Whether a task is running, or the pause after one lasts. */
+  get isBusy(): boolean {
+    return this.#isBusy;
+  }
+
+  /** Calls `run` once it may start a task. Callers take turns. */
+  whenFree(run: () => void): void {
+    if (this.#isBusy) this.#waiters.push(run);
+    else run();
+  }
+
+  /**
+   * Runs a task, which requires that the runner is not busy. Returns a promise if the code process
+   * needs longer than a short wait or, with `blocks`, than the task's time limit.
+   */
+  run(
+    task: Task,
+    records: readonly ActiveMachine[],
+    blocks = false,
+  ): TaskResult | Promise<TaskResult> {
+    const { clock, timers, applyLoop } = this.#context;
+    const { runWithin, callMs } = this.limits;
+    const startMs = clock.monotonicNow();
+    // Without an active machine, no user code runs.
+    const result =
+      this.#isolated && records.length > 0
+        ? this.#isolated.run(task, records, resultWaitMs + (blocks ? task.limitMs : 0))
+        : executeTask(task, records, {
+            definitions: applyLoop.state.definitions ?? [],
+            runWithin,
+            slice: maxMs => timers.slice(maxMs),
+          });
+    const endMs = clock.monotonicNow();
+    // Anything above the limit was a migration or a pause of the whole process.
+    const blockedMs = Math.min(endMs - startMs, callMs + batchMaxMs);
+    const owedMs = Math.max(0, this.#repaidAtMs - startMs) + blockedMs / busyPerIdle;
+    this.#repaidAtMs = endMs + owedMs;
+    const pause = owedMs > busyMaxMs / busyPerIdle ? this.#pause(owedMs) : undefined;
+    if (pause !== undefined || result instanceof Promise) {
+      this.#isBusy = true;
+      void Promise.all([pause, result]).then(() => this.#release());
+    }
+    return result;
+  }
+
+  /** Other work can use up the time, so only a turn of the event loop ends the pause. */
+  async #pause(durationMs: number): Promise<void> {
     const { timers } = this.#context;
-    while (this.#queries.length > 0) {
-      await timers.yieldToEventLoop();
-      while (this.pauseMs > 0) await new Promise<void>(end => timers.after(this.pauseMs, end));
-      this.#runQueryBatch();
-    }
+    await new Promise<void>(end => timers.after(durationMs, end));
+    await timers.yieldToEventLoop();
   }
 
-  #runQueryBatch(): void {
-    const nowMs = this.#context.clock.monotonicNow();
-    const queries = this.#queries;
-    const bans = this.#bans.filter(({ untilMs }) => untilMs > nowMs);
-    const outcomes: QueryOutcome[] = [];
-    this.runBatch(() => {
-      const next = queries[outcomes.length] as WaitingQuery;
-      const position = outcomes.push(next.deadlineMs < nowMs ? 'overloaded' : 'stopped') - 1;
-      if (next.deadlineMs >= nowMs && !bans.some(ban => isSameQuery(ban, next))) {
-        next.run();
-        outcomes[position] = 'done';
-      }
-      return outcomes.length < queries.length;
-    });
-    for (const [position, call] of queries.splice(0, outcomes.length).entries()) {
-      const outcome = outcomes[position] as QueryOutcome;
-      if (outcome === 'stopped' && !bans.some(ban => isSameQuery(ban, call))) {
-        const { machine, query, input } = call;
-        bans.push({ machine, query, input, untilMs: nowMs + queryBanMs });
-        this.reportStop('query', machine, query);
-      }
-      call.resolve(outcome);
-    }
-    this.#bans = bans;
+  #release(): void {
+    this.#isBusy = false;
+    while (!this.#isBusy && this.#waiters.length > 0) this.#waiters.shift()?.();
   }
 
-  /** Returns the problem if the migration was stopped. */
-  runMigration(run: () => void): string | undefined {
-    const { runWithin, migrationMs } = this.#limits;
-    if (runWithin(migrationMs, run)) return undefined;
-    return `it did not end within ${migrationMs} ms, the limit "migrationTimeoutMs"`;
+  /** Returns the stamp of the oldest state on which a call may still run. */
+  #getOldestStamp(machine: string): number | undefined {
+    const record = customState(this.#context.applyLoop.state.states).records.get(machine);
+    return this.queries.getOldestStamp(machine) ?? (isActive(record) ? record.stamp : undefined);
   }
 
   /** Logs that a call was stopped, and returns its abort reason. */
-  reportStop(kind: CallKind, machine: string, name: string): string {
-    const problem = `stopped ${describeCall(kind, machine, name)} at the time limit in the last minute`;
+  reportStop(kind: 'command' | 'query', machine: string, name: string, stop: Stop): string {
+    const call = `the ${kind} "${name}" of the state machine "${machine}"`;
+    const cause = stop.code === 'timeLimit' ? 'at the time limit' : 'after a crash';
+    const problem = `stopped ${call} ${cause} in the last minute`;
     this.#lastStop = { problem, atMs: this.#context.clock.monotonicNow() };
-    this.#emit({ type: 'machineStopped', why: this.#describeStop(kind, machine, name) });
-    return this.toAbortReason(kind, machine, name);
-  }
-
-  toAbortReason(kind: CallKind, machine: string, name: string): string {
-    return `machineFailed timeLimit ${this.#describeStop(kind, machine, name)}`;
-  }
-
-  #describeStop(kind: CallKind, machine: string, name: string): string {
-    const limit = `${this.#limits.callMs} ms, the limit "machineTimeoutMs"`;
-    return `${describeCall(kind, machine, name)} did not end within ${limit}`;
+    this.#emit({ type: 'machineStopped', why: `${call} ${stop.why}` });
+    return new Aborted(`machineFailed ${stop.code} ${call} ${stop.why}`).reason;
   }
 
   listProblems(): string[] {
@@ -160,9 +147,3 @@ export class CodeRunner {
     return isRecent ? [problem] : [];
   }
 }
-
-const describeCall = (kind: CallKind, machine: string, name: string): string =>
-  `the ${kind} "${name}" of the state machine "${machine}"`;
-
-const isSameQuery = (a: QueryCall, b: QueryCall): boolean =>
-  a.machine === b.machine && a.query === b.query && a.input === b.input;

@@ -3,8 +3,6 @@ import type { Entry, RequestResult } from '../../consensus/state/types.ts';
 import { getOwnerId } from '../../machines/auth/caller.ts';
 import type { TransactionEffects } from '../../machines/contract/call-effects.ts';
 import type { MachineQueryContext } from '../../machines/contract/definition.ts';
-import { type Speculation, TransactionRun } from '../../machines/custom/compute-effects.ts';
-import { customLimits } from '../../machines/custom/limits.ts';
 import { customState } from '../../machines/custom/state.ts';
 import {
   type Command,
@@ -28,6 +26,7 @@ import { logClockNow } from '../core/log-time.ts';
 import { CallQueue, type SessionItem } from './call-queue.ts';
 import type { CodeRunner } from './code-runner.ts';
 import { SpeculativeState } from './speculative-state.ts';
+import { type Plan, TransactionRunner } from './transaction-runner.ts';
 
 /** The delay after a proposal was refused during a leadership transfer or overload. */
 const retryDelayMs = 50;
@@ -62,8 +61,10 @@ export class CommandExecutor implements Proposer {
   readonly #context: HostContext;
   readonly #proposer: Proposer;
   readonly #runner: CodeRunner;
+  readonly #transactions: TransactionRunner;
   readonly #queue = new CallQueue();
   #cancelTimer: (() => void) | undefined;
+  #awaitsRunner = false;
   #subscriptions: readonly (() => void)[] = [];
 
   constructor(context: HostContext, proposer: Proposer, runner: CodeRunner) {
@@ -71,6 +72,9 @@ export class CommandExecutor implements Proposer {
     this.#proposer = proposer;
     this.#runner = runner;
     this.speculation = new SpeculativeState(() => customState(context.applyLoop.state.states));
+    this.#transactions = new TransactionRunner(runner, this.speculation, () =>
+      this.#proposeQueued(),
+    );
   }
 
   start(): void {
@@ -79,6 +83,7 @@ export class CommandExecutor implements Proposer {
       requests.onAdvance(() => this.#proposeQueued()),
       requests.onDeposed(() => {
         this.#queue.clear();
+        this.#transactions.reset();
         this.speculation.cancelFrom(0);
       }),
     ];
@@ -87,6 +92,7 @@ export class CommandExecutor implements Proposer {
   stop(): void {
     for (const unsubscribe of this.#subscriptions) unsubscribe();
     this.#cancelTimer?.();
+    this.#queue.clear();
   }
 
   /** Whether no command of the machine waits or is in flight. */
@@ -123,7 +129,7 @@ export class CommandExecutor implements Proposer {
         for (const call of waiting.splice(0)) this.#queue.add(call, 'new');
       callback(result);
     });
-    if (this.#queue.size > 0) this.#schedule(this.#runner.pauseMs);
+    if (this.#queue.size > 0) this.#schedule(0);
   }
 
   /** Call it after each applied entry. */
@@ -153,11 +159,15 @@ export class CommandExecutor implements Proposer {
   /** If commands cannot run now, the next applied entry calls this again. */
   #proposeQueued(): void {
     if (this.#queue.size === 0 || !this.#canRun) return;
+    if (!this.#transactions.isReady) {
+      this.#awaitRunner();
+      return;
+    }
     const candidates = groupBySender(this.#queue.peekBatch());
     const batch = this.#run(candidates);
     const ready = candidates.filter(({ item }) => batch.effects.has(item));
     const entries = toEntries(ready);
-    let delayMs = this.#runner.pauseMs;
+    let delayMs = 0;
     for (const call of ready) this.#queue.delete(call);
     this.#proposeBatch(batch, entries, ({ type }) => {
       if (type === 'appended' || this.#context.host.view().role !== 'leader') return;
@@ -166,6 +176,15 @@ export class CommandExecutor implements Proposer {
       this.#schedule(delayMs);
     });
     if (this.#queue.size > 0) this.#schedule(delayMs);
+  }
+
+  #awaitRunner(): void {
+    if (this.#awaitsRunner) return;
+    this.#awaitsRunner = true;
+    this.#runner.whenFree(() => {
+      this.#awaitsRunner = false;
+      this.#proposeQueued();
+    });
   }
 
   #proposeBatch(
@@ -196,46 +215,25 @@ export class CommandExecutor implements Proposer {
     const hasTimestamp = host.view().stamp(host.now()) !== undefined;
     const time = { nowMs, wallMs: hasTimestamp ? wallMs : host.wallNow() };
     const effects = new Map<SessionItem['item'], TransactionEffects | undefined>();
-    const room = this.#canRun && this.#runner.pauseMs === 0 ? this.speculation.room : 0;
-    const plans = candidates
-      .slice(0, room)
-      .map(candidate => this.#plan(candidate, { ...time, index: firstIndex + candidate.offset }));
-    const runCount = plans.length === 0 ? 0 : this.#runWithinLimits(plans.map(({ run }) => run));
-    for (const { item, offset, succeeded, run } of plans.slice(0, runCount)) {
-      effects.set(item, run.effects.length > 0 ? { succeeded, calls: run.effects } : undefined);
-      this.speculation.expect(firstIndex + offset, run.after);
+    const room = this.#canRun && this.#transactions.isReady ? this.speculation.room : 0;
+    const plans = candidates.slice(0, room).map(candidate => this.#plan(candidate, firstIndex));
+    if (plans.length === 0) return { firstIndex, time, effects };
+    const runs = this.#transactions.run(plans, time);
+    for (const [position, { effects: calls, after }] of runs.outcomes.entries()) {
+      const { item, index, succeeded } = plans[position] as Plan;
+      effects.set(item, calls.length > 0 ? { succeeded, calls } : undefined);
+      this.speculation.advance(after);
+      this.speculation.expect(index, after);
     }
-    return { firstIndex, time, effects };
+    return { firstIndex, time: runs.time, effects };
   }
 
-  #plan(candidate: Candidate, context: Speculation['context']) {
+  #plan(candidate: Candidate, firstIndex: number): Plan {
     const { state } = this.#context.applyLoop;
     const { item, offset } = candidate;
     const { succeeded, calls } = predictCalls(state, item.transaction);
-    const run = new TransactionRun(isAnswered(state, candidate) ? [] : calls, {
-      definitions: state.definitions ?? [],
-      context,
-      getRecord: machine => this.speculation.getRecord(machine),
-      createStamp: record => this.speculation.createStamp(record),
-    });
-    return { item, offset, succeeded, run };
-  }
-
-  /** Returns how many of the transactions have run, which is at least one. */
-  #runWithinLimits(runs: readonly TransactionRun[]): number {
-    let [count, sizeBytes] = [0, 0];
-    const hasEnded = this.#runner.runBatch(() => {
-      const run = runs[count++] as TransactionRun;
-      run.run();
-      this.speculation.advance(run.after);
-      sizeBytes += run.sizeBytes;
-      return count < runs.length && sizeBytes < customLimits.changeBytes;
-    });
-    const last = runs[count - 1];
-    if (hasEnded || last === undefined) return count;
-    last.interrupt(({ machine, command }) => this.#runner.reportStop('command', machine, command));
-    this.speculation.advance(last.after);
-    return count;
+    const index = firstIndex + offset;
+    return { item, index, succeeded, calls: isAnswered(state, candidate) ? [] : calls };
   }
 }
 

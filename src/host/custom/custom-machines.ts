@@ -1,3 +1,4 @@
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { findDefinition, type MachineDefinition } from '../../machines/contract/definition.ts';
@@ -20,6 +21,7 @@ import type { CodeRunner } from './code-runner.ts';
 import type { CommandExecutor } from './command-executor.ts';
 import { DivergenceDetector } from './divergence.ts';
 import { Installer } from './installer.ts';
+import { LimitPreview } from './limit-preview.ts';
 import {
   encodeReports,
   listPeers,
@@ -65,6 +67,7 @@ export class CustomMachineManager {
   readonly #installer: Installer;
   readonly #missingCode: MissingCodeMonitor;
   readonly #divergence: DivergenceDetector;
+  readonly #limitPreview: LimitPreview;
   #level: number;
   #versions: CustomState['versions'];
   /** The latest rollout of each machine that is not `done`, and when it was first seen. */
@@ -84,7 +87,10 @@ export class CustomMachineManager {
     const { runner, executor, emit } = services;
     this.#context = context;
     this.#services = services;
-    this.#definitions = context.applyLoop.state.definitions ?? [];
+    this.#limitPreview = new LimitPreview(context, runner.limits);
+    const { state } = context.applyLoop;
+    this.#definitions = (state.definitions ?? []).map(loaded => this.#limitPreview.observe(loaded));
+    state.definitions = this.#definitions;
     this.#labels = listLabels(this.#definitions);
     const now = (): number => context.host.now();
     this.#trials = new MigrationTrials({ definitions: this.#definitions, runner, now, emit });
@@ -215,6 +221,10 @@ export class CustomMachineManager {
     return [...diverged, ...unmigrated, ...this.#missingCode.listProblems(), ...stopped];
   }
 
+  listConditions(): ConditionReport[] {
+    return this.#limitPreview.listConditions();
+  }
+
   get #hasMachines(): boolean {
     return this.#definitions.length > 0 || this.#versions.length > 0;
   }
@@ -277,6 +287,7 @@ export class CustomMachineManager {
     this.#rollouts = new Map([...this.#rollouts].filter(([name]) => names.has(name)));
     for (const name of names) this.#updateRollout(name, members);
     this.#installer.dropIfOutdated(this.#state);
+    this.#trials.dropIfOutdated(this.#state);
     this.#missingCode.transferIfNeeded();
     this.#proposeNext();
   }

@@ -27,7 +27,7 @@ export class Installer {
     this.#speculation = speculation;
   }
 
-  /** Returns the next operation that activates the version, or undefined if its migration fails. */
+  /** Returns the next operation that activates the version, or undefined if there is none yet. */
   findNextStep(state: CustomState, machine: string, version: number): Operation | undefined {
     const record = state.records.get(machine);
     const active = isActive(record) ? record : undefined;

@@ -1,17 +1,18 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
+import { whenReady } from '../../common/platform/when-ready.ts';
 import {
   findDefinition,
   listVersions,
   type MachineDefinition,
 } from '../../machines/contract/definition.ts';
-import { Aborted } from '../../machines/contract/draft.ts';
 import { createPatch } from '../../machines/custom/create-patch.ts';
 import { customLimits } from '../../machines/custom/limits.ts';
 import { createState } from '../../machines/custom/run.ts';
-import type { ActiveMachine, MachineVersion } from '../../machines/custom/state.ts';
+import type { ActiveMachine, CustomState, MachineVersion } from '../../machines/custom/state.ts';
 import type { CodeRunner } from './code-runner.ts';
+import type { TaskResult } from './code-task.ts';
 
-/** A failed migration may succeed on a later state. Trying it blocks the server, so wait. */
+/** A failed migration may succeed on a later state. Trying it delays other calls, so wait. */
 const retryAfterMs = 10_000;
 
 /** The outcome of running a migration without keeping its result. */
@@ -22,7 +23,7 @@ export type Trial = {
   readonly atMs: number;
   /** The error message, if the migration failed. */
   readonly failure: string | undefined;
-  /** Whether it reached the time limit. Trying again would block the server for as long. */
+  /** Whether it crashed or reached the time limit, which is too costly to repeat. */
   readonly wasStopped?: boolean;
 };
 
@@ -41,6 +42,11 @@ export class MigrationTrials {
   readonly #options: Options;
   readonly #trials = new Map<string, Trial>();
   readonly #announced = new Set<MachineDefinition>();
+  #isRunning = false;
+  /** The result of a migration for `createPatch`, until that takes it. */
+  #migrated:
+    | { readonly next: MachineDefinition; readonly from: ActiveMachine; readonly patch: string }
+    | undefined;
 
   constructor(options: Options) {
     this.#options = options;
@@ -76,46 +82,66 @@ export class MigrationTrials {
       .find(({ previous }) => previous?.name === name && previous.version === version);
   }
 
-  /** Returns whether the machine has a next version, and its current state can be migrated. */
+  /**
+   * Returns whether the machine has a next version, and its current state can be migrated. It returns
+   * false while the trial runs in the code process.
+   */
   run(record: ActiveMachine): boolean {
-    const last = this.get(record);
-    if (last?.revision === record.revision) return last.failure === undefined;
     const next = this.#findNext(record);
-    return next !== undefined && this.#migrate(next, record, () => true) === true;
+    if (next && this.get(record)?.revision !== record.revision) this.#migrate(next, record, false);
+    const trial = this.get(record);
+    return trial?.revision === record.revision && trial.failure === undefined;
   }
 
-  /** Returns the patch to the first state of a version, or undefined if the migration fails. */
+  /**
+   * Returns the patch to the first state of a version. It returns undefined if the migration fails,
+   * and while it runs in the code process.
+   */
   createPatch({ name, version }: MachineVersion, record?: ActiveMachine): string | undefined {
     const next = findDefinition(this.#options.definitions, name, version);
     if (next === undefined) return undefined;
-    const toPatch = (state: ActiveMachine['state']): string => {
-      const patch = createPatch(record?.state, state, customLimits.migrationBytes);
-      if (patch !== null) return patch ?? '[]';
-      throw new Aborted(`machineFailed - it changes over ${customLimits.migrationBytes} bytes`);
-    };
-    return record ? this.#migrate(next, record, toPatch) : toPatch(createState(next, undefined));
+    if (record === undefined) {
+      return (
+        createPatch(undefined, createState(next, undefined), customLimits.migrationBytes) ??
+        undefined
+      );
+    }
+    const isMigrated = (): boolean =>
+      this.#migrated?.next === next && this.#migrated.from.state === record.state;
+    if (!isMigrated()) this.#migrate(next, record, true);
+    if (!isMigrated()) return undefined;
+    const patch = this.#migrated?.patch;
+    this.#migrated = undefined;
+    return patch;
   }
 
-  /** Runs a migration, records the outcome as a trial, and converts the new state. */
-  #migrate<Result>(
-    next: MachineDefinition,
-    { name, revision, state }: ActiveMachine,
-    convert: (migrated: ActiveMachine['state']) => Result,
-  ): Result | undefined {
-    let result: Result | undefined;
-    let failure: string | undefined;
-    const stop = this.#options.runner.runMigration(() => {
-      try {
-        result = convert(createState(next, state));
-      } catch (error) {
-        if (!(error instanceof Aborted)) throw error;
-        // Drop the `machineFailed` prefix and the error code.
-        failure = error.reason.split(' ').slice(2).join(' ');
-      }
-    });
-    const outcome = { failure: stop ?? failure, wasStopped: stop !== undefined };
-    this.#save(name, { version: next.version, revision, atMs: this.#options.now(), ...outcome });
-    return outcome.failure === undefined ? result : undefined;
+  /** Frees a patch that this server has not taken, because it lost the leadership. */
+  dropIfOutdated({ records }: CustomState): void {
+    const from = this.#migrated?.from;
+    if (from && records.get(from.name)?.state !== from.state) this.#migrated = undefined;
+  }
+
+  /** Starts a migration unless one is running, and records its outcome as a trial. */
+  #migrate(next: MachineDefinition, record: ActiveMachine, wantsPatch: boolean): void {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    const { runner, now } = this.#options;
+    const { name, version } = next;
+    const limitMs = runner.limits.migrationMs;
+    const task = { type: 'migration', target: { name, version }, wantsPatch, limitMs } as const;
+    const finish = ({ answers: [answer], stop }: TaskResult): void => {
+      this.#isRunning = false;
+      if (answer === undefined && stop === undefined) return;
+      // Drop the prefix and the error code of the abort reason.
+      const failure = stop
+        ? `it ${stop.why}`
+        : answer?.failure?.replace(/^(?:machineFailed \S+|\S+) /, '');
+      const wasStopped = stop !== undefined;
+      this.#save(name, { version, revision: record.revision, atMs: now(), failure, wasStopped });
+      if (answer?.result !== undefined)
+        this.#migrated = { next, from: record, patch: answer.result };
+    };
+    runner.whenFree(() => void whenReady(runner.run(task, [record]), finish));
   }
 
   /** Marks the trial of the next version as failed, if there is one. */

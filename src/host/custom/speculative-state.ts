@@ -1,3 +1,4 @@
+import type { CallEffect } from '../../machines/contract/call-effects.ts';
 import type { ActiveMachine, CustomState, MachineRecord } from '../../machines/custom/state.ts';
 
 /** A log entry with effects that is not applied yet. */
@@ -9,6 +10,12 @@ type EntryInFlight = {
 };
 
 const inFlightMax = 10_000;
+
+/** Returns the stamp for a change of `record`, given the highest one that this server has issued. */
+export const nextStamp = (
+  lastStamp: number,
+  record: Pick<MachineRecord, 'stamp'> | undefined,
+): number => Math.max(lastStamp, record?.stamp ?? 0) + 1;
 
 /**
  * The state that the machines will have once the effects in flight are applied. Running commands on
@@ -44,8 +51,19 @@ export class SpeculativeState {
 
   /** Stamps are unique only if the leader has applied all entries of earlier terms. */
   createStamp(record: Pick<MachineRecord, 'stamp'> | undefined): number {
-    this.#lastStamp = Math.max(this.#lastStamp, record?.stamp ?? 0) + 1;
+    this.#lastStamp = nextStamp(this.#lastStamp, record);
     return this.#lastStamp;
+  }
+
+  get lastStamp(): number {
+    return this.#lastStamp;
+  }
+
+  /** Records the stamps that a task has issued, whether or not its effects will be proposed. */
+  noteStamps(effects: readonly CallEffect[]): void {
+    for (const effect of effects) {
+      if (effect.type === 'done') this.#lastStamp = Math.max(this.#lastStamp, effect.toStamp);
+    }
   }
 
   /** Makes later commands see these machines. */

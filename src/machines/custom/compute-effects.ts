@@ -1,13 +1,9 @@
 import type { CallEffect } from '../contract/call-effects.ts';
-import {
-  findDefinition,
-  type MachineCommandContext,
-  type MachineDefinition,
-} from '../contract/definition.ts';
+import type { MachineCommandContext, MachineDefinition } from '../contract/definition.ts';
 import { Aborted } from '../contract/draft.ts';
 import { createPatch } from './create-patch.ts';
 import { customLimits } from './limits.ts';
-import { describeMissingCode } from './missing-code.ts';
+import { requireDefinition } from './missing-code.ts';
 import { runCommand } from './run.ts';
 import { type ActiveMachine, isActive, type MachineRecord } from './state.ts';
 
@@ -25,6 +21,8 @@ export type Speculation = {
   getRecord(machine: string): MachineRecord | undefined;
   /** Returns a stamp that no state of the machine has had, and no effect in flight has. */
   createStamp(record: MachineRecord): number;
+  /** Called before the call at this position runs. */
+  onCall(position: number): void;
 };
 
 /**
@@ -33,8 +31,10 @@ export type Speculation = {
  */
 export class TransactionRun {
   readonly effects: CallEffect[] = [];
+  /** Whether a command has read `context.index`. */
+  hasReadIndex = false;
   /** The machines that the commands have read, as the transaction found them. */
-  readonly before = new Map<string, ActiveMachine>();
+  readonly #before = new Map<string, ActiveMachine>();
   readonly #after = new Map<string, ActiveMachine>();
   readonly #calls: readonly MachineCall[];
   readonly #speculation: Speculation;
@@ -49,7 +49,7 @@ export class TransactionRun {
   /** The machines after the transaction, which leaves them unchanged if a command fails. */
   get after(): ReadonlyMap<string, ActiveMachine> {
     const isDone = this.effects[this.#calls.length - 1]?.type === 'done';
-    return isDone ? this.#after : this.before;
+    return isDone ? this.#after : this.#before;
   }
 
   /** The approximate size of the effects. */
@@ -62,6 +62,7 @@ export class TransactionRun {
       const record = this.#findRecord(call);
       // The transaction aborts at this call, and needs no effect for that.
       if (record === undefined) return;
+      this.#speculation.onCall(this.effects.length);
       const effect = this.#runCall(call, record);
       this.effects.push(effect);
       // Apply rejects results beyond this size, so later calls are not reached.
@@ -69,37 +70,20 @@ export class TransactionRun {
     }
   }
 
-  /** Fails the command at which `run` was stopped, if there is one, and returns its call. */
-  interrupt(describe: (call: MachineCall) => string): MachineCall | undefined {
-    const call = this.#calls[this.effects.length];
-    const record = call && this.#findRecord(call);
-    if (call === undefined || record === undefined) return undefined;
-    if (this.effects.at(-1)?.type === 'failed') return undefined;
-    // The command may have ended just before the stop, so `record` can include its change.
-    const last = this.effects.findLast((_, index) => this.#calls[index]?.machine === call.machine);
-    const fromStamp = last?.type === 'done' ? last.toStamp : this.before.get(call.machine)?.stamp;
-    const { reason } = new Aborted(describe(call));
-    this.effects.push({ type: 'failed', fromStamp: fromStamp ?? record.stamp, reason });
-    return call;
-  }
-
   #findRecord({ machine, minVersion = 0 }: MachineCall): ActiveMachine | undefined {
     const record = this.#after.get(machine) ?? this.#speculation.getRecord(machine);
     if (!isActive(record) || record.version < minVersion) return undefined;
-    if (!this.before.has(machine)) this.before.set(machine, record);
+    if (!this.#before.has(machine)) this.#before.set(machine, record);
     return record;
   }
 
   #runCall({ machine, command, input }: MachineCall, record: ActiveMachine): CallEffect {
-    const { definitions, context } = this.#speculation;
+    const { definitions } = this.#speculation;
     const fromStamp = record.stamp;
     try {
-      const definition = findDefinition(definitions, machine, record.version);
-      if (definition === undefined) {
-        throw new Aborted(`machineNotFound ${describeMissingCode(definitions, record)}`);
-      }
+      const definition = requireDefinition(definitions, record);
       const call = { name: command, input };
-      const { state, result } = runCommand(definition, record.state, call, { ...context });
+      const { state, result } = runCommand(definition, record.state, call, this.#createContext());
       const patch = this.#createPatch(record, state, command);
       const toStamp = patch === undefined ? fromStamp : this.#speculation.createStamp(record);
       this.#patchBytes += Buffer.byteLength(patch ?? '');
@@ -110,6 +94,24 @@ export class TransactionRun {
       if (!(error instanceof Aborted)) throw error;
       return { type: 'failed', fromStamp, reason: error.reason };
     }
+  }
+
+  #createContext(): MachineCommandContext {
+    const { nowMs, wallMs, index } = this.#speculation.context;
+    const readIndex = (): number => {
+      this.hasReadIndex = true;
+      return index;
+    };
+    return {
+      nowMs,
+      wallMs,
+      get index() {
+        return readIndex();
+      },
+      set index(value) {
+        Object.defineProperty(this, 'index', { value, writable: true });
+      },
+    };
   }
 
   #createPatch(record: ActiveMachine, state: ActiveMachine['state'], command: string) {

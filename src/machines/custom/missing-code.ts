@@ -1,5 +1,16 @@
-import type { MachineDefinition } from '../contract/definition.ts';
+import { findDefinition, type MachineDefinition } from '../contract/definition.ts';
+import { Aborted } from '../contract/draft.ts';
 import type { MachineVersion } from './state.ts';
+
+/** Returns the definition of a version. Throws `Aborted` if it is not loaded. */
+export function requireDefinition(
+  definitions: readonly MachineDefinition[],
+  wanted: MachineVersion,
+): MachineDefinition {
+  const definition = findDefinition(definitions, wanted.name, wanted.version);
+  if (definition !== undefined) return definition;
+  throw new Aborted(`machineNotFound ${describeMissingCode(definitions, wanted)}`);
+}
 
 /** Describes a version that is not among the definitions, and how to load it. */
 export function describeMissingCode(

@@ -4,6 +4,7 @@ import { count, fields, flag, oneOf, text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { persisted } from '../contract/machine.ts';
 import { customLimits } from './limits.ts';
+import type { MachineState } from './run.ts';
 import { type Checkpoint, listRecords, type MachineRecord } from './state.ts';
 import {
   createArray,
@@ -26,7 +27,7 @@ type MachineRow = Omit<MachineRecord, 'state' | 'checkpoint' | 'stamp'> & {
   readonly checkpoint: Checkpoint;
   readonly hasState: boolean;
 };
-type Row =
+export type Row =
   | ({ readonly type: 'machine' } & MachineRow)
   /** Precedes a machine whose stamp is not 0, so older versions can read a lower level. */
   | { readonly type: 'stamp'; readonly stamp: number }
@@ -66,7 +67,7 @@ export const recordsSection = persisted({
     for (const { state, stamp, ...record } of listRecords({ records })) {
       if (stamp > 0) yield { type: 'stamp', stamp };
       yield { type: 'machine', ...record, hasState: state !== undefined };
-      if (state !== undefined) yield* writeValue(state, noPlace);
+      if (state !== undefined) yield* writeState(state);
     }
   },
   // Removing a nondeterministic machine must end the difference that it has caused.
@@ -97,6 +98,12 @@ export const stagedSection = persisted({
   capture: (staged: readonly string[]) => staged,
   restore: rows => rows,
 });
+
+export const writeState = (state: MachineState): Generator<Row> => writeValue(state, noPlace);
+
+/** Reads the rows from `writeState`. */
+export const readState = (rows: readonly Row[]): MachineState =>
+  readValue(rows.values(), 0).value as MachineState;
 
 function* writeValue(value: StoredValue, { key, order }: Place): Generator<Row> {
   if (!isContainer(value)) yield { type: 'scalar', key, order, json: JSON.stringify(value) };

@@ -7,6 +7,7 @@ import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import type { DiskStatus } from '../../storage/fs/disk-space.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { Diagnostics } from '../../transport/generated/gossipraft/Diagnostics.ts';
+import type { MachineCode } from '../../transport/generated/gossipraft/MachineCode.ts';
 import type { InjectedFaultCounts } from '../../transport/peer/fault-injection.ts';
 import type { Transport } from '../../transport/peer/transport.ts';
 import type { AccessControl } from '../access/access-control.ts';
@@ -48,6 +49,7 @@ export type ServerContext = CreatedHost & {
   readonly isRecovering: () => boolean;
   /** Returns the names of corrupt files, and name patterns for missing journal files. */
   readonly damagedFiles: () => readonly string[];
+  readonly describeMachineCode: () => MachineCode[];
   readonly diskStatus: () => DiskStatus;
   /** Takes a snapshot, optionally erases, and resolves with the names of deleted directories. */
   readonly snapshotOnRequest: (erases: boolean) => Promise<readonly string[]>;

@@ -1,5 +1,6 @@
 import { hourMs } from '../../common/units.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import type { CodeChannel } from '../../host/custom/isolation/protocol.ts';
 import type { Retention } from '../../host/retention/journal-retention.ts';
 import { runWithin } from '../core/run-within.ts';
 
@@ -9,6 +10,7 @@ const defaultMigrationTimeoutMs = 30_000;
 export const toHostLimits = (
   configuration: LoadedConfiguration,
   space: { readonly isFull: boolean },
+  channel: CodeChannel | undefined,
 ) => {
   const { limits, timing } = configuration;
   const historyLimits = {
@@ -22,6 +24,7 @@ export const toHostLimits = (
       callMs: limits.machineTimeoutMs ?? Math.ceil(timing.electionMs / 4),
       migrationMs: limits.migrationTimeoutMs ?? defaultMigrationTimeoutMs,
       runWithin,
+      channel,
     },
     retention: toRetention(configuration),
     isDiskFull: () => space.isFull,

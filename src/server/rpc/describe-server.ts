@@ -118,6 +118,7 @@ function describeFully(context: ServerContext, leaseRemainingMs: number): Descri
       ...collectMemoryMetrics(context.applyLoop.state),
     ],
     machineProblems: context.customMachines.listProblems(),
+    machineCode: context.describeMachineCode(),
     conditions: context.conditions.list().map(writeCondition),
     callers: [...context.callers].slice(0, reportedCallersMax),
     staleJobTokens: context.meter.staleTokens,

@@ -1,3 +1,4 @@
+import type { CodeChannel } from '../../../src/host/custom/isolation/protocol.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
 import { putKey } from '../../fixtures/commands.ts';
 import { call, define } from '../../machines/custom/machine-log.ts';
@@ -5,7 +6,11 @@ import { Leader } from './leader-harness.ts';
 
 export type Account = { total: number; text?: string };
 
-export function start(fields: Partial<MachineDefinition> = {}, level?: number) {
+export function start(
+  fields: Partial<MachineDefinition> = {},
+  level?: number,
+  channel?: CodeChannel,
+) {
   const counter = { runs: 0 };
   const commands = {
     add(state: Account, amount: number) {
@@ -17,7 +22,7 @@ export function start(fields: Partial<MachineDefinition> = {}, level?: number) {
     ...fields.commands,
   };
   const definition = define({ initial: { total: 0 }, ...fields, commands });
-  const leader = new Leader(definition, level);
+  const leader = new Leader(definition, level, channel);
   leader.send({ success: [putKey('word', 'text')] });
   leader.commit();
   return { leader, definition, counter, getResults: () => leader.results.slice(1) };

@@ -11,6 +11,8 @@ import type { Case } from '../../fixtures/cases.ts';
 import { incrementKey, putKey, transactCommand, txn } from '../../fixtures/commands.ts';
 import { call } from '../../machines/custom/machine-log.ts';
 import { type Account, add, start } from './account-machine.ts';
+import { isolationCases } from './isolation-cases.ts';
+import { limitPreviewCases } from './limit-preview-cases.ts';
 import { versionCases } from './version-cases.ts';
 
 /** The increment of a word aborts the transaction after its call has succeeded. */
@@ -184,23 +186,23 @@ const commandCases: readonly Case[] = [
   },
 ];
 
-const read = { machine: 'test', query: 'read', input: undefined };
-
 const limitCases: readonly Case[] = [
   {
     title: 'the retries of an endless query do not run for ten seconds, unlike other inputs',
     run: async () => {
-      const { leader } = start();
       let runs = 0;
-      const spin = (): void => {
-        for (runs += 1; ; );
+      const read = (_: Account, isEndless: boolean): number => {
+        for (runs += 1; isEndless; );
+        return runs;
       };
+      const { leader } = start({ queries: { read } });
       leader.limits.callMs = 200;
-      const calls = [1, 2, 3].map(() => leader.runner.runQuery(read, spin));
-      calls.push(leader.runner.runQuery({ ...read, input: '1' }, () => undefined));
-      assert.deepEqual(await Promise.all(calls), ['stopped', 'stopped', 'stopped', 'done']);
+      const calls = [true, true, true, false].map(isEndless => leader.query('read', isEndless));
+      const answers = (await Promise.all(calls)).map(answer => answer.split(' ', 2).join(' '));
+      assert.deepEqual(answers, [...Array(3).fill('machineFailed timeLimit'), '2']);
       leader.advance(10_000);
-      assert.deepEqual([runs, await leader.runner.runQuery(read, () => undefined)], [1, 'done']);
+      await leader.query('read', true);
+      assert.equal(runs, 3);
     },
   },
   {
@@ -231,16 +233,43 @@ const limitCases: readonly Case[] = [
       const slow = (): void => {
         leader.nowMs += 240;
       };
-      const { leader, counter, getResults } = start({ commands: { slow } });
+      const { leader, counter, getResults } = start({
+        commands: { slow },
+        queries: { read: () => ++counter.runs },
+      });
       leader.send({ success: [call('slow')] });
       leader.send(add(1), { success: [putKey('other', 'v')] });
-      const query = leader.runner.runQuery(read, () => void counter.runs++);
+      const query = leader.query('read');
       leader.commit();
       leader.advance(70);
       await setImmediate();
       assert.deepEqual([counter.runs, leader.log.value('other')], [0, 'v']);
       leader.advance(20);
-      assert.deepEqual([await query, counter.runs, getResults()[1]], ['done', 2, '1']);
+      await setImmediate();
+      leader.commit();
+      assert.deepEqual([await query, counter.runs, getResults()[1]], ['2', 2, '1']);
+    },
+  },
+  {
+    title: 'the event loop turns between 300 slow calls, even if other work uses up the pause',
+    run: async () => {
+      const turnsOfCalls: number[] = [];
+      const slow = (): void => {
+        turnsOfCalls.push(leader.turnCount);
+        leader.nowMs += 240;
+      };
+      const { leader } = start({ commands: { slow }, queries: { slow } });
+      leader.sliceLength = 1;
+      for (let count = 0; count < 150; count += 1) {
+        leader.send({ success: [call('slow')] });
+        void leader.query('slow');
+        leader.nowMs += 100;
+      }
+      leader.commit();
+      assert.equal(turnsOfCalls.length, 1);
+      // Fewer queries run, because the others reach their deadline.
+      await leader.settle(() => leader.results.length === 151, 100);
+      assert.equal(new Set(turnsOfCalls).size, turnsOfCalls.length);
     },
   },
   {
@@ -271,4 +300,10 @@ const limitCases: readonly Case[] = [
   },
 ];
 
-export const executorCases: readonly Case[] = [...commandCases, ...limitCases, ...versionCases];
+export const executorCases: readonly Case[] = [
+  ...commandCases,
+  ...limitCases,
+  ...versionCases,
+  ...isolationCases,
+  ...limitPreviewCases,
+];

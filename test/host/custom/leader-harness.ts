@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
+import { setImmediate } from 'node:timers/promises';
 import { type CallKey, formatCallKey } from '../../../src/common/call-key.ts';
 import type { ClusterEvent } from '../../../src/common/events/cluster-event.ts';
 import { featureLevels } from '../../../src/common/feature-levels.ts';
 import type { Entry, RequestResult } from '../../../src/consensus/state/types.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
-import { CodeRunner } from '../../../src/host/custom/code-runner.ts';
+import { type CodeLimits, CodeRunner } from '../../../src/host/custom/code-runner.ts';
 import { CommandExecutor } from '../../../src/host/custom/command-executor.ts';
 import { CustomMachineManager } from '../../../src/host/custom/custom-machines.ts';
+import type { CodeChannel } from '../../../src/host/custom/isolation/protocol.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
+import { isActive } from '../../../src/machines/custom/state.ts';
 import {
   type Command,
   decodeCommand,
@@ -37,11 +40,14 @@ export class Leader {
   readonly results: string[] = [];
   readonly events: ClusterEvent[] = [];
   readonly uncommitted: Uint8Array[] = [];
-  readonly limits = { callMs: 10_000, migrationMs: 10_000, runWithin };
+  readonly limits: { -readonly [Name in keyof CodeLimits]: CodeLimits[Name] };
   /** The number of commands after which a time slice is over. */
   sliceLength = Number.POSITIVE_INFINITY;
   refusal: 'overloaded' | undefined;
+  term = 1;
   appliedTerm = 1;
+  /** How often the server has yielded to the event loop. */
+  turnCount = 0;
   nowMs = 0;
   snapshotCount = 0;
   requests!: PendingRequests;
@@ -51,7 +57,12 @@ export class Leader {
   #timers = new Set<{ atMs: number; run: () => void }>();
   #sequence = 0;
 
-  constructor(definition: MachineDefinition, level = featureLevels.customEffects) {
+  constructor(
+    definition: MachineDefinition,
+    level = featureLevels.customEffects,
+    channel?: CodeChannel,
+  ) {
+    this.limits = { callMs: 10_000, migrationMs: 10_000, runWithin, channel };
     this.log = new MachineLog(undefined, { isActive: false });
     if (level < featureLevels.customEffects) this.follower.state.definitions = [definition];
     for (const log of [this.log, this.follower]) log.run({ type: 'raiseLevel', level });
@@ -112,6 +123,26 @@ export class Leader {
     return outcome;
   }
 
+  /** Runs a query on the applied state. Resolves to its result in JSON, or its abort reason. */
+  async query(query: string, input?: unknown): Promise<string> {
+    const { record } = this.log;
+    assert.ok(isActive(record));
+    const context = { nowMs: 0, wallMs: 0 };
+    const call = { machine: record.name, query, input: JSON.stringify(input), context };
+    const answer = await this.runner.queries.run(call, record);
+    return answer === undefined ? 'overloaded' : (answer.failure ?? answer.result ?? 'done');
+  }
+
+  /** Lets promises resolve, entries commit and time pass, until the condition holds. */
+  async settle(isDone: () => boolean, stepMs = 1): Promise<void> {
+    for (let steps = 0; !isDone(); steps += 1) {
+      assert.ok(steps < 2000, 'the leader makes no progress');
+      await setImmediate();
+      this.commit();
+      this.advance(stepMs);
+    }
+  }
+
   append(command: Command): void {
     this.uncommitted.push(encodeCommand(command));
   }
@@ -154,8 +185,8 @@ export class Leader {
     const view = () => ({
       role: 'leader',
       leader: 'n0',
-      term: 1,
-      commit: { term: 1, index: 0 },
+      term: this.term,
+      commit: { term: this.term, index: 0 },
       lastIndex: getLastIndex(),
       identity: { id: 'n0' },
       stamp: () => undefined,
@@ -184,7 +215,11 @@ export class Leader {
     const now = () => this.nowMs;
     const host = { view, dispatch, now, wallNow: () => 5000 };
     const requests = new PendingRequests(host as never, { after });
-    const timers = { after, slice, yieldToEventLoop: () => Promise.resolve() };
+    const yieldToEventLoop = async (): Promise<void> => {
+      await Promise.resolve();
+      this.turnCount += 1;
+    };
+    const timers = { after, slice, yieldToEventLoop };
     const clock = { monotonicNow: now };
     return { applyLoop: this.log, host, requests, clock, timers } as never;
   }

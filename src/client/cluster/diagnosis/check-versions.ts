@@ -1,3 +1,4 @@
+import { sortLabels } from '../machine-code.ts';
 import {
   type Check,
   error,
@@ -18,7 +19,9 @@ export const checkVersions: Check = ({ members, hasUpgradeOutage, reason }) => {
       `${version ?? 'unknown'} (feature level ${levelHold?.supportedLevel ?? fact?.commandLevel ?? 0})`,
     ]),
   );
-  const machines = groupServers(reachable.map(({ id, fact }) => [id, fact?.machines || 'none']));
+  const machines = groupServers(
+    reachable.map(({ id, fact }) => [id, sortLabels(fact?.machines) || 'none']),
+  );
   const findings: Finding[] = [];
   if (hasUpgradeOutage) {
     findings.push(error('upgradeOutage', [], reason, 'Finish the upgrade on all servers.'));

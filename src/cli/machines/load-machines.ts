@@ -4,19 +4,32 @@ import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { parseDefinition, parseDefinitions } from '../../machines/custom/define.ts';
-import { importFile } from './import-file.ts';
+import { importFile } from '../support/import-file.ts';
+
+export type MachineFile = {
+  readonly file: string;
+  readonly definitions: readonly MachineDefinition[];
+};
+
+/** Like `loadMachineFiles`, for the definitions alone. */
+export const loadMachines = async (files: readonly string[] = []): Promise<MachineDefinition[]> =>
+  (await loadMachineFiles(files)).flatMap(({ definitions }) => definitions);
 
 /** Imports the files of `--machine`. Throws a StartupError that names the faulty file. */
-export async function loadMachines(files: readonly string[] = []): Promise<MachineDefinition[]> {
-  const machines: MachineDefinition[] = [];
+export async function loadMachineFiles(files: readonly string[]): Promise<MachineFile[]> {
+  const loaded: MachineFile[] = [];
   try {
     for (const file of files) {
       const exported = [await importDefault(file)].flat();
       const where = `the default export of ${file}`;
       if (exported.length === 0) throw new StartupError(`${where} is an empty array`);
-      machines.push(...exported.map(machine => parseDefinition(machine, where)));
+      loaded.push({ file, definitions: exported.map(machine => parseDefinition(machine, where)) });
     }
-    return parseDefinitions(machines, '--machine');
+    parseDefinitions(
+      loaded.flatMap(({ definitions }) => definitions),
+      '--machine',
+    );
+    return loaded;
   } catch (error) {
     throw error instanceof InvalidArgumentError ? new StartupError(error.message) : error;
   }
