@@ -36,7 +36,10 @@ export class RecordingClient {
     const [method = '', path = ''] = request.split(' ');
     const isRaw = typeof input === 'string' || input instanceof Uint8Array;
     const content = isRaw ? input : JSON.stringify(input);
-    const response = await this.#cluster.send(method, path, content, { ...longDeadline, ...headers });
+    const response = await this.#cluster.send(method, path, content, {
+      ...longDeadline,
+      ...headers,
+    });
     const isJson = response.headers.get('content-type')?.includes('json');
     const body = isJson ? JSON.parse(response.body) : response.body;
     const exchange = { request, status: response.status, body };

@@ -21,24 +21,30 @@ async function compareResponses(cluster: TestCluster, release: ReleaseFiles, sou
 }
 
 for (const release of listRecordedReleases()) {
-  test.serial(`a server started on data from release ${release.version} gives the same HTTP responses, metric names and SQLite rows as that release`, async t => {
-    const cluster = await createCluster(t, release);
-    t.deepEqual(await compareResponses(cluster, release, 'data-directory'), []);
+  test.serial(
+    `a server started on data from release ${release.version} gives the same HTTP responses, metric names and SQLite rows as that release`,
+    async t => {
+      const cluster = await createCluster(t, release);
+      t.deepEqual(await compareResponses(cluster, release, 'data-directory'), []);
 
-    const metrics = new Set(await listMetrics(cluster));
-    const missingMetrics = release.readLines('metrics.txt').filter(line => !metrics.has(line));
-    t.deepEqual(missingMetrics, []);
+      const metrics = new Set(await listMetrics(cluster));
+      const missingMetrics = release.readLines('metrics.txt').filter(line => !metrics.has(line));
+      t.deepEqual(missingMetrics, []);
 
-    const [expected] = release.readJsonLines('database.jsonl');
-    const compare = async () => findMismatches(expected, await readDatabase(cluster));
-    await until('raft.db catches up', async () => (await compare()).length === 0).catch(t.log);
-    t.deepEqual(await compare(), []);
-  });
+      const [expected] = release.readJsonLines('database.jsonl');
+      const compare = async () => findMismatches(expected, await readDatabase(cluster));
+      await until('raft.db catches up', async () => (await compare()).length === 0).catch(t.log);
+      t.deepEqual(await compare(), []);
+    },
+  );
 
-  test.serial(`a cluster restored from a backup of release ${release.version} gives the same responses as that release`, async t => {
-    const cluster = await createCluster(t, release);
-    t.deepEqual(await compareResponses(cluster, release, 'backup'), []);
-  });
+  test.serial(
+    `a cluster restored from a backup of release ${release.version} gives the same responses as that release`,
+    async t => {
+      const cluster = await createCluster(t, release);
+      t.deepEqual(await compareResponses(cluster, release, 'backup'), []);
+    },
+  );
 }
 
 test('findMismatches accepts a response with added fields, but reports changed values, missing fields and extra array items', t => {

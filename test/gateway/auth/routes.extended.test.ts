@@ -11,7 +11,10 @@ const tokens = new Map([['no token', '']]);
 const scope = new TeardownScope();
 let gateway: SecuredGateway;
 test.before(async () => {
-  gateway = new SecuredGateway(await TestCluster.start(scope, { count: 1, security: 'require' }));
+  // With a short timeout, a busy machine makes the gateway resend a write. Its denial is then a 504.
+  gateway = new SecuredGateway(
+    await TestCluster.start(scope, { count: 1, timing: 'wan', security: 'require' }),
+  );
   await gateway.waitUntilReady();
   for (const role of builtInRoles.keys()) tokens.set(role, (await gateway.addUser([role])).token);
   tokens.set('no role', (await gateway.addUser([])).token);
