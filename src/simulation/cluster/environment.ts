@@ -1,4 +1,5 @@
 import type { Entry, NodeId } from '../../consensus/state/types.ts';
+import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { StateRepair } from '../../host/integrity/state-repair.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { InvariantChecker } from '../checkers/invariant-checker.ts';
@@ -13,6 +14,8 @@ export type PeerData = {
   readonly disk: DiskContent;
   readonly planted: { isInSnapshot(): boolean; checkServed(what: string): void };
   readonly repair: Pick<StateRepair, 'createGuard' | 'prepareSnapshot'>;
+  /** Reads the journal batches up to `index` that are only in the log. */
+  readUnarchived(index: number): AsyncIterable<ArchivedBatch>;
 };
 
 /** The simulation services shared by servers and clients. */

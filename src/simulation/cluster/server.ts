@@ -7,6 +7,7 @@ import type {
   NodeId,
   Position,
 } from '../../consensus/state/types.ts';
+import { readUnarchivedBatches } from '../../host/core/journal-reader.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { LeasesState } from '../../machines/leases/lease-table.ts';
 import type { ObservedServer } from '../checkers/invariant-checker.ts';
@@ -168,13 +169,15 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
 
   /** The snapshot and archive that peers can fetch, or undefined while the server is down. */
   get peerData(): PeerData | undefined {
-    return (
-      this.#process && {
-        disk: this.#disk,
-        planted: this.planted,
-        repair: this.#process.host.repair,
-      }
-    );
+    if (this.#process === undefined) return undefined;
+    const { repair, applyLoop, log, timers } = this.#process.host;
+    const sources = { state: applyLoop.state, log, archive: this.#disk.archive, timers };
+    return {
+      disk: this.#disk,
+      planted: this.planted,
+      repair,
+      readUnarchived: index => readUnarchivedBatches(sources, index),
+    };
   }
 
   get durableVote(): { term: number; vote: NodeId | undefined } {

@@ -1,6 +1,7 @@
 import type { LogIndex, NodeId, Position } from '../../consensus/state/types.ts';
 import type { FetchedSnapshot, SavedSnapshot, SnapshotStore } from '../../host/core/environment.ts';
 import type { Random } from '../core/random.ts';
+import type { SimulatedArchive } from './archive.ts';
 import type { SimulatedDisk } from './disk.ts';
 import {
   type Environment,
@@ -60,24 +61,47 @@ export class SimulatedSnapshots implements SnapshotStore {
       // A failure shows below, as a snapshot that is too old.
       initialPeer?.repair.prepareSnapshot(replacesThrough).catch(() => undefined);
     }
+    const getJournal = this.#startJournalRead(isPartitioned() ? undefined : initialPeer);
     return this.#lifetime.resolveAfter(random.next() * options.timings.electionTimeoutMs, () => {
       const peer = isPartitioned() ? undefined : env.getPeerData(source);
       if (initialSnapshot !== peer?.disk.snapshot)
         coverage.increment('source snapshot changed during transfer');
       const isRefused = throws(assertAgrees) || throws(peer?.repair.createGuard());
       const fetched =
-        peer === undefined || isRefused ? undefined : this.#copy(peer, replacesThrough);
+        peer === undefined || isRefused
+          ? undefined
+          : this.#copy(peer, getJournal(), replacesThrough);
       coverage.increment(fetched === undefined ? 'snapshot not fetched' : 'snapshot fetched');
       return fetched;
     });
   }
 
-  #copy(peer: PeerData, replacesThrough: LogIndex | undefined): FetchedSnapshot | undefined {
+  /**
+   * A source that crashed between saving a snapshot and archiving sends the rest of the journal from
+   * its log. The returned function gives that complete journal, if it was needed and has been read.
+   */
+  #startJournalRead(peer: PeerData | undefined): () => SimulatedArchive | undefined {
+    const index = peer?.disk.snapshot?.position.index ?? 0;
+    if (peer === undefined || peer.disk.archive.throughIndex >= index) return () => undefined;
+    const journal = peer.disk.archive.copy();
+    this.#options.env.flushPromises();
+    // A failure shows as a journal that is too short.
+    journal.add(peer.readUnarchived(index), index).catch(() => undefined);
+    return () => (journal.throughIndex >= index ? journal : undefined);
+  }
+
+  #copy(
+    peer: PeerData,
+    journal: SimulatedArchive | undefined,
+    replacesThrough: LogIndex | undefined,
+  ): FetchedSnapshot | undefined {
     const { disk, commandLevel } = this.#options;
-    const { snapshot, archive } = peer.disk;
+    const { snapshot } = peer.disk;
+    const isArchived = peer.disk.archive.throughIndex >= (snapshot?.position.index ?? 0);
+    const archive = isArchived ? peer.disk.archive : (journal ?? peer.disk.archive);
     if (snapshot === undefined || snapshot.position.index < (replacesThrough ?? 0))
       return undefined;
-    // The transfer includes the journal up to the snapshot, so the source must have archived it.
+    // The transfer includes the journal up to the snapshot.
     if (archive.throughIndex < snapshot.position.index) return undefined;
     peer.planted.checkServed('a snapshot');
     // Hashes single out only a minority, so keep damage that is not detected yet from spreading.
