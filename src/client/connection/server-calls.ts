@@ -124,7 +124,7 @@ export class ServerCalls {
     const backoff = new Backoff(failoverBackoff);
     let mayHaveEffect = false;
     let lastRefusal: Refused | undefined;
-    let slowLeader: ServerConnection | undefined;
+    const limits = new AttemptLimits(mayBeSlow);
     let leaderHint = this.#getLeaderHint() ?? this.#leader;
     const deadline = Date.now() + timeoutMs;
     if (!this.#directory.isIdentified) await this.#directory.identify();
@@ -132,8 +132,7 @@ export class ServerCalls {
       const connection =
         this.#directory.get(leaderHint) ?? (await this.#leaderFinder.find(undefined, remainingMs));
       if (this.#directory.isClosed) break;
-      const limitMs = mayBeSlow && connection === slowLeader ? timeoutMs : attemptTimeoutMs;
-      const attemptMs = Math.min(limitMs, deadline - Date.now());
+      const attemptMs = Math.min(limits.getMs(connection), deadline - Date.now());
       if (connection === undefined || attemptMs <= 0) break;
       const sentAtMs = Date.now();
       const reply = await send(connection, attemptMs).catch((error: unknown) => {
@@ -144,7 +143,7 @@ export class ServerCalls {
       leaderHint = this.#leader;
       if (reply !== undefined && !reply.refused) return reply;
       const hasWaited = hasWaitedSince(sentAtMs, attemptMs);
-      slowLeader = hasWaited ? connection : undefined;
+      limits.record(connection, hasWaited);
       lastRefusal = requireRetryable(reply, mayHaveEffect, hasWaited) ?? lastRefusal;
       await wait(Math.min(backoff.nextMs(), remainingMs));
     }
@@ -153,6 +152,25 @@ export class ServerCalls {
 
   get #noResponseError(): ClusterError {
     return this.#directory.isClosed ? closedError() : this.#leaderFinder.noLeaderError;
+  }
+}
+
+/** The time limits of the attempts of one call to the leader. */
+class AttemptLimits {
+  readonly #mayBeSlow: boolean;
+  #slowLeader: ServerConnection | undefined;
+
+  constructor(mayBeSlow: boolean) {
+    this.#mayBeSlow = mayBeSlow;
+  }
+
+  getMs(leader: ServerConnection | undefined): number {
+    const isSlow = this.#mayBeSlow && leader === this.#slowLeader;
+    return isSlow ? Number.POSITIVE_INFINITY : attemptTimeoutMs;
+  }
+
+  record(leader: ServerConnection, hasWaited: boolean): void {
+    this.#slowLeader = hasWaited ? leader : undefined;
   }
 }
 

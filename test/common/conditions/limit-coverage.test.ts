@@ -76,6 +76,12 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'HTTP, server on another system',
     'gRPC',
   ],
+  'describes how expensive writes take turns': [
+    'Cheap writes',
+    'Expensive writes',
+    'Deadline',
+    'Diagnosis',
+  ],
   'is reached only by an admin, whose membership change is refused': ['Members'],
   'gives the answer that any held lock can give': ['Waiters per lock'],
 };
