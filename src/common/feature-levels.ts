@@ -79,6 +79,9 @@ export const featureLevels = {
   /** Group order and group rates of jobs. */
   groupRules: 13,
   bullmq: 13,
+
+  /** A replica that a volume move has stopped waits, even if it no longer declares the volume. */
+  formerUsersWait: 14,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

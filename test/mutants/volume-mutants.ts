@@ -10,6 +10,10 @@ const dependencies = 'machines/services/dependencies.ts';
 /** Mutants of the rules that keep data with its service, and of dependencies between units. */
 export const volumeMutants: readonly Mutant[] = [
   serviceMutant(
+    'volumes: former users restart while a move waits for them to stop',
+    inFile(pinning, "phase === 'stopping' || phase === 'reverting'", "phase === 'reverting'"),
+  ),
+  serviceMutant(
     'volumes: an instance starts away from its data',
     inFile(pinning, 'return { requiredNode: nodes[0] ?? groupVolume.node };', 'return {};'),
   ),

@@ -56,6 +56,8 @@ const regressionSeeds = [
   510_934, // Commands above the cluster's feature level bypassed admission control.
   9893, // A watcher kept connecting to removed servers and missed the liveness deadline.
   8513, // Services were expected to converge with a `fenceMs` too short for the network.
+  793, // A source that had crashed before archiving could not send its snapshot.
+  2491, // Two former users of a volume kept restarting, so that its move never began.
 ];
 
 /** Coverage counters that must each reach 10, to show that the seeds exercise these situations. */

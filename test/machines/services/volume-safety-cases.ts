@@ -4,6 +4,7 @@ import {
   createUnit,
   db,
   dependsOn,
+  servers,
   shared,
   start,
   startMove,
@@ -26,6 +27,28 @@ function startSidecarFirst() {
 
 /** Cases in which a restore, an upgrade or a partly failed start could cost data or block a service. */
 export const volumeSafetyCases: readonly Case[] = [
+  {
+    title: 'former users of a volume do not restart until its move has stopped them all',
+    run() {
+      const names = ['web', 'store'];
+      const owner = createUnit('db', [volumeMount()], shared);
+      const { log, home, away } = start(
+        owner,
+        ...names.map(name => createUnit(name, [volumeMount()], shared)),
+      );
+      // Leave only the volume's server, so that the former users stay on it.
+      for (const node of servers.filter(name => name !== home))
+        log.attempt({ op: 'services.mark', node, as: 'cordoned', by: 'me' });
+      log.deployUnits(owner, ...names.map(name => createUnit(name, [])));
+      log.runAgents();
+      log.attempt({ op: 'services.mark', node: away, as: 'open', by: 'me' });
+      assert.equal(log.move('db', away), undefined);
+      log.report('ended', '', 'shop', log.get('web'));
+      assert.equal(log.describe('web'), `pending: waiting for its volumes to be moved to ${away}`);
+      log.runAgents();
+      assert.equal(log.services.moves.get('shop')?.phase, 'copying');
+    },
+  },
   ...(['copying', 'starting'] as const).map(phase => ({
     title: `a restore drops a move that is ${phase} and discards no copy`,
     run: () => {

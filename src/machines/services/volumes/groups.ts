@@ -115,7 +115,10 @@ export function listGroupVolumes(
 }
 
 /** Whether the instance may have mounted the volume, even if its specification has changed since. */
-export const mayHaveMounted = ({ node, replica, services }: Instance, volume: Volume): boolean =>
+export const mayHaveMounted = (
+  { node, replica, services }: Pick<Instance, 'node' | 'replica' | 'services'>,
+  volume: Volume,
+): boolean =>
   node === volume.node &&
   (volume.isShared || replica === volume.replica) &&
   services.some(service => volume.services.includes(service));

@@ -1,3 +1,4 @@
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { type DesiredUnit, type FleetView, getDesiredUnit, listInstances } from '../fleet-view.ts';
 import { type Instance, mayBeRunning } from '../instance.ts';
 import type { PlacementRestriction } from '../placement.ts';
@@ -18,11 +19,13 @@ export function getVolumeRestriction(
     return {
       waitReason: `waiting for ${deletedClaim.node} to delete the volume ${deletedClaim.name}`,
     };
+  const move = fleet.volumes.getMove(desiredUnit.deployment);
+  if (move !== undefined && wouldBeStopped(fleet, move, desiredUnit, replica))
+    return { waitReason: describeWait(move) };
   const groupVolumes = listGroupVolumes(fleet, desiredUnit, replica);
   const [groupVolume] = groupVolumes;
   if (groupVolume === undefined)
     return { requiredNode: findGroupNode(fleet, desiredUnit, replica) };
-  const move = fleet.volumes.getMove(desiredUnit.deployment);
   if (move !== undefined && move.phase !== 'starting' && movesAny(move, groupVolumes))
     return { waitReason: describeWait(move) };
   const ownVolumes = listOwnVolumes(fleet, desiredUnit, replica);
@@ -36,6 +39,23 @@ export function getVolumeRestriction(
   if (formerUser !== undefined)
     return { waitReason: `waiting for ${formerUser.id}, which uses its volume, to stop` };
   return { requiredNode: nodes[0] ?? groupVolume.node };
+}
+
+/**
+ * A move stops every instance that may have mounted its volumes, also under an earlier specification.
+ * If two of those were restarted, they could keep the move waiting for each other forever.
+ */
+function wouldBeStopped(
+  fleet: FleetView,
+  { phase, transfers }: VolumeMove,
+  { unit: { services } }: DesiredUnit,
+  replica: number,
+): boolean {
+  const isStopping = phase === 'stopping' || phase === 'reverting';
+  if (!isStopping || fleet.level < featureLevels.formerUsersWait) return false;
+  return transfers.some(({ source }) =>
+    mayHaveMounted({ node: source.node, replica, services }, source),
+  );
 }
 
 /** Whether volumes keep the instance on its node, so that only a move of the volumes relocates it. */
