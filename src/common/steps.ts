@@ -21,3 +21,13 @@ export function* mapInSteps<Item, Result>(
   }
   return results;
 }
+
+/** Runs steps until the last one, or until `shouldPause` holds. The caller can then continue them. */
+export function runUntil<Result>(
+  steps: Steps<Result>,
+  shouldPause: () => boolean,
+): IteratorResult<void, Result> {
+  let step = steps.next();
+  while (!step.done && !shouldPause()) step = steps.next();
+  return step;
+}

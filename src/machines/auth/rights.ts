@@ -16,15 +16,17 @@ export class Rights {
   readonly isAdmin: boolean;
   readonly #grants: readonly Grant[];
   /** The key ranges granted for each action, sorted by start key. */
-  readonly #grantedRanges: Readonly<Record<Action<'keys'>, readonly KeyRange[]>>;
+  /** Computed on first use, because some checks ask every user only whether it is an admin. */
+  readonly #grantedRanges: Partial<Record<Action<'keys'>, readonly KeyRange[]>> = {};
 
   constructor(grants: readonly Grant[]) {
     this.isAdmin = grants.some(({ action }) => action === 'admin');
     this.#grants = grants;
-    this.#grantedRanges = {
-      read: toGrantedRanges(grants, 'read'),
-      write: toGrantedRanges(grants, 'write'),
-    };
+  }
+
+  #getRanges(action: Action<'keys'>): readonly KeyRange[] {
+    this.#grantedRanges[action] ??= toGrantedRanges(this.#grants, action);
+    return this.#grantedRanges[action];
   }
 
   /**
@@ -46,7 +48,7 @@ export class Rights {
   covers(action: Action<'keys'>, { start, end }: KeyRange): boolean {
     if (this.isAdmin) return true;
     let firstUncoveredKey = start;
-    for (const range of this.#grantedRanges[action]) {
+    for (const range of this.#getRanges(action)) {
       if (range.start > firstUncoveredKey) return false;
       if (range.end === undefined) return true;
       if (range.end <= firstUncoveredKey) continue;

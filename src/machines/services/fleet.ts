@@ -152,9 +152,10 @@ export class Fleet implements FleetView {
   findConflictingInstance({ deployment, unit }: DesiredUnit): Instance | undefined {
     const obsoleteInstances = this.#listObsolete(deployment).map(id => this.instance(id));
     return obsoleteInstances.find(instance => {
-      if (instance === undefined || !mayBeRunning(instance) || !this.isObsolete(instance))
-        return false;
-      return instance.services.some(service => unit.services.includes(service));
+      if (instance === undefined || !mayBeRunning(instance)) return false;
+      // `isObsolete` searches the plan, so it comes last.
+      const sharesService = instance.services.some(service => unit.services.includes(service));
+      return sharesService && this.isObsolete(instance);
     });
   }
 

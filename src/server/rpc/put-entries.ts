@@ -1,6 +1,8 @@
 import { Metadata, type ServerDuplexStream } from '@grpc/grpc-js';
 import { processSlices } from '../../common/platform/slice-queue.ts';
+import { systemTimers } from '../../common/platform/system-timers.ts';
 import { OverloadDetector } from '../../common/resource-usage.ts';
+import { runUntil } from '../../common/steps.ts';
 import type { TransactCommand } from '../../machines/runtime/command.ts';
 import type { PutEntriesReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { PutEntriesRequest__Output as PutRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
@@ -15,11 +17,7 @@ import { CallBuffers } from './call-buffers.ts';
 import type { StreamHandler } from './handlers.ts';
 import { proposeInTurn, type ReplyStream } from './propose-writes.ts';
 import { createRefusal, notLeaderRefusal } from './rejections.ts';
-import {
-  InvalidTransactions,
-  readTransactions,
-  readTransactionsInSteps,
-} from './validate-commands.ts';
+import { InvalidTransactions, readTransactionsInSteps } from './validate-commands.ts';
 import type { WorkStreams } from './work-streams.ts';
 import { WriteBatch } from './write-access.ts';
 
@@ -36,6 +34,9 @@ const replyBacklogMaxMessages = 1000;
 
 /** A client that sends no further chunk within this time is disconnected to free its memory. */
 const defaultChunkTimeoutMs = 30_000;
+
+/** Even a small message can be slow to validate. After this time, it continues in slices. */
+const inlineMaxMs = 10;
 
 /** Handles PutEntries: proposes the commands of each message as one batch. */
 export function putEntries(
@@ -128,16 +129,19 @@ function handlePutRequest(context: ServerContext, request: PutRequest, stream: P
     const refusal = proposeInTurn(context, message, batch.decodedCommands, stream);
     if (refusal !== undefined) refuse(refusal);
   };
-  const [firstCommand] = commands;
-  if (firstCommand === undefined || !isChunked(commands)) {
-    const decodedCommands = orRefuse(() => readTransactions(commands), refuse);
-    if (decodedCommands !== undefined) accept(decodedCommands);
-    return;
+  const steps = readTransactionsInSteps(commands);
+  if (!isChunked(commands)) {
+    const step = orRefuse(() => runUntil(steps, systemTimers.slice(inlineMaxMs)), refuse);
+    if (step?.done) accept(step.value);
+    if (step === undefined || step.done) return;
   }
   // Later messages wait, which keeps the session's order and bounds the undecoded bytes.
   stream.pause();
   processSlices
-    .run(firstCommand.length, readTransactionsInSteps(commands))
+    .run(
+      commands.reduce((sum, { length }) => sum + length, 0),
+      steps,
+    )
     .then(accept, error => refuse(toRefusal(error)))
     .then(stream.resume, stream.fail);
 }

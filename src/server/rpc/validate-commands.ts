@@ -95,6 +95,7 @@ function* assertValidTransactions(commands: readonly TransactCommand[]): Steps<v
   const invalidIndexes: number[] = [];
   const violations: string[] = [];
   for (const [index, { transaction }] of commands.flatMap(({ items }) => items).entries()) {
+    if (index > 0) yield;
     const violation = yield* validateTransactionInSteps(transaction);
     if (violation === undefined) continue;
     invalidIndexes.push(index);
