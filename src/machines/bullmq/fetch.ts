@@ -3,7 +3,6 @@ import { count, enumeration, fields, list, optional } from '../../common/codec/c
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { type Draft, getState } from '../contract/draft.ts';
-import { unitCost } from '../contract/machine.ts';
 import { noResultBytes, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy, remedyWithReserve } from '../contract/when-full.ts';
@@ -26,6 +25,7 @@ import { assignJob, claimDeadlineMs } from '../jobs/lifecycle.ts';
 import { jobsPerClaimMax } from '../jobs/limits.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { findNextJob } from '../jobs/worker-operations.ts';
+import { estimatePromotions } from './costs.ts';
 import { getCursor } from './events.ts';
 import { followedOperation, followJobChanges } from './follow.ts';
 import {
@@ -135,7 +135,7 @@ export const fetch = followedOperation({
   isAudited: false,
   whenFull: remedy,
   resultBytes: noResultBytes,
-  cost: unitCost,
+  cost: (request, states) => 1 + estimatePromotions(request, states),
   apply: (draft, { queue, atMs, request }) => ({ fetched: fetchJob(draft, queue, request, atMs) }),
   text: ({ queue, request }) => `BULLMQ FETCH ${quoteToken(queue)} ${quoteToken(request.worker)}`,
 });

@@ -4,8 +4,7 @@ import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, integer, optional, text } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import type { Draft } from '../contract/draft.ts';
-import { unitCost } from '../contract/machine.ts';
+import type { Draft, States } from '../contract/draft.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
@@ -30,6 +29,7 @@ import { errorDetailsMaxBytes } from '../jobs/notes.ts';
 import { getOutputQuotaFactor } from '../jobs/quota-rules.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { hasChildren, isLinked } from './children.ts';
+import { estimateEvictions, estimatePromotions } from './costs.ts';
 import { emit } from './events.ts';
 import { checkLock, fetchedCodec, fetchJob, fetchRequestCodec, noToken } from './fetch.ts';
 import { followedOperation, followJobChanges } from './follow.ts';
@@ -97,7 +97,7 @@ export const move = followedOperation({
     quotaFactor: request => getOutputQuotaFactor(measureOutput(request)),
   },
   resultBytes: noResultBytes,
-  cost: unitCost,
+  cost: estimateMove,
   apply: (draft, request) => {
     const { queue, to, next, atMs } = request;
     const job = getJob(draft, request);
@@ -121,6 +121,15 @@ export const move = followedOperation({
   text: ({ queue, id, to }) =>
     `BULLMQ ${to.type.toUpperCase()} ${quoteToken(queue)} ${quoteToken(id)}`,
 });
+
+function estimateMove(request: Move, states: States): number {
+  const { to, next } = request;
+  const promotes = next !== undefined || to.type === 'retried';
+  const promotions = promotes ? estimatePromotions(request, states) : 0;
+  if (!('retention' in to) || to.retention === undefined) return 1 + promotions;
+  const state = to.type === 'completed' ? 'done' : 'dead';
+  return 1 + promotions + estimateEvictions(request, state, to.retention, states);
+}
 
 const measureOutput = ({ to, failure }: Move): number =>
   (to.type === 'completed' ? to.result : '').length +

@@ -50,7 +50,7 @@ export function cleanUpAfter(
 }
 
 /** Each finished job removes at most this many older ones. */
-const evictionsPerJobMax = 1000;
+export const evictionsPerJobMax = 1000;
 
 /** Applies the retention options of a job that has just finished. */
 export function applyRetention(draft: Draft, job: JobRecord, retention: BullRetention): void {

@@ -7,7 +7,7 @@ import { jobsSlot } from './state.ts';
 
 /* The transitions of BullMQ's jobs that our own claims and timers also cause. */
 
-const promotionsPerClaimMax = 1000;
+export const promotionsPerClaimMax = 1000;
 
 /** Makes the queue's delayed BullMQ jobs ready if they are due at `atMs`. */
 export function promoteDueJobs(draft: Draft, queue: string, atMs: number): void {

@@ -1,8 +1,8 @@
 import { count, enumeration, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import type { Draft } from '../contract/draft.ts';
-import { operation, unitCost } from '../contract/machine.ts';
+import { type Draft, getState } from '../contract/draft.ts';
+import { operation } from '../contract/machine.ts';
 import { noResultBytes, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedyWithReserve } from '../contract/when-full.ts';
@@ -40,7 +40,7 @@ export const deleteJob = operation({
   isAudited: false,
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
-  cost: unitCost,
+  cost: ({ id }, states) => 1 + getState(states, jobsSlot).table.countParents(id),
   apply: (draft, { id }) => {
     const job = draft.get(jobsSlot).table.find(id);
     return { type: job === undefined ? ('notFound' as const) : tryDelete(draft, job) };

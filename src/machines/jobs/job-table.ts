@@ -111,6 +111,14 @@ export class JobTable {
     return jobs.sort((a, b) => a.run.token - b.run.token);
   }
 
+  countClaimed(id: string): number {
+    return this.#jobNumbersByClaim.get(id)?.size ?? 0;
+  }
+
+  countParents(id: string): number {
+    return this.find(id)?.flow?.parents.length ?? 0;
+  }
+
   /** Returns all claim requests that still hold jobs, in unspecified order. */
   claims(): Iterable<readonly [id: string, numbers: ReadonlySet<number>]> {
     return this.#jobNumbersByClaim;

@@ -1,7 +1,7 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
-import { type QueryContext, query, unitCost } from '../contract/machine.ts';
+import { type QueryContext, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { jobCursorCodec } from './admin-operations.ts';
 import { getQueueSettings } from './configure.ts';
@@ -95,7 +95,7 @@ export const getJobQuery = query({
   input: { id: jobIdCodec },
   output: { found: optional(detailsCodec) },
   permission: ({ id }, states) => needsJobs('read', [id], states),
-  cost: unitCost,
+  cost: ({ table }: JobsState, { id }) => 1 + table.countParents(id),
   execute: ({ table }: JobsState, { id }, queryContext) => {
     const job = table.find(id);
     return { found: job && toDetails(table, job, queryContext) };
@@ -116,7 +116,7 @@ export const parents = query({
     ),
   },
   permission: ({ id }, states) => needsJobs('read', [id], states),
-  cost: ({ table }: JobsState, { id }) => table.find(id)?.flow?.parents.length ?? 1,
+  cost: ({ table }: JobsState, { id }) => 1 + table.countParents(id),
   execute: ({ table }: JobsState, { id, from }) => {
     const job = table.find(id);
     if (job === undefined) return { found: undefined };
@@ -139,7 +139,7 @@ export const claimedJobsQuery = query({
   input: { claim: workerNameCodec },
   output: { jobs: list(detailsCodec) },
   permission: ({ claim }, states) => needsClaims([{ id: claim, queues: [] }], states),
-  cost: unitCost,
+  cost: ({ table }: JobsState, { claim }) => table.countClaimed(claim),
   execute: ({ table }: JobsState, { claim }, queryContext) => ({
     jobs: table.claimed(claim).map(job => toDetails(table, job, queryContext)),
   }),

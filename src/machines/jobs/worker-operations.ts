@@ -317,7 +317,7 @@ export const checkClaims = query({
       jobs.map(({ id }) => id),
       states,
     ),
-  cost: unitCost,
+  cost: (_: JobsState, { jobs }) => jobs.length,
   execute: ({ table }: JobsState, { jobs }) => ({
     standings: jobs.map(({ id, token }) => getClaimStatus(table.find(id), token)),
   }),

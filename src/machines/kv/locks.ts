@@ -2,7 +2,7 @@ import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { count, flag, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import { Aborted, type Draft } from '../contract/draft.ts';
+import { Aborted, type Draft, getState } from '../contract/draft.ts';
 import { condition, operation, unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
@@ -21,7 +21,7 @@ import { nameCodec, revisionCodec } from './item.ts';
 import { withLease } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
 import { lockKey, parseWaitTicket, waiterKey, waitQueueRange } from './reserved.ts';
-import { scanKeys } from './select.ts';
+import { countKeys, scanKeys } from './select.ts';
 import { keysSlot } from './state.ts';
 
 /*
@@ -71,7 +71,8 @@ export const acquireLock = operation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
-  cost: unitCost,
+  cost: ({ lock, waits }, states) =>
+    1 + (waits ? countKeys(getState(states, keysSlot), waitQueueRange(lock)) : 0),
   apply: (draft, { lock, holder, waits, ...leaseRequest }) => {
     draft.require(
       (leaseRequest.ttlMs === undefined) !== (leaseRequest.lease === undefined),

@@ -9,6 +9,7 @@ import { type Instance, type InstanceState, instanceCodec, isTerminating } from 
 import { markHealthy } from './lifecycle.ts';
 import { reconcile } from './reconcile.ts';
 import { decisionCodec, type ServicesState } from './state.ts';
+import { estimatePlacement } from './update.ts';
 
 /**
  * Work limit of a dry run: the number of instances examined, summed over all simulated steps. The
@@ -28,8 +29,11 @@ export const dryRunQuery = query({
     isWhole: flag,
   },
   permission: needs.deployServices,
-  cost: ({ instances, nodes }: ServicesState, { units }) =>
-    instances.size + nodes.size * units.reduce((sum, { replicas }) => sum + replicas, 0),
+  cost: (_: ServicesState, { units }, states) =>
+    estimatePlacement(
+      units.reduce((sum, { replicas }) => sum + replicas, 0),
+      states,
+    ),
   execute: (state: ServicesState, spec, { nowMs, wallMs }: QueryContext) => {
     let lastToken = Number.MAX_SAFE_INTEGER / 2;
     const nextToken = (): number => {

@@ -27,5 +27,7 @@ export const estimateFleetChange = (_: unknown, states: States): number =>
 /** Like `estimateFleetChange`, for an operation that also places up to `replicas` instances. */
 export function estimatePlacement(replicas: number, states: States): number {
   const { instances, nodes } = getState(states, servicesSlot);
-  return instances.size + nodes.size * (1 + replicas);
+  // A new instance tries up to 1,000 taken names, and 20 tries take about as long as one row.
+  const namingRows = Math.floor(Math.min(instances.size + replicas, 1000) / 20);
+  return instances.size + nodes.size + replicas * (nodes.size + namingRows);
 }
