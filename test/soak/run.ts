@@ -1,2 +1,3 @@
-/* `npm run soak -- 15` runs the steady campaign, and `npm run soak -- mixed 45` the mixed one. */
-await import(process.argv[2] === 'mixed' ? './mixed/campaign.js' : './steady.js');
+/* `npm run soak -- 15` runs the steady campaign, and `npm run soak -- NAME` one of the others. */
+const name = process.argv[2];
+await import(name === 'mixed' || name === 'neighbour' ? `./${name}/campaign.js` : './steady.js');

@@ -1,0 +1,104 @@
+import test from 'ava';
+import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
+import { runToEnd } from '../../src/common/steps.ts';
+import { followJobChanges } from '../../src/machines/bullmq/follow.ts';
+import { encodeRequest } from '../../src/machines/runtime/command.ts';
+import { createDraft } from '../../src/machines/runtime/entry-draft.ts';
+import { executeQuery, queryCodec, queryCost } from '../../src/machines/runtime/query.ts';
+import { machines, type QueryName } from '../../src/machines/runtime/registry.ts';
+import { transact, transactionCost } from '../../src/machines/runtime/transaction.ts';
+import { bytesToRows } from '../../src/machines/runtime/write-cost.ts';
+import { txn } from '../fixtures/commands.ts';
+import { admin, SecuredLog } from '../machines/auth/secured-log.ts';
+import { followerContext } from '../machines/machine-harness.ts';
+import { countAccesses } from './count-accesses.ts';
+import { fill, fillOperation, toTransaction } from './fill.ts';
+import { createFacts, type SceneName, type Store, scenes } from './scenes.ts';
+import { loads, type NamedLoad } from './table.ts';
+
+/** One row, such as a job, is in several indexes, and each is read and written. */
+const accessesPerRowMax = 100;
+/** Every scene keeps at least 500 rows, so a scan that is declared as constant exceeds the bound. */
+const scale = 0.1;
+
+/** The queries that the host serves from files or from the leader's memory. */
+const hostQueries = machines.flatMap(({ name, queries }) =>
+  Object.entries(queries).flatMap(([query, { execute }]) => (execute ? [] : `${name}.${query}`)),
+);
+/** The work of a custom state machine depends on its code. A time limit bounds it, not a cost. */
+const checkedLoads = loads.filter(
+  ({ kind, name, scene }) =>
+    scene !== 'table' &&
+    (kind === 'query' ? !hostQueries.includes(name) : kind === 'operation' || kind === 'condition'),
+);
+
+function createLog(): SecuredLog {
+  const log = new SecuredLog();
+  log.run({ type: 'raiseLevel', level: supportedFeatureLevel });
+  const standing = { level: 1, drivers: ['mock'], capacity: { cpuMille: 1000, memoryMib: 1000 } };
+  const nodes = ['n0', 'n1', 'n2'].map(name => ({ name, incarnation: 1, sequence: 1, standing }));
+  log.tick([fillOperation({ op: 'services.renew', nodes, leader: 'n0' })]);
+  return log;
+}
+
+const runQuery = ({ state }: SecuredLog, name: string, fields: unknown): never =>
+  executeQuery(state.states, name as QueryName, fields as never, followerContext) as never;
+
+const toStore = (log: SecuredLog): Store => ({
+  async run(...operations) {
+    const result = log.send(admin, txn(...operations.map(fillOperation)));
+    if (result.type !== 'done') throw new Error(JSON.stringify(result));
+    return result.answers;
+  },
+  query: async (name, outline) => runQuery(log, name, fill(queryCodec(name), outline)),
+});
+
+/** Runs the request without changing the state. */
+function measure(log: SecuredLog, { kind, name }: NamedLoad, outline: object) {
+  const { state } = log;
+  if (kind === 'query') {
+    const fields = fill(queryCodec(name), outline);
+    const rows = queryCost(state.states, name as QueryName, fields as never);
+    return { rows, accesses: countAccesses(() => runQuery(log, name, fields)) };
+  }
+  const transaction = toTransaction(kind, name, outline, 1);
+  const sizeBytes = encodeRequest({ idempotency: undefined, transaction }).length;
+  const rows = transactionCost(state.states, transaction) + bytesToRows(sizeBytes);
+  const draft = createDraft(state, {
+    ...state.clock,
+    term: 1,
+    index: state.appliedIndex + 1,
+    item: 0,
+  });
+  let abortReason: string | undefined;
+  const accesses = countAccesses(() => {
+    const result = runToEnd(transact(draft, transaction));
+    if (result.type === 'aborted') abortReason = result.reason.split(' ')[0];
+    else followJobChanges(draft);
+  });
+  if (abortReason === undefined) draft.abort();
+  return { rows, accesses, abortReason };
+}
+
+for (const scene of Object.keys(scenes) as SceneName[]) {
+  const sceneLoads = checkedLoads.filter(load => load.scene === scene);
+  if (sceneLoads.length === 0) continue;
+  test(`the work of each request on the scene ${scene} is within its declared cost`, async t => {
+    const [log, facts] = [createLog(), createFacts(scale)];
+    await scenes[scene](toStore(log), facts);
+    const problems = sceneLoads.flatMap(load => {
+      const { rows, accesses, abortReason } = measure(log, load, load.input(facts));
+      console.log(
+        load.title,
+        rows,
+        accesses,
+        (accesses / Math.max(1, rows)).toFixed(0),
+        abortReason ?? '',
+      );
+      if (abortReason !== load.refusal) return `${load.title} ended with ${abortReason}`;
+      if (accesses <= accessesPerRowMax * Math.max(1, rows)) return [];
+      return `${load.title} declares ${rows} rows, but made ${accesses} accesses`;
+    });
+    t.deepEqual(problems, []);
+  });
+}

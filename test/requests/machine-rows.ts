@@ -1,0 +1,420 @@
+import { mebibyte } from '../../src/common/types.ts';
+import type {
+  Condition,
+  Operation,
+  QueryFields,
+  QueryName,
+} from '../../src/machines/runtime/registry.ts';
+import type { Outline } from './fill.ts';
+import { constant, consumes, coveredBy, type Load, load, serversOnly, times } from './row.ts';
+import {
+  allGrants,
+  bullJob,
+  bullWorker,
+  cron,
+  dayMs,
+  emptyObjects,
+  type Facts,
+  farFutureMs,
+  job,
+  jsonText,
+  prefixRange,
+  scheduler,
+  unit,
+} from './scenes.ts';
+
+/* Every row here has an input, so that its cost is checked even if the campaign does not send it. */
+
+type OperationRows = {
+  readonly [Name in Operation['op']]: Load<Outline<Extract<Operation, { op: Name }>>>;
+};
+type ConditionRows = {
+  readonly [Name in Condition['on']]: Load<Outline<Extract<Condition, { on: Name }>>>;
+};
+type QueryRows = { readonly [Name in QueryName]: Load<Outline<QueryFields<Name>>> };
+
+/** As many as one transaction holds. */
+const repeated = { copies: 1000 };
+const like = (name: Operation['op']) => coveredBy(`operation ${name}`);
+const likeRoleChange = like('auth.putRole');
+const likeRestart = like('services.restart');
+const likeVersion = coveredBy('condition keys.version');
+const allKeys = prefixRange('keys');
+const newJobs = ({ scaled }: Facts) => times(scaled(10_000), () => job('new'));
+const deduplicatedJobs = (facts: Facts) =>
+  newJobs(facts).map((fields, index) => ({
+    ...fields,
+    deduplication: { id: `id-${index}`, mode: 'unfinished' as const },
+  }));
+const toEtcdId = (lease: number): string =>
+  Buffer.from(lease.toString(16).padStart(16, '0'), 'hex').toString('latin1');
+const firstClaim = ({ claims }: Facts) => claims[0] ?? {};
+const heldLock = ({ lockToken }: Facts) => ({ lock: 'lock-0', token: lockToken });
+const readyJobs = { queue: 'ready', state: 'ready' } as const;
+const activeJob = { queue: 'bull', id: 'active-0' };
+const shop = { name: 'shop-0' };
+const onNode = { node: 'n0' };
+const queueNames = times(1000, index => `queue-${index}`);
+const largeDeployment = ({ scaled }: Facts) => ({
+  ...shop,
+  units: times(200, index => unit(`web-${index}`, scaled(5))),
+});
+
+export const operationRows: OperationRows = {
+  'auth.putRole': load('accounts', { name: 'role-0', grants: allGrants }, repeated),
+  'auth.changeRole': load('accounts', { name: 'role-0', add: allGrants }, likeRoleChange),
+  'auth.addRole': load('accounts', { name: 'new' }, likeRoleChange),
+  'auth.removeRole': load('accounts', { name: 'role-20' }, likeRoleChange),
+  'auth.purgeRole': load('accounts', { name: 'role-0' }, likeRoleChange),
+  'auth.setKeyAccess': load(
+    'accounts',
+    { name: 'role-0', prefix: allGrants[0]?.prefix ?? '' },
+    likeRoleChange,
+  ),
+  'auth.addUser': load('accounts', { name: 'new' }, likeRoleChange),
+  'auth.changeUser': load('accounts', { name: 'user-0', add: ['role-0'] }, repeated),
+  'auth.removeUser': load('accounts', { name: 'user-0' }, likeRoleChange),
+  'auth.setPassword': load('accounts', { user: 'user-0' }, likeRoleChange),
+  'auth.createToken': load('accounts', { id: 'new', user: 'user-0' }, likeRoleChange),
+  'auth.revokeToken': load('accounts', { id: 'token-0' }, likeRoleChange),
+  'auth.revokeCertificate': load('accounts', { serial: 'ab', expiresAtMs: farFutureMs }, repeated),
+  'auth.registerCertificate': load(
+    'accounts',
+    { serial: 'cd', expiresAtMs: farFutureMs },
+    like('auth.revokeCertificate'),
+  ),
+  'auth.invite': load('accounts', { name: 'n9', ttlMs: dayMs }, constant),
+  'auth.removeInvitation': load('accounts', { name: 'n9' }, constant),
+  'auth.bootstrap': load('accounts', {}, { ...serversOnly, refusal: 'bootstrapped' }),
+  'auth.recover': load('accounts', {}, serversOnly),
+  'auth.record': load('accounts', {}, serversOnly),
+  'auth.recordBackup': load('accounts', {}, serversOnly),
+  'auth.recordTokenUse': load(
+    'accounts',
+    { uses: times(500, index => ({ id: `token-${index}` })) },
+    serversOnly,
+  ),
+
+  'bullmq.add': load(
+    'empty',
+    ({ scaled }) => ({ jobs: times(scaled(10_000), () => bullJob('new')) }),
+    consumes,
+  ),
+  // The worker's clock makes all delayed jobs due.
+  'bullmq.fetch': load(
+    'bullJobs',
+    { queue: 'bull', atMs: farFutureMs + dayMs, request: bullWorker },
+    { ...consumes, ...repeated },
+  ),
+  // The retention rule removes all other completed jobs.
+  'bullmq.move': load(
+    'finishedBullJobs',
+    ({ scaled }) => ({
+      queue: 'finished',
+      id: `job-${scaled(5000)}`,
+      token: bullWorker.token,
+      to: { type: 'completed', result: '1', retention: { count: 1 }, metricPoints: 200_000 },
+    }),
+    consumes,
+  ),
+  'bullmq.extend': load('bullJobs', {
+    queue: 'bull',
+    locks: times(1000, index => ({ id: `active-${index}`, token: bullWorker.token })),
+    lockMs: dayMs,
+  }),
+  'bullmq.recover': load('bullJobs', { queue: 'bull' }, repeated),
+  'bullmq.update': load(
+    'bullJobs',
+    { ...activeJob, change: { type: 'data', data: emptyObjects(340_000) } },
+    { copies: 30 },
+  ),
+  'bullmq.steer': load('bullJobs', { queue: 'bull', id: 'delayed-0' }, constant),
+  'bullmq.remove': load('bullFlow', { queue: 'flow', id: 'root', scope: 'flow' }, consumes),
+  // No job is old enough, so the whole list is scanned.
+  'bullmq.steerMany': load(
+    'bullFlow',
+    { queue: 'flow', action: { type: 'clean', state: 'waiting', untilMs: 1 }, limit: 1000 },
+    { copies: 200 },
+  ),
+  'bullmq.configure': load(
+    'history',
+    { queue: 'history', change: { type: 'trimEvents', keptCount: 1 } },
+    consumes,
+  ),
+  'bullmq.schedule': load('bullSchedulers', scheduler('scheduler-0'), repeated),
+  'bullmq.advance': load(
+    'bullSchedulers',
+    {
+      queue: 'schedulers',
+      id: 'scheduler-0',
+      startedId: `repeat:scheduler-0:${farFutureMs}`,
+      job: bullJob('schedulers'),
+    },
+    like('bullmq.schedule'),
+  ),
+  'bullmq.unschedule': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, constant),
+  'bullmq.resume': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, serversOnly),
+
+  'custom.call': load('table', ({ scaled }) => ({
+    machine: 'table',
+    command: 'put',
+    input: JSON.stringify(times(scaled(10_000), String)),
+  })),
+  'custom.remove': load('table', { machine: 'table' }, constant),
+  'custom.activate': load('table', { machine: 'table' }, serversOnly),
+  'custom.checkpoint': load('table', { machine: 'table' }, serversOnly),
+  'custom.stage': load('table', {}, serversOnly),
+  'custom.install': load('table', { machine: 'table' }, serversOnly),
+
+  'etcd.txn': load('keys', { steps: [{ kind: 'delete', ...allKeys }] }, consumes),
+  'etcd.compact': load(
+    'history',
+    ({ history }) => ({ revision: history.lastRevision }),
+    like('keys.compact'),
+  ),
+  'etcd.grant': load('leases', { id: '12345678', ttlMs: dayMs }, constant),
+  'etcd.revoke': load(
+    'keys',
+    ({ keysLease }) => ({ id: toEtcdId(keysLease) }),
+    like('leases.revoke'),
+  ),
+  'etcd.import': load(
+    'empty',
+    { keys: times(500, index => ({ key: `new/${index}`, value: jsonText(2000) })) },
+    { exemption: 'its purpose includes discarding the history, which ends all watches' },
+  ),
+  'etcd.publish': load('empty', {}, serversOnly),
+
+  'jobs.add': load('empty', facts => ({ jobs: newJobs(facts) }), { ...consumes, copies: 4 }),
+  'jobs.addDeduplicated': load('empty', facts => ({ jobs: deduplicatedJobs(facts) }), consumes),
+  'jobs.addTraced': load(
+    'empty',
+    facts => ({ jobs: deduplicatedJobs(facts).map(fields => ({ ...fields, trace: '{}' })) }),
+    consumes,
+  ),
+  // Each request tries 99 empty queues first.
+  'jobs.claim': load(
+    'readyJobs',
+    {
+      takers: times(1000, index => ({
+        id: `claim-${index}`,
+        queues: [...times(99, queue => `none-${queue}`), 'ready'],
+        leaseMs: dayMs,
+      })),
+    },
+    consumes,
+  ),
+  'jobs.settle': load(
+    'claimedJobs',
+    ({ claims }) => ({
+      words: claims.map(claim => ({ type: 'complete', ...claim, result: emptyObjects(5000) })),
+    }),
+    consumes,
+  ),
+  'jobs.finish': load('claimedJobs', firstClaim, like('jobs.settle')),
+  'jobs.log': load('claimedJobs', facts => ({
+    ...firstClaim(facts),
+    lines: times(1000, () => jsonText(4096)),
+  })),
+  'jobs.steer': load(
+    'dependentJobs',
+    { action: 'cancel', ids: times(1000, index => `parent-${index}`) },
+    consumes,
+  ),
+  'jobs.steerMany': load(
+    'readyJobs',
+    { action: 'cancel', ...readyJobs },
+    { ...consumes, ...repeated },
+  ),
+  'jobs.clean': load('readyJobs', { ...readyJobs, limit: 1000 }, { ...consumes, copies: 10 }),
+  'jobs.delete': load('dependentJobs', { id: 'child-0' }, consumes),
+  'jobs.configure': load(
+    'readyJobs',
+    { queue: 'ready', settings: { groupConcurrency: 1 } },
+    constant,
+  ),
+  'jobs.configureGroups': load('readyJobs', { queue: 'ready', isOrdered: true }, constant),
+  'jobs.releaseDeduplication': load('readyJobs', { queue: 'ready' }, constant),
+  'jobs.limit': load('readyJobs', {}, serversOnly),
+
+  'journal.append': load('empty', ({ scaled }) => {
+    const count = scaled(10_000_000);
+    return { batchId: `batch-${Date.now()}`, count, data: Buffer.from(emptyObjects(count)) };
+  }),
+  'journal.trim': load('journal', { before: 2 }, constant),
+
+  'keys.put': load('empty', { key: 'new/0', value: jsonText(16 * mebibyte) }, consumes),
+  'keys.delete': load('keys', allKeys, consumes),
+  'keys.range': load('keys', { ...allKeys, limit: 300 }),
+  'keys.add': load('keys', { key: 'keys/0', by: 0 }, repeated),
+  'keys.compact': load('history', ({ history }) => ({ revision: history.lastRevision }), consumes),
+  'keys.limit': load('history', {}, serversOnly),
+  'keys.acquire': load('locks', { lock: 'lock-0', holder: 'new', ttlMs: 100, waits: true }),
+  'keys.renew': load('locks', facts => ({ ...heldLock(facts), ttlMs: dayMs }), constant),
+  'keys.release': load('locks', heldLock, constant),
+  'keys.leave': load('locks', { lock: 'lock-0' }, constant),
+  'keys.guard': load('locks', heldLock, constant),
+
+  'leases.grant': load('empty', { ttlMs: 100 }, repeated),
+  'leases.revoke': load('keys', ({ keysLease }) => ({ leases: [keysLease] }), consumes),
+  'leases.expire': load(
+    'keys',
+    ({ keysLease }) => ({ leases: [{ lease: keysLease }] }),
+    serversOnly,
+  ),
+  'leases.checkpoint': load(
+    'leases',
+    ({ leases }) => ({ keptAlive: leases.slice(0, 1000) }),
+    serversOnly,
+  ),
+
+  'schedules.put': load('schedules', { id: 'schedule-0', ...job('never'), timing: cron }, repeated),
+  'schedules.remove': load('schedules', { id: 'schedule-0' }, constant),
+  'schedules.fire': load(
+    'schedules',
+    { id: 'schedule-0', slotsMs: times(100, index => farFutureMs + index), throughMs: farFutureMs },
+    serversOnly,
+  ),
+
+  'services.deploy': load('services', largeDeployment, consumes),
+  'services.restart': load('services', shop, { copies: 10 }),
+  'services.scale': load('services', { ...shop, service: 'web', replicas: 1 }, consumes),
+  'services.remove': load('services', shop, consumes),
+  'services.removeWithVolumes': load('services', shop, like('services.remove')),
+  'services.removeVolumes': load(
+    'services',
+    { deployment: shop.name },
+    { ...likeRestart, refusal: 'volumeNotFound' },
+  ),
+  'services.rollBack': load('services', shop, {
+    ...like('services.deploy'),
+    refusal: 'nothingBefore',
+  }),
+  'services.move': load('services', {}, { ...likeRestart, refusal: 'instanceNotFound' }),
+  'services.moveEmpty': load('services', {}, { ...likeRestart, refusal: 'instanceNotFound' }),
+  'services.mark': load('services', { ...onNode, as: 'draining' }, likeRestart),
+  'services.configure': load('services', {}, likeRestart),
+  'services.exec': load('services', {}, { ...constant, refusal: 'instanceNotFound' }),
+  'services.renew': load('services', {}, serversOnly),
+  'services.report': load('services', {}, serversOnly),
+  'services.begin': load('services', onNode, serversOnly),
+  'services.leave': load('services', onNode, serversOnly),
+  'services.claimVolumes': load('services', {}, serversOnly),
+  'services.beginCopy': load('services', onNode, serversOnly),
+  'services.finishCopy': load('services', {}, serversOnly),
+  'services.reportVolumes': load('services', onNode, serversOnly),
+  'services.publishAllowList': load('services', onNode, serversOnly),
+};
+
+/** It holds for every key, so that all are compared. */
+const holdsForAll = { ...allKeys, is: '!=', number: 0 } as const;
+
+export const conditionRows: ConditionRows = {
+  'keys.version': load('keys', holdsForAll),
+  'keys.createRevision': load('keys', holdsForAll, likeVersion),
+  'keys.modRevision': load('keys', holdsForAll, likeVersion),
+  'keys.lease': load('keys', holdsForAll, likeVersion),
+  'keys.value': load('keys', { ...allKeys, is: '!=', value: 'none' }),
+  'keys.token': load('locks', heldLock, constant),
+  'leases.alive': load('keys', ({ keysLease }) => ({ lease: keysLease }), constant),
+  'jobs.holds': load('claimedJobs', firstClaim, constant),
+};
+
+const page = { limit: 1000 };
+const longPage = { limit: 10_000 };
+
+export const queryRows: QueryRows = {
+  'auth.users': load('accounts', {}),
+  'auth.roles': load('accounts', {}),
+  'auth.tokens': load('accounts', {}),
+  'auth.tokenUses': load('accounts', {}),
+  'auth.certificates': load('accounts', {}),
+  'auth.revokedSerials': load('accounts', {}),
+  'auth.audit': load('accounts', page),
+  'auth.whoami': load('accounts', { id: 'token-0' }),
+  'auth.invitations': load('accounts', {}, constant),
+  'auth.invitation': load('accounts', {}, constant),
+
+  'bullmq.job': load('bullJobs', activeJob, constant),
+  'bullmq.state': load('bullJobs', activeJob, constant),
+  'bullmq.queue': load('bullJobs', { queue: 'bull' }, constant),
+  'bullmq.logs': load(
+    'claimedJobs',
+    { queue: 'claimed', id: 'claimed-0' },
+    coveredBy('query jobs.logs'),
+  ),
+  'bullmq.metrics': load('finishedBullJobs', { queue: 'finished' }, constant),
+  'bullmq.clients': load('bullJobs', { queue: 'bull' }, constant),
+  'bullmq.key': load('bullJobs', activeJob, constant),
+  'bullmq.priorities': load('bullFlow', { queue: 'flow', priorities: times(10_000, Number) }),
+  'bullmq.delayed': load('bullJobs', { queue: 'bull', beforeMs: farFutureMs + dayMs }),
+  'bullmq.range': load('bullFlow', ({ scaled }) => ({
+    queue: 'flow',
+    skip: scaled(40_000),
+    ...longPage,
+  })),
+  'bullmq.children': load('bullFlow', ({ scaled }) => ({
+    queue: 'flow',
+    id: 'root',
+    skip: scaled(40_000),
+    ...longPage,
+  })),
+  'bullmq.scheduler': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, constant),
+  'bullmq.schedulers': load('bullSchedulers', { queue: 'schedulers', ...longPage }),
+
+  'custom.read': load('table', { machine: 'table', query: 'read' }),
+  'custom.status': load('table', {}, constant),
+
+  'jobs.get': load('dependentJobs', { id: 'child-0' }),
+  'jobs.parents': load('dependentJobs', { id: 'child-0' }),
+  'jobs.held': load('claimedJobs', ({ claims }) => ({ jobs: claims })),
+  // No job matches, so the longest scan is made.
+  'jobs.list': load('readyJobs', { type: 'none', ...page }),
+  'jobs.claimed': load('claimedBatch', { claim: 'batch' }),
+  'jobs.countMany': load('readyJobs', { action: 'cancel', ...readyJobs }),
+  'jobs.logs': load('claimedJobs', { id: 'claimed-0' }),
+  'jobs.newest': load('readyJobs', {}, constant),
+  'jobs.queues': load('queues', {}),
+  'jobs.queuePage': load('queues', page),
+  'jobs.activity': load('queues', { queues: queueNames }),
+  'jobs.groupRules': load('queues', { queues: times(10_000, index => `queue-${index}`) }),
+  'jobs.workers': load('claimedJobs', {}),
+  'jobs.workerPage': load('claimedJobs', page),
+
+  'journal.entries': load('journal', ({ lastEntry }) => ({
+    from: lastEntry - 10_000,
+    ...longPage,
+  })),
+  'journal.firstWithin': load('journal', { ageMs: 1 }),
+  'journal.batch': load('journal', { batchId: 'batch-0' }, constant),
+
+  'keys.range': load('keys', { ...allKeys, ...longPage, withValues: true, sort: 'value' }),
+  'keys.attached': load('keys', ({ keysLease }) => ({ lease: keysLease, ...page })),
+  'keys.lock': load('locks', { lock: 'lock-0', ...page }),
+  'keys.locks': load('locks', page),
+
+  'leases.list': load('leases', longPage),
+  'leases.keepAlive': load('leases', ({ leases }) => ({ leases: leases.slice(0, 1000) })),
+  'leases.get': load('keys', ({ keysLease }) => ({ lease: keysLease }), constant),
+  'leases.byChosenId': load('leases', { id: '12345678' }, constant),
+
+  'schedules.list': load('schedules', page),
+  'schedules.inQueue': load('schedules', { queue: 'none', ...page }),
+  'schedules.get': load('schedules', { id: 'schedule-0' }, constant),
+
+  'services.list': load('services', page),
+  'services.get': load('services', shop),
+  'services.instances': load('services', {}),
+  'services.nodes': load('services', {}),
+  'services.decisions': load('services', page),
+  'services.plan': load('services', largeDeployment),
+  'services.routes': load('services', {}),
+  'services.update': load('services', shop),
+  'services.volumes': load('services', {}),
+  'services.volumeCopies': load('services', page),
+  'services.checksSpecLevel': load('services', {}, constant),
+  'services.ballot': load('services', {}, constant),
+  'services.duties': load('services', onNode, serversOnly),
+  'services.storedCopies': load('services', onNode, serversOnly),
+  'services.networks': load('services', onNode, serversOnly),
+};

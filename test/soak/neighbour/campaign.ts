@@ -1,0 +1,177 @@
+import { once, setMaxListeners } from 'node:events';
+import { setTimeout as wait } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { Worker } from 'node:worker_threads';
+import { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { times } from '../../requests/row.ts';
+import { createFacts, type Facts, job, type SceneName, scenes } from '../../requests/scenes.ts';
+import { type NamedLoad, sentLoads } from '../../requests/table.ts';
+import { prepare } from './careless-client.ts';
+import { NeighbourCluster, type Target } from './neighbour-cluster.ts';
+import type { NeighbourOptions, NeighbourReport } from './neighbour-thread.ts';
+import { findProblems, formatResult, getP99Ms, type PhaseResult } from './results.ts';
+
+/* `npm run soak -- neighbour [PATTERN]`. docs/internals/testing.md describes it and its options. */
+
+const phases = {
+  once: { count: 1, readsResponses: true, deadlineMs: 60_000 },
+  burst: { count: 300, readsResponses: true, deadlineMs: 1500 },
+  unread: { count: 300, readsResponses: false, deadlineMs: 1500 },
+};
+type PhaseName = keyof typeof phases;
+
+/** How long after its deadline a request counts as unanswered. */
+const graceMs = 1000;
+/** How long a response without an end is read, from its first bytes. */
+const streamMs = 1000;
+/** Unread responses are held until a server counts their client as stalled, unless they are small. */
+const holdMs = { large: 2500, small: 300 };
+const smallResponseMaxBytes = 4096;
+const idleMs = 3000;
+/** Enough for the second client's worker for an hour. */
+const backlogJobs = 18_000;
+
+const { values, positionals } = parseArgs({
+  args: process.argv.slice(3),
+  allowPositionals: true,
+  options: {
+    cluster: { type: 'string', multiple: true, default: ['unsecured', 'secured'] },
+    phase: { type: 'string', multiple: true, default: Object.keys(phases) },
+    servers: { type: 'string', default: '3' },
+    fill: { type: 'string', default: '85' },
+  },
+});
+const pattern = new RegExp(positionals[0] ?? '');
+
+function checkChoices(option: string, chosen: readonly string[], allowed: readonly string[]): void {
+  const wrong = chosen.find(value => !allowed.includes(value));
+  if (wrong !== undefined)
+    throw new Error(`--${option} is ${wrong}, expected ${allowed.join(', ')}`);
+}
+
+/** Sends one phase of a row. Returns the outcomes, and the size of the responses that were read. */
+async function sendPhase(
+  row: NamedLoad,
+  facts: Facts,
+  target: Target,
+  phase: PhaseName,
+  unreadMs: number,
+) {
+  const send = prepare(row, row.input(facts));
+  const { count, readsResponses } = phases[phase];
+  // Requests must not keep waiting for their turn after the phase has ended.
+  const deadlineMs = Math.min(
+    row.deadlineMs ?? phases[phase].deadlineMs,
+    readsResponses ? Infinity : unreadMs,
+  );
+  const stop = new AbortController();
+  setMaxListeners(0, stop.signal);
+  const stopAfter = (delayMs: number) => setTimeout(() => stop.abort(), delayMs);
+  const timers = [stopAfter(readsResponses ? deadlineMs + graceMs : unreadMs)];
+  let responseBytes = 0;
+  const onData = (sizeBytes: number): void => {
+    if (row.isEndless && timers.length === 1) timers.push(stopAfter(streamMs));
+    responseBytes += sizeBytes;
+  };
+  const outcomes = await send({
+    count,
+    readsResponses,
+    deadlineMs,
+    target,
+    signal: stop.signal,
+    onData,
+  });
+  for (const timer of timers) clearTimeout(timer);
+  stop.abort();
+  const hasStreamed = row.isEndless && responseBytes > 0;
+  const named = outcomes.map(outcome => (hasStreamed && outcome === 'unanswered' ? 'ok' : outcome));
+  return { outcomes: named, responseBytes };
+}
+
+async function startNeighbour(scope: TeardownScope, cluster: NeighbourCluster) {
+  const queue = 'neighbour';
+  for (let count = 0; count < backlogJobs; count += 1000) {
+    const jobs = times(1000, () => ({ ...job(queue), rules: { leaseMs: 5000, maxAttempts: 100 } }));
+    await cluster.run({ op: 'jobs.add', jobs });
+  }
+  const access = await cluster.addWriter('neighbour');
+  const { httpPorts } = cluster.getTarget(await cluster.readStatus());
+  const endpoints = httpPorts.map(port => `${access ? 'https' : 'http'}://127.0.0.1:${port}`);
+  const workerData: NeighbourOptions = { endpoints, access, queue };
+  const thread = new Worker(new URL('neighbour-thread.js', import.meta.url), { workerData });
+  scope.teardown(() => thread.terminate());
+  return async (): Promise<NeighbourReport> => {
+    thread.postMessage('report');
+    return (await once(thread, 'message'))[0];
+  };
+}
+
+async function runCluster(scope: TeardownScope, kind: string): Promise<string[]> {
+  const isSecured = kind === 'secured';
+  const rows = sentLoads.filter(
+    ({ title, scene }) => pattern.test(title) && (isSecured || scene !== 'accounts'),
+  );
+  if (rows.length === 0) return [];
+  const cluster = await NeighbourCluster.start(scope, { count: Number(values.servers), isSecured });
+  const takeReport = await startNeighbour(scope, cluster);
+  const facts = createFacts(1);
+  const build = (scene: SceneName): Promise<unknown> => scenes[scene](cluster, facts);
+  const share = Number(values.fill) / 100;
+  // The quota is filled around the scenes. Without that, each can wait until a row needs it.
+  const earlyScenes = new Set(share > 0 ? rows.map(row => row.scene) : []);
+  for (const scene of earlyScenes) await build(scene);
+  const usedShare = await cluster.fillQuota(share);
+  await takeReport();
+  await wait(idleMs);
+  const idle = await takeReport();
+  const idleP99Ms = getP99Ms(idle);
+  console.log(`\n${kind} cluster: ${Math.round(100 * usedShare)}% of the quota is in use`);
+  console.log(`pauses are in ms of CPU time, for ${cluster.processIds.join(', ')}`);
+  const problems = idle.jobs > 0 && idleP99Ms > 0 ? [] : [`${kind}: the second client did no work`];
+
+  // Other rows push these two out of the servers' history and log.
+  earlyScenes.delete('history');
+  earlyScenes.delete('journal');
+  const ordered = Object.keys(scenes).flatMap(scene => rows.filter(row => row.scene === scene));
+  for (const [index, row] of ordered.entries()) {
+    if (row.scene !== ordered[index - 1]?.scene && !earlyScenes.has(row.scene))
+      await build(row.scene);
+    let unreadMs = holdMs.large;
+    for (const phase of values.phase as PhaseName[]) {
+      const earlierDeaths = await cluster.settle();
+      const before = await cluster.readStatus();
+      await takeReport();
+      cluster.takePausesMs();
+      const sent = await sendPhase(row, facts, cluster.getTarget(before), phase, unreadMs);
+      if (phase === 'once' && sent.responseBytes <= smallResponseMaxBytes) unreadMs = holdMs.small;
+      const deaths = [...earlierDeaths, ...(await cluster.settle())];
+      const result: PhaseResult = {
+        title: `${row.title}, ${phase}`,
+        outcomes: sent.outcomes,
+        expectedOutcome: phase === 'once' ? (row.refusal ?? 'ok') : undefined,
+        pausesMs: cluster.takePausesMs(),
+        deaths,
+        neighbour: await takeReport(),
+        elections: (await cluster.readStatus()).term - before.term,
+      };
+      console.log(formatResult(result, idleP99Ms));
+      problems.push(...findProblems(result).map(problem => `${kind}, ${result.title}: ${problem}`));
+      if (row.consumes) await build(row.scene);
+    }
+  }
+  return problems;
+}
+
+checkChoices('cluster', values.cluster, ['unsecured', 'secured']);
+checkChoices('phase', values.phase, Object.keys(phases));
+if (!sentLoads.some(({ title }) => pattern.test(title)))
+  throw new Error(`no row matches ${pattern}`);
+const problems: string[] = [];
+for (const kind of values.cluster) {
+  const scope = new TeardownScope();
+  const interrupt = (): unknown => scope.end().finally(() => process.exit(130));
+  process.once('SIGINT', interrupt).once('SIGTERM', interrupt);
+  problems.push(...(await runCluster(scope, kind).finally(() => scope.end())));
+}
+console.log(problems.length === 0 ? '\nPassed.' : `\nFailed:\n${problems.join('\n')}`);
+process.exitCode = problems.length === 0 ? 0 : 1;

@@ -1,0 +1,61 @@
+import type { NeighbourReport } from './neighbour-thread.ts';
+
+const pauseMaxMs = 100;
+
+export type PhaseResult = {
+  readonly title: string;
+  readonly outcomes: readonly string[];
+  /** What the outcome must contain. A row that fails when it comes alone proves nothing. */
+  readonly expectedOutcome: string | undefined;
+  /** The longest pause of each process. */
+  readonly pausesMs: readonly number[];
+  readonly elections: number;
+  readonly deaths: readonly string[];
+  readonly neighbour: NeighbourReport;
+};
+
+export function getP99Ms({ latenciesMs }: NeighbourReport): number {
+  const sorted = latenciesMs.toSorted((a, b) => a - b);
+  return Math.ceil(sorted[Math.ceil(0.99 * sorted.length) - 1] ?? 0);
+}
+
+function tally(items: readonly string[]): string {
+  const counts = new Map<string, number>();
+  for (const item of items) {
+    const name = items.length === 1 ? item : item.replaceAll(/\d+/g, 'N').slice(0, 40);
+    counts.set(name, (counts.get(name) ?? 0) + 1);
+  }
+  return [...counts].map(([name, count]) => `${count} ${name}`).join(', ');
+}
+
+export function findProblems(result: PhaseResult): string[] {
+  const { outcomes, expectedOutcome, pausesMs, elections, deaths, neighbour } = result;
+  const { failures, lostLeases, repeatedJobs } = neighbour;
+  const pauseMs = Math.max(...pausesMs);
+  const isExpected = (outcome: string): boolean =>
+    expectedOutcome === 'ok' ? outcome === 'ok' : outcome.includes(expectedOutcome ?? '');
+  return [
+    !outcomes.every(isExpected) && `expected ${expectedOutcome}, got ${tally(outcomes)}`,
+    pauseMs > pauseMaxMs && `a pause of ${pauseMs} ms`,
+    elections > 0 && `${elections} elections`,
+    ...deaths,
+    failures.length > 0 && `the second client's calls failed: ${tally(failures)}`,
+    lostLeases > 0 && `the second client lost ${lostLeases} leases`,
+    repeatedJobs > 0 && `the second client repeated ${repeatedJobs} jobs`,
+  ].filter(problem => problem !== false);
+}
+
+export function formatResult(result: PhaseResult, idleP99Ms: number): string {
+  const { title, outcomes, pausesMs, elections, deaths, neighbour } = result;
+  return [
+    `${findProblems(result).length === 0 ? 'ok  ' : 'FAIL'} ${title.padEnd(52)}`,
+    `pauses ${pausesMs.map(pauseMs => String(pauseMs || '<20').padStart(4)).join(' ')}`,
+    `elections ${elections}`,
+    `deaths ${deaths.length}`,
+    `failed ${neighbour.failures.length}`,
+    `lost ${neighbour.lostLeases}`,
+    `repeated ${neighbour.repeatedJobs}`,
+    `p99 ${getP99Ms(neighbour)} ms (idle ${idleP99Ms})`,
+    tally(outcomes),
+  ].join(' | ');
+}
