@@ -5,7 +5,7 @@ import {
   type Transaction,
   transactionCodec,
 } from '../../src/machines/runtime/transaction.ts';
-import { times } from './row.ts';
+import { times } from './times.ts';
 
 /** A value in which any field may be omitted, at any depth. Byte strings are plain strings. */
 export type Outline<Value> = Value extends string

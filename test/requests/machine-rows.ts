@@ -6,7 +6,7 @@ import type {
   QueryName,
 } from '../../src/machines/runtime/registry.ts';
 import type { Outline } from './fill.ts';
-import { constant, consumes, coveredBy, type Load, load, serversOnly, times } from './row.ts';
+import { constant, consumes, coveredBy, type Load, load, serversOnly } from './row.ts';
 import {
   allGrants,
   bullJob,
@@ -22,6 +22,7 @@ import {
   scheduler,
   unit,
 } from './scenes.ts';
+import { times } from './times.ts';
 
 /* Every row here has an input, so that its cost is checked even if the campaign does not send it. */
 

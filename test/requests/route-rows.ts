@@ -8,9 +8,9 @@ import {
   load,
   type Row,
   reconfigures,
-  times,
 } from './row.ts';
 import { bullJob, dayMs, emptyObjects, jsonText } from './scenes.ts';
+import { times } from './times.ts';
 
 /** The method comes from the row's name. A body that is not a string is sent as JSON. */
 export type HttpRequest = readonly [path: string, body?: unknown, contentType?: string];
@@ -22,7 +22,7 @@ const jsonValue = (bytes: number): unknown => JSON.parse(emptyObjects(Math.floor
 const composeFile = `ServiceType: Mock\nservices:\n${times(
   200,
   index =>
-    `  web-${index}:\n    image: web\n    deploy: {replicas: 5}\n    environment:\n${times(100, name => `      NAME_${name}: value\n`).join('')}`,
+    `  web-${index}:\n    image: web\n    deploy: {replicas: 5}\n    environment:\n${times(25, name => `      NAME_${name}: value\n`).join('')}`,
 ).join('')}`;
 
 export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
@@ -77,7 +77,7 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
     isEndless,
   ),
 
-  'GET /v1/leases': load('leases', ['/v1/leases?limit=10000']),
+  'GET /v1/leases': load('leases', ['/v1/leases?limit=1000']),
   'GET /v1/leases/:id': load('keys', ({ keysLease }) => [`/v1/leases/${keysLease}?limit=1000`]),
   'POST /v1/leases/keepalive': load('leases', ({ leases }) => [
     '/v1/leases/keepalive',
@@ -99,7 +99,7 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
     consumes,
   ),
   'POST /submit': coveredBy('http POST /v1/jobs'),
-  'GET /v1/jobs': load('readyJobs', ['/v1/jobs?queue=ready&limit=1000']),
+  'GET /v1/jobs': load('readyJobs', ['/v1/jobs?queue=ready&state=ready&limit=1000']),
   'GET /v1/jobs/:id': load('dependentJobs', ['/v1/jobs/child-0?wait=1']),
   'GET /v1/jobs/:id/after': load('dependentJobs', ['/v1/jobs/child-0/after']),
   'GET /v1/jobs/:id/logs': load('claimedJobs', ['/v1/jobs/claimed-0/logs']),
@@ -170,7 +170,7 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
   }),
   'POST /v1/bullmq/events': load('history', ({ history }) => [
     '/v1/bullmq/events',
-    { queue: 'history', after: history.bullmq, waitMs: 500 },
+    { queue: 'history', after: history.bullmq, waitMs: 10_000 },
   ]),
 
   'POST /v1/machines/:machine/commands/:command': load('table', [

@@ -48,6 +48,3 @@ export const reconfigures = { exemption: 'its purpose is to change the leader or
 /** Gives several names, separated by commas, the same row. */
 export const each = <Value>(names: string, row: Value): Record<string, Value> =>
   Object.fromEntries(names.split(/,\s*/).map(name => [name, row]));
-
-export const times = <Item>(count: number, create: (index: number) => Item): Item[] =>
-  Array.from({ length: count }, (_, index) => create(index));

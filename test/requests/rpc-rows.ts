@@ -17,9 +17,9 @@ import {
   type Row,
   reconfigures,
   serversOnly,
-  times,
 } from './row.ts';
 import { dayMs, prefixRange } from './scenes.ts';
+import { times } from './times.ts';
 
 /** The messages of one call. */
 export type Messages = readonly object[];
@@ -28,7 +28,7 @@ const rangeQuery = (outline: object) => ({
   name: 'keys.range',
   fields: encodeQuery('keys.range', fill(queryCodec('keys.range'), outline) as never),
 });
-const historyFilter = { ...prefixRange('history'), wantsPrevious: true };
+const historyFilter = { ...prefixRange('history'), puts: true, deletes: true, withPrevious: true };
 
 /** The RPCs that a server's own port offers to clients. */
 export const rpcRows: Readonly<Record<string, Row<Messages>>> = {

@@ -10,7 +10,7 @@ import type {
   QueryResult,
 } from '../../src/machines/runtime/registry.ts';
 import type { Outline } from './fill.ts';
-import { times } from './row.ts';
+import { times } from './times.ts';
 
 /*
  * A scene is a part of the state, as large as the limits allow or as a request can use. Scenes do not
@@ -304,15 +304,6 @@ export const scenes = {
       input: JSON.stringify(names),
     })),
 
-  /** Deployments of 1,000 instances each. */
-  services: (store, { scaled }) =>
-    runMany(
-      store,
-      scaled(9),
-      index => ({ op: 'services.deploy', name: `shop-${index}`, units: [unit('web', 1000)] }),
-      1,
-    ),
-
   /** Nearly full tables of roles, users, tokens and revoked certificates. Needs security. */
   async accounts(store, { scaled }) {
     const [roleCount, userCount] = [scaled(authLimits.roles - 6), scaled(authLimits.users - 10)];
@@ -339,6 +330,15 @@ export const scenes = {
     });
     await runMany(store, scaled(authLimits.certificates - 1000), revoke, 100);
   },
+
+  /** Deployments of 1,000 instances each. */
+  services: (store, { scaled }) =>
+    runMany(
+      store,
+      scaled(9),
+      index => ({ op: 'services.deploy', name: `shop-${index}`, units: [unit('web', 1000)] }),
+      1,
+    ),
 } satisfies Readonly<Record<string, Scene>>;
 
 export type SceneName = keyof typeof scenes;

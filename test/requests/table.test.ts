@@ -6,11 +6,12 @@ import { allRows, requestTable, sentLoads } from './table.ts';
 
 /* The compiler checks the rows of operations, conditions and queries. */
 
-const listNames = (rows: object): string[] => Object.keys(rows).sort();
+const sort = (names: readonly string[]): string[] => names.toSorted((a, b) => (a < b ? -1 : 1));
+const listNames = (rows: object): string[] => sort(Object.keys(rows));
 
 test('the request table has one row for each HTTP route', t => {
   const names = routes.map(({ method, path }) => `${method.toUpperCase()} ${path}`);
-  t.deepEqual(listNames(requestTable.http), names.sort());
+  t.deepEqual(listNames(requestTable.http), sort(names));
 });
 
 test('the request table has one row for each RPC that clients can call', t => {
@@ -22,7 +23,7 @@ test('the request table has one row for each RPC that clients can call', t => {
 
 test('the request table has one row for each etcd method', t => {
   const names = [...methodsByGrpcPath.keys()].map(path => path.replace(/^.*\./, ''));
-  t.deepEqual(listNames(requestTable.etcd), names.sort());
+  t.deepEqual(listNames(requestTable.etcd), sort(names));
 });
 
 test('a row that relies on another one names a row that the campaign sends', t => {

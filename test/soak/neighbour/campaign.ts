@@ -3,9 +3,9 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
-import { times } from '../../requests/row.ts';
 import { createFacts, type Facts, job, type SceneName, scenes } from '../../requests/scenes.ts';
 import { type NamedLoad, sentLoads } from '../../requests/table.ts';
+import { times } from '../../requests/times.ts';
 import { prepare } from './careless-client.ts';
 import { NeighbourCluster, type Target } from './neighbour-cluster.ts';
 import type { NeighbourOptions, NeighbourReport } from './neighbour-thread.ts';
@@ -30,6 +30,12 @@ const smallResponseMaxBytes = 4096;
 const idleMs = 3000;
 /** Enough for the second client's worker for an hour. */
 const backlogJobs = 18_000;
+
+/**
+ * Built just before their rows. Other rows would push the first two out of the history and the log,
+ * and would be blamed for the leader's periodic work on the services.
+ */
+const lateScenes: readonly SceneName[] = ['history', 'journal', 'services'];
 
 const { values, positionals } = parseArgs({
   args: process.argv.slice(3),
@@ -106,6 +112,43 @@ async function startNeighbour(scope: TeardownScope, cluster: NeighbourCluster) {
   };
 }
 
+type Run = {
+  readonly cluster: NeighbourCluster;
+  readonly facts: Facts;
+  readonly takeReport: () => Promise<NeighbourReport>;
+  readonly idleP99Ms: number;
+};
+
+async function runRow(
+  { cluster, facts, takeReport, idleP99Ms }: Run,
+  row: NamedLoad,
+): Promise<string[]> {
+  const problems: string[] = [];
+  let unreadMs = holdMs.large;
+  for (const phase of values.phase as PhaseName[]) {
+    const earlierDeaths = await cluster.settle();
+    const before = await cluster.readStatus();
+    await takeReport();
+    cluster.takePausesMs();
+    const sent = await sendPhase(row, facts, cluster.getTarget(before), phase, unreadMs);
+    if (phase === 'once' && sent.responseBytes <= smallResponseMaxBytes) unreadMs = holdMs.small;
+    const deaths = [...earlierDeaths, ...(await cluster.settle())];
+    const result: PhaseResult = {
+      title: `${row.title}, ${phase}`,
+      outcomes: sent.outcomes,
+      expectedOutcome: phase === 'once' ? (row.refusal ?? 'ok') : undefined,
+      pausesMs: cluster.takePausesMs(),
+      deaths,
+      neighbour: await takeReport(),
+      elections: (await cluster.readStatus()).term - before.term,
+    };
+    console.log(formatResult(result, idleP99Ms));
+    problems.push(...findProblems(result).map(problem => `${result.title}: ${problem}`));
+    if (row.consumes) await scenes[row.scene](cluster, facts);
+  }
+  return problems;
+}
+
 async function runCluster(scope: TeardownScope, kind: string): Promise<string[]> {
   const isSecured = kind === 'secured';
   const rows = sentLoads.filter(
@@ -119,6 +162,7 @@ async function runCluster(scope: TeardownScope, kind: string): Promise<string[]>
   const share = Number(values.fill) / 100;
   // The quota is filled around the scenes. Without that, each can wait until a row needs it.
   const earlyScenes = new Set(share > 0 ? rows.map(row => row.scene) : []);
+  for (const scene of lateScenes) earlyScenes.delete(scene);
   for (const scene of earlyScenes) await build(scene);
   const usedShare = await cluster.fillQuota(share);
   await takeReport();
@@ -129,35 +173,12 @@ async function runCluster(scope: TeardownScope, kind: string): Promise<string[]>
   console.log(`pauses are in ms of CPU time, for ${cluster.processIds.join(', ')}`);
   const problems = idle.jobs > 0 && idleP99Ms > 0 ? [] : [`${kind}: the second client did no work`];
 
-  // Other rows push these two out of the servers' history and log.
-  earlyScenes.delete('history');
-  earlyScenes.delete('journal');
   const ordered = Object.keys(scenes).flatMap(scene => rows.filter(row => row.scene === scene));
   for (const [index, row] of ordered.entries()) {
     if (row.scene !== ordered[index - 1]?.scene && !earlyScenes.has(row.scene))
       await build(row.scene);
-    let unreadMs = holdMs.large;
-    for (const phase of values.phase as PhaseName[]) {
-      const earlierDeaths = await cluster.settle();
-      const before = await cluster.readStatus();
-      await takeReport();
-      cluster.takePausesMs();
-      const sent = await sendPhase(row, facts, cluster.getTarget(before), phase, unreadMs);
-      if (phase === 'once' && sent.responseBytes <= smallResponseMaxBytes) unreadMs = holdMs.small;
-      const deaths = [...earlierDeaths, ...(await cluster.settle())];
-      const result: PhaseResult = {
-        title: `${row.title}, ${phase}`,
-        outcomes: sent.outcomes,
-        expectedOutcome: phase === 'once' ? (row.refusal ?? 'ok') : undefined,
-        pausesMs: cluster.takePausesMs(),
-        deaths,
-        neighbour: await takeReport(),
-        elections: (await cluster.readStatus()).term - before.term,
-      };
-      console.log(formatResult(result, idleP99Ms));
-      problems.push(...findProblems(result).map(problem => `${kind}, ${result.title}: ${problem}`));
-      if (row.consumes) await build(row.scene);
-    }
+    const rowProblems = await runRow({ cluster, facts, takeReport, idleP99Ms }, row);
+    problems.push(...rowProblems.map(problem => `${kind}, ${problem}`));
   }
   return problems;
 }

@@ -13,9 +13,9 @@ import { writeCommands } from '../../../src/transport/wire/commands.ts';
 import { identityWithoutId } from '../../fixtures/test-cluster.ts';
 import { fill, toTransaction } from '../../requests/fill.ts';
 import type { HttpRequest } from '../../requests/route-rows.ts';
-import { times } from '../../requests/row.ts';
 import type { Messages } from '../../requests/rpc-rows.ts';
 import type { NamedLoad } from '../../requests/table.ts';
+import { times } from '../../requests/times.ts';
 import { connectGrpc, GrpcCall } from './grpc-call.ts';
 import type { Target } from './neighbour-cluster.ts';
 
@@ -169,6 +169,15 @@ function callAll(volley: Volley, port: number, { path, encoded, staysOpen, check
   return Promise.all(connections.flatMap(connection => times(count, () => callOnce(connection))));
 }
 
+function listOutcomes(reply: Reply): string[] {
+  const outcomes = (reply.acks ?? []).map(ack => {
+    const result = decodeResult(ack.result);
+    if (result.type === 'aborted') return result.reason;
+    return result.type === 'done' ? 'ok' : result.type;
+  });
+  return outcomes.concat(findRefusal(reply) ?? []);
+}
+
 /** Opens a session and sends the transaction `count` times, as fast as the leader reads. */
 async function write(connection: ClientHttp2Session, request: Buffer, volley: Volley): Outcomes {
   const { target, count, deadlineMs, signal } = volley;
@@ -195,15 +204,8 @@ async function write(connection: ClientHttp2Session, request: Buffer, volley: Vo
   let sentCount = count;
   const collect = async (replies: AsyncIterable<Reply>): Promise<void> => {
     for await (const reply of replies) {
-      for (const { result } of reply.acks ?? []) {
-        volley.onData(result.length);
-        const decoded = decodeResult(result);
-        outcomes.push(
-          decoded.type === 'done' ? 'ok' : 'reason' in decoded ? decoded.reason : decoded.type,
-        );
-      }
-      const refusal = findRefusal(reply);
-      if (refusal !== undefined) outcomes.push(refusal);
+      for (const { result } of reply.acks ?? []) volley.onData(result.length);
+      outcomes.push(...listOutcomes(reply));
       if (outcomes.length >= sentCount) return;
     }
   };
