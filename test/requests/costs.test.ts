@@ -88,13 +88,6 @@ for (const scene of Object.keys(scenes) as SceneName[]) {
     await scenes[scene](toStore(log), facts);
     const problems = sceneLoads.flatMap(load => {
       const { rows, accesses, abortReason } = measure(log, load, load.input(facts));
-      console.log(
-        load.title,
-        rows,
-        accesses,
-        (accesses / Math.max(1, rows)).toFixed(0),
-        abortReason ?? '',
-      );
       if (abortReason !== load.refusal) return `${load.title} ended with ${abortReason}`;
       if (accesses <= accessesPerRowMax * Math.max(1, rows)) return [];
       return `${load.title} declares ${rows} rows, but made ${accesses} accesses`;
