@@ -118,11 +118,16 @@ export class ResponseEncoder {
     const range = toKeyRange(step);
     const revision = step.revision === 0 ? Number.POSITIVE_INFINITY : step.revision;
     const count = countKeys(keys, range, revision);
-    const select = () => sortKeys(keys, range, { sort, isDescending, revision, count });
+    const select = () => sortKeys(keys, range, { sort, isDescending, revision, count }, options);
     const isLargeSort = step.isSorted && count > inlineSortMaxKeys;
     if (isLargeSort) this.#meter.add(count * sortedKeyBytes);
+    const selectUnlessEnded = () => {
+      // This throws if the client has gone while the sort was waiting.
+      this.#meter.add(0);
+      return select();
+    };
     const sortInTurn = () =>
-      this.#meter.isMeasuring ? scanKeys(keys, range, revision) : inTurn(select);
+      this.#meter.isMeasuring ? scanKeys(keys, range, revision) : inTurn(selectUnlessEnded);
     const entries = countOnly ? [] : isLargeSort ? await sortInTurn() : select();
     return await this.#encodeKeys(entries, {
       limit,

@@ -1,5 +1,6 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { count, enumeration, flag, list, optional } from '../../common/codec/codecs.ts';
+import { sortLazily } from '../../common/collections/sort-lazily.ts';
 import { mebibyte } from '../../common/types.ts';
 import { type QueryContext, QueryRefused, query } from '../contract/machine.ts';
 import { type Item, itemCodec, rangeBoundCodec, revisionCodec, toItem } from './item.ts';
@@ -76,7 +77,7 @@ export const rangeQuery = query({
     const { items, next, isMore } = request.countOnly
       ? { items: [], next: undefined, isMore: false }
       : buildPage(
-          sortKeys(state, keyRange, { sort, isDescending, revision, count: keyCount }),
+          sortKeys(state, keyRange, { sort, isDescending, revision, count: keyCount }, request),
           request,
           queryContext,
         );
@@ -120,11 +121,12 @@ function requireRetained(state: KeysState, revision: number): void {
   }
 }
 
-/** Returns the keys of a range in the requested order. */
+/** Returns the keys of a range in the requested order. Keys that fail `filter` may be left out. */
 export function sortKeys(
   state: KeysState,
   keyRange: KeyRange,
   { sort, isDescending, revision, count }: SortOrder & { readonly revision: number; count: number },
+  filter: RevisionFilter,
 ): Iterable<KeyEntry> {
   if (sort === 'key' && !isDescending) return scanKeys(state, keyRange, revision);
   const isLatestRevision = revision >= newestRevision(state);
@@ -137,9 +139,10 @@ export function sortKeys(
   const isSortedByKey = sort === 'key';
   const getSortValue = ([key, record]: KeyEntry): string | number =>
     isSortedByKey ? key : record[sort];
-  // The sort is stable, so ties stay in key order.
-  return [...scanKeys(state, keyRange, revision)].sort(
-    (a, b) => sign * compare(getSortValue(a), getSortValue(b)),
+  // Ties stay in key order.
+  return sortLazily(
+    [...scanKeys(state, keyRange, revision)].filter(([, record]) => matchesFilter(record, filter)),
+    (a, b) => (sign * compare(getSortValue(a), getSortValue(b)) || compare(a[0], b[0])) < 0,
   );
 }
 
