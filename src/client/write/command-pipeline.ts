@@ -35,8 +35,6 @@ import { StallDetector } from './stall-detector.ts';
 
 const messageMaxBytes = mebibyte;
 const attemptTimeoutMs = 1000;
-/** A write that gets its turn needs this much of its deadline to commit, or else a quarter. */
-const commitReserveMs = 500;
 
 export type PipelineOptions = {
   readonly directory: ServerDirectory;
@@ -119,7 +117,8 @@ export class CommandPipeline {
   }
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
-  submit({ request, token, kind, endsAtMs, onBulk }: EncodedWrite): Promise<CommandResponse> {
+  submit(write: EncodedWrite): Promise<CommandResponse> {
+    const { request, token, kind, endsAtMs, waitsUntilMs, onBulk } = write;
     if (this.#closeController.signal.aborted) return Promise.reject(closedError());
     const timeoutMs = Math.ceil(endsAtMs - performance.now());
     this.#pendingBytes += request.length;
@@ -129,6 +128,7 @@ export class CommandPipeline {
         token,
         kind,
         endsAtMs,
+        waitsUntilMs,
         onBulk,
         resolve,
         reject,
@@ -210,8 +210,7 @@ export class CommandPipeline {
   #getTurnWaitMs(batch: readonly PendingCommand[]): number | undefined {
     if (batch.some(({ mayHaveEffect }) => mayHaveEffect)) return undefined;
     if (!this.#isBulk) return 0;
-    const remainingMs = (batch[0]?.endsAtMs ?? 0) - performance.now();
-    return Math.max(1, Math.floor(remainingMs - Math.min(commitReserveMs, remainingMs / 4)));
+    return Math.max(1, Math.floor((batch[0]?.waitsUntilMs ?? 0) - performance.now()));
   }
 
   #takeBatch(): PendingCommand[] {

@@ -25,6 +25,8 @@ export type EncodedWrite = {
   readonly kind: string;
   /** The deadline, as a `performance.now()` time. */
   readonly endsAtMs: number;
+  /** The time until which it may wait for a turn. It needs the rest to commit. */
+  readonly waitsUntilMs: number;
   /** Called if the write starts to wait behind other expensive writes. */
   readonly onBulk: (() => void) | undefined;
 };

@@ -14,6 +14,8 @@ import type { CommandResponse, EncodedWrite } from './pending-command.ts';
 const mainLaneMaxBytes = mebibyte;
 /** The bulk lane sends no more while this much is unacknowledged. */
 const bulkWindowBytes = 8 * mebibyte;
+/** A write that gets its turn needs this much of its deadline to commit, or else half of it. */
+const commitReserveMs = 2000;
 /** The bytes by which a remedy may exceed the limit on pending writes. */
 const spareBytes = mebibyte;
 
@@ -80,7 +82,9 @@ export class WriteLanes {
       return Promise.reject(new ClusterError('overloaded', message));
     }
     const endsAtMs = performance.now() + timeoutMs;
-    const write = { request, token, kind: getWriteKind(transaction), endsAtMs, onBulk };
+    const waitsUntilMs = endsAtMs - Math.min(commitReserveMs, timeoutMs / 2);
+    const kind = getWriteKind(transaction);
+    const write = { request, token, kind, endsAtMs, waitsUntilMs, onBulk };
     return isBulk ? this.#submitBulk(write) : this.main.submit(write);
   }
 
@@ -92,12 +96,12 @@ export class WriteLanes {
   }
 
   async #submitBulk(write: EncodedWrite): Promise<CommandResponse> {
-    const { request, token, kind, endsAtMs, onBulk } = write;
+    const { request, token, kind, waitsUntilMs, onBulk } = write;
     // Only the leader knows the cost of a small write, and it has said that this one is expensive.
     const rows = Math.max(bytesToRows(request.length), cheapMaxRows + 1);
     onBulk?.();
     this.#bulkBytes += request.length;
-    const waitMaxMs = Math.max(0, endsAtMs - performance.now());
+    const waitMaxMs = Math.max(0, waitsUntilMs - performance.now());
     const hasTurn =
       this.#window.tryStart(rows) ||
       (await this.#window.wait({ kind, caller: token ?? '', rows, waitMaxMs }));

@@ -94,7 +94,7 @@ export const writeLaneCases: readonly Case[] = [
         assert.deepEqual([main?.session, main?.names, main?.turnWaitMs], [1, ['cheap'], 0]);
         assert.deepEqual([bulk?.session, bulk?.names], [2, ['expensive']]);
         const { turnWaitMs = 0 } = bulk ?? {};
-        assert.ok(turnWaitMs > 0 && turnWaitMs <= 59_500, 'the wait leaves time to commit');
+        assert.ok(turnWaitMs > 0 && turnWaitMs <= 58_000, 'the wait leaves time to commit');
         main?.acknowledge();
         assert.equal(await outcomes[0], 'done');
         bulk?.refuse([0]);

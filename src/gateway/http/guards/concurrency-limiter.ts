@@ -4,6 +4,7 @@ import { OverloadDetector } from '../../../common/resource-usage.ts';
 import { cheapWriteMaxBytes } from '../../../machines/runtime/write-cost.ts';
 import type { Exchange } from '../exchange.ts';
 import { requireTimeLeftMs } from '../request-state.ts';
+import { BulkBacklog } from './bulk-backlog.ts';
 import { claimSpareCapacity } from './spare-capacity.ts';
 
 /** The latency target for admitted writes, well below the default request deadline. */
@@ -14,6 +15,8 @@ const lowLatencyMs = 500;
 const [concurrencyLimitMin, initialLimit] = [16, 1024];
 /** A write needs this multiple of its expected latency before its deadline. */
 const deadlineMargin = 1.5;
+/** A write in the bulk lane may wait for only half of a short deadline. */
+const bulkDeadlineMargin = 2;
 /** Up to about this many concurrent writes share log syncs, and do not delay each other. */
 const batchedWrites = 64;
 /** The weight of one write in the moving averages of latency and concurrency. */
@@ -40,15 +43,15 @@ type AdmittedWrite = {
   bytes: number;
   /** False while the body is arriving, and after `release`. */
   hasSlot: boolean;
-  /** The size of the body, once the write has moved to the bulk lane. */
-  bulkBytes: number;
+  /** Set while the write is in the bulk lane. */
+  leaveBacklog: ((latencyMs?: number) => void) | undefined;
 };
 
 /**
  * Adaptive concurrency limit for writes, which applies backpressure to clients. The limit shrinks
  * when latency stays above 2 s and grows while busy and below 500 ms. Excess writes are rejected
  * with `overloaded` (HTTP 429), and so are writes whose deadline is too close for the recent latency.
- * Writes in the bulk lane wait by design, so they hold no slot and their latency is not measured.
+ * Writes in the bulk lane wait by design, so they hold no slot and have their own latency estimate.
  */
 export class ConcurrencyLimiter {
   readonly overload = new OverloadDetector();
@@ -67,8 +70,8 @@ export class ConcurrencyLimiter {
   #slowSinceMs: number | undefined;
   /** Body bytes, summed over all writes in flight. */
   #bytesInFlight = 0;
-  /** Body bytes of the writes in the bulk lane. They leave cheap writes their room. */
-  #bulkBytes = 0;
+  /** It counts only against large bodies, so that cheap writes keep their room. */
+  readonly #backlog = new BulkBacklog();
   /** The end time and duration of the backoff for each socket that had a write rejected. */
   readonly #backoffBySocket = new WeakMap<
     object,
@@ -140,12 +143,16 @@ export class ConcurrencyLimiter {
       if (isMeasured && (hasSucceeded || latencyMs > targetLatencyMs))
         this.#adjustLimit(Math.max(write.concurrency, this.#writesInFlight), latencyMs);
       this.#release(write);
-      this.#releaseBulk(write);
+      this.#releaseBulk(write, hasSucceeded ? latencyMs : undefined);
     }
   }
 
   #hasRoom(ctx: Exchange, bodyBytes: number): boolean {
-    const usedBytes = this.#bytesInFlight + (bodyBytes > cheapWriteMaxBytes ? this.#bulkBytes : 0);
+    const isLarge = bodyBytes > cheapWriteMaxBytes;
+    const { endsAtMs = Number.POSITIVE_INFINITY } = ctx.state;
+    if (isLarge && endsAtMs - this.#nowMs() < bulkDeadlineMargin * this.#backlog.expectedLatencyMs)
+      return false;
+    const usedBytes = this.#bytesInFlight + (isLarge ? this.#backlog.bytes : 0);
     const exceedsByteLimit = usedBytes > 0 && usedBytes + bodyBytes > this.#inFlightBytesMax;
     return !exceedsByteLimit && this.#writesInFlight < this.#limit && !this.#wouldTimeOut(ctx);
   }
@@ -216,7 +223,7 @@ export class ConcurrencyLimiter {
       receivedAtMs: this.#nowMs(),
       bytes: 0,
       hasSlot: true,
-      bulkBytes: 0,
+      leaveBacklog: undefined,
     };
   }
 
@@ -241,13 +248,12 @@ export class ConcurrencyLimiter {
   #markBulk(write: AdmittedWrite): void {
     if (!write.hasSlot) return;
     this.#release(write);
-    write.bulkBytes = write.bytes;
-    this.#bulkBytes += write.bytes;
+    write.leaveBacklog = this.#backlog.add(write.bytes);
   }
 
-  #releaseBulk(write: AdmittedWrite): void {
-    this.#bulkBytes -= write.bulkBytes;
-    write.bulkBytes = 0;
+  #releaseBulk(write: AdmittedWrite, latencyMs?: number): void {
+    write.leaveBacklog?.(latencyMs);
+    write.leaveBacklog = undefined;
   }
 
   #adjustLimit(concurrency: number, latencyMs: number): void {

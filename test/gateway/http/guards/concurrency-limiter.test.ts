@@ -140,3 +140,35 @@ test('writes in the bulk lane hold no slot, lower no limit, and use up the bytes
   t.deepEqual(new Set(await Promise.all(bulk)), new Set(['admitted']));
   t.deepEqual([limiter.limit, await write(5_000_000, false)], [20, 'admitted']);
 });
+
+test('a large body is refused at once if the backlog of the bulk lane would outlast its deadline', async t => {
+  let nowMs = 0;
+  const limiter = new ConcurrencyLimiter({
+    writesMax: 1000,
+    bytesMax: 1e9,
+    hasLeader: () => true,
+    nowMs: () => nowMs,
+  });
+  const ends: (() => void)[] = [];
+  const write = (bytes: number, deadlineMs: number): void => {
+    const req = { socket: {}, headers: { 'content-length': bytes }, complete: true };
+    const ctx = { req, state: { endsAtMs: nowMs + deadlineMs } } as unknown as Exchange;
+    const run = (): Promise<void> => {
+      ctx.state.permit?.addBody(bytes);
+      ctx.state.permit?.markBulk?.();
+      return new Promise<void>(resolve => ends.push(resolve));
+    };
+    limiter.run(ctx, run).catch(() => undefined);
+  };
+  for (let count = 0; count < 100; count += 1) write(100_000, 60_000);
+  for (const end of ends.splice(0)) {
+    nowMs += 10;
+    end();
+    await new Promise(resolve => setImmediate(resolve));
+  }
+  for (let count = 0; count < 500; count += 1) write(100_000, 2990);
+  t.is(ends.length, 150, 'at 10 ms each, these commit within half of their deadline');
+  write(100, 2990);
+  write(100_000, 60_000);
+  t.is(ends.length, 152);
+});
