@@ -14,7 +14,10 @@ const file = new URL(import.meta.url).searchParams.get('file');
 const readCpuMs = (): number =>
   Number.parseInt(readFileSync('/proc/thread-self/schedstat', 'latin1'), 10) / 1e6;
 
-if (isMainThread && file !== null) {
+// The process that runs custom code inherits the server's flags, but its pauses delay no heartbeat.
+const isCodeProcess = process.argv[1]?.includes('code-child') === true;
+
+if (isMainThread && file !== null && !isCodeProcess) {
   let lastCpuMs: number | undefined;
   setInterval(() => {
     const cpuMs = readCpuMs();
