@@ -175,7 +175,7 @@ export const listJobs = query({
     const usesQueueOrder = queue !== undefined && state !== undefined;
     const candidates = usesQueueOrder
       ? table.queue(queue)?.jobsIn(state, from)
-      : iterateJobNumbers(table, from.place);
+      : iterateJobNumbers(table, queue, from.place);
     const jobs: ValueOf<typeof summaryCodec>[] = [];
     let scannedCount = 0;
     for (const [cursor, number] of candidates ?? []) {
@@ -188,9 +188,23 @@ export const listJobs = query({
   },
 });
 
-function* iterateJobNumbers(table: JobsState['table'], from: number) {
-  for (const [number] of table.entries(from)) yield [{ line: 0, place: number }, number] as const;
+/** A small queue in a large table is read from its index, or its pages would be mostly empty. */
+function* iterateJobNumbers(table: JobsState['table'], queue: string | undefined, from: number) {
+  const index =
+    queue === undefined || table.size <= scannedJobsMax ? undefined : table.queue(queue);
+  const isSmallQueue = index !== undefined && index.size <= scannedJobsMax;
+  for (const [number] of isSmallQueue ? sortByNumber(index, from) : table.entries(from))
+    yield [{ line: 0, place: number }, number] as const;
 }
+
+const sortByNumber = (index: QueueIndex, from: number): (readonly [number: number])[] =>
+  jobStates
+    .flatMap(state =>
+      Array.from(index.jobsIn(state, { line: 0, place: 0 }), ([, number]) => number),
+    )
+    .filter(number => number >= from)
+    .sort((a, b) => a - b)
+    .map(number => [number]);
 
 const matchesFilter = (
   job: JobRecord,
