@@ -25,7 +25,9 @@ const addJobs = async (cluster: TestCluster, count: number): Promise<void> => {
     queue: 'mail',
     payload: { number },
   }));
-  const response = await cluster.send('POST', '/v1/jobs', JSON.stringify(jobs));
+  const response = await cluster.send('POST', '/v1/jobs', JSON.stringify(jobs), {
+    'x-deadline-ms': '60000',
+  });
   if (response.status !== 201) throw new Error(response.body);
 };
 
