@@ -11,24 +11,14 @@ import { type QueueTarget, startGossipRaft as startQueue } from '../queue-target
 import { type EtcdSystem, startGossipRaft } from './etcd-systems.ts';
 import { createAddRow, createWorkerRow } from './job-rows.ts';
 import { createHttpRow, h2loadPutsRow } from './key-rows.ts';
-import { type Group, onceSchedule, type Row, withWarmUp } from './row.ts';
+import { type Group, onceSchedule, withWarmUp } from './row.ts';
 import { parseSelection, runGroups } from './run-groups.ts';
 
-const release = '0.4.0';
+const release = '0.5.0';
 /** V8 needs this long at full load to optimize a new server. A group's first row pays for it. */
 const compilationMs = 20_000;
 
 const largePut = { type: 'put', objects: 100, bytes: 256 } as const;
-
-/** Repeats a failed turn of the release, whose gateway can truncate large bodies on Node.js 26. */
-const retryRelease = (row: Row<EtcdSystem>): Row<EtcdSystem> => ({
-  ...row,
-  prepare: async (system, scope) => {
-    const turn = await row.prepare(system, scope);
-    if (turn === undefined || system.name !== release) return turn;
-    return durationMs => turn(durationMs).catch(() => turn(durationMs));
-  },
-});
 
 const keyGroup: Group<EtcdSystem> = {
   start: async scope => [await startGossipRaft(scope), await startGossipRaft(scope, release)],
@@ -39,7 +29,7 @@ const keyGroup: Group<EtcdSystem> = {
     createHttpRow('Lease reads', { type: 'read', consistency: 'lease' }),
     createHttpRow('Quorum reads', { type: 'read', consistency: 'quorum' }),
     h2loadPutsRow,
-    retryRelease(createHttpRow('/put_all of 100 objects', largePut, 16)),
+    createHttpRow('/put_all of 100 objects', largePut, 16),
     createHttpRow('Transactions of 100 writes', { type: 'transaction', writes: 100 }, 8),
   ],
 };
