@@ -4,9 +4,10 @@ import {
   type ScheduledRequest,
   type SchedulerLimits,
 } from '../common/cost-scheduler.ts';
+import { isSteps, runUntil, type Steps } from '../common/steps.ts';
 import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
 import { customState, isActive } from '../machines/custom/state.ts';
-import { executeQuery, queryCost } from '../machines/runtime/query.ts';
+import { executeQuery, queryCost, startQuery } from '../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
 import { listAssignments } from '../machines/services/queries.ts';
 import { type ServicesState, servicesSlot } from '../machines/services/state.ts';
@@ -92,6 +93,7 @@ export const readLimits: SchedulerLimits = {
   isPerTurn: true,
   waitingMax: 10_000,
 };
+const querySliceMaxMs = 5;
 /** The longest time for which a read waits behind expensive ones. */
 const turnWaitMaxMs = 10_000;
 const noTurnRejection: ReadRejection = {
@@ -221,7 +223,7 @@ export class QueryExecutor {
     });
   }
 
-  /** Executes the query now, and returns a function that yields its result or throws its error. */
+  /** Starts the query on the current state, and returns a function that yields its result or throws its error. */
   #execute<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
@@ -267,12 +269,23 @@ export class QueryExecutor {
       if (name === 'custom.read')
         return this.#queryMachine(query as QueryFields<'custom.read'>, waitMaxMs);
       const { states } = this.#context.applyLoop.state;
-      const answer = executeQuery(states, name, query, this.view());
-      return () => answer;
+      const started = startQuery(states, name, query, this.view());
+      if (!isSteps(started)) return () => started;
+      const step = started.next();
+      return step.done ? () => step.value : () => this.#runInSlices(started);
     } catch (error) {
       return () => {
         throw error;
       };
+    }
+  }
+
+  async #runInSlices<Result>(steps: Steps<Result>): Promise<Result> {
+    const { timers } = this.#context;
+    for (;;) {
+      const step = runUntil(steps, timers.slice(querySliceMaxMs));
+      if (step.done) return step.value;
+      await timers.yieldToEventLoop();
     }
   }
 

@@ -1,14 +1,15 @@
 import { type ByteString, encodeUtf8, endOfKey } from '../../src/common/codec/byte-string.ts';
+import { runToEnd } from '../../src/common/steps.ts';
 import type { Draft } from '../../src/machines/contract/draft.ts';
 import { keyRange } from '../../src/machines/kv/key-range.ts';
 import { keys } from '../../src/machines/kv/machine.ts';
 import { leases } from '../../src/machines/leases/machine.ts';
-import { followerContext, MachineHarness } from '../machines/machine-harness.ts';
+import { followerContext, MachineHarness, readRange } from '../machines/machine-harness.ts';
 import { fewRounds, formatMedian, measureCpuUs, measureRounds, print } from './measure.ts';
 
 /* Measures the CPU cost of key writes, historical reads and lease revocation, without the log. */
 
-const { operations, queries } = keys;
+const { operations } = keys;
 const revisions = 10_000;
 const leasedKeyCount = 100_000;
 const hotKey = encodeUtf8('hot');
@@ -31,7 +32,9 @@ const put = (draft: Draft, key: ByteString, number: number, lease?: number): obj
     wantsPrevious: false,
   });
 const remove = (draft: Draft, key: ByteString): object =>
-  operations.delete.apply(draft, { start: key, end: endOfKey(key), wantsPrevious: false });
+  runToEnd(
+    operations.delete.apply(draft, { start: key, end: endOfKey(key), wantsPrevious: false }),
+  );
 
 /** Calls `run` `count` times and returns the mean CPU time in microseconds. */
 function measureMeanUs(count: number, run: (number: number) => void): number {
@@ -78,7 +81,7 @@ function createHistory(): MachineHarness {
 
 function readOldest({ keys }: MachineHarness): void {
   const request = keyRange({ start: hotKey, end: endOfKey(hotKey), limit: 1, revision: 1 });
-  queries.range.execute?.(keys, request, followerContext);
+  readRange(keys, request, followerContext);
 }
 
 function measureRevoke(): number {

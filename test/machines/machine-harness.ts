@@ -7,7 +7,10 @@ import type {
   SnapshotRule,
 } from '../../src/machines/contract/machine.ts';
 import { keys } from '../../src/machines/kv/machine.ts';
+import type { KeysState } from '../../src/machines/kv/state.ts';
 import { leases } from '../../src/machines/leases/machine.ts';
+import { executeQuery } from '../../src/machines/runtime/query.ts';
+import type { QueryFields, QueryResult } from '../../src/machines/runtime/registry.ts';
 
 const defaultMachines: readonly Machine[] = [keys, leases];
 
@@ -115,3 +118,9 @@ export const followerContext: QueryContext = {
   wallMs: 0,
   leaseRemainingMs: () => undefined,
 };
+
+export const readRange = (
+  state: KeysState,
+  request: QueryFields<'keys.range'>,
+  context: QueryContext,
+): QueryResult<'keys.range'> => executeQuery({ keys: state }, 'keys.range', request, context);

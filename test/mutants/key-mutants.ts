@@ -109,7 +109,7 @@ export const keyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'the private lease of a key outlives the key',
-    inFile(operations, '    dropPrivateLeases(draft, leases);\n', ''),
+    inFile(operations, 'chunk.map(([, { lease }]) => lease)', '[]'),
   ),
   keyMutant(
     'the history lists the deletions of several leases in key order',

@@ -1,10 +1,15 @@
 import test from 'ava';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
-import { runToEnd } from '../../src/common/steps.ts';
+import { isSteps, type MaybeSteps, type Steps } from '../../src/common/steps.ts';
 import { followJobChanges } from '../../src/machines/bullmq/follow.ts';
 import { encodeRequest } from '../../src/machines/runtime/command.ts';
 import { createDraft } from '../../src/machines/runtime/entry-draft.ts';
-import { executeQuery, queryCodec, queryCost } from '../../src/machines/runtime/query.ts';
+import {
+  executeQuery,
+  queryCodec,
+  queryCost,
+  startQuery,
+} from '../../src/machines/runtime/query.ts';
 import { machines, type QueryName } from '../../src/machines/runtime/registry.ts';
 import { transact, transactionCost } from '../../src/machines/runtime/transaction.ts';
 import { bytesToRows } from '../../src/machines/runtime/write-cost.ts';
@@ -18,6 +23,16 @@ import { loads, type NamedLoad } from './table.ts';
 
 /** One row, such as a job, is in several indexes, and each is read and written. */
 const accessesPerRowMax = 100;
+/** A step with ten times as many accesses, as at full scale, takes less than 100 ms. */
+const accessesPerStepMax = 20_000;
+/**
+ * `PendingEntry` does most of the work of ending a lease in steps beforehand, which this test leaves
+ * out. The first placement of a deployment has many cheap accesses, about 30 ms at full scale.
+ */
+const longerStep = {
+  names: ['leases.revoke', 'leases.expire', 'etcd.revoke', 'services.deploy', 'services.plan'],
+  accessesMax: 50_000,
+};
 /** Every scene keeps at least 500 rows, so a scan that is declared as constant exceeds the bound. */
 const scale = 0.1;
 
@@ -53,13 +68,27 @@ const toStore = (log: SecuredLog): Store => ({
   query: async (name, outline) => runQuery(log, name, fill(queryCodec(name), outline)),
 });
 
+function countPerStep(start: () => MaybeSteps<unknown>) {
+  let stepAccesses = 0;
+  const accesses = countAccesses(getCount => {
+    const steps = start();
+    for (let [before, isDone] = [0, false]; !isDone; before = getCount()) {
+      isDone = !isSteps(steps) || steps.next().done === true;
+      stepAccesses = Math.max(stepAccesses, getCount() - before);
+    }
+  });
+  return { accesses, stepAccesses };
+}
+
 /** Runs the request without changing the state. */
 function measure(log: SecuredLog, { kind, name }: NamedLoad, outline: object) {
   const { state } = log;
   if (kind === 'query') {
     const fields = fill(queryCodec(name), outline);
     const rows = queryCost(state.states, name as QueryName, fields as never);
-    return { rows, accesses: countAccesses(() => runQuery(log, name, fields)) };
+    const start = () =>
+      startQuery(state.states, name as QueryName, fields as never, followerContext);
+    return { rows, ...countPerStep(start), abortReason: undefined };
   }
   const transaction = toTransaction(kind, name, outline, 1);
   const sizeBytes = encodeRequest({ idempotency: undefined, transaction }).length;
@@ -71,24 +100,29 @@ function measure(log: SecuredLog, { kind, name }: NamedLoad, outline: object) {
     item: 0,
   });
   let abortReason: string | undefined;
-  const accesses = countAccesses(() => {
-    const result = runToEnd(transact(draft, transaction));
+  const counts = countPerStep(function* (): Steps<void> {
+    const result = yield* transact(draft, transaction);
     if (result.type === 'aborted') abortReason = result.reason.split(' ')[0];
     else followJobChanges(draft);
   });
   if (abortReason === undefined) draft.abort();
-  return { rows, accesses, abortReason };
+  return { rows, ...counts, abortReason };
 }
 
 for (const scene of Object.keys(scenes) as SceneName[]) {
   const sceneLoads = checkedLoads.filter(load => load.scene === scene);
   if (sceneLoads.length === 0) continue;
-  test(`the work of each request on the scene ${scene} is within its declared cost`, async t => {
+  test(`the work of each request on the scene ${scene} is within its declared cost, and in short steps`, async t => {
     const [log, facts] = [createLog(), createFacts(scale)];
     await scenes[scene](toStore(log), facts);
     const problems = sceneLoads.flatMap(load => {
-      const { rows, accesses, abortReason } = measure(log, load, load.input(facts));
+      const { rows, accesses, stepAccesses, abortReason } = measure(log, load, load.input(facts));
       if (abortReason !== load.refusal) return `${load.title} ended with ${abortReason}`;
+      const stepMax = longerStep.names.includes(load.name)
+        ? longerStep.accessesMax
+        : accessesPerStepMax;
+      if (stepAccesses > stepMax)
+        return `${load.title} made ${stepAccesses} accesses without yielding`;
       if (accesses <= accessesPerRowMax * Math.max(1, rows)) return [];
       return `${load.title} declares ${rows} rows, but made ${accesses} accesses`;
     });

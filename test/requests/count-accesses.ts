@@ -16,9 +16,9 @@ const generatorPrototype = Object.getPrototypeOf(function* () {}).prototype;
 
 /**
  * Counts how often `run` accesses the collections: each call, and each item that a call takes,
- * returns, yields or visits. It does not see loops over plain arrays.
+ * returns, yields or visits. It does not see loops over plain arrays. `run` can read the count so far.
  */
-export function countAccesses(run: () => void): number {
+export function countAccesses(run: (getCount: () => number) => void): number {
   let count = 0;
   function* countYields(items: Iterable<unknown>): Generator<unknown> {
     for (const item of items) {
@@ -46,7 +46,7 @@ export function countAccesses(run: () => void): number {
   );
   for (const { prototype, name, method } of methods) Reflect.set(prototype, name, wrap(method));
   try {
-    run();
+    run(() => count);
     return count;
   } finally {
     for (const { prototype, name, method } of methods) Reflect.set(prototype, name, method);

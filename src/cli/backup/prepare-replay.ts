@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { toSafeContentType } from '../../api/kv/content-type.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { joinJsonArray, readStoredBatch, wrapMalformed } from '../../common/codec/stored-json.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { type RestoredCommand, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
@@ -34,9 +35,11 @@ function createJournalAppend(data: Uint8Array): Transaction {
 function repairOperation(operation: Operation): Operation {
   if (operation.op === 'keys.put') return { ...operation, type: toSafeContentType(operation.type) };
   if (operation.op !== 'journal.append') return operation;
-  if (validateBatch(operation.data, operation.count) === undefined) return operation;
+  if (runToEnd(validateBatch(operation.data, operation.count)) === undefined) return operation;
   const objects = readStoredBatch(operation.data).map(element =>
-    validateBatch(encodeJsonBatch([element]), 1) === undefined ? element : wrapMalformed(element),
+    runToEnd(validateBatch(encodeJsonBatch([element]), 1)) === undefined
+      ? element
+      : wrapMalformed(element),
   );
   return { ...operation, data: encodeJsonBatch(objects) };
 }

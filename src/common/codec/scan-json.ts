@@ -1,3 +1,5 @@
+import type { Steps } from '../steps.ts';
+
 /** The structure of a valid JSON text, or the position of its first error. */
 export type JsonScan =
   | { readonly isValid: false; readonly errorOffset: number }
@@ -16,7 +18,20 @@ export type JsonScan =
  * Validates UTF-8 JSON (RFC 8259) in one pass without building its values. `JSON.parse` needs up
  * to twenty times the size of its input on the heap, so one large request could crash a leader.
  */
-export const scanJson = (bytes: Uint8Array): JsonScan => new JsonScanner(bytes).scan();
+export const scanJson = (bytes: Uint8Array): JsonScan =>
+  new JsonScanner(bytes).scanUntil(Number.POSITIVE_INFINITY) as JsonScan;
+
+const stepBytes = 128 * 1024;
+
+/** Like `scanJson`. It yields between two values. */
+export function* scanJsonInSteps(bytes: Uint8Array): Steps<JsonScan> {
+  const scanner = new JsonScanner(bytes);
+  for (let offset = stepBytes; ; offset += stepBytes) {
+    const scan = scanner.scanUntil(offset);
+    if (scan !== undefined) return scan;
+    yield;
+  }
+}
 
 const charCode = (character: string): number => character.charCodeAt(0);
 const quote = charCode('"');
@@ -38,6 +53,7 @@ const hexDigits = new Set([...'0123456789abcdefABCDEF'].map(charCode));
  */
 class JsonScanner {
   readonly #bytes: Uint8Array;
+  readonly #isArray: boolean;
   #offset = 0;
   /**
    * A stack with the expected `]` or `}` of each open array or object. An explicit stack is used
@@ -51,25 +67,29 @@ class JsonScanner {
 
   constructor(bytes: Uint8Array) {
     this.#bytes = bytes;
+    this.#isArray = this.#skipSpace() === openBracket;
   }
 
-  scan(): JsonScan {
-    const isArray = this.#skipSpace() === openBracket;
-    if (!this.#scanDocument()) return { isValid: false, errorOffset: this.#offset };
+  /** Returns undefined if a value starts after `pauseOffset`. Call it again to continue. */
+  scanUntil(pauseOffset: number): JsonScan | undefined {
+    const isValid = this.#scanDocument(pauseOffset);
+    if (isValid === undefined) return undefined;
+    if (!isValid) return { isValid: false, errorOffset: this.#offset };
     return {
       isValid: true,
-      isArray,
+      isArray: this.#isArray,
       depth: this.#maxDepth,
       elementCount: this.#elementCount,
       firstNonObject: this.#firstNonObject,
     };
   }
 
-  #scanDocument(): boolean {
+  #scanDocument(pauseOffset: number): boolean | undefined {
     while (this.#descendToValue()) {
       while (this.#depth > 0 && this.#consumeToken(this.#closingBracket())) this.#depth -= 1;
       if (this.#depth === 0) return this.#skipSpace() === endOfInput;
       if (!this.#consumeToken(comma)) return false;
+      if (this.#offset > pauseOffset) return undefined;
     }
     return false;
   }

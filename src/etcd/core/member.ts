@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
 import { Aborted, Draft, type States } from '../../machines/contract/draft.ts';
 import { getEtcdState, getKeysState } from '../../machines/etcd/state.ts';
@@ -113,7 +114,7 @@ export class EtcdMember {
   read(steps: readonly Step[]): TxnOutcome {
     const draft = new Draft(noApplyPoint, this.context.applyLoop.state, () => undefined);
     try {
-      return runSteps(draft, steps);
+      return runToEnd(runSteps(draft, steps));
     } catch (error) {
       throw error instanceof Aborted ? fromAbortReason(error.reason) : error;
     }

@@ -1,10 +1,12 @@
+import { processSlices } from '../../common/platform/slice-queue.ts';
+import { runToEnd, type Steps } from '../../common/steps.ts';
 import { branchOf, type Step, type StepOf } from '../../machines/etcd/steps.ts';
 import type { StepOutcome, TxnOutcome } from '../../machines/etcd/txn.ts';
 import { matchesFilter, sortKeys } from '../../machines/kv/read-range.ts';
 import { toKeyRange } from '../../machines/kv/reserved.ts';
 import { countKeys, type KeyEntry, scanKeys } from '../../machines/kv/select.ts';
 import type { ResponseMeter } from '../core/response-meter.ts';
-import { inTurn, TimeSlice } from '../core/time-slice.ts';
+import { TimeSlice } from '../core/time-slice.ts';
 import { toKeyValue } from '../wire/key-value.ts';
 import { type Encoded, embed, encode } from '../wire/messages.ts';
 import { messageType } from '../wire/schema.ts';
@@ -121,14 +123,11 @@ export class ResponseEncoder {
     const select = () => sortKeys(keys, range, { sort, isDescending, revision, count }, options);
     const isLargeSort = step.isSorted && count > inlineSortMaxKeys;
     if (isLargeSort) this.#meter.add(count * sortedKeyBytes);
-    const selectUnlessEnded = () => {
-      // This throws if the client has gone while the sort was waiting.
-      this.#meter.add(0);
-      return select();
-    };
-    const sortInTurn = () =>
-      this.#meter.isMeasuring ? scanKeys(keys, range, revision) : inTurn(selectUnlessEnded);
-    const entries = countOnly ? [] : isLargeSort ? await sortInTurn() : select();
+    const sortInSlices = () =>
+      this.#meter.isMeasuring
+        ? scanKeys(keys, range, revision)
+        : processSlices.run(count * sortedKeyBytes, this.#unlessEnded(select()));
+    const entries = countOnly ? [] : isLargeSort ? await sortInSlices() : runToEnd(select());
     return await this.#encodeKeys(entries, {
       limit,
       withValues,
@@ -136,6 +135,12 @@ export class ResponseEncoder {
       encodeChunk: (kvs, isFirst, more) =>
         encode(rangeResponse, isFirst ? { header, kvs, more, count } : { kvs, more }),
     });
+  }
+
+  *#unlessEnded<Result>(steps: Steps<Result>): Steps<Result> {
+    // This throws if the client has gone while the steps were waiting.
+    this.#meter.add(0);
+    return yield* steps;
   }
 
   async #encodeKeys(entries: Iterable<KeyEntry>, selection: Selection): Promise<Encoded> {

@@ -1,6 +1,7 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, integer, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { mapRows } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { resultWeights, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
@@ -54,8 +55,8 @@ export const add = followedOperation({
   whenFull: refused,
   resultBytes: ({ jobs }) => sumBytes(jobs, ({ id }) => resultWeights.jobOutcome + stringBytes(id)),
   cost: ({ jobs }) => jobs.length,
-  apply: (draft, { atMs, jobs, isFlow }) => {
-    const outcomes = jobs.map(request => {
+  *apply(draft, { atMs, jobs, isFlow }) {
+    const outcomes = yield* mapRows(jobs, request => {
       const outcome = addJob(draft, request);
       if (!isFlow) releaseParents(draft, [request], [outcome], atMs);
       followJobChanges(draft);

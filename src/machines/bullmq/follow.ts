@@ -1,6 +1,7 @@
 import type { FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
+import { isSteps } from '../../common/steps.ts';
 import type { Draft } from '../contract/draft.ts';
-import { type OperationRule, operation } from '../contract/machine.ts';
+import { type OperationRule, stepwiseOperation } from '../contract/machine.ts';
 import type { JobChange } from '../jobs/events.ts';
 import { isTerminal, type JobRecord } from '../jobs/job.ts';
 import { findJobChanges, jobsSlot } from '../jobs/state.ts';
@@ -37,13 +38,14 @@ export function followJobChanges(draft: Draft): void {
 export const followedOperation = <Input extends FieldCodecs, Output extends FieldCodecs>(
   rule: OperationRule<Input, Output>,
 ): OperationRule<Input, Output> =>
-  operation({
+  stepwiseOperation({
     ...rule,
-    apply: (draft, input: ValuesOf<Input> & { readonly atMs?: number }) => {
+    *apply(draft, input: ValuesOf<Input> & { readonly atMs?: number }) {
       followJobChanges(draft);
       const progress = getProgress(draft);
       progress.atMs = input.atMs ?? draft.at.wallMs;
-      const output = rule.apply(draft, input);
+      const applied = rule.apply(draft, input);
+      const output = isSteps(applied) ? yield* applied : applied;
       followJobChanges(draft);
       progress.atMs = draft.at.wallMs;
       return output;

@@ -1,5 +1,6 @@
 import { count, enumeration, integer } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { createRowCounter, runToEnd, type Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { type Draft, getState, type States } from '../contract/draft.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
@@ -19,27 +20,30 @@ import { dropJob, hasDependents } from './removal.ts';
 import { findOwningScheduler } from './scheduler-jobs.ts';
 import { type BullmqState, bullmqSlot, type JobRef } from './state.ts';
 
-/** Every server blocks while it removes a flow. */
+/** All other writes wait while a flow is removed. */
 export const removedJobsMax = 50_000;
 /** The codes for a job that a worker holds or another job needs, and for too many descendants. */
 export const inUseCode = 1;
 export const tooLargeCode = 2;
 
 /** Lists a job's descendants, parents first, and at most one more than `removedJobsMax`. */
-function listDescendants(
+function* listDescendants(
   states: States,
   root: JobRecord,
   status?: ChildStatus,
   isIncluded: (job: JobRecord) => boolean = () => true,
-): JobRecord[] {
+): Steps<JobRecord[]> {
   const { table } = states[jobsSlot.name] as JobsState;
   // A map also ends the walk if jobs are each other's parents.
   const jobs = new Map([[root.number, root]]);
+  const isStepOver = createRowCounter();
   for (const parent of jobs.keys()) {
+    if (isStepOver()) yield;
     for (const link of listChildren(states[bullmqSlot.name] as BullmqState, parent, status)) {
       const child = findJob(table, link);
       if (child !== undefined && isIncluded(child)) jobs.set(child.number, child);
       if (jobs.size > removedJobsMax + 1) return [...jobs.values()].slice(1);
+      if (isStepOver()) yield;
     }
   }
   return [...jobs.values()].slice(1);
@@ -63,7 +67,7 @@ export const remove = followedOperation({
     const root =
       scope === 'job' ? undefined : findJob((states[jobsSlot.name] as JobsState).table, ref);
     const queues =
-      root === undefined ? [] : listDescendants(states, root).map(({ queue }) => queue);
+      root === undefined ? [] : runToEnd(listDescendants(states, root)).map(({ queue }) => queue);
     return needs.all([
       needs.queue('manage', ref.queue),
       needsQueues('manage', queues, needs.hiddenQueue),
@@ -74,27 +78,30 @@ export const remove = followedOperation({
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
   cost: estimateRemoval,
-  apply: (draft, { scope, ...ref }) => {
+  *apply(draft, { scope, ...ref }) {
     const root = getJob(draft, ref);
     if (root === undefined) return { code: codes.ok };
     const isInUse = (job: JobRecord): boolean =>
       isLocked(job, draft.at.nowMs) || hasDependents(draft, job);
     if (scope === 'unprocessed') {
       const isIdle = (job: JobRecord): boolean => !isInUse(job) && !isTerminal(job);
-      return { code: removeAll(draft, listDescendants(draft.states, root, 'unprocessed', isIdle)) };
+      const idleJobs = yield* listDescendants(draft.states, root, 'unprocessed', isIdle);
+      return { code: yield* removeAll(draft, idleJobs) };
     }
     if (findOwningScheduler(draft.get(bullmqSlot), root) !== undefined)
       return { code: codes.scheduled };
-    const jobs = [root, ...(scope === 'flow' ? listDescendants(draft.states, root) : [])];
-    return { code: jobs.some(isInUse) ? inUseCode : removeAll(draft, jobs) };
+    const jobs = [root, ...(scope === 'flow' ? yield* listDescendants(draft.states, root) : [])];
+    return { code: jobs.some(isInUse) ? inUseCode : yield* removeAll(draft, jobs) };
   },
   text: ({ queue, id, scope }) => `BULLMQ REMOVE ${quoteToken(queue)} ${quoteToken(id)} ${scope}`,
 });
 
 /** Parents go first, so that the removal of its children releases none of them. */
-function removeAll(draft: Draft, jobs: readonly JobRecord[]): number {
+function* removeAll(draft: Draft, jobs: readonly JobRecord[]): Steps<number> {
   if (jobs.length > removedJobsMax) return tooLargeCode;
+  const isStepOver = createRowCounter();
   for (const { number } of jobs) {
+    if (isStepOver()) yield;
     const job = draft.get(jobsSlot).table.get(number);
     if (job === undefined) continue;
     dropJob(draft, job);

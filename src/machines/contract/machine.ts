@@ -1,6 +1,7 @@
 import type { Codec, FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
 import type { Expiring, ExpiringMap } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { MaybeSteps, Steps } from '../../common/steps.ts';
 import type { MachineDefinition } from './definition.ts';
 import type { ApplyPoint, Draft, Slot, States } from './draft.ts';
 import type { Permission } from './permission.ts';
@@ -16,7 +17,11 @@ import type { WhenFull } from './when-full.ts';
  * rule has a default, so that the author of an operation decides each one. See
  * docs/internals/operations.md.
  */
-export type OperationRule<Input extends FieldCodecs, Output extends FieldCodecs> = {
+export type OperationRule<
+  Input extends FieldCodecs,
+  Output extends FieldCodecs,
+  Result = MaybeSteps<ValuesOf<Output>>,
+> = {
   /** Identifies the operation in log entries. Must never change. */
   readonly code: number;
   /** The feature level that introduced the operation. */
@@ -52,8 +57,11 @@ export type OperationRule<Input extends FieldCodecs, Output extends FieldCodecs>
     states: States,
     estimateLeaseEnds: (leases: readonly number[], states: States) => number,
   ): number;
-  /** Applies the operation. Throws `Aborted` to roll back the transaction. */
-  apply(draft: Draft, operation: ValuesOf<Input>): ValuesOf<Output>;
+  /**
+   * Applies the operation. Throws `Aborted` to roll back the transaction. If it can touch thousands
+   * of rows, it is a generator, and the server may handle heartbeats wherever it yields.
+   */
+  apply(draft: Draft, operation: ValuesOf<Input>): Result;
   /** Formats the operation as a line of logs.txt. */
   text(operation: ValuesOf<Input>): string;
 };
@@ -103,7 +111,12 @@ export class QueryRefused extends Error {
 }
 
 /** Defines a read-only query on one machine's state. */
-export type QueryRule<State, Input extends FieldCodecs, Output extends FieldCodecs> = {
+export type QueryRule<
+  State,
+  Input extends FieldCodecs,
+  Output extends FieldCodecs,
+  Result = MaybeSteps<ValuesOf<Output>>,
+> = {
   readonly input: Input;
   readonly output: Output;
   /** The rights that the caller needs. They must cover everything that the query can return. */
@@ -118,14 +131,9 @@ export type QueryRule<State, Input extends FieldCodecs, Output extends FieldCode
   /**
    * Runs the query; may throw `QueryRefused`. Omitted for queries that the server handles outside
    * the state machine, because they read files or leader-only state. The runtime passes the `states`
-   * of all machines.
+   * of all machines. It may be a generator, like the `apply` of an operation.
    */
-  execute?(
-    state: State,
-    query: ValuesOf<Input>,
-    view: QueryContext,
-    states?: States,
-  ): ValuesOf<Output>;
+  execute?(state: State, query: ValuesOf<Input>, view: QueryContext, states?: States): Result;
 };
 
 /** Defines a machine's timers: work that becomes due as the replicated clock advances. */
@@ -136,7 +144,7 @@ export type TimerRule<State> = {
    */
   nextMs(state: State, clock: Pick<ApplyPoint, 'nowMs' | 'wallMs'>): number | undefined;
   /** Fires at most `limit` timers that are due at `draft.at`. Returns how many fired. */
-  fire(draft: Draft, limit: number): number;
+  fire(draft: Draft, limit: number): MaybeSteps<number>;
 };
 
 /**
@@ -263,16 +271,24 @@ export const machine = <
 /* These identity functions exist only so that TypeScript infers the field types. */
 
 export const operation = <Input extends FieldCodecs, Output extends FieldCodecs>(
-  rule: OperationRule<Input, Output>,
-): OperationRule<Input, Output> => rule;
+  rule: OperationRule<Input, Output, ValuesOf<Output>>,
+): OperationRule<Input, Output, ValuesOf<Output>> => rule;
+
+export const stepwiseOperation = <Input extends FieldCodecs, Output extends FieldCodecs>(
+  rule: OperationRule<Input, Output, Steps<ValuesOf<Output>>>,
+): OperationRule<Input, Output, Steps<ValuesOf<Output>>> => rule;
 
 export const condition = <Input extends FieldCodecs>(
   rule: ConditionRule<Input>,
 ): ConditionRule<Input> => rule;
 
 export const query = <State, Input extends FieldCodecs, Output extends FieldCodecs>(
-  rule: QueryRule<State, Input, Output>,
-): QueryRule<State, Input, Output> => rule;
+  rule: QueryRule<State, Input, Output, ValuesOf<Output>>,
+): QueryRule<State, Input, Output, ValuesOf<Output>> => rule;
+
+export const stepwiseQuery = <State, Input extends FieldCodecs, Output extends FieldCodecs>(
+  rule: QueryRule<State, Input, Output, Steps<ValuesOf<Output>>>,
+): QueryRule<State, Input, Output, Steps<ValuesOf<Output>>> => rule;
 
 export const changeFeed = <State, Input extends FieldCodecs, Output extends FieldCodecs>(
   rule: ChangeFeedRule<State, Input, Output>,

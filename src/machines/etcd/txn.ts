@@ -1,15 +1,16 @@
 import { endOfKey } from '../../common/codec/byte-string.ts';
 import { count, list } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft, type States } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { stepwiseOperation } from '../contract/machine.ts';
 import { resultWeights } from '../contract/memory-estimate.ts';
 import { needs, type Permission } from '../contract/permission.ts';
 import { remedyIf } from '../contract/when-full.ts';
-import { currentRevision, deleteKeys, scannedKeysMax, writeKey } from '../kv/change.ts';
+import { currentRevision, scannedKeysMax, writeKey } from '../kv/change.ts';
 import { estimateComparison, estimateDeletion } from '../kv/costs.ts';
-import { scanRange } from '../kv/operations.ts';
+import { deleteEntries, scanRange } from '../kv/operations.ts';
 import { needsRangeRead, needsRangeWrite, withLease } from '../kv/permissions.ts';
 import { isReservedKey, toKeyRange } from '../kv/reserved.ts';
 import { countKeys, type KeyEntry } from '../kv/select.ts';
@@ -53,7 +54,7 @@ const noEntries: readonly KeyEntry[] = [];
  * Runs an etcd transaction. Its result is cached for retries and so holds no keys or values. The
  * member that serves the client gets them from `Draft.observer`, under the number `call`.
  */
-export const txnOperation = operation({
+export const txnOperation = stepwiseOperation({
   code: 3,
   since: featureLevels.etcdApi,
   input: { call: count(), steps: stepsCodec },
@@ -67,8 +68,8 @@ export const txnOperation = operation({
   ),
   resultBytes: ({ branches }) => branches.length * resultWeights.number,
   cost: ({ steps }, states) => steps.reduce((sum, step) => sum + estimateStep(step, states), 0),
-  apply: (draft, { call, steps }) => {
-    const outcome = runSteps(draft, steps);
+  *apply(draft, { call, steps }) {
+    const outcome = yield* runSteps(draft, steps);
     draft.observer?.(call, outcome);
     let deleted = 0;
     for (const [index, { kind }] of steps.entries()) {
@@ -100,11 +101,14 @@ function needsStep(states: States, step: Step): Permission {
 }
 
 /** Throws `Aborted`. Steps without writes can run on a draft that is never committed. */
-export function runSteps(draft: Draft, steps: readonly Step[]): TxnOutcome {
+export function* runSteps(draft: Draft, steps: readonly Step[]): Steps<TxnOutcome> {
   const branches = chooseBranches(draft, steps);
-  const outcomes = steps.map(step =>
-    branches.has(step.branch) ? runStep(draft, step) : undefined,
-  );
+  const isStepOver = createRowCounter();
+  const outcomes: (StepOutcome | undefined)[] = [];
+  for (const step of steps) {
+    outcomes.push(branches.has(step.branch) ? yield* runStep(draft, step) : undefined);
+    if (isStepOver()) yield;
+  }
   // etcd reports a failing put before a failing range, whatever their order.
   for (const step of steps) {
     if (step.kind === 'range' && branches.has(step.branch)) requireReadable(draft, step);
@@ -131,10 +135,10 @@ export function estimateStep(step: Step, states: States): number {
   return step.compare.reduce((sum, one) => sum + estimateComparison(toUserBounds(one), states), 1);
 }
 
-function runStep(draft: Draft, step: Step): StepOutcome {
+function* runStep(draft: Draft, step: Step): Steps<StepOutcome> {
   let previous = noEntries;
   if (step.kind === 'put') previous = put(draft, step);
-  else if (step.kind === 'delete') previous = deleteRange(draft, step);
+  else if (step.kind === 'delete') previous = yield* deleteRange(draft, step);
   // The history lacks this transaction's changes, so the past is read from the state before it.
   const isPast = step.kind === 'range' && step.revision > 0;
   const keys = isPast ? draft.before(keysSlot) : draft.get(keysSlot);
@@ -178,13 +182,8 @@ function findLeaseToAttach(draft: Draft, id: EtcdLeaseId): number {
   return lease;
 }
 
-function deleteRange(draft: Draft, step: StepOf<'delete'>): readonly KeyEntry[] {
-  const entries = scanRange(draft, toKeyRange(toUserBounds(step)));
-  if (entries.length === 0) return noEntries;
-  deleteKeys(draft, entries);
-  dropPrivateLeases(
-    draft,
-    entries.map(([, { lease }]) => lease),
-  );
+function* deleteRange(draft: Draft, step: StepOf<'delete'>): Steps<readonly KeyEntry[]> {
+  const entries = yield* scanRange(draft, toKeyRange(toUserBounds(step)));
+  yield* deleteEntries(draft, entries);
   return entries;
 }

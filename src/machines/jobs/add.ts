@@ -10,9 +10,10 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { mapRows } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { stepwiseOperation } from '../contract/machine.ts';
 import { resultWeights } from '../contract/memory-estimate.ts';
 import { refused } from '../contract/when-full.ts';
 import { getQueueSettings, mergeRules } from './configure.ts';
@@ -80,7 +81,7 @@ export type NewJob = ValueOf<typeof newJobCodec> & {
 const addResultCodec = fields({ number: count(), state: jobStateCodec, isDuplicate: flag });
 
 /** Adds a batch of jobs atomically. */
-export const addJobsOperation = operation({
+export const addJobsOperation = stepwiseOperation({
   code: 1,
   since: featureLevels.jobs,
   input: { jobs: list(newJobCodec, { max: jobsPerAddMax }) },
@@ -91,9 +92,9 @@ export const addJobsOperation = operation({
   whenFull: refused,
   resultBytes: ({ jobs }) => jobs.length * resultWeights.jobOutcome,
   cost: ({ jobs }) => jobs.length,
-  apply: (draft, { jobs }) => ({
-    jobs: jobs.map((spec, index) => addUnlessDuplicate(draft, spec, index)),
-  }),
+  *apply(draft, { jobs }) {
+    return { jobs: yield* mapRows(jobs, (spec, index) => addUnlessDuplicate(draft, spec, index)) };
+  },
   text: ({ jobs }) => `JOBS ADD ${jobs.map(formatJob).join(' ')}`,
 });
 

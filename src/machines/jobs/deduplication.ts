@@ -1,9 +1,10 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { mapRows } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
-import { operation, unitCost } from '../contract/machine.ts';
+import { operation, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, remedyWithReserve } from '../contract/when-full.ts';
@@ -40,7 +41,7 @@ const resultCodec = fields({ number: count(), state: optional(jobStateCodec), is
 const deduplicatedJobFields = { ...newJobFields, deduplication: optional(deduplicationCodec) };
 
 /** Like `add`, but a job whose deduplication ID is in use returns the job that holds it. */
-export const addDeduplicated = operation({
+export const addDeduplicated = stepwiseOperation({
   code: 9,
   since: featureLevels.jobExtensions,
   input: { jobs: list(fields(deduplicatedJobFields), { max: jobsPerAddMax }) },
@@ -51,18 +52,19 @@ export const addDeduplicated = operation({
   whenFull: refused,
   resultBytes: ({ jobs }) => jobs.length * resultWeights.jobOutcome,
   cost: ({ jobs }) => jobs.length,
-  apply: (draft, { jobs }) => ({
-    jobs: jobs.map(({ deduplication, ...spec }, index) =>
+  *apply(draft, { jobs }) {
+    const outcomes = yield* mapRows(jobs, ({ deduplication, ...spec }, index) =>
       deduplication === undefined
         ? addUnlessDuplicate(draft, spec, index)
         : addOnce(draft, spec, deduplication, index),
-    ),
-  }),
+    );
+    return { jobs: outcomes };
+  },
   text: ({ jobs }) => `JOBS ADD ${jobs.map(formatJob).join(' ')}`,
 });
 
 /** Like `addDeduplicated`, but each job can carry a trace context. */
-export const addTraced = operation({
+export const addTraced = stepwiseOperation({
   ...addDeduplicated,
   code: 14,
   since: featureLevels.jobNotes,

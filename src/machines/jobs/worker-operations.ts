@@ -12,10 +12,11 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { createRowCounter, mapRows } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { mebibyte } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
-import { condition, operation, query, unitCost } from '../contract/machine.ts';
+import { condition, operation, query, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { remedy } from '../contract/when-full.ts';
 import { failIfDeferred, promoteDueJobs } from './bull-lifecycle.ts';
@@ -72,7 +73,7 @@ export const claimRequestCodec = fields({
 export type ClaimRequest = ValueOf<typeof claimRequestCodec>;
 
 /** Assigns ready jobs to claim requests (`takers`), in request order. */
-export const claimOperation = operation({
+export const claimOperation = stepwiseOperation({
   code: 2,
   since: featureLevels.jobs,
   input: {
@@ -86,14 +87,17 @@ export const claimOperation = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: ({ takers }) => takers.reduce((sum, { max }) => sum + max, 0),
-  apply: (draft, { takers: requests }) => {
+  *apply(draft, { takers: requests }) {
+    const isStepOver = createRowCounter();
     const { table } = draft.get(jobsSlot);
     const tokens: number[] = [];
     for (const request of requests) {
       // Two successive leaders may have proposed the same request.
       if (table.claimed(request.id).length > 0) continue;
       const jobsMax = Math.min(request.max, jobsPerClaimMax - tokens.length);
-      tokens.push(...claimJobs(draft, request, jobsMax));
+      const claimed = claimJobs(draft, request, jobsMax);
+      tokens.push(...claimed);
+      if (isStepOver(request.queues.length + claimed.length)) yield;
     }
     return { tokens };
   },
@@ -177,7 +181,7 @@ type Outcome = ValueOf<typeof outcomeCodec>;
  * Applies workers' reports on claimed jobs (see `settleCodecs`) in order. The
  * `words` field holds the reports. A stale fencing token fails only its own report.
  */
-export const settleOperation = operation({
+export const settleOperation = stepwiseOperation({
   code: 3,
   since: featureLevels.jobs,
   input: {
@@ -205,9 +209,9 @@ export const settleOperation = operation({
   },
   resultBytes: ({ outcomes }) => outcomes.length * resultWeights.jobOutcome,
   cost: ({ words }) => words.length,
-  apply: (draft, { words: requests }) => ({
-    outcomes: requests.map(request => settleJob(draft, request)),
-  }),
+  *apply(draft, { words: requests }) {
+    return { outcomes: yield* mapRows(requests, request => settleJob(draft, request)) };
+  },
   text: ({ words: requests }) => `JOBS ${requests.map(formatSettleRequest).join(' ')}`,
 });
 

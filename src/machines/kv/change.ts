@@ -52,8 +52,8 @@ export function currentRevision(draft: Draft): number {
 }
 
 /**
- * Maximum number of keys that a transaction may scan or delete. Applying it blocks the event loop
- * of every server.
+ * Maximum number of keys that a transaction may scan or delete. All other writes wait while it is
+ * applied.
  */
 export const scannedKeysMax = 100_000;
 

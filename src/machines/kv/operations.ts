@@ -1,8 +1,9 @@
 import { type ByteString, endOfKey } from '../../common/codec/byte-string.ts';
 import { byteString, count, flag, integer, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { collectRows, rowsPerStep, type Steps } from '../../common/steps.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
-import { operation, unitCost } from '../contract/machine.ts';
+import { operation, stepwiseOperation, unitCost } from '../contract/machine.ts';
 import { noResultBytes, resultWeights, stringBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { maintenanceRemedy, refused, remedy, remedyWithReserve } from '../contract/when-full.ts';
@@ -29,7 +30,7 @@ import { formatDelete, formatIncrement, formatPut, formatRange } from './operati
 import { needsKey, needsRangeRead, needsRangeWrite, withLease } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
 import { isReservedKey, type KeyRange, toKeyRange } from './reserved.ts';
-import { countKeys, type KeyEntry, takeKeys } from './select.ts';
+import { countKeys, type KeyEntry, scanKeys, takeKeys } from './select.ts';
 import {
   compactToRevision,
   enforceHistoryLimits,
@@ -110,7 +111,7 @@ function resolveLease(
   return existingLease;
 }
 
-export const deleteRange = operation({
+export const deleteRange = stepwiseOperation({
   code: 2,
   since: featureLevels.initial,
   input: { start: rangeBoundCodec, end: rangeBoundCodec, wantsPrevious: flag },
@@ -121,14 +122,12 @@ export const deleteRange = operation({
   whenFull: remedyWithReserve,
   resultBytes: ({ previous }) => previous.length * resultWeights.object,
   cost: estimateDeletion,
-  apply: (draft, { wantsPrevious, ...bounds }) => {
+  *apply(draft, { wantsPrevious, ...bounds }) {
     const range = toKeyRange(bounds);
     requireUserKey(draft, range.start);
-    const matchedEntries = scanRange(draft, range);
+    const matchedEntries = yield* scanRange(draft, range);
     const previousItems = wantsPrevious ? toResultItems(draft, matchedEntries, true) : [];
-    const leases = matchedEntries.map(([, { lease }]) => lease);
-    if (matchedEntries.length > 0) deleteKeys(draft, matchedEntries);
-    dropPrivateLeases(draft, leases);
+    yield* deleteEntries(draft, matchedEntries);
     return {
       revision: currentRevision(draft),
       deleted: matchedEntries.length,
@@ -139,12 +138,24 @@ export const deleteRange = operation({
 });
 
 /** Returns the keys of a range, and counts them towards the transaction's scan limit. */
-export function scanRange(draft: Draft, range: KeyRange): KeyEntry[] {
+export function* scanRange(draft: Draft, range: KeyRange): Steps<KeyEntry[]> {
   const state = draft.get(keysSlot);
   // Counting does not scan, so a range that is too large is refused cheaply.
-  const keyCount = countKeys(state, range);
-  countScannedKeys(draft, keyCount);
-  return takeKeys(state, range, keyCount);
+  countScannedKeys(draft, countKeys(state, range));
+  return yield* collectRows(scanKeys(state, range));
+}
+
+/** Deletes existing keys, which must be in ascending order, and the leases of their own TTLs. */
+export function* deleteEntries(draft: Draft, entries: readonly KeyEntry[]): Steps<void> {
+  for (let start = 0; start < entries.length; start += rowsPerStep) {
+    if (start > 0) yield;
+    const chunk = entries.slice(start, start + rowsPerStep);
+    deleteKeys(draft, chunk);
+    dropPrivateLeases(
+      draft,
+      chunk.map(([, { lease }]) => lease),
+    );
+  }
 }
 
 /**

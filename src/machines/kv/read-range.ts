@@ -1,8 +1,9 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { count, enumeration, flag, list, optional } from '../../common/codec/codecs.ts';
 import { sortLazily } from '../../common/collections/sort-lazily.ts';
+import { collectRows, rowsPerStep, type Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
-import { type QueryContext, QueryRefused, query } from '../contract/machine.ts';
+import { type QueryContext, QueryRefused, stepwiseQuery } from '../contract/machine.ts';
 import { type Item, itemCodec, rangeBoundCodec, revisionCodec, toItem } from './item.ts';
 import { storedKeyCodec } from './migrated-key.ts';
 import { formatRange } from './operation-text.ts';
@@ -38,7 +39,7 @@ export type RevisionFilter = { readonly [Name in keyof typeof revisionFilterFiel
 type Page = { readonly items: Item[]; readonly next: ByteString | undefined; isMore: boolean };
 
 /** Reads a key range at the latest revision or at a retained older one. */
-export const rangeQuery = query({
+export const rangeQuery = stepwiseQuery({
   input: {
     start: rangeBoundCodec,
     end: rangeBoundCodec,
@@ -66,7 +67,7 @@ export const rangeQuery = query({
   permission: needsRangeRead,
   text: formatRange,
   cost: (state: KeysState, request) => estimateRows(state, request),
-  execute: (state: KeysState, request, queryContext) => {
+  *execute(state: KeysState, request, queryContext) {
     const latestRevision = newestRevision(state);
     const oldestRetainedRevision = oldestRevision(state);
     const revision = request.revision === 0 ? latestRevision : request.revision;
@@ -76,8 +77,13 @@ export const rangeQuery = query({
     const { sort, isDescending } = request;
     const { items, next, isMore } = request.countOnly
       ? { items: [], next: undefined, isMore: false }
-      : buildPage(
-          sortKeys(state, keyRange, { sort, isDescending, revision, count: keyCount }, request),
+      : yield* buildPage(
+          yield* sortKeys(
+            state,
+            keyRange,
+            { sort, isDescending, revision, count: keyCount },
+            request,
+          ),
           request,
           queryContext,
         );
@@ -122,12 +128,12 @@ function requireRetained(state: KeysState, revision: number): void {
 }
 
 /** Returns the keys of a range in the requested order. Keys that fail `filter` may be left out. */
-export function sortKeys(
+export function* sortKeys(
   state: KeysState,
   keyRange: KeyRange,
   { sort, isDescending, revision, count }: SortOrder & { readonly revision: number; count: number },
   filter: RevisionFilter,
-): Iterable<KeyEntry> {
+): Steps<Iterable<KeyEntry>> {
   if (sort === 'key' && !isDescending) return scanKeys(state, keyRange, revision);
   const isLatestRevision = revision >= newestRevision(state);
   if (sort === 'key' && isLatestRevision) return scanLatestReversed(state, keyRange);
@@ -140,19 +146,21 @@ export function sortKeys(
   const getSortValue = ([key, record]: KeyEntry): string | number =>
     isSortedByKey ? key : record[sort];
   // Ties stay in key order.
-  return sortLazily(
-    [...scanKeys(state, keyRange, revision)].filter(([, record]) => matchesFilter(record, filter)),
+  return yield* sortLazily(
+    yield* collectRows(scanKeys(state, keyRange, revision), ([, record]) =>
+      matchesFilter(record, filter),
+    ),
     (a, b) => (sign * compare(getSortValue(a), getSortValue(b)) || compare(a[0], b[0])) < 0,
   );
 }
 
 const compare = (a: string | number, b: string | number): number => (a === b ? 0 : a < b ? -1 : 1);
 
-function buildPage(
+function* buildPage(
   keys: Iterable<KeyEntry>,
   request: RevisionFilter & SortOrder & { readonly limit: number; readonly withValues: boolean },
   queryContext: QueryContext,
-): Page {
+): Steps<Page> {
   const items: Item[] = [];
   const canPaginate = request.sort === 'key' && !request.isDescending;
   let bytes = 0;
@@ -164,6 +172,7 @@ function buildPage(
       return { items, next: canPaginate ? key : undefined, isMore: true };
     }
     scannedCount += 1;
+    if (scannedCount % rowsPerStep === 0) yield;
     if (!isMatch) continue;
     const withValue = request.withValues;
     items.push(toItem(key, record, { withValue, ttlMs: getRemainingTtl(record, queryContext) }));

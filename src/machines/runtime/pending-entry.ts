@@ -1,4 +1,4 @@
-import { runToEnd, type Steps } from '../../common/steps.ts';
+import { runToEnd, runUntil, type Steps } from '../../common/steps.ts';
 import type { States } from '../contract/draft.ts';
 import { resolveLease } from '../etcd/leases.ts';
 import { getKeysState } from '../etcd/state.ts';
@@ -20,7 +20,7 @@ const getRoots = ({ appliedIndex, clock, token, states }: ReplicatedState): Root
 });
 
 /**
- * The next log entry to apply, which can pause between two operations. Steps that leave the state
+ * The next log entry to apply, which can pause between two steps. Steps that leave the state
  * unchanged come first: decoding, and most of the work of ending a lease with many keys.
  */
 export class PendingEntry {
@@ -66,8 +66,7 @@ export class PendingEntry {
     if (this.#hiddenRoots !== undefined) Object.assign(state, this.#hiddenRoots);
     state.preparedDeletions = this.#deletions;
     this.#applySteps ??= applyInSteps(state, this.#entry, this.#command);
-    let step = this.#applySteps.next();
-    while (!step.done && !shouldPause()) step = this.#applySteps.next();
+    const step = runUntil(this.#applySteps, shouldPause);
     state.preparedDeletions = undefined;
     state.isMidEntry = !step.done;
     if (step.done) return step.value;

@@ -1,6 +1,7 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { type Codec, decode, encode, type FieldCodecs } from '../../common/codec/codec.ts';
 import { fields } from '../../common/codec/codecs.ts';
+import { type MaybeSteps, runToEnd } from '../../common/steps.ts';
 import type { States } from '../contract/draft.ts';
 import type {
   ChangeFeedRule,
@@ -88,22 +89,24 @@ export function formatQuery<Name extends QueryName>(name: Name, query: QueryFiel
 }
 
 /** Runs a query against the given states. May throw `QueryRefused`. */
-export function executeQuery<Name extends QueryName>(
+export const executeQuery = <Name extends QueryName>(
+  ...parameters: Parameters<typeof startQuery<Name>>
+): QueryResult<Name> => runToEnd<QueryResult<Name>>(startQuery(...parameters));
+
+/** Like `executeQuery`, but may return steps. Later changes to the state do not affect them. */
+export function startQuery<Name extends QueryName>(
   states: States,
   name: Name,
   query: QueryFields<Name>,
   queryContext: QueryContext,
-): QueryResult<Name> {
+): MaybeSteps<QueryResult<Name>> {
   const { machine, execute } = getRule(name);
   if (execute === undefined)
     throw new RangeError(`query ${name} must be served by the host, not by a state machine`);
   const state = states[machine.name] ?? {};
-  return execute(
-    state,
-    query as Record<string, unknown>,
-    queryContext,
-    states,
-  ) as QueryResult<Name>;
+  return execute(state, query as Record<string, unknown>, queryContext, states) as MaybeSteps<
+    QueryResult<Name>
+  >;
 }
 
 type RegisteredFeed = {

@@ -1,6 +1,6 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { featureLevels, supportedFeatureLevel } from '../../common/feature-levels.ts';
-import { runToEnd, type Steps } from '../../common/steps.ts';
+import { isSteps, runToEnd, type Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import { followClockStep } from '../schedules/clock-step.ts';
 import { leaderHooks } from './access-hooks.ts';
@@ -93,7 +93,7 @@ export function* applyInSteps(
   }
   state.appliedIndex = entry.index;
   if (state.legacy !== undefined) return applyBeforeUpgrade(state, state.legacy, entry, command);
-  advanceTime(state, entry, measureClockStep(state, entry, command));
+  yield* advanceTime(state, entry, measureClockStep(state, entry, command));
   switch (command.type) {
     case 'openSession':
       if (state.level >= featureLevels.sharedRetryRecords) makeRoomForSession(state.sessions);
@@ -200,7 +200,7 @@ function installUpgradedState(state: ReplicatedState, legacy: LegacyState, level
 }
 
 /** Advances log time and fires due timers, before the entry's command runs. */
-function advanceTime(state: ReplicatedState, entry: AppliedEntry, stepMs: number): void {
+function* advanceTime(state: ReplicatedState, entry: AppliedEntry, stepMs: number): Steps<void> {
   const sinceMs = state.clock.nowMs;
   state.clock = advanceClock(state.clock, entry, stepMs);
   expireCallRecords(state.calls, sinceMs, state.clock.nowMs);
@@ -214,7 +214,8 @@ function advanceTime(state: ReplicatedState, entry: AppliedEntry, stepMs: number
     const nextMs = timerRule.nextMs(state.states[slot.name] ?? {}, state.clock);
     if (nextMs === undefined || nextMs > state.clock.nowMs || timerBudget <= 0) continue;
     const draft = createDraft(state, toApplyPoint(state, entry, 0));
-    timerBudget -= timerRule.fire(draft, timerBudget);
+    const fired = timerRule.fire(draft, timerBudget);
+    timerBudget -= isSteps(fired) ? yield* fired : fired;
     commitDraft(state, draft);
   }
 }

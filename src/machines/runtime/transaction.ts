@@ -11,7 +11,7 @@ import {
   text,
   type Variant,
 } from '../../common/codec/codecs.ts';
-import type { Steps } from '../../common/steps.ts';
+import { isSteps, type Steps } from '../../common/steps.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { needs, type Permission } from '../contract/permission.ts';
@@ -199,8 +199,8 @@ export type OperationHooks = {
 };
 
 /**
- * Runs a transaction in a fresh draft, one operation per step. The caller must commit the draft if
- * the result is `done`.
+ * Runs a transaction in a fresh draft, with at least one step per operation. The caller must commit
+ * the draft if the result is `done`.
  */
 export function* transact(
   draft: Draft,
@@ -220,7 +220,8 @@ export function* transact(
       if (branch.length > 1)
         draft.require(getOperationRule(operation).proposedBy !== 'clientAlone', 'notAlone');
       hooks?.before(draft, operation, index);
-      const result = applyOperation(draft, operation);
+      const applied = getOperationRule(operation).apply(draft, operation);
+      const result = toResult(operation, isSteps(applied) ? yield* applied : applied);
       hooks?.after(draft, operation, result);
       results[index] = result;
       yield;
@@ -239,11 +240,8 @@ export const conditionsHold = (draft: Draft, conditions: readonly Condition[]): 
     getRule(conditionRules, (condition as { on: string }).on).holds(draft, condition),
   );
 
-/**
- * Applies an operation. Its result is a fresh object, so `op` is added in place to avoid a copy.
- */
-function applyOperation(draft: Draft, operation: Operation): OperationResult {
-  const result: Record<string, unknown> = getOperationRule(operation).apply(draft, operation);
-  result['op'] = operation.op;
-  return result as OperationResult;
+/** The output of an operation is a fresh object, so `op` is added in place to avoid a copy. */
+function toResult({ op }: Operation, output: Record<string, unknown>): OperationResult {
+  output['op'] = op;
+  return output as OperationResult;
 }

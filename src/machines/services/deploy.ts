@@ -9,9 +9,10 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { stepwiseOperation } from '../contract/machine.ts';
 import { noResultBytes, resultWeights } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { refused, remedy, remedyWithReserve, unlimitedQuota } from '../contract/when-full.ts';
@@ -160,7 +161,7 @@ const isSamePlan = (plan: Plan, other: Plan): boolean =>
     return otherUnit?.version === version && replicas === unit.replicas && content === unit.content;
   });
 
-export const deploy = operation({
+export const deploy = stepwiseOperation({
   code: 1,
   since: featureLevels.services,
   inputLevel: ({ units }) => Math.max(getPortsLevel(units), getSpecLevel(units)),
@@ -176,16 +177,18 @@ export const deploy = operation({
       units.reduce((sum, { replicas }) => sum + replicas, 0),
       states,
     ),
-  apply: (draft, input) => ({
-    isChanged: changeFleet(draft, fleet => applyDeployment(fleet, input, draft.level)),
-    placed: listPlacements(draft, input.name),
-  }),
+  *apply(draft, input) {
+    const isChanged = yield* changeFleet(draft, fleet =>
+      applyDeployment(fleet, input, draft.level),
+    );
+    return { isChanged, placed: listPlacements(draft, input.name) };
+  },
   text: ({ name, units, by: requestedBy }) =>
     `DEPLOY ${[name, ...units.map(unit => unit.name)].map(quoteToken).join(' ')} BY ${quoteToken(requestedBy)}`,
 });
 
 /** Removes a deployment and stops its instances. */
-export const removeDeployment = operation({
+export const removeDeployment = stepwiseOperation({
   code: 2,
   since: featureLevels.services,
   input: { name: serviceNameCodec, by: requester },
@@ -196,10 +199,10 @@ export const removeDeployment = operation({
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, { name }) => {
+  *apply(draft, { name }) {
     const didExist = draft.get(servicesSlot).deployments.has(name);
     if (didExist) {
-      changeFleet(draft, fleet => {
+      yield* changeFleet(draft, fleet => {
         fleet.setDeployment(name, undefined);
         forgetDeployment(fleet, name, draft.level);
       });
@@ -231,8 +234,8 @@ function changeUnits(
   draft: Draft,
   { name, service, replicas, by: requestedBy }: UnitSelection,
   change: (fleet: Fleet, unit: Plan['units'][number]) => Plan['units'][number],
-): void {
-  changeFleet(draft, fleet => {
+): Steps<void> {
+  return changeFleet(draft, fleet => {
     const deployment = requireDeployment(fleet, name);
     const { plan, before: previousPlan } = deployment;
     const isSelected = ({ services }: Unit): boolean =>
@@ -259,7 +262,7 @@ function changeUnits(
   });
 }
 
-const scaleOperation = operation({
+const scaleOperation = stepwiseOperation({
   code: 3,
   since: featureLevels.services,
   input: {
@@ -282,9 +285,9 @@ const scaleOperation = operation({
   },
   resultBytes: ({ placed }) => placed.length * resultWeights.object,
   cost: ({ replicas }, states) => estimatePlacement(replicas, states),
-  apply: (draft, input) => {
+  *apply(draft, input) {
     const { replicas } = input;
-    changeUnits(draft, input, (_, { unit, version }) => ({
+    yield* changeUnits(draft, input, (_, { unit, version }) => ({
       version,
       unit: { ...unit, replicas },
     }));
@@ -295,7 +298,7 @@ const scaleOperation = operation({
 });
 
 /** Performs a rolling restart by assigning a new version, which replaces the instances. */
-const restartOperation = operation({
+const restartOperation = stepwiseOperation({
   code: 4,
   since: featureLevels.services,
   input: { name: serviceNameCodec, service: optional(serviceNameCodec), by: requester },
@@ -306,8 +309,8 @@ const restartOperation = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, input) => {
-    changeUnits(draft, input, (fleet, { unit }) => ({ unit, version: fleet.nextToken() }));
+  *apply(draft, input) {
+    yield* changeUnits(draft, input, (fleet, { unit }) => ({ unit, version: fleet.nextToken() }));
     return {};
   },
   text: ({ name, service = '', by: requestedBy }) =>
@@ -315,7 +318,7 @@ const restartOperation = operation({
 });
 
 /** Swaps the current and previous plans, so a second rollback undoes the first. */
-const rollBack = operation({
+const rollBack = stepwiseOperation({
   code: 5,
   since: featureLevels.services,
   input: { name: serviceNameCodec, by: requester },
@@ -326,8 +329,8 @@ const rollBack = operation({
   whenFull: refused,
   resultBytes: ({ placed }) => placed.length * resultWeights.object,
   cost: estimateFleetChange,
-  apply: (draft, { name, by: requestedBy }) => {
-    changeFleet(draft, fleet => {
+  *apply(draft, { name, by: requestedBy }) {
+    yield* changeFleet(draft, fleet => {
       const { before: previousPlan } = requireDeployment(fleet, name);
       if (previousPlan === undefined) throw new Aborted('nothingBefore');
       applyDeployment(

@@ -1,7 +1,8 @@
 import { flag, list } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { Aborted } from '../contract/draft.ts';
-import { type QueryContext, QueryRefused, query } from '../contract/machine.ts';
+import { type QueryContext, QueryRefused, stepwiseQuery } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { applyDeployment, deploymentSpecFields } from './deploy.ts';
 import { Fleet } from './fleet.ts';
@@ -12,13 +13,12 @@ import { decisionCodec, type ServicesState } from './state.ts';
 import { estimatePlacement } from './update.ts';
 
 /**
- * Work limit of a dry run: the number of instances examined, summed over all simulated steps. The
- * server's event loop is blocked during the run.
+ * Work limit of a dry run: the number of instances examined, summed over all simulated steps.
  */
 const instanceVisitsMax = 20_000;
 
 /** Simulates a deployment without changing the state, assuming that every instance starts. */
-export const dryRunQuery = query({
+export const dryRunQuery = stepwiseQuery({
   input: deploymentSpecFields,
   output: {
     isChanged: flag,
@@ -34,7 +34,7 @@ export const dryRunQuery = query({
       units.reduce((sum, { replicas }) => sum + replicas, 0),
       states,
     ),
-  execute: (state: ServicesState, spec, { nowMs, wallMs }: QueryContext) => {
+  *execute(state: ServicesState, spec, { nowMs, wallMs }: QueryContext) {
     let lastToken = Number.MAX_SAFE_INTEGER / 2;
     const nextToken = (): number => {
       lastToken += 1;
@@ -51,7 +51,7 @@ export const dryRunQuery = query({
       // No time passes in a dry run, so a monitor period would never end.
       fleet.setUpdate(spec.name, undefined);
       const instancesBefore = listInstances(fleet, spec.name);
-      const isComplete = simulateRollout(fleet, spec.name);
+      const isComplete = yield* simulateRollout(fleet, spec.name);
       const replicaKeys = new Set(listInstances(fleet, spec.name).map(replicaKey));
       const stoppedInstances = instancesBefore.filter(
         instance => !replicaKeys.has(replicaKey(instance)),
@@ -72,18 +72,20 @@ const replicaKey = ({ unit, replica }: Instance): string => `${unit}/${replica}`
 const startingStates: readonly InstanceState[] = ['starting', 'running'];
 
 /** Simulates successful starts and stops. Returns whether the rollout finished within the limit. */
-function simulateRollout(fleet: Fleet, name: string): boolean {
+function* simulateRollout(fleet: Fleet, name: string): Steps<boolean> {
+  const isStepOver = createRowCounter();
   for (
     let instanceVisits = 0;
     instanceVisits < instanceVisitsMax;
     instanceVisits += fleet.instances().length
   ) {
-    reconcile(fleet);
+    yield* reconcile(fleet);
     const instancesInTransition = listInstances(fleet, name).filter(
       instance => isTerminating(instance) || startingStates.includes(instance.state),
     );
     if (instancesInTransition.length === 0) return true;
     for (const { id } of instancesInTransition) {
+      if (isStepOver()) yield;
       const instance = fleet.instance(id);
       if (instance === undefined) continue;
       if (isTerminating(instance)) fleet.remove(instance);

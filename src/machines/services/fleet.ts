@@ -61,6 +61,8 @@ export class Fleet implements FleetView {
   #replacementIds: Map<string, string> | undefined;
   /** IDs of obsolete instances by deployment, computed lazily. See `isObsolete`. */
   readonly #obsoleteIds = new Map<string, readonly string[]>();
+  /** The instances in `#obsoleteIds` that may be running. Some may have stopped since. */
+  readonly #runningObsolete = new Map<string, readonly Instance[]>();
   #cachedInstances: readonly Instance[] | undefined;
 
   constructor(
@@ -128,6 +130,7 @@ export class Fleet implements FleetView {
       deployment === undefined ? deployments.without(name) : deployments.with(name, deployment);
     this.#state = { ...this.#state, deployments: updatedDeployments };
     this.#obsoleteIds.delete(name);
+    this.#runningObsolete.delete(name);
   }
 
   update(deployment: string): Update | undefined {
@@ -150,13 +153,24 @@ export class Fleet implements FleetView {
    * Starting a new instance before it stops would run that service twice on the same volume.
    */
   findConflictingInstance({ deployment, unit }: DesiredUnit): Instance | undefined {
-    const obsoleteInstances = this.#listObsolete(deployment).map(id => this.instance(id));
-    return obsoleteInstances.find(instance => {
-      if (instance === undefined || !mayBeRunning(instance)) return false;
+    const sharesService = ({ services }: Instance): boolean =>
+      services.some(service => unit.services.includes(service));
+    for (const candidate of this.#listRunningObsolete(deployment)) {
+      const instance = sharesService(candidate) ? this.instance(candidate.id) : undefined;
       // `isObsolete` searches the plan, so it comes last.
-      const sharesService = instance.services.some(service => unit.services.includes(service));
-      return sharesService && this.isObsolete(instance);
-    });
+      if (instance && mayBeRunning(instance) && this.isObsolete(instance)) return instance;
+    }
+    return undefined;
+  }
+
+  #listRunningObsolete(name: string): readonly Instance[] {
+    const instances =
+      this.#runningObsolete.get(name) ??
+      this.#listObsolete(name)
+        .flatMap(id => this.instance(id) ?? [])
+        .filter(mayBeRunning);
+    this.#runningObsolete.set(name, instances);
+    return instances;
   }
 
   #listObsolete(name: string): readonly string[] {
@@ -210,6 +224,11 @@ export class Fleet implements FleetView {
       ? { ...instance, changedAtMs: this.at.wallMs }
       : instance;
     this.touched.add(instance.deployment);
+    const isStillListed =
+      previousInstance === undefined ||
+      !mayBeRunning(instance) ||
+      (mayBeRunning(previousInstance) && previousInstance.services === instance.services);
+    if (!isStillListed) this.#runningObsolete.delete(instance.deployment);
     this.#adjustUsage(previousInstance, -1);
     this.#adjustUsage(updatedInstance, 1);
     if (previousInstance?.replaces !== undefined)

@@ -8,10 +8,11 @@ import {
   optional,
 } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { dayMs } from '../../common/units.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
-import { operation } from '../contract/machine.ts';
+import { stepwiseOperation } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
@@ -50,7 +51,7 @@ function requireMovable(fleet: Fleet, instance: Instance, to: string | undefined
 }
 
 /** Moves an instance to the node `to`, or else to the best other node. */
-const moveInstance = operation({
+const moveInstance = stepwiseOperation({
   code: 6,
   since: featureLevels.services,
   input: {
@@ -67,8 +68,8 @@ const moveInstance = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, { deployment, instance: id, to, by: requestedBy }) => {
-    changeFleet(draft, fleet => {
+  *apply(draft, { deployment, instance: id, to, by: requestedBy }) {
+    yield* changeFleet(draft, fleet => {
       const instance = fleet.instance(id);
       const desiredUnit = instance && getDesiredUnit(fleet, instance);
       const matchesDeployment = deployment === undefined || instance?.deployment === deployment;
@@ -92,7 +93,7 @@ const moveInstance = operation({
 });
 
 /** Cordons, drains or reopens a node. */
-const markNode = operation({
+const markNode = stepwiseOperation({
   code: 7,
   since: featureLevels.services,
   input: {
@@ -108,8 +109,8 @@ const markNode = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, { node: name, as: nodeState }) => {
-    changeFleet(draft, fleet => {
+  *apply(draft, { node: name, as: nodeState }) {
+    yield* changeFleet(draft, fleet => {
       const node = fleet.node(name);
       if (node === undefined) throw new Aborted('nodeNotFound');
       const isDraining = nodeState === 'draining';
@@ -140,7 +141,7 @@ const nodeHeartbeatCodec = fields({
  * Such a node has already stopped its fenced instances: it measures its lease from when it produced
  * the update, which is before the log recorded it.
  */
-const renewNodeLeases = operation({
+const renewNodeLeases = stepwiseOperation({
   code: 8,
   since: featureLevels.services,
   input: {
@@ -159,8 +160,8 @@ const renewNodeLeases = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, { nodes, leader, isFirst: restartsGracePeriod }) => {
-    changeFleet(draft, fleet => {
+  *apply(draft, { nodes, leader, isFirst: restartsGracePeriod }) {
+    yield* changeFleet(draft, fleet => {
       fleet.setLeader(leader);
       for (const heartbeat of nodes) recordHeartbeat(fleet, heartbeat);
       const memberNames = new Set(nodes.map(({ name }) => name));
@@ -233,7 +234,7 @@ const hasInstances = (fleet: Fleet, { name }: ServiceNode): boolean =>
   fleet.instances().some(({ node }) => node === name);
 
 /** An agent's status report for an instance. Reports with a stale epoch are ignored. */
-const reportInstanceStatus = operation({
+const reportInstanceStatus = stepwiseOperation({
   code: 9,
   since: featureLevels.services,
   input: {
@@ -256,12 +257,12 @@ const reportInstanceStatus = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, input) => {
+  *apply(draft, input) {
     const reportedInstance = draft.get(servicesSlot).instances.get(input.instance);
     // A delayed report may arrive after the instance has exited.
     const isCurrent = reportedInstance?.epoch === input.epoch && mayBeRunning(reportedInstance);
     if (!isCurrent) return { isCurrent };
-    changeFleet(draft, fleet => {
+    yield* changeFleet(draft, fleet => {
       const observedInstance = observeReport(fleet, reportedInstance, input);
       if (input.is === 'ended') handleExit(fleet, observedInstance, input);
       else if (input.is === 'givenUp')
@@ -286,7 +287,7 @@ const reportInstanceStatus = operation({
  * Registers an agent and returns its epoch. The agent must not start instances placed before that
  * epoch, because the previous agent may already have started them.
  */
-const registerAgent = operation({
+const registerAgent = stepwiseOperation({
   code: 11,
   since: featureLevels.services,
   input: { node: nodeNameCodec },
@@ -297,9 +298,9 @@ const registerAgent = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, { node: name }) => {
+  *apply(draft, { node: name }) {
     const epoch = draft.nextToken();
-    changeFleet(draft, fleet => {
+    yield* changeFleet(draft, fleet => {
       const existingNode = fleet.node(name) ?? { ...createNode(name), renewedAtMs: fleet.at.nowMs };
       fleet.setNode({ ...existingNode, agentEpoch: epoch });
     });
@@ -311,7 +312,7 @@ const registerAgent = operation({
 /**
  * Deregisters an agent that has stopped all its instances, so they can be rescheduled immediately.
  */
-const deregisterAgent = operation({
+const deregisterAgent = stepwiseOperation({
   code: 12,
   since: featureLevels.services,
   input: { node: nodeNameCodec, epoch: count() },
@@ -342,7 +343,7 @@ const mergeDefined = <Base extends object>(
   ...Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined)),
 });
 
-const configurePlacement = operation({
+const configurePlacement = stepwiseOperation({
   code: 10,
   since: featureLevels.services,
   input: { change: policyChangeCodec, by: requester },
@@ -379,7 +380,7 @@ const configurePlacement = operation({
 });
 
 /** Fires at most `limit` due instance timers. Returns how many fired. */
-export function fireInstanceTimers(draft: Draft, limit: number): number {
+export function fireInstanceTimers(draft: Draft, limit: number): Steps<number> {
   return changeFleet(draft, fleet => {
     const { nowMs } = fleet.at;
     const dueInstances = fleet.instances().filter(({ dueAtMs }) => dueAtMs > 0 && dueAtMs <= nowMs);

@@ -1,4 +1,5 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { createRowCounter, type RowCounter, type Steps } from '../../common/steps.ts';
 import { desiredUnitKey, type Fleet, type PlacementHints } from './fleet.ts';
 import { type DesiredUnit, getDesiredUnit } from './fleet-view.ts';
 import {
@@ -30,6 +31,8 @@ const servingStates: readonly InstanceState[] = ['healthy', 'unhealthy'];
 const failingStates: readonly InstanceState[] = ['failed', 'unhealthy'];
 /** The fraction of replicas that a rolling update replaces concurrently (at least one). */
 const rolloutFraction = 0.1;
+/** A new instance tries up to 1,000 taken names. */
+const newInstanceRows = 10;
 const transitionalStates: readonly InstanceState[] = [
   ...(['starting', 'running', 'overdue', 'draining', 'stopping'] as const),
 ];
@@ -40,15 +43,17 @@ const transitionalStates: readonly InstanceState[] = [
  *
  * Two instances of one replica never run at once, unless one is replacing the other.
  */
-export function reconcile(fleet: Fleet): void {
+export const reconcile = (fleet: Fleet): Steps<void> =>
   reconcileWithVolumes(fleet, () => reconcileInstances(fleet));
-}
 
-function reconcileInstances(fleet: Fleet): void {
+function* reconcileInstances(fleet: Fleet): Steps<void> {
+  const isStepOver = createRowCounter();
   const instances = fleet.instances();
   const dirtyDeployments = new Set(fleet.touched);
-  for (const instance of instances)
+  for (const instance of instances) {
     if (needsReconcile(fleet, instance)) dirtyDeployments.add(instance.deployment);
+    if (isStepOver()) yield;
+  }
   if (dirtyDeployments.size === 0) return;
   const instancesByUnit = groupBy(
     instances.filter(instance => dirtyDeployments.has(instance.deployment)),
@@ -61,12 +66,15 @@ function reconcileInstances(fleet: Fleet): void {
         fleet,
         withUpdateOrder(fleet, { deployment, unit, version }),
       );
-      reconcileUnit(fleet, desiredUnit, instancesByUnit.get(desiredUnitKey(desiredUnit)) ?? []);
+      const unitInstances = instancesByUnit.get(desiredUnitKey(desiredUnit)) ?? [];
+      yield* reconcileUnit(fleet, desiredUnit, unitInstances, isStepOver);
       instancesByUnit.delete(desiredUnitKey(desiredUnit));
     }
   }
-  for (const instances of instancesByUnit.values())
-    for (const instance of instances) stopInstance(fleet, instance);
+  for (const instance of [...instancesByUnit.values()].flat()) {
+    stopInstance(fleet, instance);
+    if (isStepOver()) yield;
+  }
 }
 
 const compareNames = (a: string, b: string): number => (a < b ? -1 : 1);
@@ -81,15 +89,17 @@ function needsReconcile(fleet: Fleet, instance: Instance): boolean {
   );
 }
 
-function reconcileUnit(
+function* reconcileUnit(
   fleet: Fleet,
   desiredUnit: DesiredUnit,
   instances: readonly Instance[],
-): void {
+  isStepOver: RowCounter,
+): Steps<void> {
   const { replicas } = desiredUnit.unit;
   const instancesByReplica = groupBy(instances, ({ replica }) => replica);
   const rolloutBudget = new RolloutBudget(fleet, desiredUnit, instances);
   for (let replica = 0; replica < replicas; replica += 1) {
+    if (isStepOver(instancesByReplica.has(replica) ? 1 : newInstanceRows)) yield;
     const [instance, ...otherInstances] = instancesByReplica.get(replica) ?? [];
     instancesByReplica.delete(replica);
     const replicaSpec = getReplicaSpec(fleet, desiredUnit, replica);

@@ -1,5 +1,6 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { Steps } from '../../common/steps.ts';
 import { clearFailure, findUnmetDependency, recordProgress } from './dependencies.ts';
 import { type DesiredUnit, type FleetView, getDesiredUnit } from './fleet-view.ts';
 import { type Instance, isTerminating } from './instance.ts';
@@ -26,15 +27,18 @@ export function getRestriction(
 }
 
 /** Runs `reconcileInstances` between the steps that move volumes and advance updates. */
-export function reconcileWithVolumes(fleet: FleetView, reconcileInstances: () => void): void {
+export function* reconcileWithVolumes(
+  fleet: FleetView,
+  reconcileInstances: () => Steps<void>,
+): Steps<void> {
   advanceUpdates(fleet);
   // Judge a start on the target only after the instances have had the chance to be placed.
   advanceMoves(fleet, phase => phase !== 'starting');
   drainVolumes(fleet);
-  reconcileInstances();
+  yield* reconcileInstances();
   if (fleet.volumes.state.moves.size > 0) {
     advanceMoves(fleet, () => true);
-    reconcileInstances();
+    yield* reconcileInstances();
   }
   // Record at once which replicas the new version has taken over.
   advanceUpdates(fleet);

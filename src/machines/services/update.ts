@@ -1,4 +1,5 @@
 import { featureLevels } from '../../common/feature-levels.ts';
+import type { Steps } from '../../common/steps.ts';
 import { type Draft, getState, type States } from '../contract/draft.ts';
 import { releaseFromLostNodes } from './fencing.ts';
 import { Fleet } from './fleet.ts';
@@ -8,14 +9,17 @@ import { servicesSlot } from './state.ts';
 import { adoptExistingVolumes } from './volumes/adoption.ts';
 
 /** Applies a change to the services state, then reconciles the instances. */
-export function changeFleet<Result>(draft: Draft, change: (fleet: Fleet) => Result): Result {
+export function* changeFleet<Result>(
+  draft: Draft,
+  change: (fleet: Fleet) => Result,
+): Steps<Result> {
   const state = draft.get(servicesSlot);
   const fleet = new Fleet(state, draft.at, () => draft.nextToken(), draft.level);
   if (draft.level >= featureLevels.volumes && !state.tracksVolumes)
     adoptExistingVolumes(fleet, state.decisions.values());
   const result = change(fleet);
   releaseFromLostNodes(fleet, (instance, reason) => evictInstance(fleet, instance, reason));
-  reconcile(fleet);
+  yield* reconcile(fleet);
   draft.set(servicesSlot, fleet.finish());
   return result;
 }

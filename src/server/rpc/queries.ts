@@ -1,6 +1,8 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
 import { isBacklogFull } from '../../common/memory/outbox.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
+import { mapInSteps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { NumberedQuery__Output as NumberedQuery } from '../../transport/generated/gossipraft/NumberedQuery.ts';
 import type { NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
@@ -26,6 +28,7 @@ const messageMaxBytes = mebibyte;
 const tightMessageMaxBytes = 64 * 1024;
 /** Maximum number of in-flight queries per stream. Queries can wait for an entry to be applied. */
 const inFlightQueriesMax = 10_000;
+const inlineQueriesMax = 64;
 const replyOverheadBytes = 64;
 
 /**
@@ -40,7 +43,14 @@ export const createQueriesHandler =
     call.on('error', () => undefined);
     return {
       handle: ({ queries: batch }) => {
-        for (const request of batch) handleQuery(context, request, responses, sender);
+        const receivedAtMs = performance.now();
+        const start = (request: NumberedQuery): void =>
+          handleQuery(context, request, receivedAtMs, responses, sender);
+        if (batch.length <= inlineQueriesMax) return batch.forEach(start);
+        // Each query may be cheap, but very many of them are not.
+        responses.holdRequests(
+          processSlices.run(batch.length, mapInSteps(batch, start)).catch(context.onRequestError),
+        );
       },
       reject: ({ queries: batch }, refusal) => {
         const nowMs = performance.now();
@@ -53,11 +63,12 @@ export const createQueriesHandler =
 
 function handleQuery(
   context: ServerContext,
-  { id, leftMs: remainingMs, query }: NumberedQuery,
+  { id, leftMs, query }: NumberedQuery,
+  receivedAtMs: number,
   responses: ResponseBatcher,
   sender: RpcCaller,
 ) {
-  const deadlineMs = performance.now() + remainingMs;
+  const deadlineMs = receivedAtMs + leftMs;
   if (query === null) {
     const refusal = createRefusal('REFUSAL_INVALID', 'the request contains no query');
     responses.add(id, deadlineMs, () => ({ refused: refusal }));
@@ -77,7 +88,7 @@ function handleQuery(
           responses.add(id, deadlineMs, encode, holder);
         },
       },
-      remainingMs,
+      Math.max(0, deadlineMs - performance.now()),
     );
   }
 }
@@ -101,6 +112,7 @@ class ResponseBatcher {
   readonly #writer: CountedWriter<QueriesReply>;
   #pendingResponses: PendingResponse[] = [];
   #isSendScheduled = false;
+  #isHeld = false;
 
   constructor(call: Call) {
     this.#call = call;
@@ -118,6 +130,16 @@ class ResponseBatcher {
     if (!this.#writer.isOpen) return void (holder && this.buffers.release(holder));
     this.#pendingResponses.push({ id, deadlineMs, encode, holder });
     this.#scheduleSend();
+  }
+
+  /** Reads no further message until `work` ends. */
+  holdRequests(work: Promise<unknown>): void {
+    this.#isHeld = true;
+    this.#call.pause();
+    void work.then(() => {
+      this.#isHeld = false;
+      if (!this.#isFull) this.#call.resume();
+    });
   }
 
   get #isFull(): boolean {
@@ -167,7 +189,7 @@ class ResponseBatcher {
   #write(replies: NumberedReply[], sizeBytes: number): void {
     this.#writer.write({ replies }, sizeBytes, () => {
       if (this.#isFull) return;
-      this.#call.resume();
+      if (!this.#isHeld) this.#call.resume();
       this.#scheduleSend();
     });
     if (this.#isFull) this.#call.pause();

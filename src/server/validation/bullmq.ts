@@ -1,17 +1,15 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { MaybeSteps, Steps } from '../../common/steps.ts';
 import type { NewBullJob } from '../../machines/bullmq/records.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { type Violation, validateJson } from './fields.ts';
 import { validateName } from './jobs.ts';
 
 /** The other interfaces show a job's data, result and progress as JSON, and use its queue in URLs. */
-export function validateBullOperation(operation: Operation): Violation {
+export function validateBullOperation(operation: Operation): MaybeSteps<Violation> {
   switch (operation.op) {
     case 'bullmq.add':
-      return operation.jobs.reduce<Violation>(
-        (violation, job) => violation ?? validateJob(job),
-        undefined,
-      );
+      return validateJobs(operation.jobs);
     case 'bullmq.advance':
       return validateJob(operation.job);
     case 'bullmq.schedule':
@@ -37,6 +35,15 @@ export function validateBullOperation(operation: Operation): Violation {
     default:
       return undefined;
   }
+}
+
+function* validateJobs(jobs: readonly NewBullJob[]): Steps<Violation> {
+  for (const [index, job] of jobs.entries()) {
+    if (index > 0) yield;
+    const violation = validateJob(job);
+    if (violation !== undefined) return violation;
+  }
+  return undefined;
 }
 
 const validateJob = ({ queue, data, options }: NewBullJob): Violation =>

@@ -1,10 +1,17 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { MaybeSteps } from '../../common/steps.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { addressesMax } from '../../machines/services/instance.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import { composeNameSchema } from '../../orchestrator/spec/field-rules.ts';
 import { type ServiceSpec, unitSpecSchema } from '../../orchestrator/spec/unit-spec.ts';
-import { invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
+import {
+  invalidValue,
+  type Violation,
+  validateEach,
+  validateEachInSteps,
+  validateJson,
+} from './fields.ts';
 import { validateRuntime } from './service.ts';
 
 /**
@@ -12,8 +19,11 @@ import { validateRuntime } from './service.ts';
  * commands, images, mounts and addresses depend on each server's configuration, so
  * `findDisallowed` and each agent check them.
  */
-export const validateDeployment = ({ name, units }: QueryFields<'services.plan'>): Violation =>
-  validateNames('name', [name]) ?? validateEach('units', units, validateUnit);
+export const validateDeployment = ({
+  name,
+  units,
+}: QueryFields<'services.plan'>): MaybeSteps<Violation> =>
+  validateNames('name', [name]) ?? validateEachInSteps('units', units, validateUnit);
 
 const validateUnit = (unit: Unit): Violation =>
   validateNames('name', [unit.name]) ??

@@ -1,5 +1,6 @@
 import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { scanJson } from '../../common/codec/scan-json.ts';
+import type { Steps } from '../../common/steps.ts';
 
 /** A message that starts with the path of the invalid field; undefined if the input is valid. */
 export type Violation = string | undefined;
@@ -15,6 +16,20 @@ export function validateEach<Item>(
     const violation = validate(item);
     if (violation !== undefined) return `${field}[${index}].${violation}`;
     index += 1;
+  }
+  return undefined;
+}
+
+/** Like `validateEach`, with one step per item. An item can have a megabyte of JSON. */
+export function* validateEachInSteps<Item>(
+  field: string,
+  items: readonly Item[],
+  validate: (item: Item) => Violation,
+): Steps<Violation> {
+  for (const [index, item] of items.entries()) {
+    if (index > 0) yield;
+    const violation = validate(item);
+    if (violation !== undefined) return `${field}[${index}].${violation}`;
   }
   return undefined;
 }

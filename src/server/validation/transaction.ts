@@ -1,5 +1,5 @@
-import { scanJson } from '../../common/codec/scan-json.ts';
-import { runToEnd, type Steps } from '../../common/steps.ts';
+import { scanJson, scanJsonInSteps } from '../../common/codec/scan-json.ts';
+import { isSteps, type MaybeSteps, runToEnd, type Steps } from '../../common/steps.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import {
@@ -12,7 +12,14 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import { getOperationRule, type Transaction } from '../../machines/runtime/transaction.ts';
 import { validateBullOperation } from './bullmq.ts';
 import { validateDeployment } from './deployment.ts';
-import { invalidJson, invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
+import {
+  invalidJson,
+  invalidValue,
+  type Violation,
+  validateEach,
+  validateEachInSteps,
+  validateJson,
+} from './fields.ts';
 import {
   validateClaim,
   validateName,
@@ -40,7 +47,8 @@ export function* validateTransactionInSteps(transaction: Transaction): Steps<Vio
     let index = 0;
     for (const operation of transaction[branch]) {
       if (index > 0) yield;
-      const violation = validateOperation(operation);
+      const validation = validateOperation(operation);
+      const violation = isSteps(validation) ? yield* validation : validation;
       if (violation !== undefined) return `${branch}[${index}].${violation}`;
       index += 1;
     }
@@ -58,7 +66,7 @@ function validateAuthIsolation({ compare, success, failure }: Transaction): Viol
   return 'auth operations cannot be combined with conditions, a failure branch or other operations';
 }
 
-function validateOperation(operation: Operation): Violation {
+function validateOperation(operation: Operation): MaybeSteps<Violation> {
   if (getOperationRule(operation).proposedBy === 'leader')
     return invalidValue('op', operation.op, 'which only the leader may propose');
   switch (operation.op) {
@@ -80,11 +88,11 @@ function validateOperation(operation: Operation): Violation {
     case 'jobs.add':
     case 'jobs.addDeduplicated':
     case 'jobs.addTraced':
-      return validateEach<NewJob>('jobs', operation.jobs, validateNewJob);
+      return validateEachInSteps<NewJob>('jobs', operation.jobs, validateNewJob);
     case 'jobs.claim':
       return validateEach('takers', operation.takers, validateClaim);
     case 'jobs.settle':
-      return validateEach('words', operation.words, validateSettlement);
+      return validateEachInSteps('words', operation.words, validateSettlement);
     case 'jobs.finish':
       return validateJson('result', operation.result);
     case 'jobs.configure':
@@ -103,8 +111,8 @@ function validateOperation(operation: Operation): Violation {
 }
 
 /** A journal batch is a JSON array of exactly `count` objects. */
-export function validateBatch(data: Uint8Array, count: number): Violation {
-  const jsonScan = scanJson(data);
+export function* validateBatch(data: Uint8Array, count: number): Steps<Violation> {
+  const jsonScan = yield* scanJsonInSteps(data);
   if (!jsonScan.isValid) return invalidJson('data', jsonScan.errorOffset);
   if (!jsonScan.isArray) return 'data is not an array, expected a JSON array of objects';
   if (jsonScan.firstNonObject !== undefined) {

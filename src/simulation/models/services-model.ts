@@ -1,6 +1,7 @@
 import { encode } from '../../common/codec/codec.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { Aborted } from '../../machines/contract/draft.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { requireIndependent } from '../../machines/services/dependencies.ts';
@@ -52,7 +53,11 @@ function updateAndReconcile<Result>(
   try {
     const result = change(fleet);
     releaseFromLostNodes(fleet.view, (instance, reason) => reschedule(fleet, instance, reason));
-    reconcileWithVolumes(fleet.view, () => reconcile(fleet));
+    runToEnd(
+      reconcileWithVolumes(fleet.view, function* () {
+        yield reconcile(fleet);
+      }),
+    );
     fleet.commit();
     return result;
   } catch (error) {

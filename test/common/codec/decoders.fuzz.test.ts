@@ -3,9 +3,10 @@ import { isUtf8 } from 'node:buffer';
 import test from 'ava';
 import fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
-import { scanJson } from '../../../src/common/codec/scan-json.ts';
+import { scanJson, scanJsonInSteps } from '../../../src/common/codec/scan-json.ts';
 import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
+import { runToEnd } from '../../../src/common/steps.ts';
 import type { Entry } from '../../../src/consensus/state/types.ts';
 import { decodeCommand, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { formatLegacyCommand } from '../../../src/machines/runtime/legacy/old-text.ts';
@@ -90,6 +91,15 @@ fuzz(
     assert.deepEqual(splitJsonArray(bytes).map(parse), value);
   },
 );
+
+test('scanJsonInSteps pauses in a large text, and has the result of scanJson', t => {
+  const elements = '{"a":[1,{"b":"c"}], "d":null},'.repeat(20_000);
+  for (const end of ['{}]', '7]', ']', '{"a"}]', '{}] x']) {
+    const bytes = Buffer.from(`[${elements}${end}`);
+    t.deepEqual(runToEnd(scanJsonInSteps(bytes)), scanJson(bytes));
+    t.is([...scanJsonInSteps(bytes)].length, 4);
+  }
+});
 
 test('scanJson accepts arrays nested 100,000 levels deep without overflowing the call stack', t => {
   const depth = 100_000;

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { rowsPerStep } from '../../../src/common/steps.ts';
 import { MachineWatch } from '../../../src/host/core/machine-watch.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import type { KeysState } from '../../../src/machines/kv/state.ts';
@@ -59,6 +60,23 @@ const readCases = (['local', 'bounded', 'lease', 'quorum'] as const).map(
 /** What other code sees of an entry that takes several time slices. */
 export const midEntryCases: readonly Case[] = [
   ...readCases,
+  {
+    title: 'a read in the middle of one large operation waits, and sees none of it if it is undone',
+    run: async () => {
+      const cluster = await startCluster();
+      const jobs = addJob.op === 'jobs.add' ? Array(3 * rowsPerStep).fill(addJob.jobs[0]) : [];
+      await pauseIn(cluster, [{ op: 'jobs.add', jobs }, ...abort]);
+      assert.equal(getTable(cluster.state).size, rowsPerStep);
+      const seen: unknown[] = [];
+      cluster.process.read(
+        { consistency: 'local', maxStalenessMs: 5000 },
+        () => getTable(cluster.state).size,
+        reply => seen.push('value' in reply ? reply.value : reply.refused),
+      );
+      await finishEntry(cluster);
+      assert.deepEqual(seen, [0]);
+    },
+  },
   {
     title: 'the keys and the applied index stay those of the previous entry until an entry ends',
     run: async () => {

@@ -1,11 +1,12 @@
 import type { ByteString } from '../../../src/common/codec/byte-string.ts';
+import { runToEnd } from '../../../src/common/steps.ts';
 import type { Draft } from '../../../src/machines/contract/draft.ts';
 import { QueryRefused } from '../../../src/machines/contract/machine.ts';
 import { keys } from '../../../src/machines/kv/machine.ts';
-import { followerContext, MachineHarness } from '../machine-harness.ts';
+import { followerContext, MachineHarness, readRange } from '../machine-harness.ts';
 import { defaultQuery } from './model-assertions.ts';
 
-const { operations, queries, changes } = keys;
+const { operations, changes } = keys;
 const name = 'a' as ByteString;
 const fullRange = { start: '' as ByteString, end: '' as ByteString };
 
@@ -19,7 +20,7 @@ const put = (draft: Draft): object =>
     wantsPrevious: false,
   });
 const remove = (draft: Draft): object =>
-  operations.delete.apply(draft, { ...fullRange, wantsPrevious: false });
+  runToEnd(operations.delete.apply(draft, { ...fullRange, wantsPrevious: false }));
 
 const revisionCount = 8;
 
@@ -64,7 +65,7 @@ function checkBounds(harness: MachineHarness, oldest: number): string | undefine
 
 function checkRevisions(harness: MachineHarness, from: number): string | undefined {
   for (let revision = from; revision <= revisionCount; revision += 1) {
-    const page = queries.range.execute?.(
+    const page = readRange(
       harness.keys,
       { ...defaultQuery, ...fullRange, revision },
       followerContext,

@@ -1,12 +1,13 @@
 import test, { type ExecutionContext } from 'ava';
 import { type ByteString, encodeUtf8, endOfKey } from '../../../src/common/codec/byte-string.ts';
 import type { ValuesOf } from '../../../src/common/codec/codec.ts';
+import { runToEnd } from '../../../src/common/steps.ts';
 import type { Draft } from '../../../src/machines/contract/draft.ts';
 import { QueryRefused } from '../../../src/machines/contract/machine.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
 import { keys } from '../../../src/machines/kv/machine.ts';
 import { leases } from '../../../src/machines/leases/machine.ts';
-import { followerContext, MachineHarness } from '../machine-harness.ts';
+import { followerContext, MachineHarness, readRange } from '../machine-harness.ts';
 
 const { operations, conditions, queries } = keys;
 const key = encodeUtf8;
@@ -25,17 +26,13 @@ const put = (draft: Draft, name: string, value: string, overrides: Partial<Put> 
 const singleKey = (name: string) => ({ start: key(name), end: endOfKey(key(name)) });
 const fullRange = { start: '' as ByteString, end: '' as ByteString };
 const remove = (draft: Draft, range: typeof fullRange, wantsPrevious = false) =>
-  operations.delete.apply(draft, { ...range, wantsPrevious });
+  runToEnd(operations.delete.apply(draft, { ...range, wantsPrevious }));
 const add = (draft: Draft, name: string, by: number) =>
   operations.add.apply(draft, { key: key(name), by });
 
 type RangeQuery = ValuesOf<typeof queries.range.input>;
 const read = (harness: MachineHarness, range = fullRange, overrides: Partial<RangeQuery> = {}) =>
-  queries.range.execute?.(
-    harness.keys,
-    keyRange({ limit: 100, ...range, ...overrides }),
-    followerContext,
-  );
+  readRange(harness.keys, keyRange({ limit: 100, ...range, ...overrides }), followerContext);
 const text = (
   harness: MachineHarness,
   range = fullRange,

@@ -8,7 +8,7 @@ import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { listRows, toItem } from '../../../src/simulation/models/keys-data.ts';
 import { getLeases } from '../../../src/simulation/models/leases-model.ts';
 import { runModelOperation } from '../../../src/simulation/models/model-transaction.ts';
-import { followerContext, type MachineHarness } from '../machine-harness.ts';
+import { followerContext, type MachineHarness, readRange } from '../machine-harness.ts';
 import type { ModelHarness } from './model-harness.ts';
 import { lockNames } from './transaction-generators.ts';
 
@@ -19,11 +19,7 @@ export function checkReads(harness: MachineHarness, model: ModelHarness, bounds:
   const { revision: newest, oldestRevision } = model.keys;
   for (let revision = Math.max(oldestRevision, 1); revision <= newest; revision += 1) {
     const rows = listRows(model.keysByRevision.get(revision) ?? new Map(), bounds);
-    const page = keys.queries.range.execute?.(
-      harness.keys,
-      { ...defaultQuery, ...bounds, revision },
-      followerContext,
-    );
+    const page = readRange(harness.keys, { ...defaultQuery, ...bounds, revision }, followerContext);
     const items = rows.map(row => toItem(row, true));
     assert.deepEqual(page?.items, items, `at revision ${revision}`);
     assert.equal(page?.count, rows.length, `count at revision ${revision}`);
@@ -46,7 +42,7 @@ function checkSorts(harness: MachineHarness, model: ModelHarness, bounds: KeyBou
         modifiedFrom: half,
         limit: 3,
       };
-      const page = keys.queries.range.execute?.(harness.keys, query, followerContext);
+      const page = readRange(harness.keys, query, followerContext);
       const sign = isDescending ? -1 : 1;
       const expected = rows
         .filter(({ modRevision }) => modRevision >= half)

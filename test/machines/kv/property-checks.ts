@@ -5,11 +5,12 @@ import { type ByteString, endOfKey } from '../../../src/common/codec/byte-string
 import { type Codec, decode, encode } from '../../../src/common/codec/codec.ts';
 import { fields } from '../../../src/common/codec/codecs.ts';
 import { PersistentQueue } from '../../../src/common/collections/persistent-queue.ts';
+import { runToEnd } from '../../../src/common/steps.ts';
 import { Aborted, type Draft } from '../../../src/machines/contract/draft.ts';
 import { keys } from '../../../src/machines/kv/machine.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { getOperationRule } from '../../../src/machines/runtime/transaction.ts';
-import { followerContext, MachineHarness } from '../machine-harness.ts';
+import { followerContext, MachineHarness, readRange } from '../machine-harness.ts';
 import {
   checkChanges,
   checkLocks,
@@ -46,7 +47,7 @@ const runOperations = (
 
 const applyAll = (draft: Draft, operations: readonly Operation[]): object[] =>
   operations.map(operation => ({
-    ...getOperationRule(operation).apply(draft, operation),
+    ...runToEnd(getOperationRule(operation).apply(draft, operation)),
     op: operation.op,
   }));
 
@@ -176,7 +177,7 @@ export function checkVersionLookups(versions: number, stepsMax: number): string 
   for (const revision of [1, 2, Math.floor(versions / 3), versions - 1]) {
     const range = { ...defaultQuery, start: hot, end: endOfKey(hot), revision };
     const steps = countLookups(() => {
-      const page = keys.queries.range.execute?.(harness.keys, range, followerContext);
+      const page = readRange(harness.keys, range, followerContext);
       assert.equal(page?.items[0]?.value, String(revision));
     });
     if (steps > stepsMax) return `revision ${revision} of ${versions} took ${steps} steps`;

@@ -5,6 +5,7 @@ import type { ExecutionContext } from 'ava';
 import { createLocalWorkspace } from '../../../src/cli/services/local-workspace.ts';
 import { decodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { encode } from '../../../src/common/codec/codec.ts';
+import { runToEnd } from '../../../src/common/steps.ts';
 import { unitCodec } from '../../../src/machines/services/unit.ts';
 import { formatDiagnostic } from '../../../src/orchestrator/compose/bad-deployment.ts';
 import type { LocalProject } from '../../../src/orchestrator/compose/project/find-files.ts';
@@ -53,7 +54,7 @@ export function readFiles(t: ExecutionContext, files: Files, options: ReadOption
   const units = (failure === undefined ? (deployment?.units ?? []) : []).map(unit => {
     encode(unitCodec, unit);
     const source = deployment?.source ?? unit.content;
-    t.is(validateDeployment({ name: 'shop', units: [unit], source, by: '' }), undefined);
+    t.is(runToEnd(validateDeployment({ name: 'shop', units: [unit], source, by: '' })), undefined);
     return { ...unit, spec: unitSpecSchema.parse(JSON.parse(decodeUtf8(unit.content))) };
   });
   return {

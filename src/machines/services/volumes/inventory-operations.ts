@@ -1,7 +1,7 @@
 import { count, flag, list, optional, text } from '../../../common/codec/codecs.ts';
 import { featureLevels } from '../../../common/feature-levels.ts';
 import { quoteToken } from '../../../common/tokenize.ts';
-import { operation, type QueryContext, query } from '../../contract/machine.ts';
+import { type QueryContext, query, stepwiseOperation } from '../../contract/machine.ts';
 import { noResultBytes } from '../../contract/memory-estimate.ts';
 import { needs } from '../../contract/permission.ts';
 import { remedy, remedyWithReserve } from '../../contract/when-full.ts';
@@ -21,7 +21,7 @@ export const reportedCopiesMax = 100;
 export const copySelectorMaxBytes = 2 * volumeNameMaxBytes;
 const reportedCopiesCodec = list(reportedCopyCodec, { max: reportedCopiesMax });
 
-const reportOperation = operation({
+const reportOperation = stepwiseOperation({
   code: 40,
   since: featureLevels.keptVolumes,
   input: { node: nodeNameCodec, present: reportedCopiesCodec, gone: reportedCopiesCodec },
@@ -32,15 +32,15 @@ const reportOperation = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, report) => {
-    changeFleet(draft, fleet => recordInventory(fleet, report));
+  *apply(draft, report) {
+    yield* changeFleet(draft, fleet => recordInventory(fleet, report));
     return {};
   },
   text: ({ node, present, gone }) =>
     `VOLUMES ON ${quoteToken(node)} ${present.length} PRESENT ${gone.length} GONE`,
 });
 
-const removeOperation = operation({
+const removeOperation = stepwiseOperation({
   code: 41,
   since: featureLevels.keptVolumes,
   input: {
@@ -56,15 +56,14 @@ const removeOperation = operation({
   whenFull: remedyWithReserve,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, { deployment, volume }) => ({
-    removed: changeFleet(draft, fleet => removeVolumes(fleet, deployment, volume)),
-  }),
+  apply: (draft, { deployment, volume }) =>
+    changeFleet(draft, fleet => ({ removed: removeVolumes(fleet, deployment, volume) })),
   text: ({ deployment, volume, by }) =>
     `DELETE ${volume === undefined ? 'UNUSED VOLUMES' : `VOLUME ${quoteToken(volume)}`} OF ${quoteToken(deployment)} BY ${quoteToken(by)}`,
 });
 
 /** Removes a deployment and deletes all its volumes. Changes nothing if there is no deployment. */
-const removeWithVolumesOperation = operation({
+const removeWithVolumesOperation = stepwiseOperation({
   code: 42,
   since: featureLevels.keptVolumes,
   input: { name: serviceNameCodec, by: requester },

@@ -2,7 +2,7 @@ import { count, fields, flag, list, optional, text } from '../../../common/codec
 import { featureLevels } from '../../../common/feature-levels.ts';
 import { quoteToken } from '../../../common/tokenize.ts';
 import { Aborted } from '../../contract/draft.ts';
-import { operation, query } from '../../contract/machine.ts';
+import { query, stepwiseOperation } from '../../contract/machine.ts';
 import { noResultBytes } from '../../contract/memory-estimate.ts';
 import { needs } from '../../contract/permission.ts';
 import { remedy } from '../../contract/when-full.ts';
@@ -24,7 +24,7 @@ import {
 import { VolumeTable } from './volume-table.ts';
 
 /** An agent records an instance's volumes before it starts the instance. */
-const claimOperation = operation({
+const claimOperation = stepwiseOperation({
   code: 13,
   since: featureLevels.volumes,
   input: {
@@ -47,7 +47,7 @@ const claimOperation = operation({
 });
 
 /** The agent on a move's target begins to copy. */
-const beginCopyOperation = operation({
+const beginCopyOperation = stepwiseOperation({
   code: 14,
   since: featureLevels.volumes,
   input: { deployment: serviceNameCodec, node: nodeNameCodec },
@@ -58,14 +58,13 @@ const beginCopyOperation = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, { deployment, node }) => ({
-    move: changeFleet(draft, fleet => beginCopy(fleet, deployment, node)),
-  }),
+  apply: (draft, { deployment, node }) =>
+    changeFleet(draft, fleet => ({ move: beginCopy(fleet, deployment, node) })),
   text: ({ deployment, node }) => `COPY ${quoteToken(deployment)} TO ${quoteToken(node)}`,
 });
 
 /** The agent on a move's target has copied and verified all volumes, or has failed to. */
-const finishCopyOperation = operation({
+const finishCopyOperation = stepwiseOperation({
   code: 15,
   since: featureLevels.volumes,
   input: {
@@ -80,7 +79,7 @@ const finishCopyOperation = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, result) => ({ isCurrent: changeFleet(draft, fleet => finishCopy(fleet, result)) }),
+  apply: (draft, result) => changeFleet(draft, fleet => ({ isCurrent: finishCopy(fleet, result) })),
   text: ({ deployment, attempt, error }) =>
     `COPY ${quoteToken(deployment)} ${attempt} ${error === undefined ? 'VERIFIED' : 'FAILED'}`,
 });
@@ -101,7 +100,7 @@ export function moveWithoutData(fleet: FleetView, request: EmptyMoveRequest): vo
     throw new Aborted('noVolumes');
 }
 
-const moveEmptyOperation = operation({
+const moveEmptyOperation = stepwiseOperation({
   code: 16,
   since: featureLevels.volumes,
   input: {
@@ -118,8 +117,8 @@ const moveEmptyOperation = operation({
   whenFull: remedy,
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
-  apply: (draft, request) => {
-    changeFleet(draft, fleet => moveWithoutData(fleet, request));
+  *apply(draft, request) {
+    yield* changeFleet(draft, fleet => moveWithoutData(fleet, request));
     return {};
   },
   text: ({ instance, to = '', by }) =>
