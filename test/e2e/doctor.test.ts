@@ -97,7 +97,11 @@ test('doctor and status pass on a healthy cluster', async t => {
   await cluster.kill('client');
   await expectFindings(t, byUrl(), ['gatewayFailed']);
   cluster.startGateway();
-  const { checks, servers } = await expectFindings(t, byUrl(), []);
+  // A cluster without findings may not have reported its quota yet.
+  const { checks, servers } = await until('the quota to be checked', async () => {
+    const report = await expectFindings(t, byUrl(), []);
+    return report.checks.some(({ check, status }) => check === 'quota' && status === 'ok') && report;
+  });
   t.deepEqual(
     checks.filter(({ status }) => status !== 'ok'),
     [{ check: 'certificates', status: 'skipped', summary: 'security is off' }],
