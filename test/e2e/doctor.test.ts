@@ -100,7 +100,9 @@ test('doctor and status pass on a healthy cluster', async t => {
   // A cluster without findings may not have reported its quota yet.
   const { checks, servers } = await until('the quota to be checked', async () => {
     const report = await expectFindings(t, byUrl(), []);
-    return report.checks.some(({ check, status }) => check === 'quota' && status === 'ok') && report;
+    return (
+      report.checks.some(({ check, status }) => check === 'quota' && status === 'ok') && report
+    );
   });
   t.deepEqual(
     checks.filter(({ status }) => status !== 'ok'),

@@ -71,7 +71,7 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   fleetMutant(
     'a service moved to another unit starts before its old instance stops',
-    inFile(fleet, 'instance.services.some(service => unit.services.includes(service))', 'false'),
+    inFile(fleet, 'services.some(service => unit.services.includes(service))', 'false'),
   ),
   serviceMutant(
     'rebalancing moves a service back without the extended cooldown',

@@ -156,6 +156,9 @@ export function* sortKeys(
 
 const compare = (a: string | number, b: string | number): number => (a === b ? 0 : a < b ? -1 : 1);
 
+const measureItem = (key: ByteString, { value }: KeyRecord, withValue: boolean): number =>
+  key.length + itemOverheadBytes + (withValue ? value.length : 0);
+
 function* buildPage(
   keys: Iterable<KeyEntry>,
   request: RevisionFilter & SortOrder & { readonly limit: number; readonly withValues: boolean },
@@ -176,7 +179,7 @@ function* buildPage(
     if (!isMatch) continue;
     const withValue = request.withValues;
     items.push(toItem(key, record, { withValue, ttlMs: getRemainingTtl(record, queryContext) }));
-    bytes += key.length + itemOverheadBytes + (withValue ? record.value.length : 0);
+    bytes += measureItem(key, record, withValue);
   }
   return { items, next: undefined, isMore: false };
 }

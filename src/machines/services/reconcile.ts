@@ -112,8 +112,8 @@ function* reconcileUnit(
     else if (reconcileReplica(fleet, replicaSpec, instance, rolloutBudget.isExhausted(instance)))
       rolloutBudget.used += 1;
   }
-  for (const surplusInstances of instancesByReplica.values())
-    for (const instance of surplusInstances) retireReplica(fleet, desiredUnit, instance);
+  for (const instance of [...instancesByReplica.values()].flat())
+    retireReplica(fleet, desiredUnit, instance);
 }
 
 /** Returns `desiredUnit`, or the old specification if a paused update has not reached the replica. */
