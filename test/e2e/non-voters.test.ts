@@ -94,6 +94,10 @@ test.serial('one edit of the file promotes a non-voter and demotes the leader', 
   cluster.nonVoters.add(leader);
   cluster.writeConfigFiles(...cluster.ids, 'client');
   t.not((await waitForNonVoters(leader)).leader, leader);
+  // Each server proposes the edit itself. A late proposal would cross the next test's changes.
+  await until('every server to finish its proposal', () =>
+    cluster.ids.every(id => cluster.output(id).includes('accepted a membership change')),
+  );
   await put('b', 'after the edit');
   await until(
     'the old leader to replicate',
