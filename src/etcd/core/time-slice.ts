@@ -10,6 +10,23 @@ const turns = pLimit(1);
 export const inTurn = <Result>(work: () => Result): Promise<Result> =>
   turns(() => yieldToEventLoop().then(work));
 
+let turnEndsAtMs: number | undefined;
+
+/**
+ * Call this before work on a client's input. All calls share one slice per event-loop iteration. It
+ * returns a promise to wait for if that slice is over.
+ */
+export function waitIfTurnIsOver(): Promise<void> | undefined {
+  const nowMs = performance.now();
+  if (turnEndsAtMs === undefined) {
+    turnEndsAtMs = nowMs + sliceMs;
+    setImmediate(() => {
+      turnEndsAtMs = undefined;
+    });
+  }
+  return nowMs > turnEndsAtMs ? inTurn(() => undefined) : undefined;
+}
+
 export class TimeSlice {
   #endsAtMs = performance.now() + sliceMs;
 

@@ -1,12 +1,11 @@
-import { describeCaller } from '../../host/core/describe-caller.ts';
 import { getKeysState } from '../../machines/etcd/state.ts';
 import { isWrite } from '../../machines/etcd/steps.ts';
 import { estimateStep, needsSteps, type TxnOutcome } from '../../machines/etcd/txn.ts';
 import { estimateRows } from '../../machines/kv/read-range.ts';
 import { type Call, writeMaxBytes } from '../core/call.ts';
 import { dataRule } from '../core/caller.ts';
-import { requestTimeoutMs } from '../core/leader-link.ts';
 import type { EtcdMember } from '../core/member.ts';
+import { waitForReadTurn } from '../core/read-turn.ts';
 import { encodeWithinBudget } from '../core/response-meter.ts';
 import { EtcdError, etcdError, toEtcdError } from '../wire/errors.ts';
 import { type Encoded, type Int64, type RequestOp, toNumber } from '../wire/messages.ts';
@@ -37,13 +36,8 @@ async function read(
   if (admission !== undefined) await admission;
   // A transaction of comparisons alone has no range that could ask for stale data.
   if (!isSerializable || rangeOptions.length === 0) await member.linearize();
-  const turn = member.context.queries.takeTurn(estimateRead(member, txn), () => ({
-    kind: 'an etcd read',
-    caller: describeCaller(member.context, caller.identify()),
-    waitMaxMs: requestTimeoutMs,
-  }));
-  if (turn !== undefined && !(await turn))
-    throw etcdError('tooManyRequests', 'too many expensive reads are waiting; read in pages');
+  const turn = waitForReadTurn(member, caller, estimateRead(member, txn));
+  if (turn !== undefined) await turn;
   // The entries that were applied during the wait may have revoked the caller's access.
   const denial = caller.check(rule);
   if (denial !== undefined) throw denial;

@@ -2,13 +2,14 @@ import { toBuffer } from '../../common/codec/byte-string.ts';
 import { needs } from '../../machines/contract/permission.ts';
 import { getLeasesState, resolveLease } from '../../machines/etcd/leases.ts';
 import { getKeysState } from '../../machines/etcd/state.ts';
-import { iterateLeaseKeys } from '../../machines/kv/lease-index.ts';
+import { countLeaseKeys, iterateLeaseKeys } from '../../machines/kv/lease-index.ts';
 import { isReservedKey } from '../../machines/kv/reserved.ts';
 import { getEtcdLeaseId } from '../../machines/leases/aliases.ts';
 import { parseLeaseKey, ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { type Call, type ResponseStream, reserve } from '../core/call.ts';
 import { dataRule, type EtcdCaller } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';
+import { waitForReadTurn } from '../core/read-turn.ts';
 import { TimeSlice } from '../core/time-slice.ts';
 import { etcdError } from '../wire/errors.ts';
 import { type Encoded, encode, type Int64, readId, toNumber, writeId } from '../wire/messages.ts';
@@ -90,6 +91,7 @@ export async function timeToLive(
   if (found === undefined) return [encode(timeToLiveResponse, { header, ID, TTL: -1 })];
   const { ttlMs, remainingMs = ttlMs } = found;
   const times = { TTL: Math.floor(remainingMs / 1000), grantedTTL: Math.ceil(ttlMs / 1000) };
+  if (withKeys) await waitForReadTurn(member, caller, countLeaseKeys(attached, lease));
   const keyChunks = await encodeList(
     withKeys ? iterateLeaseKeys(attached, lease) : [],
     call,
@@ -108,6 +110,7 @@ export async function listLeases(member: EtcdMember, _: object, call: Call): Pro
   if (denial !== undefined) throw denial;
   const header = member.header();
   const { granted, aliases } = getLeasesState(member.states);
+  await waitForReadTurn(member, call.caller, granted.size);
   const chunks = await encodeList(granted.entries(), call, entries => {
     const leases = entries
       .filter(([, { isPrivate }]) => !isPrivate)

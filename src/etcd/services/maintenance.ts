@@ -4,8 +4,10 @@ import { getEtcdState, getKeysState } from '../../machines/etcd/state.ts';
 import { rootBranch } from '../../machines/etcd/steps.ts';
 import { firstUserKey } from '../../machines/kv/reserved.ts';
 import { scanKeys } from '../../machines/kv/select.ts';
+import { type Call, throwIfEnded } from '../core/call.ts';
 import { requestTimeoutMs } from '../core/leader-link.ts';
 import type { EtcdMember } from '../core/member.ts';
+import { waitForReadTurn } from '../core/read-turn.ts';
 import { TimeSlice } from '../core/time-slice.ts';
 import { EtcdError, etcdError } from '../wire/errors.ts';
 import { type Int64, readId, toNumber } from '../wire/messages.ts';
@@ -68,8 +70,10 @@ export function alarm(member: EtcdMember, { action }: { readonly action: number 
 export async function hashKeys(
   member: EtcdMember,
   request: { readonly revision?: Int64 },
+  { caller, memory }: Call,
 ): Promise<object> {
   await member.linearize();
+  await waitForReadTurn(member, caller, getKeysState(member.states).keys.size);
   const revision = Math.max(0, request.revision === undefined ? 0 : toNumber(request.revision));
   const bounds = { start: firstUserKey, end: firstUserKey };
   // Throws if the revision is compacted or in the future.
@@ -88,7 +92,9 @@ export async function hashKeys(
     const sizes = `${key.length} ${value.length}`;
     hash.update(`${sizes} ${version} ${createRevision} ${modRevision} ${lease} ${key}`, 'latin1');
     hash.update(value, 'latin1');
-    if (slice.isOver) await slice.renew();
+    if (!slice.isOver) continue;
+    throwIfEnded(memory);
+    await slice.renew();
   }
   return { header, hash: hash.digest().readUInt32BE(), compact_revision: compacted };
 }
