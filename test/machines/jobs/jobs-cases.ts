@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { runToEnd } from '../../../src/common/steps.ts';
 import type { Draft } from '../../../src/machines/contract/draft.ts';
 import type { JobRecord } from '../../../src/machines/jobs/job.ts';
 import { jobs } from '../../../src/machines/jobs/machine.ts';
@@ -23,7 +24,9 @@ function createQueue(count: number, delayMs = 0) {
     },
     ...{ delayMs, startsAtMs: 0, ttlMs: undefined, rules: undefined, group: '', after: undefined },
   };
-  harness.do(draft => add.apply(draft, { jobs: Array.from({ length: count }, () => job) }));
+  harness.do(draft =>
+    runToEnd(add.apply(draft, { jobs: Array.from({ length: count }, () => job) })),
+  );
   return {
     stage: harness,
     table: (harness.states['jobs'] as JobsState).table,
