@@ -41,7 +41,14 @@ test('the SQLite copy of the state (raft.db) is readable during writes, eventual
   })();
   const jobCounts: number[] = [];
   const countJobsSql = 'SELECT count(*) FROM jobs';
-  await until('the first jobs', () => Number(query(cluster, 'n0', countJobsSql)) > 0);
+  await until('the first jobs', () => {
+    try {
+      return Number(query(cluster, 'n0', countJobsSql)) > 0;
+    } catch {
+      // The server may not have created the tables yet.
+      return false;
+    }
+  });
   for (let read = 0; read < 200; read += 1) {
     const [[jobs, applied]] = query(
       cluster,
