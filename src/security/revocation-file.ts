@@ -44,14 +44,19 @@ export function readRevocations(directory: string): Revocation[] {
     });
 }
 
-/** Adds the revocations that the file lacks. */
-export function addRevocations(directory: string, revocations: readonly Revocation[]): void {
-  const listed = readRevocations(directory);
+/** Adds the revocations that the file lacks. `listed` is its content. Returns the new content. */
+export function addRevocations(
+  directory: string,
+  revocations: readonly Revocation[],
+  listed: readonly Revocation[] = readRevocations(directory),
+): readonly Revocation[] {
   const serials = new Set(listed.map(({ serial }) => serial));
   const added = revocations.filter(({ serial }) => !serials.has(serial));
-  if (added.length === 0) return;
-  const lines = [...listed, ...added].map(
+  if (added.length === 0) return listed;
+  const all = [...listed, ...added];
+  const lines = all.map(
     ({ serial, name, expiresAtMs }) => `${JSON.stringify({ serial, name, expiresAtMs })}\n`,
   );
   writeFiles([{ path: revocationFile(directory), content: lines.join('') }]);
+  return all;
 }

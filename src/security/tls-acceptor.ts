@@ -2,6 +2,7 @@ import { constants, type X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import { handshakeRecordType } from '../common/network.ts';
+import { processSlices } from '../common/platform/slice-queue.ts';
 import {
   type CertificateInfo,
   describeCertificate,
@@ -96,7 +97,12 @@ export class TlsAcceptor {
       if (bytes === null) return;
       socket.off('readable', detectProtocol).off('end', destroy).unshift(bytes);
       // The stream leaves paused mode one tick after its last `readable` listener is removed.
-      process.nextTick(() => this.#routeByProtocol(socket, bytes[0] === handshakeRecordType));
+      process.nextTick(async () => {
+        const isTls = bytes[0] === handshakeRecordType;
+        // A handshake takes milliseconds. Each port has a line, so that clients cannot delay peers.
+        if (isTls) await processSlices.waitForTurn(`TLS on port ${socket.localPort}`);
+        this.#routeByProtocol(socket, isTls);
+      });
     };
     socket.on('readable', detectProtocol).on('end', destroy);
   }

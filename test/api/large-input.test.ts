@@ -2,9 +2,12 @@ import test from 'ava';
 import fc from 'fast-check';
 import { parseJsonBody, parseJsonBodyInSteps } from '../../src/api/core/parse-json.ts';
 import { validateInput } from '../../src/api/core/validate.ts';
+import { parseNewJobs } from '../../src/api/jobs/new-jobs.ts';
 import { parseTransaction } from '../../src/api/txn/parse.ts';
 import { transactionSchema, validateTransactionBody } from '../../src/api/txn/schema.ts';
-import { jsonStepBytes, parseJsonInSteps } from '../../src/common/codec/parse-json-steps.ts';
+import { splitJsonMember } from '../../src/common/codec/json-member.ts';
+import { parseJsonInSteps } from '../../src/common/codec/parse-json-steps.ts';
+import { jsonStepBytes } from '../../src/common/codec/split-json-array.ts';
 import { runToEnd, type Steps } from '../../src/common/steps.ts';
 import { attributeCommand } from '../../src/machines/runtime/attribution.ts';
 import {
@@ -129,6 +132,34 @@ test('stepwise validation names an invalid operation as the schema does', t => {
       expected,
     );
   }
+});
+
+test('one long list of jobs takes a step per 100 jobs, and an error names the right job', t => {
+  const jobs = Array.from({ length: 1000 }, (_, payload) => ({ payload }));
+  const parse = (values: readonly unknown[]) =>
+    parseNewJobs(values, () => () => undefined, { isSingle: false });
+  t.true(countSteps(parse(jobs)).stepCount >= 20);
+  const invalid = jobs.with(734, { payload: 1, priority: 'high' } as never);
+  t.throws(() => runToEnd(parse(invalid)), { message: /^"priority" of .*734/ });
+  const tooMany = new Array(10_001).fill({ payload: 1 });
+  t.throws(() => runToEnd(parse(tooMany)), { message: /^the body .* at most 10000 jobs/ });
+  for (const list of [invalid, tooMany]) {
+    const body = { else: [{ op: 'add_jobs', jobs: list }] };
+    t.deepEqual(
+      attempt(() => runToEnd(validateTransactionBody(body))),
+      attempt(() => validateInput(transactionSchema, body)),
+    );
+  }
+});
+
+test('no step scans much more than its size, even within one large member', t => {
+  const bytes = Buffer.from(`{"a":[${'{},'.repeat(jsonStepBytes * 3)}{}]}`);
+  const stepsPerPass = Math.floor(bytes.length / jsonStepBytes);
+  // The passes are the structure, the member's end, and its elements.
+  t.true(countSteps(parseJsonBodyInSteps(bytes)).stepCount >= 3 * stepsPerPass);
+  const split = countSteps(splitJsonMember(bytes, 'a'));
+  t.is(split.result.length, jsonStepBytes * 3 + 1);
+  t.true(split.stepCount >= 2 * stepsPerPass);
 });
 
 test('stepwise decoding gives the command or the error of decodeCommand, also for damaged bytes', t => {

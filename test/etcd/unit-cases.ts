@@ -67,8 +67,9 @@ export const unitCases: readonly Case[] = [
       const blocker = test.send('blocker', 16 * mebibyte);
       const memory = test.open('client');
       const passes: boolean[] = [];
-      const response = encodeWithinBudget(memory, async meter => {
+      const response = encodeWithinBudget(memory, mebibyte, function* (meter) {
         for (let chunk = 0; chunk < 32; chunk += 1) meter.add(65_536);
+        yield;
         return [Uint8Array.of(passes.push(meter.isMeasuring))];
       });
       await settle();

@@ -19,7 +19,11 @@ export const hashMutants: readonly Mutant[] = [
   ),
   mutant(
     'state hash: the contents of journal entries are left out',
-    inFile('machines/journal/machine.ts', 'extendChecksum(state.checksum, data)', 'state.checksum'),
+    inFile(
+      'machines/journal/machine.ts',
+      'extendChecksum(checksum, data, start, start + checksumStepBytes)',
+      'state.checksum',
+    ),
   ),
   mutant(
     'state hash: the encoding of a job depends on object identity',

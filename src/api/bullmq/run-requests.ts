@@ -3,11 +3,11 @@ import { fieldSchemas } from '../../client/arguments/codec-schema.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { FieldCodecs } from '../../common/codec/codec.ts';
 import { fields } from '../../common/codec/codecs.ts';
-import { mapInSteps, type Steps } from '../../common/steps.ts';
+import { runToEnd, type Steps } from '../../common/steps.ts';
 import { bullmq } from '../../machines/bullmq/machine.ts';
 import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
-import { validateInput } from '../core/validate.ts';
+import { validateWithJobs } from '../core/validate.ts';
 import { boundedNameSchema } from '../jobs/job-fields.ts';
 import { type BullOperation, type BullQuery, pollMaxMs } from './requests.ts';
 
@@ -28,7 +28,7 @@ const describePath = (path: string): string =>
   fieldDescriptions.get(path.slice(path.lastIndexOf('.') + 1)) ?? `the BullMQ call's "${path}"`;
 
 /** Returns a function that validates a call of one of the rules. Its schema is built on first use. */
-function createParser<Call>(tag: 'op' | 'query', rules: Rules): (call: unknown) => Call {
+function createParser<Call>(tag: 'op' | 'query', rules: Rules): (call: unknown) => Steps<Call> {
   let schema: z.ZodType | undefined;
   const build = (): z.ZodType => {
     const [first, ...rest] = Object.entries(rules).map(([name, { input }]) =>
@@ -38,12 +38,12 @@ function createParser<Call>(tag: 'op' | 'query', rules: Rules): (call: unknown) 
   };
   return call => {
     schema ??= build();
-    return validateInput(schema, call, {
+    return validateWithJobs(schema, call, {
       code: 'wrongShape',
       describePath,
       noun: 'field',
       hint: 'See the limits in docs/reference/bullmq.md.',
-    }) as Call;
+    }) as Steps<Call>;
   };
 }
 
@@ -51,7 +51,12 @@ const parseOperation = createParser<BullOperation>('op', bullmq.operations);
 const parseQuery = createParser<BullQuery>('query', bullmq.queries);
 
 export function* parseOperations(operations: readonly unknown[]): Steps<Transaction> {
-  return { compare: [], success: yield* mapInSteps(operations, parseOperation), failure: [] };
+  const success: BullOperation[] = [];
+  for (const operation of operations) {
+    yield;
+    success.push(yield* parseOperation(operation));
+  }
+  return { compare: [], success, failure: [] };
 }
 
 export const runQueries = (
@@ -60,10 +65,12 @@ export const runQueries = (
   timeoutMs: number,
 ): Promise<readonly object[]> =>
   Promise.all(
-    queries.map(parseQuery).map(async ({ query, ...input }) => {
-      const { answer } = await client.query(query, input, { consistency: 'lease' }, timeoutMs);
-      return answer;
-    }),
+    queries
+      .map(call => runToEnd(parseQuery(call)))
+      .map(async ({ query, ...input }) => {
+        const { answer } = await client.query(query, input, { consistency: 'lease' }, timeoutMs);
+        return answer;
+      }),
   );
 
 export const eventPollSchema = z.strictObject({

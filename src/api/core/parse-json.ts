@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
-import { jsonStepBytes, parseJsonInSteps } from '../../common/codec/parse-json-steps.ts';
-import { endOfString, isSpace } from '../../common/codec/split-json-array.ts';
+import { parseJsonInSteps } from '../../common/codec/parse-json-steps.ts';
+import { endOfString, isSpace, jsonStepBytes } from '../../common/codec/split-json-array.ts';
 import type { Steps } from '../../common/steps.ts';
 import { jsonDepthMax } from '../../machines/runtime/input-rules.ts';
 import { RequestProblem } from './problem.ts';
@@ -23,14 +23,19 @@ export type ParsedBody = {
 
 /** Parses a JSON body. Valid JSON keeps its exact bytes; trailing commas are removed. */
 export function parseJsonBody(body: Uint8Array): ParsedBody {
-  const { isTooDeep, trailingCommas } = scanStructure(body);
+  const structure = startScan();
+  while (!scanStructure(body, structure));
+  return parseWhole(body, structure);
+}
+
+function parseWhole(body: Uint8Array, { depth, trailingCommas }: Structure): ParsedBody {
   const wasRepaired = trailingCommas.length > 0;
   // Spaces in place of the commas keep the position in a syntax error true to the client's text.
   const text = decode(wasRepaired ? blankBytes(body, trailingCommas) : body);
   if (text.trim() === '') {
     throw new RequestProblem('badJson', 'the body is empty', 'Send a JSON body.');
   }
-  if (isTooDeep) {
+  if (depth > jsonDepthMax) {
     const detail = `the body is nested deeper than ${jsonDepthMax} levels`;
     throw new RequestProblem('wrongShape', detail, 'Flatten the objects.');
   }
@@ -41,19 +46,21 @@ export function parseJsonBody(body: Uint8Array): ParsedBody {
 /** Like `parseJsonBody`, for a body that can be large. */
 export function* parseJsonBodyInSteps(body: Uint8Array): Steps<ParsedBody> {
   if (body.length <= jsonStepBytes) return parseJsonBody(body);
-  const { isTooDeep, trailingCommas } = scanStructure(body);
+  const structure = startScan();
+  while (!scanStructure(body, structure)) yield;
+  const { depth, trailingCommas } = structure;
   const wasRepaired = trailingCommas.length > 0;
   const bytes = wasRepaired ? removeBytes(body, trailingCommas) : body;
   yield;
   try {
-    if (!isTooDeep && isUtf8(bytes))
+    if (depth <= jsonDepthMax && isUtf8(bytes))
       return { bytes, value: yield* parseJsonInSteps(bytes), wasRepaired };
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error;
   }
   yield;
   // This throws the error with its position.
-  return parseJsonBody(body);
+  return parseWhole(body, structure);
 }
 
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -78,14 +85,19 @@ function parse(text: string): unknown {
   }
 }
 
+type Structure = { offset: number; depth: number; readonly trailingCommas: number[] };
+
+const startScan = (): Structure => ({ offset: 0, depth: 0, trailingCommas: [] });
+
 /**
  * Finds the offsets of commas before closing brackets, so that any body is parsed only once. It
- * also detects deep nesting, which would burden every future reader of the entry.
+ * stops at deep nesting, which would burden every future reader of the entry. Each call does one
+ * step, and the last returns true.
  */
-function scanStructure(body: Uint8Array): { isTooDeep: boolean; trailingCommas: number[] } {
-  const trailingCommas: number[] = [];
-  let depth = 0;
-  for (let index = 0; index < body.length && depth <= jsonDepthMax; index += 1) {
+function scanStructure(body: Uint8Array, structure: Structure): boolean {
+  let { offset: index, depth, trailingCommas } = structure;
+  const stepEnd = Math.min(body.length, index + jsonStepBytes);
+  for (; index < stepEnd && depth <= jsonDepthMax; index += 1) {
     const byte = body[index];
     if (byte === quote) index = endOfString(body, index);
     else if (byte === openBrace || byte === openBracket) depth += 1;
@@ -95,7 +107,9 @@ function scanStructure(body: Uint8Array): { isTooDeep: boolean; trailingCommas: 
       if (body[previous] === comma) trailingCommas.push(previous);
     }
   }
-  return { isTooDeep: depth > jsonDepthMax, trailingCommas };
+  structure.offset = index;
+  structure.depth = depth;
+  return index >= body.length || depth > jsonDepthMax;
 }
 
 function skipSpaceBackwards(body: Uint8Array, start: number): number {

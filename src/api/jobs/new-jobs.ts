@@ -1,12 +1,13 @@
 import { z } from 'zod';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
+import { mapRows, type Steps } from '../../common/steps.ts';
 import { jobsPerAddMax } from '../../machines/jobs/add.ts';
 import { customIdMaxBytes, parentsMax, payloadMaxBytes } from '../../machines/jobs/job.ts';
 import { isReservedId } from '../../machines/runtime/input-rules.ts';
 import { formatJobIndex } from '../abort-problem.ts';
 import { RequestProblem } from '../core/problem.ts';
 import type { JsonSizeLimit } from '../core/raw-json.ts';
-import { validateInput } from '../core/validate.ts';
+import { tooManyJobs, validateWithJobs } from '../core/validate.ts';
 import type { JobToAdd } from './add-operation.ts';
 import { deduplicationSchema, toDeduplication } from './deduplication.ts';
 import {
@@ -80,9 +81,7 @@ export type JobInput = z.input<typeof newJobSchema>;
 export const newJobsSchema = z
   .array(newJobSchema)
   .min(1, { error: 'which is empty: send at least one job' })
-  .max(jobsPerAddMax, {
-    error: `expected at most ${jobsPerAddMax} jobs: split them across several requests`,
-  });
+  .max(jobsPerAddMax, { error: tooManyJobs });
 
 /** Returns the raw bytes of a payload. Throws if they exceed the limit. */
 export type PayloadReader = (limit: JsonSizeLimit) => ByteString | undefined;
@@ -91,18 +90,18 @@ export type PayloadReader = (limit: JsonSizeLimit) => ByteString | undefined;
  * Validates jobs and converts them to the input of `jobs.add`. If there are several jobs, an error
  * message includes the index of the invalid one.
  */
-export function parseNewJobs(
+export function* parseNewJobs(
   values: readonly unknown[],
   getPayloadReader: (index: number) => PayloadReader,
   { isSingle: isSingleJob }: { readonly isSingle: boolean },
-): readonly JobToAdd[] {
-  const jobBodies = validateInput(newJobsSchema, values, {
+): Steps<readonly JobToAdd[]> {
+  const jobBodies = yield* validateWithJobs(newJobsSchema, values, {
     code: 'wrongShape',
     describePath: path => describePath(path, isSingleJob),
     noun: 'field',
     hint: 'No jobs were added. Correct the request; see docs/reference/http-api.md.',
   });
-  return jobBodies.map((body, index) =>
+  return yield* mapRows(jobBodies, (body, index) =>
     toNewJob(
       body,
       getPayloadReader(index),

@@ -1,8 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { type ByteString, encodeUtf8, toByteString } from '../../common/codec/byte-string.ts';
-import { findJsonMember } from '../../common/codec/json-member.ts';
-import { splitJsonArray } from '../../common/codec/split-json-array.ts';
-import { mapInSteps, type Steps } from '../../common/steps.ts';
+import {
+  findJsonMember,
+  findJsonMemberInSteps,
+  splitJsonMember,
+} from '../../common/codec/json-member.ts';
+import { mapRows, type Steps } from '../../common/steps.ts';
 import { resultMaxBytes } from '../../machines/jobs/job.ts';
 import type { KeyBounds } from '../../machines/kv/reserved.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
@@ -48,23 +51,33 @@ function* parseBranch(
   branch: BranchName,
   bytes: Uint8Array,
 ): Steps<Operation[]> {
-  const rawBranch = body[branch].some(hasRawJson) ? getRawMember(bytes, branch) : undefined;
-  if (rawBranch !== undefined) yield;
-  const rawOperations = rawBranch === undefined ? [] : splitJsonArray(rawBranch);
-  return yield* mapInSteps(body[branch], (operation, index) =>
-    hasRawJson(operation)
-      ? parseRawOperation(operation, rawOperations[index] ?? bytes, `${branch}.${index}`)
-      : parseOperation(operation),
-  );
+  const texts = body[branch].some(hasRawJson) ? yield* splitJsonMember(bytes, branch) : [];
+  const operations: Operation[] = [];
+  for (const [index, operation] of body[branch].entries()) {
+    yield;
+    operations.push(
+      hasRawJson(operation)
+        ? yield* parseRawOperation(operation, texts[index] ?? bytes, `${branch}.${index}`)
+        : parseOperation(operation),
+    );
+  }
+  return operations;
 }
 
-function parseRawOperation(body: RawJsonOperation, text: Uint8Array, path: string): Operation {
+function* parseRawOperation(
+  body: RawJsonOperation,
+  text: Uint8Array,
+  path: string,
+): Steps<Operation> {
   switch (body.op) {
     case 'put_all':
-      return toAppendOperation(body.entries, getRawMember(text, 'entries'));
+      return toAppendOperation(
+        body.entries,
+        (yield* findJsonMemberInSteps(text, 'entries')) ?? text,
+      );
     case 'add_jobs': {
-      const texts = splitJsonArray(getRawMember(text, 'jobs'));
-      const jobs = body.jobs.map((job, index) =>
+      const texts = yield* splitJsonMember(text, 'jobs');
+      const jobs = yield* mapRows(body.jobs, (job, index) =>
         toNewJob(
           job,
           limit => extractRawMember(texts[index] ?? text, 'payload', limit),
@@ -85,10 +98,6 @@ function parseRawOperation(body: RawJsonOperation, text: Uint8Array, path: strin
     }
   }
 }
-
-/** Returns the raw JSON bytes of one field of the validated request body. */
-const getRawMember = (bytes: Uint8Array, name: string): Uint8Array =>
-  findJsonMember(bytes, name) ?? Buffer.from('[]');
 
 const toAppendOperation = (entries: readonly unknown[], data: Uint8Array): Operation => ({
   op: 'journal.append',

@@ -1,5 +1,5 @@
+import type { JobToAdd } from '../../api/jobs/add-operation.ts';
 import type { toAddedJobs, toJobSummary } from '../../api/jobs/job-body.ts';
-import type { parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import type { toPutSchedule } from '../../api/jobs/schedule-fields.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
 import type { Cluster } from '../../sdk/jobs/backend/create-backend.ts';
@@ -26,7 +26,7 @@ export type JobBackend = {
   /** The connection for the SDK's `Queue`. */
   readonly cluster: Cluster;
   /** `json` is the job that `jobs` was parsed from. */
-  add(jobs: ReturnType<typeof parseNewJobs>, json: string): Promise<AddedJob | undefined>;
+  add(jobs: readonly JobToAdd[], json: string): Promise<AddedJob | undefined>;
   /** Throws `jobNotFound` if there is no such job. */
   get(id: string): Promise<string>;
   /** Like `get`, once the job has finished. */

@@ -2,6 +2,7 @@ import { buffer } from 'node:stream/consumers';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
 import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import { assertJobId } from '../../sdk/jobs/argument-schemas.ts';
@@ -42,7 +43,9 @@ export const addJob = (
     const json = `${JSON.stringify(fields).slice(0, -1)},"payload":${payloadText}}`;
     const readRawPayload = (limit: JsonSizeLimit) =>
       extractRawMember(Buffer.from(json), 'payload', limit);
-    const jobs = parseNewJobs([{ ...fields, payload }], () => readRawPayload, { isSingle: true });
+    const jobs = runToEnd(
+      parseNewJobs([{ ...fields, payload }], () => readRawPayload, { isSingle: true }),
+    );
     const addedJob = await backend.add(jobs, json);
     const { id = '' } = addedJob ?? {};
     if (wait) printJob(await backend.getFinished(id), options);

@@ -1,5 +1,6 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
 import { copyMap } from '../../common/collections/copy-map.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
 import type { NumberedQuery } from '../../transport/generated/gossipraft/NumberedQuery.ts';
 import type { NumberedReply__Output as NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
 import type { QueriesReply__Output as QueriesReply } from '../../transport/generated/gossipraft/QueriesReply.ts';
@@ -18,6 +19,10 @@ type PendingQuery = {
   resolve(reply: QueryReply): void;
   reject(error: Error): void;
 };
+
+const inlineResultMaxBytes = 4096;
+
+const getResultBytes = ({ reply }: NumberedReply): number => reply?.answer?.fields.length ?? 0;
 
 /**
  * Sends queries to one server, batching those of one event-loop iteration into one message. The
@@ -75,11 +80,26 @@ export class QueryStream {
   #connect(): Call {
     const call = this.#openCall();
     call.on('data', ({ replies }: QueriesReply) => {
-      for (const reply of replies) this.#resolveQuery(reply);
+      const large: NumberedReply[] = [];
+      for (const reply of replies) {
+        if (getResultBytes(reply) > inlineResultMaxBytes) large.push(reply);
+        else this.#resolveQuery(reply);
+      }
+      if (large.length > 0) void this.#resolveInTurns(call, large);
     });
     call.on('error', error => this.#onStreamFailure(call, error));
     call.on('end', () => this.#onStreamFailure(call, new Error('the server has ended the stream')));
     return call;
+  }
+
+  /** The callers decode their results and build responses. The pause bounds the waiting replies. */
+  async #resolveInTurns(call: Call, replies: readonly NumberedReply[]): Promise<void> {
+    call.pause();
+    for (const reply of replies) {
+      await processSlices.waitForTurn('query results');
+      this.#resolveQuery(reply);
+    }
+    call.resume();
   }
 
   #resolveQuery({ id, reply, failure }: NumberedReply): void {

@@ -1,9 +1,13 @@
 import type { Steps } from '../steps.ts';
 import { asBuffer } from './byte-string.ts';
-import { endOfString, findChunkEnd, trimJson } from './split-json-array.ts';
+import {
+  endOfString,
+  findChunkEnd,
+  jsonStepBytes,
+  startChunk,
+  trimJson,
+} from './split-json-array.ts';
 
-/** `JSON.parse` takes a few milliseconds for this much of the densest text. */
-export const jsonStepBytes = 64 * 1024;
 /** Each level scans the text again, so deeper values are parsed whole. */
 const splitDepthMax = 4;
 const [comma, colon] = [0x2c, 0x3a];
@@ -39,13 +43,14 @@ export function* parseJsonInSteps(text: Uint8Array, depth = 0): Steps<unknown> {
 }
 
 function* parseMembers<Member>(
-  parts: Iterable<Uint8Array>,
+  parts: Iterable<Uint8Array | undefined>,
   parseRun: (text: string) => readonly Member[],
   parseLarge: (part: Uint8Array) => Steps<Member>,
 ): Steps<Member[]> {
   const members: Member[] = [];
   for (const part of parts) {
     yield;
+    if (part === undefined) continue;
     if (part.length > jsonStepBytes) members.push(yield* parseLarge(part));
     else for (const member of parseRun(asBuffer(part).toString())) members.push(member);
   }
@@ -60,8 +65,11 @@ function* parseField(field: Uint8Array, depth: number): Steps<[string, unknown]>
   return [name, yield* parseJsonInSteps(rest.subarray(1), depth + 1)];
 }
 
-/** Yields runs of members of at most `jsonStepBytes`, and each larger member alone. */
-function* splitMembers(container: Buffer, closing: string): Generator<Uint8Array> {
+/**
+ * Yields runs of members of at most `jsonStepBytes`, and each larger member alone. While it
+ * searches for the end of a large one, it yields undefined.
+ */
+function* splitMembers(container: Buffer, closing: string): Generator<Uint8Array | undefined> {
   const lastOffset = container.length - 1;
   const cut = (start: number, end: number): Uint8Array => {
     const part = trimJson(container.subarray(start, end));
@@ -70,7 +78,9 @@ function* splitMembers(container: Buffer, closing: string): Generator<Uint8Array
   };
   let runStart = 1;
   for (let start = 1; ; ) {
-    const { end } = findChunkEnd(container, start, start);
+    const scan = startChunk(start);
+    while (!findChunkEnd(container, scan, start)) yield;
+    const { end } = scan;
     if (end - runStart > jsonStepBytes && start > runStart) {
       yield cut(runStart, start - 1);
       runStart = start;

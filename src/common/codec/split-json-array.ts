@@ -1,5 +1,8 @@
-import type { Steps } from '../steps.ts';
+import { runToEnd, type Steps } from '../steps.ts';
 import { asBuffer } from './byte-string.ts';
+
+/** Scanning or parsing takes a few milliseconds for this much of the densest text. */
+export const jsonStepBytes = 64 * 1024;
 
 const quote = 0x22;
 const backslash = 0x5c;
@@ -13,30 +16,48 @@ export const isSpace = (byte: number | undefined): boolean =>
  * Splits a valid JSON array into the original bytes of its elements, which preserves large numbers,
  * duplicate keys and inner whitespace.
  */
-export function splitJsonArray(bytes: Uint8Array): Uint8Array[] {
-  const separatorOffsets = findSeparators(bytes);
-  return separatorOffsets.slice(1).flatMap((end, index) => {
-    const element = trimJson(bytes.subarray((separatorOffsets[index] ?? 0) + 1, end));
-    return element.length > 0 ? [element] : [];
-  });
+export const splitJsonArray = (bytes: Uint8Array): Uint8Array[] =>
+  runToEnd(splitJsonArrayInSteps(bytes));
+
+export function* splitJsonArrayInSteps(text: Uint8Array): Steps<Uint8Array[]> {
+  const split: Split = { offset: 0, depth: 0, lastSeparator: -1, elements: [] };
+  for (;;) {
+    continueSplit(text, split);
+    if (split.offset >= text.length) return split.elements;
+    yield;
+  }
 }
 
-/** Returns the offsets of the outermost array's brackets and commas. */
-function findSeparators(text: Uint8Array): number[] {
+type Split = {
+  offset: number;
+  depth: number;
+  /** The offset of the outermost array's latest bracket or comma, or -1. */
+  lastSeparator: number;
+  readonly elements: Uint8Array[];
+};
+
+function continueSplit(text: Uint8Array, split: Split): void {
   // `Buffer.indexOf` uses memchr and is faster than `Uint8Array.indexOf`.
   const bytes = asBuffer(text);
-  const offsets: number[] = [];
-  let depth = 0;
-  for (let offset = 0; offset < bytes.length; offset += 1) {
+  let { offset, depth } = split;
+  for (const end = Math.min(bytes.length, offset + jsonStepBytes); offset < end; offset += 1) {
     const byte = bytes[offset] ?? 0;
     if (byte === quote) offset = endOfString(bytes, offset);
     else if (isOpeningBracket(byte)) depth += 1;
-    const isSeparator =
-      depth === 1 && (byte === comma || offsets.length === 0 || isClosingBracket(byte));
-    if (isSeparator) offsets.push(offset);
+    if (depth === 1 && (byte === comma || split.lastSeparator < 0 || isClosingBracket(byte)))
+      addSeparator(text, split, offset);
     if (isClosingBracket(byte)) depth -= 1;
   }
-  return offsets;
+  split.offset = offset;
+  split.depth = depth;
+}
+
+function addSeparator(text: Uint8Array, split: Split, offset: number): void {
+  const { lastSeparator } = split;
+  split.lastSeparator = offset;
+  if (lastSeparator < 0) return;
+  const element = trimJson(text.subarray(lastSeparator + 1, offset));
+  if (element.length > 0) split.elements.push(element);
 }
 
 /** The bytes of consecutive elements of an array, with the commas between them. */
@@ -61,7 +82,9 @@ export function* findArrayChunks(
   let start = array.byteOffset - text.byteOffset + 1;
   const arrayEnd = start + array.length - 2;
   for (let firstElement = 0; ; ) {
-    const { end, elementCount } = findChunkEnd(bytes, start, start + chunkBytes);
+    const scan = startChunk(start);
+    while (!findChunkEnd(bytes, scan, start + chunkBytes)) yield;
+    const { end, elementCount } = scan;
     chunks.push({ start, end, firstElement });
     firstElement += elementCount;
     if (end === arrayEnd) return { chunks, elementCount: firstElement };
@@ -71,10 +94,19 @@ export function* findArrayChunks(
   }
 }
 
-/** Finds the array's first comma from `minEnd` on, or its closing bracket. `start` begins an element. */
-export function findChunkEnd(bytes: Buffer, start: number, minEnd: number) {
-  let [end, depth, elementCount] = [start, 0, 1];
-  for (; end < bytes.length; end += 1) {
+type ChunkScan = { end: number; depth: number; elementCount: number };
+
+/** `start` must begin an element. */
+export const startChunk = (start: number): ChunkScan => ({ end: start, depth: 0, elementCount: 1 });
+
+/**
+ * Moves `scan.end` to the array's first comma from `minEnd` on, or to its closing bracket. Returns
+ * false if it has stopped after one step, and must be called again.
+ */
+export function findChunkEnd(bytes: Buffer, scan: ChunkScan, minEnd: number): boolean {
+  let { end, depth, elementCount } = scan;
+  const stepEnd = Math.min(bytes.length, end + jsonStepBytes);
+  for (; end < stepEnd; end += 1) {
     const byte = bytes[end] ?? 0;
     if (byte === quote) end = endOfString(bytes, end);
     else if (isOpeningBracket(byte)) depth += 1;
@@ -83,7 +115,10 @@ export function findChunkEnd(bytes: Buffer, start: number, minEnd: number) {
     if (depth < 0 || (isSeparator && end >= minEnd)) break;
     if (isSeparator) elementCount += 1;
   }
-  return { end, elementCount };
+  scan.end = end;
+  scan.depth = depth;
+  scan.elementCount = elementCount;
+  return end < stepEnd || end >= bytes.length;
 }
 
 /** Beyond this many bytes, `indexOf` finds a quote faster than a loop does. */

@@ -1,4 +1,6 @@
 import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
+import type { Steps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
 import { etcdError } from '../wire/errors.ts';
 import type { Encoded } from '../wire/messages.ts';
@@ -41,17 +43,21 @@ export class ResponseMeter {
  */
 export async function encodeWithinBudget(
   memory: BufferHolder,
-  encode: (meter: ResponseMeter) => Promise<Encoded>,
+  expectedBytes: number,
+  encode: (meter: ResponseMeter) => Steps<Encoded>,
 ): Promise<Encoded> {
   const requestBytes = memory.bytes;
   memory.setStage('response');
   const meter = new ResponseMeter(memory);
-  const response = await encode(meter);
+  const steps = encode(meter);
+  // Most responses take one step, and must not wait for long ones.
+  const first = steps.next();
+  const response = first.done ? first.value : await processSlices.run(expectedBytes, steps);
   if (!meter.isMeasuring) return response;
   memory.resize(requestBytes);
   // Awaiting here would keep the partial response in memory.
   return memory.waitFor(meter.bytes, requestTimeoutMs).then(hasRoom => {
     if (!hasRoom) throw buffersFullError();
-    return encode(new ResponseMeter(memory, meter.bytes));
+    return processSlices.run(meter.bytes, encode(new ResponseMeter(memory, meter.bytes)));
   });
 }

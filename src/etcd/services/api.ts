@@ -1,14 +1,14 @@
 import type { Type } from 'protobufjs';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
 import { reportUsage, type Usage } from '../../common/resource-usage.ts';
 import { rejectIfDiverged } from '../../host/core/rejection.ts';
 import { cheapWriteMaxBytes } from '../../machines/runtime/write-cost.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
-import type { Call, ResponseStream } from '../core/call.ts';
+import { type Call, type ResponseStream, throwIfEnded } from '../core/call.ts';
 import { EtcdCaller } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';
-import { waitIfTurnIsOver } from '../core/time-slice.ts';
 import { EtcdError, etcdError, internalError, toEtcdError } from '../wire/errors.ts';
 import { type Encoded, encode } from '../wire/messages.ts';
 import { WaitQueues } from './concurrency/wait-queues.ts';
@@ -105,7 +105,7 @@ export class EtcdApi {
     try {
       const admission = this.#admit(method, call);
       if (admission !== undefined) await admission;
-      if (bytes.length > cheapWriteMaxBytes) await waitIfTurnIsOver();
+      if (bytes.length > cheapWriteMaxBytes) await waitForDecodeTurn(call, bytes.length);
       const request = decode(method.requestType, bytes);
       const response = await method.unary(this.member, request, call, bytes.length);
       // A write may have been committed, so its outcome is unknown.
@@ -130,7 +130,7 @@ export class EtcdApi {
       let isFirst = true;
       for await (const bytes of messages) {
         // A stream can carry thousands of requests at once.
-        if (!isFirst && !method.isRemedy) await waitIfTurnIsOver();
+        if (!isFirst && !method.isRemedy) await waitForDecodeTurn(call, bytes.length);
         isFirst = false;
         // Most requests have a response, so read no more from a client that does not read those.
         await responses.drained();
@@ -200,6 +200,11 @@ export class EtcdApi {
       if (requiresLeader) responses.end(etcdError('noLeader'));
     }
   }
+}
+
+async function waitForDecodeTurn({ memory }: Call, sizeBytes: number): Promise<void> {
+  await processSlices.waitForTurn(sizeBytes);
+  throwIfEnded(memory);
 }
 
 function decode(type: Type, bytes: Uint8Array): never {

@@ -2,6 +2,7 @@ import { getKeysState } from '../../machines/etcd/state.ts';
 import { isWrite } from '../../machines/etcd/steps.ts';
 import { estimateStep, needsSteps, type TxnOutcome } from '../../machines/etcd/txn.ts';
 import { estimateRows } from '../../machines/kv/read-range.ts';
+import { bytesPerRow } from '../../machines/runtime/write-cost.ts';
 import { type Call, writeMaxBytes } from '../core/call.ts';
 import { dataRule } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';
@@ -36,13 +37,14 @@ async function read(
   if (admission !== undefined) await admission;
   // A transaction of comparisons alone has no range that could ask for stale data.
   if (!isSerializable || rangeOptions.length === 0) await member.linearize();
-  const turn = waitForReadTurn(member, caller, estimateRead(member, txn));
+  const rows = estimateRead(member, txn);
+  const turn = waitForReadTurn(member, caller, rows);
   if (turn !== undefined) await turn;
   // The entries that were applied during the wait may have revoked the caller's access.
   const denial = caller.check(rule);
   if (denial !== undefined) throw denial;
   const outcome = member.read(steps);
-  return await encodeResponse(member, txn, outcome, memory);
+  return await encodeResponse(member, txn, outcome, memory, rows);
 }
 
 function estimateRead({ context }: EtcdMember, { steps, rangeOptions }: ParsedTxn): number {
@@ -65,7 +67,8 @@ async function write(
   const outcome = await member.transact(caller, txn.steps);
   const { revision } = outcome;
   try {
-    return await encodeResponse(member, txn, outcome, memory);
+    const rows = outcome.steps.reduce((sum, step) => sum + 1 + (step?.previous.length ?? 0), 0);
+    return await encodeResponse(member, txn, outcome, memory, rows);
   } catch (error) {
     const reason = toEtcdError(error);
     if (reason === undefined) throw error;
@@ -80,9 +83,10 @@ function encodeResponse(
   txn: ParsedTxn,
   outcome: TxnOutcome,
   memory: Call['memory'],
+  rows: number,
 ): Promise<Encoded> {
   const header = member.header(outcome.revision);
-  return encodeWithinBudget(memory, meter =>
+  return encodeWithinBudget(memory, rows * bytesPerRow, meter =>
     new ResponseEncoder(txn, outcome, meter).encodeStep(header),
   );
 }

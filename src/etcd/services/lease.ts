@@ -1,4 +1,6 @@
 import { toBuffer } from '../../common/codec/byte-string.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
+import type { Steps } from '../../common/steps.ts';
 import { needs } from '../../machines/contract/permission.ts';
 import { getLeasesState, resolveLease } from '../../machines/etcd/leases.ts';
 import { getKeysState } from '../../machines/etcd/state.ts';
@@ -10,7 +12,6 @@ import { type Call, type ResponseStream, reserve } from '../core/call.ts';
 import { dataRule, type EtcdCaller } from '../core/caller.ts';
 import type { EtcdMember } from '../core/member.ts';
 import { waitForReadTurn } from '../core/read-turn.ts';
-import { TimeSlice } from '../core/time-slice.ts';
 import { etcdError } from '../wire/errors.ts';
 import { type Encoded, encode, type Int64, readId, toNumber, writeId } from '../wire/messages.ts';
 import { messageType } from '../wire/schema.ts';
@@ -20,6 +21,8 @@ const ttlMinSeconds = 2;
 const ttlMaxSeconds = 9_000_000_000;
 /** Leases or keys per encoded chunk of a list. */
 const chunkMaxItems = 1000;
+/** The typical size of a listed key or lease. */
+const itemBytes = 32;
 
 const keepAliveResponse = messageType('LeaseKeepAliveResponse');
 const timeToLiveResponse = messageType('LeaseTimeToLiveResponse');
@@ -91,14 +94,14 @@ export async function timeToLive(
   if (found === undefined) return [encode(timeToLiveResponse, { header, ID, TTL: -1 })];
   const { ttlMs, remainingMs = ttlMs } = found;
   const times = { TTL: Math.floor(remainingMs / 1000), grantedTTL: Math.ceil(ttlMs / 1000) };
-  if (withKeys) await waitForReadTurn(member, caller, countLeaseKeys(attached, lease));
-  const keyChunks = await encodeList(
-    withKeys ? iterateLeaseKeys(attached, lease) : [],
-    call,
-    keys =>
-      encode(timeToLiveResponse, { keys: keys.filter(key => !isReservedKey(key)).map(toBuffer) }),
+  const summary = encode(timeToLiveResponse, { header, ID, ...times });
+  if (!withKeys) return [summary];
+  const count = countLeaseKeys(attached, lease);
+  await waitForReadTurn(member, caller, count);
+  const steps = encodeList(iterateLeaseKeys(attached, lease), call, keys =>
+    encode(timeToLiveResponse, { keys: keys.filter(key => !isReservedKey(key)).map(toBuffer) }),
   );
-  return [encode(timeToLiveResponse, { header, ID, ...times }), ...keyChunks];
+  return [summary, ...(await processSlices.run(count * itemBytes, steps))];
 }
 
 /** The rule of `leases.list`. */
@@ -111,22 +114,22 @@ export async function listLeases(member: EtcdMember, _: object, call: Call): Pro
   const header = member.header();
   const { granted, aliases } = getLeasesState(member.states);
   await waitForReadTurn(member, call.caller, granted.size);
-  const chunks = await encodeList(granted.entries(), call, entries => {
+  const steps = encodeList(granted.entries(), call, entries => {
     const leases = entries
       .filter(([, { isPrivate }]) => !isPrivate)
       .map(([key]) => ({ ID: writeId(getEtcdLeaseId(aliases, parseLeaseKey(key))) }));
     return encode(leasesResponse, { leases });
   });
+  const chunks = await processSlices.run(granted.size * itemBytes, steps);
   return [encode(leasesResponse, { header }), ...chunks];
 }
 
-async function encodeList<Item>(
+function* encodeList<Item>(
   items: Iterable<Item>,
   { memory }: Call,
   encodeChunk: (items: readonly Item[]) => Uint8Array,
-): Promise<Encoded> {
+): Steps<Encoded> {
   memory.setStage('response');
-  const slice = new TimeSlice();
   const chunks: Uint8Array[] = [];
   let pending: Item[] = [];
   for (const item of items) {
@@ -135,7 +138,7 @@ async function encodeList<Item>(
     reserve(memory, chunk.length);
     chunks.push(chunk);
     pending = [];
-    if (slice.isOver) await slice.renew();
+    yield;
   }
   return [...chunks, encodeChunk(pending)];
 }

@@ -1,14 +1,16 @@
 import { createHash } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
+import { processSlices } from '../../common/platform/slice-queue.ts';
+import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { getEtcdState, getKeysState } from '../../machines/etcd/state.ts';
 import { rootBranch } from '../../machines/etcd/steps.ts';
 import { firstUserKey } from '../../machines/kv/reserved.ts';
-import { scanKeys } from '../../machines/kv/select.ts';
+import { type KeyEntry, scanKeys } from '../../machines/kv/select.ts';
+import { bytesToRows } from '../../machines/runtime/write-cost.ts';
 import { type Call, throwIfEnded } from '../core/call.ts';
 import { requestTimeoutMs } from '../core/leader-link.ts';
 import type { EtcdMember } from '../core/member.ts';
 import { waitForReadTurn } from '../core/read-turn.ts';
-import { TimeSlice } from '../core/time-slice.ts';
 import { EtcdError, etcdError } from '../wire/errors.ts';
 import { type Int64, readId, toNumber } from '../wire/messages.ts';
 
@@ -81,22 +83,22 @@ export async function hashKeys(
   const header = member.header();
   const { compacted = -1 } = getEtcdState(member.states);
   const allKeys = { start: firstUserKey, end: undefined };
+  const entries = scanKeys(getKeysState(member.states), allKeys, revision || undefined);
+  const hash = await processSlices.run('etcd hash', hashEntries(entries, memory));
+  return { header, hash, compact_revision: compacted };
+}
+
+function* hashEntries(entries: Iterable<KeyEntry>, memory: Call['memory']): Steps<number> {
   const hash = createHash('sha256');
-  const slice = new TimeSlice();
-  for (const [key, record] of scanKeys(
-    getKeysState(member.states),
-    allKeys,
-    revision || undefined,
-  )) {
-    const { value, version, createRevision, modRevision, lease } = record;
+  const isStepOver = createRowCounter();
+  for (const [key, { value, version, createRevision, modRevision, lease }] of entries) {
+    throwIfEnded(memory);
     const sizes = `${key.length} ${value.length}`;
     hash.update(`${sizes} ${version} ${createRevision} ${modRevision} ${lease} ${key}`, 'latin1');
     hash.update(value, 'latin1');
-    if (!slice.isOver) continue;
-    throwIfEnded(memory);
-    await slice.renew();
+    if (isStepOver(1 + bytesToRows(value.length))) yield;
   }
-  return { header, hash: hash.digest().readUInt32BE(), compact_revision: compacted };
+  return hash.digest().readUInt32BE();
 }
 
 export async function moveLeader(

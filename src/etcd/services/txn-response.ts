@@ -1,12 +1,11 @@
-import { processSlices } from '../../common/platform/slice-queue.ts';
-import { runToEnd, type Steps } from '../../common/steps.ts';
+import { createRowCounter, runToEnd, type Steps } from '../../common/steps.ts';
 import { branchOf, type Step, type StepOf } from '../../machines/etcd/steps.ts';
 import type { StepOutcome, TxnOutcome } from '../../machines/etcd/txn.ts';
 import { matchesFilter, sortKeys } from '../../machines/kv/read-range.ts';
 import { toKeyRange } from '../../machines/kv/reserved.ts';
 import { countKeys, type KeyEntry, scanKeys } from '../../machines/kv/select.ts';
+import { bytesToRows } from '../../machines/runtime/write-cost.ts';
 import type { ResponseMeter } from '../core/response-meter.ts';
-import { TimeSlice } from '../core/time-slice.ts';
 import { toKeyValue } from '../wire/key-value.ts';
 import { type Encoded, embed, encode } from '../wire/messages.ts';
 import { messageType } from '../wire/schema.ts';
@@ -47,7 +46,7 @@ export class ResponseEncoder {
   readonly #txn: ParsedTxn;
   readonly #outcome: TxnOutcome;
   readonly #meter: ResponseMeter;
-  readonly #slice = new TimeSlice();
+  readonly #isStepOver = createRowCounter();
   /** The index of the next step to encode. Steps are listed depth first. */
   #nextIndex = 0;
 
@@ -58,7 +57,7 @@ export class ResponseEncoder {
   }
 
   /** Encodes the response to the next step, which must have run. */
-  encodeStep(header: object): Promise<Encoded> {
+  encodeStep(header: object): Steps<Encoded> {
     const index = this.#nextIndex++;
     const step = this.#txn.steps[index] as Step;
     const outcome = this.#outcome.steps[index] as StepOutcome;
@@ -90,7 +89,7 @@ export class ResponseEncoder {
     }
   }
 
-  async #encodeTxn(index: number, header: object): Promise<Encoded> {
+  *#encodeTxn(index: number, header: object): Steps<Encoded> {
     const { steps } = this.#txn;
     const succeeded = this.#outcome.branches.has(branchOf(index, true));
     const responses: Encoded[] = [];
@@ -102,33 +101,36 @@ export class ResponseEncoder {
         continue;
       }
       if (branch !== branchOf(index, succeeded)) break;
-      if (this.#slice.isOver) await this.#slice.renew();
+      if (this.#isStepOver()) yield;
       // As in etcd, an inner header has only a revision, and that of a nested Txn is empty.
-      const inner = await this.encodeStep(kind === 'txn' ? {} : { revision: outcome.revision });
+      const inner = yield* this.encodeStep(kind === 'txn' ? {} : { revision: outcome.revision });
       responses.push(embed(responsesField, embed(responseOpFields[kind], inner)));
     }
     return [encode(txnResponse, { header, succeeded })].concat(...responses);
   }
 
-  async #encodeRange(
+  *#encodeRange(
     step: StepOf<'range'>,
     options: RangeOptions,
     { keys }: StepOutcome,
     header: object,
-  ) {
+  ): Steps<Encoded> {
     const { sort, isDescending, limit, withValues, countOnly } = options;
     const range = toKeyRange(step);
     const revision = step.revision === 0 ? Number.POSITIVE_INFINITY : step.revision;
     const count = countKeys(keys, range, revision);
     const select = () => sortKeys(keys, range, { sort, isDescending, revision, count }, options);
-    const isLargeSort = step.isSorted && count > inlineSortMaxKeys;
-    if (isLargeSort) this.#meter.add(count * sortedKeyBytes);
-    const sortInSlices = () =>
-      this.#meter.isMeasuring
-        ? scanKeys(keys, range, revision)
-        : processSlices.run(count * sortedKeyBytes, this.#unlessEnded(select()));
-    const entries = countOnly ? [] : isLargeSort ? await sortInSlices() : runToEnd(select());
-    return await this.#encodeKeys(entries, {
+    const isLargeSort = step.isSorted && !countOnly && count > inlineSortMaxKeys;
+    if (isLargeSort) {
+      // Take the memory only when the sort has its turn.
+      yield;
+      this.#meter.add(count * sortedKeyBytes);
+    }
+    let entries: Iterable<KeyEntry> = [];
+    if (isLargeSort && this.#meter.isMeasuring) entries = scanKeys(keys, range, revision);
+    else if (isLargeSort) entries = yield* select();
+    else if (!countOnly) entries = runToEnd(select());
+    return yield* this.#encodeKeys(entries, {
       limit,
       withValues,
       filter: options,
@@ -137,13 +139,7 @@ export class ResponseEncoder {
     });
   }
 
-  *#unlessEnded<Result>(steps: Steps<Result>): Steps<Result> {
-    // This throws if the client has gone while the steps were waiting.
-    this.#meter.add(0);
-    return yield* steps;
-  }
-
-  async #encodeKeys(entries: Iterable<KeyEntry>, selection: Selection): Promise<Encoded> {
+  *#encodeKeys(entries: Iterable<KeyEntry>, selection: Selection): Steps<Encoded> {
     const { limit, withValues, filter, encodeChunk } = selection;
     const chunks: Uint8Array[] = [];
     let kvs: object[] = [];
@@ -161,8 +157,10 @@ export class ResponseEncoder {
       return chunks;
     };
     for (const [key, record] of entries) {
-      if (chunkBytes >= chunkMaxBytes) finishChunk(false);
-      if (chunkBytes === 0 && chunks.length > 0 && this.#slice.isOver) await this.#slice.renew();
+      if (chunkBytes >= chunkMaxBytes) {
+        finishChunk(false);
+        yield;
+      }
       // A key that the filter skips counts too, so that a long scan yields.
       chunkBytes += keyOverheadBytes;
       if (filter !== undefined && !matchesFilter(record, filter)) continue;
@@ -173,6 +171,8 @@ export class ResponseEncoder {
       if (this.#meter.isMeasuring) measuredBytes += keyOverheadBytes + contentBytes;
       else kvs.push(toKeyValue(key, record, this.#outcome.aliases, withValues));
     }
+    // A transaction can have thousands of ranges that are each shorter than a chunk.
+    if (this.#isStepOver(bytesToRows(chunkBytes))) yield;
     return finishChunk(false);
   }
 }

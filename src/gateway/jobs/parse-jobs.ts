@@ -3,7 +3,7 @@ import { RequestProblem } from '../../api/core/problem.ts';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
 import type { JobToAdd } from '../../api/jobs/add-operation.ts';
 import { newJobsSchema, parseNewJobs } from '../../api/jobs/new-jobs.ts';
-import { splitJsonArray, trimJson } from '../../common/codec/split-json-array.ts';
+import { splitJsonArrayInSteps, trimJson } from '../../common/codec/split-json-array.ts';
 import type { Steps } from '../../common/steps.ts';
 import { getMediaType, requireJson } from '../http/guards/origin-check.ts';
 import { type BodyReader, formatCurlFlags, largeBodyLimit } from '../http/request/bodies.ts';
@@ -43,7 +43,7 @@ export const jobsBody: BodyReader<ParsedJobs> = {
 function* parseJsonValues(body: Uint8Array): Steps<JsonValues> {
   const { value, bytes } = yield* parseJsonBodyInSteps(body);
   return Array.isArray(value)
-    ? { values: value, texts: splitJsonArray(bytes), isSingle: false }
+    ? { values: value, texts: yield* splitJsonArrayInSteps(bytes), isSingle: false }
     : { values: [value], texts: [bytes], isSingle: true };
 }
 
@@ -80,6 +80,6 @@ function* parseJobs(body: Uint8Array, isNdjson: boolean): Steps<ParsedJobs> {
   yield;
   const createPayloadReader = (index: number) => (limit: JsonSizeLimit) =>
     extractRawMember(texts[index] ?? emptyBytes, 'payload', limit);
-  return { jobs: parseNewJobs(values, createPayloadReader, { isSingle }), isSingle };
+  return { jobs: yield* parseNewJobs(values, createPayloadReader, { isSingle }), isSingle };
 }
 const emptyBytes = new Uint8Array(0);

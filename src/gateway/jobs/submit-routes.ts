@@ -6,6 +6,7 @@ import { anyJsonSchema, boundedNameSchema } from '../../api/jobs/job-fields.ts';
 import { parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
+import { runToEnd } from '../../common/steps.ts';
 import { customIdMaxBytes } from '../../machines/jobs/job.ts';
 import { confirmAccess } from '../http/access.ts';
 import type { GatewayContext } from '../http/context.ts';
@@ -40,10 +41,12 @@ const submitRoute = route({
   async handle(ctx, context, { headers, body, bytes, ...options }) {
     if (headers['X-No-Forward'] === true) await requireLeader(context, options.deadlineMs);
     const job = { queue: submitQueueName, id: String(body.id), payload: body.command };
-    const jobs = parseNewJobs(
-      [job],
-      () => limit => extractRawMember(bytes, 'command', { ...limit, fieldName: '"command"' }),
-      { isSingle: true },
+    const jobs = runToEnd(
+      parseNewJobs(
+        [job],
+        () => limit => extractRawMember(bytes, 'command', { ...limit, fieldName: '"command"' }),
+        { isSingle: true },
+      ),
     );
     const { added, ...commitInfo } = await addJobs(ctx, context, { jobs, isSingle: true }, options);
     ctx.body = { ...added[0], ...commitInfo };

@@ -20,10 +20,10 @@ import {
 } from '../../api/jobs/settle-request.ts';
 import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
-import { findJsonMember } from '../../common/codec/json-member.ts';
-import { splitJsonArray } from '../../common/codec/split-json-array.ts';
+import { splitJsonMember } from '../../common/codec/json-member.ts';
 import { ClusterError, isIdempotencyFull } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
+import { mapInSteps, type Steps } from '../../common/steps.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { queuesPerClaimMax } from '../../machines/jobs/worker-operations.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
@@ -32,6 +32,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
+import { computeInSlices } from '../http/request/compute.ts';
 import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
@@ -150,10 +151,13 @@ const settleJobsRoute = route({
   isWrite: true,
   retryHint: 'The request is safe to retry: accepted actions return their original result.',
   async handle(ctx, context, { body: { jobs, claim }, bytes, ...options }) {
-    const rawRequests = splitJsonArray(findJsonMember(bytes, 'jobs') ?? bytes);
-    const requests = jobs.map((request, index) =>
-      toSettleInput(request, rawFieldReader(rawRequests[index] ?? bytes, `jobs.${index}.`)),
-    );
+    function* parse(): Steps<ReturnType<typeof toSettleInput>[]> {
+      const texts = yield* splitJsonMember(bytes, 'jobs');
+      return yield* mapInSteps(jobs, (request, index) =>
+        toSettleInput(request, rawFieldReader(texts[index] ?? bytes, `jobs.${index}.`)),
+      );
+    }
+    const requests = await computeInSlices(ctx, bytes.length, parse());
     const write = async () => {
       const operation = { op: 'jobs.settle', words: requests } as const;
       const { answer, leader } = await settle(ctx, context, operation, options);

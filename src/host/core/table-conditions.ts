@@ -1,7 +1,15 @@
+import { cacheLast } from '../../common/collections/cache-last.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { reportUsage } from '../../common/resource-usage.ts';
-import { authLimits, authSlot, isTokenValid, listValues } from '../../machines/auth/state.ts';
+import { msPerSecond } from '../../common/units.ts';
+import {
+  authLimits,
+  authSlot,
+  type CertificateRecord,
+  isTokenValid,
+  listValues,
+} from '../../machines/auth/state.ts';
 import type { Slot, States } from '../../machines/contract/draft.ts';
 import { customLimits } from '../../machines/custom/limits.ts';
 import { customState, isActive, listRecords } from '../../machines/custom/state.ts';
@@ -29,12 +37,27 @@ export const listTableConditions = (states: States, wallMs: number): ConditionRe
 const getState = <State extends object>(states: States, { name }: Slot<State>): State =>
   states[name] as State;
 
-/** Counts the entries that a full table would keep. A table far from its limit is not scanned. */
-const countKept = <Value extends object>(
-  table: PersistentMap<Value>,
+/**
+ * Returns a function that counts the entries that a full table would keep. It scans only a table near
+ * its limit, and at most once per second.
+ */
+function countKept<Value extends object>(
   max: number,
-  isKept: (value: Value) => boolean,
-): number => (table.size < max / 2 ? table.size : listValues(table).filter(isKept).length);
+  isKept: (value: Value, wallMs: number) => boolean,
+): (table: PersistentMap<Value>, wallMs: number) => number {
+  const scan = cacheLast(
+    (table: PersistentMap<Value>, wallMs: number) =>
+      listValues(table).filter(value => isKept(value, wallMs)).length,
+  );
+  return (table, wallMs) =>
+    table.size < max / 2 ? table.size : scan(table, wallMs - (wallMs % msPerSecond));
+}
+
+const countTokens = countKept(authLimits.tokens, isTokenValid);
+const countCertificates = countKept<CertificateRecord>(
+  authLimits.certificates,
+  (record, wallMs) => record.expiresAtMs >= wallMs,
+);
 
 function listAuthTables(states: States, wallMs: number): Table[] {
   const { users, roles, tokens, certificates, invitations } = getState(states, authSlot);
@@ -43,13 +66,13 @@ function listAuthTables(states: States, wallMs: number): Table[] {
     ['roles', roles.size, authLimits.roles, 'Remove unused roles with "gossip-raft role remove".'],
     [
       'valid tokens',
-      countKept(tokens, authLimits.tokens, token => isTokenValid(token, wallMs)),
+      countTokens(tokens, wallMs),
       authLimits.tokens,
       'Revoke unused tokens with "gossip-raft token revoke", and give new ones a lifetime.',
     ],
     [
       'member and revoked certificates',
-      countKept(certificates, authLimits.certificates, record => record.expiresAtMs >= wallMs),
+      countCertificates(certificates, wallMs),
       authLimits.certificates,
       'Issue certificates with a shorter lifetime: a record is kept until its certificate expires.',
     ],

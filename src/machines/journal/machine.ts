@@ -21,6 +21,7 @@ import {
   persisted,
   persistedValue,
   query,
+  stepwiseOperation,
   unitCost,
 } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
@@ -53,6 +54,7 @@ export type JournalState = {
 export const indexedBatchesMax = 100_000;
 export const batchIdMaxBytes = 256;
 const batchRowBytes = 56;
+const checksumStepBytes = 256 * 1024;
 const pageMaxEntries = 10_000;
 /** The cost of reading a batch from a file, in rows. It also limits how many are in memory at once. */
 const fileReadRows = 200;
@@ -71,7 +73,7 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
 const batchId = identifier({ max: batchIdMaxBytes });
 
 /** Appends a JSON array of objects to the journal, exactly as submitted. */
-const appendOperation = operation({
+const appendOperation = stepwiseOperation({
   code: 1,
   since: featureLevels.initial,
   input: { batchId, count: count({ min: 1 }), data: bytes() },
@@ -86,13 +88,15 @@ const appendOperation = operation({
   },
   resultBytes: noResultBytes,
   cost: unitCost,
-  apply: (draft, { batchId, count, data }) => {
+  *apply(draft, { batchId, count, data }) {
     const state = draft.get(journalSlot);
     const batch = { batchId, first: state.lastSeq + 1, last: state.lastSeq + count };
-    const checksum =
-      draft.level < featureLevels.journalTrim
-        ? state.checksum
-        : extendChecksum(state.checksum, data);
+    let { checksum } = state;
+    const coveredBytes = draft.level < featureLevels.journalTrim ? 0 : data.length;
+    for (let start = 0; start < coveredBytes; start += checksumStepBytes) {
+      if (start > 0) yield;
+      checksum = extendChecksum(checksum, data, start, start + checksumStepBytes);
+    }
     draft.set(journalSlot, { ...state, lastSeq: batch.last, checksum });
     draft.onCommit(() => indexBatch(draft, batch));
     return batch;

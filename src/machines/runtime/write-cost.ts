@@ -5,7 +5,7 @@ import type { Transaction } from './transaction.ts';
 /* Which writes are expensive. Clients, gateways and the leader must agree on it. */
 
 /** Replicating and storing this many bytes takes about as long as writing one key. */
-const bytesPerRow = 512;
+export const bytesPerRow = 512;
 /** A larger write is expensive whatever it does, unless it is a remedy. */
 export const cheapWriteMaxBytes = cheapMaxRows * bytesPerRow;
 /** Job results and lock renewals have deadlines of their own, so they may cost more. */

@@ -1,6 +1,7 @@
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { LogIndex } from '../../consensus/state/types.ts';
 import { BackupCounter, type BackupItem, splitIntoChunks } from '../../formats/backup-items.ts';
@@ -33,6 +34,7 @@ type Call = ServerWritableStream<BackupRequest, BackupReply>;
 
 /** The chunks that grpc-js queues before it asks a writer to wait. */
 const queuedChunksMaxBytes = 4 * mebibyte;
+const backupLine = 'Backup';
 
 /**
  * Handles Backup. Without a range, the leader confirms its leadership and streams the state and the
@@ -93,9 +95,10 @@ function validateRange({ fromSeq, throughSeq, appliedIndex }: BackupRange): stri
 }
 
 async function sendFullBackup(context: ServerContext, call: Call): Promise<void> {
-  const { applyLoop, host, archive, timers } = context;
+  const { applyLoop, host, archive } = context;
   const { state } = applyLoop;
   await context.retention.expire();
+  await processSlices.waitForTurn(backupLine);
   while (state.isMidEntry) await waitForEntry(applyLoop);
   // Read the state and its log position synchronously, so that the backup is consistent. Archived
   // journal entries are protected from deletion until they have been sent.
@@ -119,9 +122,6 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
     });
     const sender = new BackupItemSender(context, call);
     for (const record of records) {
-      // Encoding a large record takes a while. Yield to flush earlier writes and handle peer
-      // messages.
-      await timers.yieldToEventLoop();
       await sender.send({ type: 'record', bytes: record, keys: countKeysInRecord(record) });
     }
     await sender.end();
@@ -177,6 +177,8 @@ class BackupItemSender {
     }
     holder.setState('busy');
     this.#itemCount += 1;
+    // Producing the next item takes a while.
+    await processSlices.waitForTurn(backupLine);
   }
 
   async end(gapReason = ''): Promise<void> {

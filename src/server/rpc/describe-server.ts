@@ -1,4 +1,5 @@
 import { version } from '../../common/platform/package.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
 import { getIdempotencyMetrics } from '../../host/core/admission.ts';
 import { findLevelHold } from '../../host/core/level-hold.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
@@ -25,12 +26,14 @@ export const describeServer = (
   context: ServerContext,
 ): UnaryHandler<DescribeServerRequest, DescribeServerReply> => {
   const readBarrier = new ReadBarrier(context);
-  return (request, reply) => {
+  return async (request, reply, _remainingMs, _caller, call) => {
     const { wantsQueues, wantsDiagnostics, isBrief, leadsWithinMs, tracedIndex } = request;
     if (isBrief) {
       whenLeading(context, leadsWithinMs, () => reply({ description: describeBriefly(context) }));
       return;
     }
+    await processSlices.waitForTurn(wantsQueues ? 'DescribeServer with queues' : 'DescribeServer');
+    if (call.cancelled) return;
     const description = describeFully(context, readBarrier.leaseRemainingMs());
     const telemetry = describeTelemetry(context, tracedIndex);
     const queues = wantsQueues ? describeQueues(context) : {};

@@ -103,6 +103,11 @@ type PendingResponse = {
   readonly holder: BufferHolder | undefined;
 };
 
+const getSizeClass = ({ holder }: PendingResponse): number =>
+  Math.floor(Math.log2(holder?.bytes || 1) / 3);
+const compareSizeClasses = (a: PendingResponse, b: PendingResponse): number =>
+  getSizeClass(a) - getSizeClass(b);
+
 /** Batches the responses to one client and applies backpressure. */
 class ResponseBatcher {
   inFlight = 0;
@@ -111,6 +116,7 @@ class ResponseBatcher {
   readonly #backlog: BufferHolder;
   readonly #writer: CountedWriter<QueriesReply>;
   #pendingResponses: PendingResponse[] = [];
+  #hasLargeResponse = false;
   #isSendScheduled = false;
   #isHeld = false;
 
@@ -129,6 +135,7 @@ class ResponseBatcher {
   ): void {
     if (!this.#writer.isOpen) return void (holder && this.buffers.release(holder));
     this.#pendingResponses.push({ id, deadlineMs, encode, holder });
+    this.#hasLargeResponse ||= holder !== undefined;
     this.#scheduleSend();
   }
 
@@ -151,13 +158,20 @@ class ResponseBatcher {
     if (this.#isFull) return void this.#call.pause();
     if (!this.#writer.isOpen) return;
     this.#isSendScheduled = true;
-    setImmediate(() => {
+    const send = (): void => {
       this.#isSendScheduled = false;
       this.#send();
+    };
+    setImmediate(() => {
+      const isLong = this.#hasLargeResponse || this.#pendingResponses.length > inlineQueriesMax;
+      if (isLong) void processSlices.waitForTurn('Queries').then(send);
+      else send();
     });
   }
 
   #send(): void {
+    // A gateway sends the queries of all its clients on one stream, so small responses go first.
+    if (this.#hasLargeResponse) this.#pendingResponses.sort(compareSizeClasses);
     const nowMs = performance.now();
     const replies: NumberedReply[] = [];
     let [sizeBytes, handledCount] = [0, 0];
@@ -182,6 +196,7 @@ class ResponseBatcher {
       handledCount === this.#pendingResponses.length
         ? []
         : this.#pendingResponses.slice(handledCount);
+    this.#hasLargeResponse &&= this.#pendingResponses.length > 0;
     if (replies.length > 0) this.#write(replies, sizeBytes);
     this.#scheduleSend();
   }

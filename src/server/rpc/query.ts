@@ -1,4 +1,7 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
+import type { BufferHolder } from '../../common/memory/buffer-holder.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
+import type { Steps } from '../../common/steps.ts';
 import { decodeQuery, encodeQueryResult, formatQuery } from '../../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
@@ -48,12 +51,25 @@ export const query =
         execute: timeoutMs => executeQuery(context, request, timeoutMs, caller),
         openHolder: () => new CallBuffers(call, 'Query').open('result', caller, request.name),
         onReply: ({ encode }, holder) => {
-          holder?.close();
-          reply(encode());
+          if (holder === undefined) return reply(encode());
+          void processSlices.run(holder.bytes, sendInSteps(encode, holder, reply));
         },
       },
       remainingMs,
     );
+
+function* sendInSteps(
+  encode: () => QueryReply,
+  holder: BufferHolder,
+  reply: (reply: QueryReply) => void,
+): Steps<void> {
+  // The end of the call closes its holder.
+  if (holder.isClosed) return;
+  const message = encode();
+  yield;
+  holder.close();
+  reply(message);
+}
 
 /**
  * Runs a query within the client's remaining time. The encoding of its result may take megabytes,

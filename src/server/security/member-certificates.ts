@@ -1,10 +1,16 @@
 import { assert } from '../../common/assert.ts';
+import { cacheLast } from '../../common/collections/cache-last.ts';
 import type { ConditionReport } from '../../common/conditions/condition.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Config, Envelope, NodeId } from '../../consensus/state/types.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
-import { type CertificateRecord, getAuthState, listValues } from '../../machines/auth/state.ts';
+import {
+  type AuthState,
+  type CertificateRecord,
+  getAuthState,
+  listValues,
+} from '../../machines/auth/state.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
@@ -26,6 +32,10 @@ const pollIntervalMs = 250;
 const retryDelayMs = 10_000;
 /** How often a member shows the leader a certificate that is not registered yet. */
 const presentIntervalMs = 2000;
+
+const listUnrevoked = cacheLast((records: AuthState['certificates']) =>
+  listValues(records).filter(({ isRevoked }) => !isRevoked),
+);
 
 /**
  * Ties certificates to memberships. The leader registers each certificate that a member presents,
@@ -181,10 +191,10 @@ export class MemberCertificates implements PeerSecurity {
   }
 
   #nextRevocation({ members }: Config): CertificateChange | undefined {
-    for (const record of listValues(this.#certificateRecords)) {
-      const { isRevoked, serial, name, expiresAtMs } = record;
+    for (const record of listUnrevoked(this.#certificateRecords)) {
+      const { serial, name, expiresAtMs } = record;
       const directoryId = this.#findDirectoryId(record);
-      if (isRevoked || directoryId === undefined) continue;
+      if (directoryId === undefined) continue;
       if (members.some(member => member.id === name && member.directoryId === directoryId))
         continue;
       return { op: 'auth.revokeCertificate', serial, name, expiresAtMs };

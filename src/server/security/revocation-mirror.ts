@@ -15,29 +15,26 @@ export class RevocationMirror {
   /** Why the file cannot be read. */
   problem: string | undefined;
   readonly #warn: (message: string) => void;
-  #compared: { readonly records: object; readonly fileVersion: string } | undefined;
+  #comparedRecords: object | undefined;
+  /** The file as it was last read or written. Validating a long one takes a while. */
+  #file: { readonly version: string; readonly listed: readonly Revocation[] } | undefined;
   #hasWarned = false;
 
   constructor(warn: (message: string) => void) {
     this.#warn = warn;
   }
 
-  /** Reads the file only if it or the records have changed. */
+  /** Reads the file only if it has changed, and writes it only if it or the records have. */
   update(directory: string, records: AuthState['certificates']): void {
-    const fileVersion = readFileVersion(revocationFile(directory));
-    if (this.#compared?.records === records && this.#compared.fileVersion === fileVersion) return;
-    this.#compared = { records, fileVersion };
-    try {
-      this.missing = readRevocations(directory).filter(
-        ({ serial, expiresAtMs }) => !records.get(serial)?.isRevoked && expiresAtMs > Date.now(),
-      );
-      this.problem = undefined;
-    } catch (error) {
-      if (!(error instanceof StartupError)) throw error;
-      [this.missing, this.problem] = [[], error.message];
-      return;
-    }
-    this.#write(directory, records);
+    const version = readFileVersion(revocationFile(directory));
+    if (this.#file?.version !== version) this.#file = { version, listed: this.#read(directory) };
+    else if (this.#comparedRecords === records) return;
+    this.#comparedRecords = records;
+    const { listed } = this.#file;
+    this.missing = listed.filter(
+      ({ serial, expiresAtMs }) => !records.get(serial)?.isRevoked && expiresAtMs > Date.now(),
+    );
+    if (this.problem === undefined) this.#write(directory, records, listed);
   }
 
   /**
@@ -54,12 +51,27 @@ export class RevocationMirror {
     );
   }
 
-  #write(directory: string, records: AuthState['certificates']): void {
+  #read(directory: string): readonly Revocation[] {
+    this.problem = undefined;
     try {
-      addRevocations(
-        directory,
-        listValues(records).filter(({ isRevoked }) => isRevoked),
-      );
+      return readRevocations(directory);
+    } catch (error) {
+      if (!(error instanceof StartupError)) throw error;
+      this.problem = error.message;
+      return [];
+    }
+  }
+
+  #write(
+    directory: string,
+    records: AuthState['certificates'],
+    before: readonly Revocation[],
+  ): void {
+    try {
+      const revoked = listValues(records).filter(({ isRevoked }) => isRevoked);
+      const listed = addRevocations(directory, revoked, before);
+      if (listed !== before)
+        this.#file = { version: readFileVersion(revocationFile(directory)), listed };
     } catch (error) {
       // The directory may be read-only on purpose.
       if (this.#hasWarned) return;

@@ -8,6 +8,7 @@ import {
 import { countUpload } from '../../common/memory/count-upload.ts';
 import { getBufferBudget } from '../../common/memory/process-budget.ts';
 import type { Ports } from '../../common/memory/send-queues.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
 
 /** Private members of the pinned grpc-js, which does not expose its streams and buffers. */
 type BaseCall = Pick<ServerInterceptingCall, 'getConnectionInfo' | 'sendMessage'> & {
@@ -18,11 +19,15 @@ type BaseCall = Pick<ServerInterceptingCall, 'getConnectionInfo' | 'sendMessage'
     /** Each message gets a new array. */
     readonly readPartialMessage: readonly Buffer[];
   };
+  /** Decodes a complete message. The stream stays paused until that is done. */
+  decompressAndMaybePush(entry: { readonly compressedMessage: Buffer }): Promise<void>;
 };
 type WrappedCall = BaseCall | { readonly nextCall: WrappedCall };
 
 const peerPathPrefix = '/gossipraft.ServerToServer/';
 const clientPathPrefix = '/gossipraft.ClientToServer/';
+/** Decoding a shorter request takes less than a millisecond. */
+const inlineDecodeMaxBytes = 16 * 1024;
 const connectionsBySession = new WeakMap<Http2Session, Ports>();
 
 /**
@@ -48,8 +53,8 @@ function describeStream(call: BaseCall): { connection: Ports; evict(): void } {
 }
 
 /**
- * Counts half-received requests and unsent replies in the buffer budget. It must get the call from
- * grpc-js itself, so it must be the first interceptor.
+ * Counts half-received requests and unsent replies in the buffer budget, and lets large requests take
+ * turns. It must get the call from grpc-js itself, so it must be the first interceptor.
  */
 export const countBuffers: ServerInterceptor = ({ path, responseStream }, call) => {
   const baseCall = call as unknown as BaseCall;
@@ -60,6 +65,7 @@ export const countBuffers: ServerInterceptor = ({ path, responseStream }, call) 
   };
   const isPeer = path.startsWith(peerPathPrefix);
   countRequests(baseCall, open, isPeer);
+  if (!isPeer) decodeInTurns(baseCall, open);
   // The handlers of our own streams count their replies, including those that grpc-js has queued.
   if (!isPeer && !(responseStream && path.startsWith(clientPathPrefix)))
     countReplies(baseCall, open);
@@ -88,6 +94,21 @@ function countRequests(
     if (isPeer) upload.holder.resize(receivedBytes);
     countUpload(upload.holder, stream, { receivedBytes, expectedBytes });
   });
+}
+
+function decodeInTurns(call: BaseCall, open: (stage: BufferStage) => BufferHolder): void {
+  const { stream, decompressAndMaybePush: decode } = call;
+  call.decompressAndMaybePush = async entry => {
+    const { length } = entry.compressedMessage;
+    if (length > inlineDecodeMaxBytes) {
+      const holder = open('request');
+      holder.add(length);
+      await processSlices.waitForTurn(length);
+      holder.close();
+      if (stream.destroyed) return;
+    }
+    await decode.call(call, entry);
+  };
 }
 
 function countReplies(call: BaseCall, open: (stage: BufferStage) => BufferHolder): void {

@@ -1,14 +1,17 @@
+import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import test from 'ava';
-import { SliceQueue } from '../../../src/common/platform/slice-queue.ts';
+import { processSlices, SliceQueue } from '../../../src/common/platform/slice-queue.ts';
 import type { Steps } from '../../../src/common/steps.ts';
 
 /** A queue on virtual time, in which a step takes 1 ms. `turns` lists the steps of each turn. */
 function createQueue() {
   const turns: string[][] = [[]];
   const callbacks: (() => void)[] = [];
+  const ticks: (() => void)[] = [];
   const queue = new SliceQueue({
     nowMs: () => turns.flat().length,
     atNextTurn: run => callbacks.push(run),
+    afterCallbacks: run => ticks.push(run),
   });
   function* work(name: string, stepCount: number): Steps<string> {
     for (let step = 1; step <= stepCount; step += 1) {
@@ -21,6 +24,7 @@ function createQueue() {
     while (queue.isBusy) {
       turns.push([]);
       for (const run of callbacks.splice(0)) run();
+      while (ticks.length > 0) ticks.shift()?.();
     }
     return turns.map(names => names.join(''));
   };
@@ -58,3 +62,41 @@ test('a computation that throws fails only its own promise', async t => {
   await t.throwsAsync(failed, { message: 'invalid' });
   t.is(await next, 'b');
 });
+
+test('a step can start another computation, which runs after it', async t => {
+  const { queue, work, drain } = createQueue();
+  let inner: Promise<string> | undefined;
+  function* outer(): Steps<void> {
+    inner = queue.run(1e5, work('b', 1));
+    yield* work('a', 1);
+  }
+  void queue.run(1e5, outer());
+  t.deepEqual(drain(), ['a', 'b']);
+  t.is(await inner, 'b');
+});
+
+test.serial(
+  'the work that follows a wait for a turn counts towards the slice, and lines take turns',
+  async t => {
+    let nowMs = 0;
+    performance.now = () => nowMs;
+    t.teardown(() => void Reflect.deleteProperty(performance, 'now'));
+    const order: string[] = [];
+    const call = async (line: string): Promise<void> => {
+      await processSlices.waitForTurn(line);
+      await Promise.resolve();
+      nowMs += 2;
+      order.push(line);
+    };
+    const calls = [...Array.from({ length: 300 }, () => call('a')), call('b')];
+    const counts: number[] = [];
+    while (order.length < calls.length) {
+      const before = order.length;
+      await yieldToEventLoop();
+      counts.push(order.length - before);
+    }
+    // The first wait also covers the turn in which the calls arrived.
+    t.deepEqual([counts[0], Math.max(...counts.slice(1))], [6, 3]);
+    t.is(order.indexOf('b'), 2);
+  },
+);

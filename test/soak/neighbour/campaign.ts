@@ -43,8 +43,9 @@ const { values, positionals } = parseArgs({
   options: {
     cluster: { type: 'string', multiple: true, default: ['unsecured', 'secured'] },
     phase: { type: 'string', multiple: true, default: Object.keys(phases) },
+    scene: { type: 'string', multiple: true, default: Object.keys(scenes) },
     servers: { type: 'string', default: '3' },
-    fill: { type: 'string', default: '85' },
+    fill: { type: 'string', default: '80' },
   },
 });
 const pattern = new RegExp(positionals[0] ?? '');
@@ -152,7 +153,8 @@ async function runRow(
 async function runCluster(scope: TeardownScope, kind: string): Promise<string[]> {
   const isSecured = kind === 'secured';
   const rows = sentLoads.filter(
-    ({ title, scene }) => pattern.test(title) && (isSecured || scene !== 'accounts'),
+    ({ title, scene }) =>
+      pattern.test(title) && values.scene.includes(scene) && (isSecured || scene !== 'accounts'),
   );
   if (rows.length === 0) return [];
   const cluster = await NeighbourCluster.start(scope, { count: Number(values.servers), isSecured });
@@ -184,6 +186,7 @@ async function runCluster(scope: TeardownScope, kind: string): Promise<string[]>
 }
 
 checkChoices('cluster', values.cluster, ['unsecured', 'secured']);
+checkChoices('scene', values.scene, Object.keys(scenes));
 checkChoices('phase', values.phase, Object.keys(phases));
 if (!sentLoads.some(({ title }) => pattern.test(title)))
   throw new Error(`no row matches ${pattern}`);

@@ -1,4 +1,5 @@
 import { type ByteString, toBuffer } from '../../../common/codec/byte-string.ts';
+import { processSlices } from '../../../common/platform/slice-queue.ts';
 import { scannedKeysMax } from '../../../machines/kv/change.ts';
 import { needsRangeRead } from '../../../machines/kv/permissions.ts';
 import { type KeyBounds, toKeyRange } from '../../../machines/kv/reserved.ts';
@@ -6,7 +7,6 @@ import { countKeys, type KeyEntry, scanKeys } from '../../../machines/kv/select.
 import type { KeysState } from '../../../machines/kv/state.ts';
 import type { AccessRule } from '../../../server/access/access-control.ts';
 import { dataRule } from '../../core/caller.ts';
-import { inTurn } from '../../core/time-slice.ts';
 import { etcdError } from '../../wire/errors.ts';
 import { toBounds } from '../../wire/key-value.ts';
 import { type Bytes, readBytes } from '../../wire/messages.ts';
@@ -33,7 +33,8 @@ export class Queue {
 
   /** Await it before a scan, so that many scans of a long queue cannot delay heartbeats. */
   whenScanIsDue(keys: KeysState): Promise<void> | undefined {
-    return this.#count(keys) > inlineScanMaxKeys ? inTurn(() => undefined) : undefined;
+    const isLong = this.#count(keys) > inlineScanMaxKeys;
+    return isLong ? processSlices.waitForTurn('etcd lock scan') : undefined;
   }
 
   /** Throws if the queue, with `addedCount` more keys, is too long to scan. */

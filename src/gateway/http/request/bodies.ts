@@ -8,7 +8,7 @@ import {
 } from '../../../api/core/parse-json.ts';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { validateInput } from '../../../api/core/validate.ts';
-import { jsonStepBytes } from '../../../common/codec/parse-json-steps.ts';
+import { jsonStepBytes } from '../../../common/codec/split-json-array.ts';
 import type { Steps } from '../../../common/steps.ts';
 import type { Exchange } from '../exchange.ts';
 import { checkCsrf, requireJson } from '../guards/origin-check.ts';

@@ -33,6 +33,7 @@ import { readStoredJson } from '../../../common/codec/stored-json.ts';
 import { ClusterError, isAccessError } from '../../../common/errors/cluster-error.ts';
 import { Backoff } from '../../../common/platform/backoff.ts';
 import { leaseReadOptions } from '../../../common/read-options.ts';
+import { runToEnd } from '../../../common/steps.ts';
 import { timerMaxMs } from '../../../common/types.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import type {
@@ -116,12 +117,10 @@ export class GrpcBackend implements JobBackend {
 
   async add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]> {
     const isSingle = jobs.length === 1;
-    const newJobs = parseNewJobs(
-      jobs,
-      index => limit => serializeWithinLimit(jobs[index]?.payload, limit),
-      {
+    const newJobs = runToEnd(
+      parseNewJobs(jobs, index => limit => serializeWithinLimit(jobs[index]?.payload, limit), {
         isSingle,
-      },
+      }),
     );
     const { answers } = requireApplied(
       await this.#transact(singleOperation(toAddOperation(newJobs))),
