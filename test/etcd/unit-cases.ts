@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
+import { shareRuns } from '../../src/common/platform/share-runs.ts';
 import { mebibyte } from '../../src/common/types.ts';
 import { encodeWithinBudget } from '../../src/etcd/core/response-meter.ts';
-import { SharedBarrier } from '../../src/etcd/core/shared-barrier.ts';
 import { FrameReader, frameMessage } from '../../src/etcd/port/grpc-frames.ts';
 import { Probes } from '../../src/etcd/port/probes.ts';
 import { methodsByGrpcPath } from '../../src/etcd/services/methods.ts';
@@ -30,9 +30,9 @@ export const unitCases: readonly Case[] = [
     title: 'reads share a barrier that has not begun, and never one that has',
     run: async () => {
       const runs: (() => void)[] = [];
-      const barrier = new SharedBarrier(() => new Promise(resolve => runs.push(resolve)));
+      const barrier = shareRuns(1, () => new Promise<void>(resolve => runs.push(resolve)));
       const passed: string[] = [];
-      const read = (name: string) => void barrier.wait().then(() => passed.push(name));
+      const read = (name: string) => void barrier().then(() => passed.push(name));
       read('a');
       read('b');
       await settle();

@@ -131,11 +131,10 @@ export const etcdMutants: readonly Mutant[] = [
   ),
   etcdMutant(
     'etcd: a read joins a barrier that has already begun',
-    inFile('etcd/core/shared-barrier.ts', '    this.#next = undefined;\n', ''),
     inFile(
-      'etcd/core/shared-barrier.ts',
-      '    await run;\n',
-      '    await run;\n    this.#next = undefined;\n',
+      'common/platform/share-runs.ts',
+      'next = undefined;\n      return run(...values);',
+      'return run(...values).finally(() => { next = undefined; });',
     ),
   ),
   etcdMutant(

@@ -22,7 +22,7 @@ type PendingQuery = {
 
 const inlineResultMaxBytes = 4096;
 
-const getResultBytes = ({ reply }: NumberedReply): number => reply?.answer?.fields.length ?? 0;
+const getResultBytes = ({ reply }: NumberedReply): number => reply?.answer?.fields?.length ?? 0;
 
 /**
  * Sends queries to one server, batching those of one event-loop iteration into one message. The

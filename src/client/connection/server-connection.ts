@@ -55,6 +55,9 @@ type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
  */
 const unaryFallbackMs = 60_000;
 
+/** A larger query gets a call of its own, so that those of other callers need not wait behind it. */
+const streamedQueryMaxBytes = 64 * 1024;
+
 /** The channel to one server, with its calls as promises. A failed call rejects. */
 export class ServerConnection {
   readonly id: string;
@@ -95,7 +98,9 @@ export class ServerConnection {
 
   async query(query: Query, timeoutMs: number): Promise<QueryReply> {
     // A joining server has no credentials yet, so it cannot open the query stream.
-    if (performance.now() >= this.#unaryUntilMs && query.name !== 'auth.invitation') {
+    const fitsStream =
+      query.name !== 'auth.invitation' && (query.fields?.length ?? 0) <= streamedQueryMaxBytes;
+    if (fitsStream && performance.now() >= this.#unaryUntilMs) {
       try {
         return await this.#queryStream.query(query, timeoutMs);
       } catch (error) {

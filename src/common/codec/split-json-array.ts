@@ -105,7 +105,7 @@ export const startChunk = (start: number): ChunkScan => ({ end: start, depth: 0,
  */
 export function findChunkEnd(bytes: Buffer, scan: ChunkScan, minEnd: number): boolean {
   let { end, depth, elementCount } = scan;
-  const stepEnd = Math.min(bytes.length, end + jsonStepBytes);
+  const stepEnd = Math.min(bytes.length, Math.max(end, minEnd) + jsonStepBytes);
   for (; end < stepEnd; end += 1) {
     const byte = bytes[end] ?? 0;
     if (byte === quote) end = endOfString(bytes, end);
@@ -113,7 +113,7 @@ export function findChunkEnd(bytes: Buffer, scan: ChunkScan, minEnd: number): bo
     else if (isClosingBracket(byte)) depth -= 1;
     const isSeparator = byte === comma && depth === 0;
     if (depth < 0 || (isSeparator && end >= minEnd)) break;
-    if (isSeparator) elementCount += 1;
+    elementCount += Number(isSeparator);
   }
   scan.end = end;
   scan.depth = depth;

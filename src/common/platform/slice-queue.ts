@@ -45,8 +45,8 @@ export class SliceQueue {
     return this.#lines.size > 0;
   }
 
-  /** Starts at once if there is time. Calls `onWait` before it returns if the steps must wait. */
-  run<Result>(line: Line, steps: Steps<Result>, onWait?: () => void): Promise<Result> {
+  /** Starts at once if there is time. */
+  run<Result>(line: Line, steps: Steps<Result>): Promise<Result> {
     return new Promise((resolve, reject) => {
       const task = (): boolean => {
         try {
@@ -61,7 +61,6 @@ export class SliceQueue {
       const key = toLineKey(line);
       while (!this.#lines.has(key) && this.#mayStep()) if (this.#step(task)) return;
       this.#add(key, task);
-      onWait?.();
     });
   }
 

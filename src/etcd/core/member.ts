@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { shareRuns } from '../../common/platform/share-runs.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
 import { Aborted, Draft, type States } from '../../machines/contract/draft.ts';
@@ -17,7 +18,6 @@ import type { EtcdCaller } from './caller.ts';
 import { toEtcdId } from './ids.ts';
 import { type LeaderLink, type ResultOf, requestTimeoutMs } from './leader-link.ts';
 import { Passwords } from './passwords.ts';
-import { SharedBarrier } from './shared-barrier.ts';
 
 const publishRetryMs = 250;
 const readyPollMs = 20;
@@ -30,7 +30,7 @@ export class EtcdMember {
   readonly leader: LeaderLink;
   readonly passwords = new Passwords();
   readonly #readBarrier: ReadBarrier;
-  readonly #sharedBarrier = new SharedBarrier(() => this.#catchUp());
+  readonly #sharedBarrier = shareRuns(1, () => this.#catchUp());
   /** The outcomes of the transactions in flight by call number, once this member applies them. */
   readonly #outcomes = new Map<number, TxnOutcome | undefined>();
   /** Starts at random, because the log also holds the calls of other members and earlier runs. */
@@ -107,7 +107,7 @@ export class EtcdMember {
 
   /** Resolves once the local state includes every write that was acknowledged before this call. */
   linearize(): Promise<void> {
-    return this.#sharedBarrier.wait();
+    return this.#sharedBarrier();
   }
 
   /** Runs steps without writes on the local state. */

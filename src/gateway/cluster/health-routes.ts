@@ -1,8 +1,8 @@
 import { addConditions, fetchClusterView } from '../../client/cluster/cluster-view.ts';
-import type { GatewayContext } from '../http/context.ts';
-import type { Exchange } from '../http/exchange.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
 import { type Route, route } from '../http/route.ts';
 import { assertReady } from './readiness.ts';
+import { shareReport, statusRunsMax } from './shared-report.ts';
 
 /** Liveness probe, readiness probe and Prometheus metrics. */
 export const healthRoutes: readonly Route[] = [
@@ -14,34 +14,49 @@ export const healthRoutes: readonly Route[] = [
       ctx.body = { status: 'alive' };
     },
   }),
-  route({ method: 'get', path: '/readyz', permission: 'public', handle: showReadiness }),
+  route({
+    method: 'get',
+    path: '/readyz',
+    permission: 'public',
+    async handle(ctx, context) {
+      ctx.body = await reportReadiness(context);
+    },
+  }),
   route({
     method: 'get',
     path: '/metrics',
     permission: 'cluster:monitor',
-    async handle(ctx, { client, metrics, conditions }) {
-      const view = await fetchClusterView(client, { wantsQueues: true });
-      metrics.observeCluster(addConditions(view, conditions.list()));
-      ctx.type = metrics.contentType;
-      ctx.body = await metrics.text();
+    async handle(ctx, context) {
+      ctx.body = await scrape(context);
+      ctx.type = context.metrics.contentType;
     },
   }),
 ];
+
+/** One at a time, because a scrape fills the gateway's registry. */
+const scrape = shareReport(1, async ({ client, metrics, conditions }) => {
+  const view = addConditions(
+    await fetchClusterView(client, { wantsQueues: true }),
+    conditions.list(),
+  );
+  await processSlices.run('metrics', metrics.observeCluster(view));
+  return Buffer.from(await metrics.text());
+});
 
 /**
  * Reports readiness, using the same health assessment as `/v1/cluster`. It leaves out other
  * non-voters, which cannot affect it, so that probing every gateway does not cost n² requests.
  */
-async function showReadiness(
-  ctx: Exchange,
-  { gatewayClient, ownServer, conditions }: GatewayContext,
-): Promise<void> {
-  const view = await fetchClusterView(
-    gatewayClient,
-    {},
-    ({ id, isNonVoter }) => isNonVoter !== true || id === ownServer,
-  );
-  assertReady(view, ownServer);
-  const { health, reason, survives, leader } = addConditions(view, conditions.list());
-  ctx.body = { status: 'ready', health, reason, survives, leader };
-}
+const reportReadiness = shareReport(
+  statusRunsMax,
+  async ({ gatewayClient, ownServer, conditions }) => {
+    const view = await fetchClusterView(
+      gatewayClient,
+      {},
+      ({ id, isNonVoter }) => isNonVoter !== true || id === ownServer,
+    );
+    assertReady(view, ownServer);
+    const { health, reason, survives, leader } = addConditions(view, conditions.list());
+    return { status: 'ready', health, reason, survives, leader };
+  },
+);

@@ -18,8 +18,7 @@ export const snapshotRoutes: readonly Route[] = [
     permission: 'cluster:admin',
     body: optionalJsonBody(snapshotSchema, '{"erase":true}'),
     retryHint: 'The request is safe to repeat.',
-    async handle(ctx, { client }, { body, deadlineMs }) {
-      await client.authorize('admin', deadlineMs);
+    async handle(ctx, { client }, { body }) {
       await inTurn(async () => {
         if (ctx.res.closed) throw new ClusterError('overloaded', 'the client has disconnected');
         ctx.body = await takeSnapshots(client, body.erase === true);

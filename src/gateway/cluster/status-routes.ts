@@ -6,6 +6,7 @@ import { addConditions, fetchClusterView } from '../../client/cluster/cluster-vi
 import type { GossipEntry } from '../../consensus/state/types.ts';
 import { optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
+import { shareReport, statusRunsMax } from './shared-report.ts';
 
 const transferSchema = z.strictObject({
   to: z.string({ error: 'expected the name of a server' }).optional(),
@@ -47,13 +48,17 @@ const gossipRoute = route({
   },
 });
 
+const fetchStatus = shareReport(statusRunsMax, async ({ client, conditions }) =>
+  addConditions(await fetchClusterView(client), conditions.list()),
+);
+
 const statusRoute = route({
   method: 'get',
   path: '/v1/cluster',
   permission: 'cluster:monitor',
   query: z.strictObject({ details: booleanParam().default(false) }),
   async handle(ctx, context, { query }) {
-    const view = addConditions(await fetchClusterView(context.client), context.conditions.list());
+    const view = await fetchStatus(context);
     ctx.body = query.details ? toDetailedStatusBody(view, context) : toStatusBody(view, context);
   },
 });

@@ -10,7 +10,6 @@ import type { ReadOptions, ReadView } from '../../client/read/query.ts';
 import { secondsPerMinute } from '../../common/units.ts';
 import { overviewPageMax } from '../../machines/jobs/overview-queries.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
-import type { GatewayContext } from '../http/context.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 
@@ -32,14 +31,13 @@ const listQueuesRoute = route({
       ...readOptionFields,
     })
     .superRefine(checkReadOptions),
-  async handle(ctx, context, { query: { prefix, start, limit, ...options }, deadlineMs }) {
+  async handle(ctx, { client }, { query: { prefix, start, limit, ...options }, deadlineMs }) {
     if ((prefix ?? start ?? limit) === undefined) {
-      const { body, view } = await listAllQueues(context, options, deadlineMs);
+      const { body, view } = await listAllQueues(client, options, deadlineMs);
       setReadHeaders(ctx, view);
       ctx.body = body;
       return;
     }
-    const { client } = context;
     const page = { prefix, start, limit: limit ?? defaultLimit };
     const { answer, view } = await client.query('jobs.queuePage', page, options, deadlineMs);
     setReadHeaders(ctx, view);
@@ -49,28 +47,14 @@ const listQueuesRoute = route({
   },
 });
 
-async function listAllQueues(
-  { client, gatewayClient }: GatewayContext,
-  options: ReadOptions,
-  timeoutMs: number,
-) {
+async function listAllQueues(client: ClusterClient, options: ReadOptions, timeoutMs: number) {
   const allQueuesQuery = { queue: undefined };
   const { answer, view } = await client.query('jobs.queues', allQueuesQuery, options, timeoutMs);
-  // Job rates are best-effort: the queues are still listed if this call fails. Using the gateway's
-  // own credentials is safe, because the query above proved that the caller may read every queue.
-  const description = await gatewayClient
-    .describe(view.server, timeoutMs, { wantsQueues: true })
-    .catch(() => undefined);
-  const activityByQueue = new Map(description?.queues.map(activity => [activity.queue, activity]));
-  const rules = await readRules(client, answer.queues, view, timeoutMs);
-  const queues = answer.queues.map((queue, index) => {
-    const { rates = {}, waitingWorkers = 0 } = activityByQueue.get(queue.name) ?? {};
-    return toQueueWithActivity(
-      toQueueBody(queue, rules[index]),
-      event => rates[event],
-      waitingWorkers,
-    );
-  });
+  const queues: object[] = [];
+  for (let first = 0; first < answer.queues.length; first += overviewPageMax) {
+    const page = answer.queues.slice(first, first + overviewPageMax);
+    queues.push(...(await describeQueues(client, page, view, timeoutMs)));
+  }
   return { body: { queues, bytes: answer.bytes, bytes_max: answer.bytesMax }, view };
 }
 

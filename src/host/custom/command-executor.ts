@@ -223,7 +223,7 @@ export class CommandExecutor implements Proposer {
       const { item, index, succeeded } = plans[position] as Plan;
       effects.set(item, calls.length > 0 ? { succeeded, calls } : undefined);
       this.speculation.advance(after);
-      this.speculation.expect(index, after);
+      this.speculation.expect(index, after, measurePatches(calls));
     }
     return { firstIndex, time: runs.time, effects };
   }
@@ -238,6 +238,9 @@ export class CommandExecutor implements Proposer {
 }
 
 type PreparedEntry = { readonly command: Command; readonly payload: Uint8Array };
+
+const measurePatches = (calls: TransactionEffects['calls']): number =>
+  calls.reduce((sum, call) => sum + (call.type === 'done' ? (call.patch?.length ?? 0) : 0), 0);
 
 /** Whether apply will answer the transaction from a record. If not after all, it becomes stale. */
 function isAnswered(state: ReplicatedState, { session, item }: SessionItem): boolean {

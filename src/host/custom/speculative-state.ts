@@ -5,11 +5,14 @@ import type { ActiveMachine, CustomState, MachineRecord } from '../../machines/c
 type EntryInFlight = {
   readonly index: number;
   transactionCount: number;
+  patchBytes: number;
   /** The stamps that the machines will have after the entry, if the leader has guessed right. */
   readonly stamps: Map<string, number>;
 };
 
 const inFlightMax = 10_000;
+/** Other writes wait for the effects in the log, and a patch of this size has thousands of changes. */
+const inFlightPatchMaxBytes = 128 * 1024;
 
 /** Returns the stamp for a change of `record`, given the highest one that this server has issued. */
 export const nextStamp = (
@@ -27,6 +30,7 @@ export class SpeculativeState {
   readonly #heads = new Map<string, ActiveMachine>();
   readonly #entries: EntryInFlight[] = [];
   #inFlightCount = 0;
+  #inFlightPatchBytes = 0;
   /** The limit on transactions in flight. Wrong guesses lower it, which bounds the wasted work. */
   #window = inFlightMax;
   #isWrong = false;
@@ -42,7 +46,8 @@ export class SpeculativeState {
 
   /** How many more transactions may run. After a wrong guess, all in flight must be applied first. */
   get room(): number {
-    return this.#isWrong ? 0 : Math.max(0, this.#window - this.#inFlightCount);
+    const isFull = this.#isWrong || this.#inFlightPatchBytes >= inFlightPatchMaxBytes;
+    return isFull ? 0 : Math.max(0, this.#window - this.#inFlightCount);
   }
 
   getRecord(machine: string): MachineRecord | undefined {
@@ -72,21 +77,23 @@ export class SpeculativeState {
   }
 
   /** Records that a transaction in the entry at `index` will leave the machines in this state. */
-  expect(index: number, machines: ReadonlyMap<string, ActiveMachine>): void {
+  expect(index: number, machines: ReadonlyMap<string, ActiveMachine>, patchBytes = 0): void {
     let entry = this.#entries.at(-1);
     if (entry?.index !== index) {
-      entry = { index, transactionCount: 0, stamps: new Map() };
+      entry = { index, transactionCount: 0, patchBytes: 0, stamps: new Map() };
       this.#entries.push(entry);
     }
     entry.transactionCount += 1;
+    entry.patchBytes += patchBytes;
     this.#inFlightCount += 1;
+    this.#inFlightPatchBytes += patchBytes;
     for (const [name, { stamp }] of machines) entry.stamps.set(name, stamp);
   }
 
   /** Call it if the entries from `index` on were not appended. */
   cancelFrom(index: number): void {
     while ((this.#entries.at(-1)?.index ?? -1) >= index) {
-      this.#inFlightCount -= this.#entries.pop()?.transactionCount ?? 0;
+      this.#forget(this.#entries.pop() as EntryInFlight);
     }
     this.#isWrong = true;
     this.#resetIfEmpty();
@@ -106,8 +113,13 @@ export class SpeculativeState {
     this.#entries.shift();
     // Other entries, such as a migration, change the applied record too.
     for (const name of entry.stamps.keys()) if (!this.isInFlight(name)) this.#heads.delete(name);
-    this.#inFlightCount -= entry.transactionCount;
+    this.#forget(entry);
     this.#resetIfEmpty();
+  }
+
+  #forget({ transactionCount, patchBytes }: EntryInFlight): void {
+    this.#inFlightCount -= transactionCount;
+    this.#inFlightPatchBytes -= patchBytes;
   }
 
   #resetIfEmpty(): void {

@@ -1,6 +1,7 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, enumeration, flag, integer, list } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
+import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { type Draft, getState, type States } from '../contract/draft.ts';
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
@@ -72,13 +73,13 @@ export const steerMany = followedOperation({
   whenFull: remedyWithReserve,
   resultBytes: ({ ids }) => sumBytes(ids, stringBytes),
   cost: estimateAction,
-  apply: (draft, request) => {
+  *apply(draft, request) {
     const { queue, action, limit } = request;
     if (action.type === 'cleaned') emit(draft, queue, 'cleaned', 'count', String(action.count));
     const code = action.type === 'obliterate' ? checkObliterate(draft, queue, action.isForced) : 0;
     if (code !== 0) return { code, hasMore: false, ids: [] };
     const { table } = draft.get(jobsSlot);
-    const jobs = selectJobs(draft, request);
+    const jobs = yield* selectJobs(draft, request);
     const ids = action.type === 'clean' ? jobs.map(job => getBullId(table, job)) : [];
     for (const { number } of jobs) {
       // Removing a child can remove its parent.
@@ -112,7 +113,8 @@ function estimateAction({ queue, action, limit }: Request, states: States): numb
   return Math.min(jobCount, limit) + (trimsEvents ? countEvents(states) : 0);
 }
 
-function selectJobs(draft: Draft, { queue, action, limit }: Request): JobRecord[] {
+function* selectJobs(draft: Draft, { queue, action, limit }: Request): Steps<JobRecord[]> {
+  const isStepOver = createRowCounter();
   const { table } = draft.get(jobsSlot);
   const jobs: JobRecord[] = [];
   for (const state of listStates(action)) {
@@ -120,6 +122,7 @@ function selectJobs(draft: Draft, { queue, action, limit }: Request): JobRecord[
       const job = table.get(number);
       if (job !== undefined && isSelected(draft, job, action)) jobs.push(job);
       if (jobs.length === limit) return jobs;
+      if (isStepOver()) yield;
     }
   }
   return jobs;

@@ -38,6 +38,8 @@ export const schedulerIdMaxBytes = 1000;
 const refFields = { ...bullJobRefFields, id: text({ min: 1, max: schedulerIdMaxBytes }) };
 /** How many taken times a redefined interval skips. */
 const skippedSlotsMax = 32;
+/** A redefinition looks up, removes and adds a job, with their events. */
+const redefinitionRows = 8;
 
 const findScheduler = (draft: Draft, ref: JobRef): Scheduler | undefined =>
   draft.get(bullmqSlot).schedulers.get(toRefKey(ref));
@@ -144,7 +146,7 @@ export const schedule = followedOperation({
   isAudited: false,
   whenFull: refused,
   resultBytes: noResultBytes,
-  cost: unitCost,
+  cost: () => redefinitionRows,
   apply: (draft, request) => {
     const { queue, id, atMs, templateOptions, job } = request;
     const { everyMs, offsetMs } = request.timing;

@@ -4,7 +4,7 @@ import { query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { queueNameCodec, workerNameCodec } from './job.ts';
 import { needsQueues } from './permissions.ts';
-import { describeQueue, listQueueNames, queueCodec } from './queries.ts';
+import { describeQueue, listQueueNames, queueCodec, rowsPerQueue } from './queries.ts';
 import { countQueues, type JobsState } from './state.ts';
 
 /* Paged listings of queues and workers, for dashboards. */
@@ -23,7 +23,8 @@ export const queuePage = query({
     bytesMax: count(),
   },
   permission: ({ prefix = '' }) => needs.any([needs.queue('read', prefix), needs.monitor()]),
-  cost: countQueues,
+  cost: (state: JobsState, { limit }) =>
+    countQueues(state) + rowsPerQueue * Math.min(limit, countQueues(state)),
   execute: (state: JobsState, { prefix = '', ...page }) => {
     const { table, bytesMax } = state;
     const matches = listQueueNames(state).filter(name => name.startsWith(prefix));

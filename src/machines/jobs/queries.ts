@@ -233,6 +233,9 @@ export const queueCodec = fields({
   settings: optional(fields(settingsFields)),
 });
 
+/** Describing a queue takes as long as listing this many jobs. */
+export const rowsPerQueue = 8;
+
 export function describeQueue(state: JobsState, name: string): ValueOf<typeof queueCodec> {
   const queueIndex = state.table.queue(name) ?? new QueueIndex({ bytes: 0 });
   return {
@@ -248,7 +251,8 @@ export const queues = query({
   input: { queue: optional(queueNameCodec) },
   output: { queues: list(queueCodec), bytes: count(), bytesMax: count() },
   permission: ({ queue = '' }) => needs.any([needs.queue('read', queue), needs.monitor()]),
-  cost: (state: JobsState, { queue }) => (queue === undefined ? countQueues(state) : 1),
+  cost: (state: JobsState, { queue }) =>
+    queue === undefined ? rowsPerQueue * countQueues(state) : 1,
   execute: (state: JobsState, { queue }) => {
     const names =
       queue === undefined ? listQueueNames(state).sort((a, b) => (a < b ? -1 : 1)) : [queue];

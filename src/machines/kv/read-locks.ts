@@ -77,7 +77,9 @@ export const locks = query({
   input: { start: text({ max: nameMaxBytes }), limit },
   output: { locks: list(heldLockCodec), next: optional(nameCodec), count: count() },
   permission: () => needs.lock('read', ''),
-  cost: (state: KeysState, { limit }) => Math.min(limit, countKeys(state, lockKeyRange)),
+  cost: (state: KeysState, { limit }) =>
+    // Each lock has a key and a queue of waiters to count.
+    3 * Math.min(limit, countKeys(state, lockKeyRange)),
   execute: (state: KeysState, { start, limit }, queryContext) => {
     const totalCount = state.keys.count(lockKeyRange.start, lockKeyRange.end);
     const heldLocks: ValueOf<typeof heldLockCodec>[] = [];

@@ -12,6 +12,7 @@ import type { KeyRecord } from './record.ts';
 import { type KeyBounds, type KeyRange, toKeyRange } from './reserved.ts';
 import {
   countKeys,
+  findKey,
   isSingleKeyRange,
   type KeyEntry,
   scanKeys,
@@ -73,6 +74,22 @@ export const rangeQuery = stepwiseQuery({
     const revision = request.revision === 0 ? latestRevision : request.revision;
     requireRetained(state, revision);
     const keyRange = toKeyRange(request);
+    if (isSingleKeyRange(keyRange) && !request.countOnly) {
+      const record = findKey(state, keyRange.start, revision);
+      const items =
+        record === undefined || !matchesFilter(record, request)
+          ? []
+          : [toPageItem(keyRange.start, record, request, queryContext)];
+      const count = record === undefined ? 0 : 1;
+      return {
+        items,
+        next: undefined,
+        isMore: false,
+        count,
+        revision,
+        oldest: oldestRetainedRevision,
+      };
+    }
     const keyCount = countKeys(state, keyRange, revision);
     const { sort, isDescending } = request;
     const { items, next, isMore } = request.countOnly
@@ -159,6 +176,14 @@ const compare = (a: string | number, b: string | number): number => (a === b ? 0
 const measureItem = (key: ByteString, { value }: KeyRecord, withValue: boolean): number =>
   key.length + itemOverheadBytes + (withValue ? value.length : 0);
 
+const toPageItem = (
+  key: ByteString,
+  record: KeyRecord,
+  { withValues }: { readonly withValues: boolean },
+  queryContext: QueryContext,
+): Item =>
+  toItem(key, record, { withValue: withValues, ttlMs: getRemainingTtl(record, queryContext) });
+
 function* buildPage(
   keys: Iterable<KeyEntry>,
   request: RevisionFilter & SortOrder & { readonly limit: number; readonly withValues: boolean },
@@ -177,9 +202,8 @@ function* buildPage(
     scannedCount += 1;
     if (scannedCount % rowsPerStep === 0) yield;
     if (!isMatch) continue;
-    const withValue = request.withValues;
-    items.push(toItem(key, record, { withValue, ttlMs: getRemainingTtl(record, queryContext) }));
-    bytes += measureItem(key, record, withValue);
+    items.push(toPageItem(key, record, request, queryContext));
+    bytes += measureItem(key, record, request.withValues);
   }
   return { items, next: undefined, isMore: false };
 }

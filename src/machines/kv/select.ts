@@ -21,17 +21,25 @@ export function takeKeys(state: KeysState, range: KeyRange, limit: number): KeyE
   return matchedEntries;
 }
 
+export function findKey(
+  { keys, deleted, history }: KeysState,
+  key: ByteString,
+  revision: number,
+): KeyRecord | undefined {
+  const keyVersion = versionAt(history, keys.get(key) ?? deleted.get(key), revision);
+  return isRecord(keyVersion) ? keyVersion : undefined;
+}
+
 /** Yields the keys of a range in ascending order, at the latest or a retained revision. */
 export function* scanKeys(
   state: KeysState,
   range: KeyRange,
   revision = Number.POSITIVE_INFINITY,
 ): Generator<KeyEntry> {
-  const { keys, deleted, history } = state;
+  const { history } = state;
   if (isSingleKeyRange(range)) {
-    const key = range.start;
-    const keyVersion = versionAt(history, keys.get(key) ?? deleted.get(key), revision);
-    if (isRecord(keyVersion)) yield [key, keyVersion];
+    const record = findKey(state, range.start, revision);
+    if (record !== undefined) yield [range.start, record];
   } else if (revision >= newestRevision(state)) yield* scanLatest(state, range);
   else {
     for (const [key, version] of scanWithTombstones(state, range)) {
@@ -88,7 +96,7 @@ export function countKeys(
   revision = Number.POSITIVE_INFINITY,
 ): number {
   const { keys, deleted, history } = state;
-  if (isSingleKeyRange(range)) return countItems(scanKeys(state, range, revision));
+  if (isSingleKeyRange(range)) return findKey(state, range.start, revision) === undefined ? 0 : 1;
   const count = keys.count(range.start, range.end);
   if (revision >= newestRevision(state)) return count;
   const { from } = getChangeRange(history, revision + 1);

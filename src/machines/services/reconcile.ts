@@ -12,6 +12,7 @@ import {
 import { drain } from './lifecycle.ts';
 import { placeInstance } from './place-instance.ts';
 import { explainRejection, unitKey } from './placement.ts';
+import { RejectionMemo } from './rejection-memo.ts';
 import { reconcileWithVolumes } from './scheduling-rules.ts';
 import { getDrainMs } from './unit.ts';
 import {
@@ -98,22 +99,38 @@ function* reconcileUnit(
   const { replicas } = desiredUnit.unit;
   const instancesByReplica = groupBy(instances, ({ replica }) => replica);
   const rolloutBudget = new RolloutBudget(fleet, desiredUnit, instances);
+  const rejections = new RejectionMemo(fleet);
   for (let replica = 0; replica < replicas; replica += 1) {
     if (isStepOver(instancesByReplica.has(replica) ? 1 : newInstanceRows)) yield;
-    const [instance, ...otherInstances] = instancesByReplica.get(replica) ?? [];
+    const own = instancesByReplica.get(replica) ?? [];
     instancesByReplica.delete(replica);
     const replicaSpec = getReplicaSpec(fleet, desiredUnit, replica);
-    if (instance === undefined) {
-      const { newReplica } = getWording(fleet.level);
-      placeInstance(fleet, replicaSpec, fleet.createInstance(replicaSpec, replica), newReplica);
-      rolloutBudget.used += 1;
-    } else if (otherInstances.length > 0)
-      cancelOutdatedReplacement(fleet, replicaSpec, [instance, ...otherInstances]);
-    else if (reconcileReplica(fleet, replicaSpec, instance, rolloutBudget.isExhausted(instance)))
+    if (rejections.staysPending(replicaSpec, own)) continue;
+    if (reconcileInstancesOf(fleet, replicaSpec, replica, own, rolloutBudget))
       rolloutBudget.used += 1;
   }
   for (const instance of [...instancesByReplica.values()].flat())
     retireReplica(fleet, desiredUnit, instance);
+}
+
+/** Returns whether it has started an instance that counts towards the rollout's concurrency limit. */
+function reconcileInstancesOf(
+  fleet: Fleet,
+  spec: DesiredUnit,
+  replica: number,
+  instances: readonly Instance[],
+  budget: RolloutBudget,
+): boolean {
+  const [instance] = instances;
+  if (instance === undefined) {
+    const { newReplica } = getWording(fleet.level);
+    placeInstance(fleet, spec, fleet.createInstance(spec, replica), newReplica);
+    return true;
+  }
+  if (instances.length === 1)
+    return reconcileReplica(fleet, spec, instance, budget.isExhausted(instance));
+  cancelOutdatedReplacement(fleet, spec, instances);
+  return false;
 }
 
 /** Returns `desiredUnit`, or the old specification if a paused update has not reached the replica. */

@@ -1,5 +1,6 @@
 import { version } from '../../common/platform/package.ts';
 import { processSlices } from '../../common/platform/slice-queue.ts';
+import type { Steps } from '../../common/steps.ts';
 import { getIdempotencyMetrics } from '../../host/core/admission.ts';
 import { findLevelHold } from '../../host/core/level-hold.ts';
 import { ReadBarrier } from '../../host/core/read-barrier.ts';
@@ -32,20 +33,26 @@ export const describeServer = (
       whenLeading(context, leadsWithinMs, () => reply({ description: describeBriefly(context) }));
       return;
     }
-    await processSlices.waitForTurn(wantsQueues ? 'DescribeServer with queues' : 'DescribeServer');
-    if (call.cancelled) return;
-    const description = describeFully(context, readBarrier.leaseRemainingMs());
-    const telemetry = describeTelemetry(context, tracedIndex);
-    const queues = wantsQueues ? describeQueues(context) : {};
-    const send = (diagnostics: Diagnostics | null): void =>
+    const diagnostics =
+      wantsDiagnostics || request.wantsSettings ? await probe(context, wantsDiagnostics) : null;
+    function* describe(): Steps<void> {
+      if (call.cancelled) return;
+      const description = describeFully(context, readBarrier.leaseRemainingMs());
+      const telemetry = describeTelemetry(context, tracedIndex);
+      const queues = wantsQueues ? describeQueues(context) : {};
+      // Encoding thousands of queues takes as long again.
+      if (wantsQueues) yield;
       reply({ description: { ...description, ...queues, telemetry, diagnostics } });
-    if (!wantsDiagnostics && !request.wantsSettings) return send(null);
-    context.probe(wantsDiagnostics ? undefined : 'settings').then(send, (error: unknown) => {
-      context.onRequestError(error);
-      send(null);
-    });
+    }
+    await processSlices.run(wantsQueues ? 'queue status' : 'status', describe());
   };
 };
+
+const probe = (context: ServerContext, isFull: boolean): Promise<Diagnostics | null> =>
+  context.probe(isFull ? undefined : 'settings').catch((error: unknown) => {
+    context.onRequestError(error);
+    return null;
+  });
 
 /** Calls `run` once: when this server is the leader, or when the wait times out. */
 function whenLeading(

@@ -4,6 +4,7 @@ import { isBacklogFull } from '../../common/memory/outbox.ts';
 import { processSlices } from '../../common/platform/slice-queue.ts';
 import { mapInSteps } from '../../common/steps.ts';
 import { mebibyte } from '../../common/types.ts';
+import { readLimits } from '../../host/queries.ts';
 import type { NumberedQuery__Output as NumberedQuery } from '../../transport/generated/gossipraft/NumberedQuery.ts';
 import type { NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
 import type { QueriesReply } from '../../transport/generated/gossipraft/QueriesReply.ts';
@@ -26,8 +27,11 @@ const backlogMaxBytes = 16 * mebibyte;
 const messageMaxBytes = mebibyte;
 /** The same while the buffer budget is tight. */
 const tightMessageMaxBytes = 64 * 1024;
-/** Maximum number of in-flight queries per stream. Queries can wait for an entry to be applied. */
-const inFlightQueriesMax = 10_000;
+/**
+ * Maximum number of in-flight queries per stream. Queries can wait for an entry to be applied. A
+ * gateway's stream keeps room for cheap ones when the queue of expensive ones is full.
+ */
+const inFlightQueriesMax = 2 * readLimits.waitingMax;
 const inlineQueriesMax = 64;
 const replyOverheadBytes = 64;
 

@@ -38,6 +38,7 @@ const timeoutWaitFraction = 0.9;
  * other queries share.
  */
 const responseMaxBytes = messageMaxBytes - 1024;
+const inlineFieldsMaxBytes = 16 * 1024;
 /** The only query that needs no credentials. */
 const publicQueryName = 'auth.invitation';
 
@@ -102,7 +103,9 @@ async function runQuery(
   remainingMs: number,
   caller: RpcCaller,
 ): Promise<PreparedReply> {
-  const parsedRequest = parseRequest(request, timeoutWaitFraction * remainingMs);
+  const waitedMs = request.fields.length > inlineFieldsMaxBytes ? await waitToParse(request) : 0;
+  const waitMaxMs = timeoutWaitFraction * Math.max(0, remainingMs - waitedMs);
+  const parsedRequest = parseRequest(request, waitMaxMs);
   if ('refused' in parsedRequest) return prepareReply(parsedRequest);
   const { name, fields } = parsedRequest;
   const { requestTimes } = context;
@@ -158,6 +161,13 @@ function describeServerView({ host, nodeId }: ServerContext, appliedIndex: numbe
     knownCommitIndex,
     leader,
   });
+}
+
+/** Resolves to the time that it has waited. */
+async function waitToParse({ fields }: QueryRequest): Promise<number> {
+  const startedAtMs = performance.now();
+  await processSlices.waitForTurn(fields.length);
+  return performance.now() - startedAtMs;
 }
 
 function parseRequest(

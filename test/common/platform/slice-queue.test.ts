@@ -31,13 +31,10 @@ function createQueue() {
   return { queue, work, drain };
 }
 
-test('300 short computations share 5 ms per turn, and only those that wait are reported', t => {
+test('300 short computations share 5 ms per turn', t => {
   const { queue, work, drain } = createQueue();
-  let waitCount = 0;
-  for (let count = 0; count < 300; count += 1)
-    void queue.run(100_000, work('a', 1), () => (waitCount += 1));
+  for (let count = 0; count < 300; count += 1) void queue.run(100_000, work('a', 1));
   t.deepEqual(drain(), new Array(60).fill('aaaaa'));
-  t.is(waitCount, 295);
 });
 
 test('inputs of one size run in order, and a smaller input takes turns with them', async t => {

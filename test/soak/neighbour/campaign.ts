@@ -134,6 +134,8 @@ async function runRow(
     const sent = await sendPhase(row, facts, cluster.getTarget(before), phase, unreadMs);
     if (phase === 'once' && sent.responseBytes <= smallResponseMaxBytes) unreadMs = holdMs.small;
     const deaths = [...earlierDeaths, ...(await cluster.settle())];
+    // This also waits for the standalone gateway, which may be in the middle of a pause.
+    const after = await cluster.readStatus();
     const result: PhaseResult = {
       title: `${row.title}, ${phase}`,
       outcomes: sent.outcomes,
@@ -141,7 +143,7 @@ async function runRow(
       pausesMs: cluster.takePausesMs(),
       deaths,
       neighbour: await takeReport(),
-      elections: (await cluster.readStatus()).term - before.term,
+      elections: after.term - before.term,
     };
     console.log(formatResult(result, idleP99Ms));
     problems.push(...findProblems(result).map(problem => `${result.title}: ${problem}`));

@@ -51,7 +51,7 @@ type AdmittedWrite = {
  * Adaptive concurrency limit for writes, which applies backpressure to clients. The limit shrinks
  * when latency stays above 2 s and grows while busy and below 500 ms. Excess writes are rejected
  * with `overloaded` (HTTP 429), and so are writes whose deadline is too close for the recent latency.
- * Writes in the bulk lane wait by design, so they hold no slot and have their own latency estimate.
+ * Large writes, and others in the bulk lane, wait by design, so they hold no slot and have their own latency estimate.
  */
 export class ConcurrencyLimiter {
   readonly overload = new OverloadDetector();
@@ -235,6 +235,7 @@ export class ConcurrencyLimiter {
     }
     write.bytes = bytes;
     this.#bytesInFlight += bytes;
+    if (bytes > cheapWriteMaxBytes) this.#markBulk(write);
     return undefined;
   }
 

@@ -1,5 +1,6 @@
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
+import type { Steps } from '../../../common/steps.ts';
 import { jobDurationBoundsMs } from '../../../common/types.ts';
 import { RemoteHistogram } from './metric-types.ts';
 
@@ -57,7 +58,7 @@ export class JobMetrics {
     };
   }
 
-  observe({ queues, staleJobTokens, omittedQueues = 0 }: ClusterView): void {
+  *observe({ queues, staleJobTokens, omittedQueues = 0 }: ClusterView): Steps<void> {
     this.#omittedQueuesGauge.set(omittedQueues);
     this.#staleTokenCounter.reset();
     this.#staleTokenCounter.inc(staleJobTokens);
@@ -72,7 +73,10 @@ export class JobMetrics {
     ]) {
       gauge.reset();
     }
-    for (const activity of queues) this.#observeQueue(activity);
+    for (const activity of queues) {
+      this.#observeQueue(activity);
+      yield;
+    }
   }
 
   #observeQueue({ queue, depths, marks, waitingWorkers, ...activity }: QueueActivity): void {

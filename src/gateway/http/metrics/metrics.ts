@@ -5,6 +5,7 @@ import type { MemberView } from '../../../client/cluster/member-view.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import type { JobClaims } from '../../../client/jobs/claims.ts';
 import type { LockWaiters } from '../../../client/kv/lock-waiters.ts';
+import type { Steps } from '../../../common/steps.ts';
 import type { WatchHub } from '../../watch/watch-hub.ts';
 import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
 import type { SlowRequestLog } from '../slow-requests.ts';
@@ -13,6 +14,7 @@ import { CertificateMetrics } from './certificate-metrics.ts';
 import { ConditionMetrics } from './condition-metrics.ts';
 import { DenialMetrics } from './denial-metrics.ts';
 import { DiskMetrics } from './disk-metrics.ts';
+import { formatMetrics } from './format-metrics.ts';
 import { JobMetrics } from './job-metrics.ts';
 import { LatencyMetrics } from './latency-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
@@ -178,12 +180,12 @@ export class GatewayMetrics {
 
   text(): Promise<string> {
     this.requests.publish();
-    return this.#registry.metrics();
+    return formatMetrics(this.#registry);
   }
 
-  observeCluster(view: ClusterView): void {
+  *observeCluster(view: ClusterView): Steps<void> {
     const { health, survives, term, leader, members } = view;
-    this.#jobMetrics.observe(view);
+    yield* this.#jobMetrics.observe(view);
     this.#conditionMetrics.observe(view);
     this.#backupMetrics.observe(members);
     this.#diskMetrics.observe(members);

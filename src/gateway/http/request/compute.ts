@@ -14,7 +14,7 @@ export function computeInSlices<Result>(
   steps: Steps<Result>,
 ): Result | Promise<Result> {
   if (sizeBytes <= cheapWriteMaxBytes) return runToEnd(steps);
-  return processSlices.run(sizeBytes, untilDeadline(ctx, steps), ctx.state.permit?.markBulk);
+  return processSlices.run(sizeBytes, untilDeadline(ctx, steps));
 }
 
 function* untilDeadline<Result>(ctx: Exchange, steps: Steps<Result>): Steps<Result> {

@@ -1,5 +1,8 @@
 import test from 'ava';
+import { Gauge, Histogram, Registry } from 'prom-client';
 import type { ClusterView } from '../../../../src/client/cluster/cluster-view.ts';
+import { runToEnd } from '../../../../src/common/steps.ts';
+import { formatMetrics } from '../../../../src/gateway/http/metrics/format-metrics.ts';
 import { GatewayMetrics } from '../../../../src/gateway/http/metrics/metrics.ts';
 import { buildView } from '../../../client/cluster/health-cases.ts';
 import { permissiveLimiter } from '../../in-memory-gateway.ts';
@@ -20,10 +23,21 @@ test('the gateway stops exporting Prometheus metrics for a server that has left 
     limiter: permissiveLimiter,
     slowRequests: { count: 0 },
   } as never);
-  metrics.observeCluster(members('n0', 'n1'));
+  runToEnd(metrics.observeCluster(members('n0', 'n1')));
   t.regex(await metrics.text(), /^gossip_raft_server_leads\{server="n0"\} 1$/m);
-  metrics.observeCluster(members('n3', 'n1'));
+  runToEnd(metrics.observeCluster(members('n3', 'n1')));
   const text = await metrics.text();
   t.false(text.includes('server="n0"'));
   t.regex(text, /^gossip_raft_server_leads\{server="n3"\} 1$/m);
+});
+
+test('formatting in turns gives the text of prom-client', async t => {
+  const registry = new Registry();
+  const options = { help: 'a\nb', labelNames: ['queue'], registers: [registry] };
+  const gauge = new Gauge({ name: 'depth', ...options });
+  const histogram = new Histogram({ name: 'seconds', ...options });
+  new Gauge({ name: 'unused', ...options });
+  for (let index = 0; index < 2000; index += 1) gauge.set({ queue: `"${index}\n` }, index);
+  for (let index = 0; index < 100; index += 1) histogram.observe({ queue: index }, index);
+  t.is(await formatMetrics(registry), await registry.metrics());
 });

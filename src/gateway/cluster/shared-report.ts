@@ -1,0 +1,20 @@
+import { shareRuns } from '../../common/platform/share-runs.ts';
+import type { GatewayContext } from '../http/context.ts';
+
+type Report<Result> = (context: GatewayContext) => Promise<Result>;
+
+/**
+ * Lets a gateway's concurrent requests share a report that asks every server. It is made with the
+ * credentials of one of them, so the route must have checked that each caller may see all of it.
+ */
+export function shareReport<Result>(runsMax: number, create: Report<Result>): Report<Result> {
+  const reportsByGateway = new WeakMap<GatewayContext['gatewayClient'], Report<Result>>();
+  return context => {
+    const report = reportsByGateway.get(context.gatewayClient) ?? shareRuns(runsMax, create);
+    reportsByGateway.set(context.gatewayClient, report);
+    return report(context);
+  };
+}
+
+/** A frozen server delays each report by a second, and a few probes must not wait for each other. */
+export const statusRunsMax = 4;
