@@ -15,6 +15,7 @@ const folder = 'dist';
 const threads = [
   'cli/machines/code-child',
   'cli/machines/code-supervisor',
+  'gateway/services/compose-thread',
   'orchestrator/watchdog/watchdog-process',
   'sdk/jobs/renewal/lease-renewer-thread',
   'server/mirrors/sqlite-thread',

@@ -44,7 +44,6 @@ export class InMemoryGateway {
         view: readView,
       }),
       watch: (watch: Watch) => this.#watch(watch),
-      describe: async () => ({ queues: [] }),
     } as unknown as ClusterClient;
     this.listener = create({
       client,

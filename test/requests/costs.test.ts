@@ -2,6 +2,7 @@ import test from 'ava';
 import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { isSteps, type MaybeSteps, type Steps } from '../../src/common/steps.ts';
 import { followJobChanges } from '../../src/machines/bullmq/follow.ts';
+import { getState } from '../../src/machines/contract/draft.ts';
 import { encodeRequest } from '../../src/machines/runtime/command.ts';
 import { createDraft } from '../../src/machines/runtime/entry-draft.ts';
 import {
@@ -13,12 +14,14 @@ import {
 import { machines, type QueryName } from '../../src/machines/runtime/registry.ts';
 import { transact, transactionCost } from '../../src/machines/runtime/transaction.ts';
 import { bytesToRows } from '../../src/machines/runtime/write-cost.ts';
+import { Fleet } from '../../src/machines/services/fleet.ts';
+import { servicesSlot } from '../../src/machines/services/state.ts';
 import { txn } from '../fixtures/commands.ts';
 import { admin, SecuredLog } from '../machines/auth/secured-log.ts';
 import { followerContext } from '../machines/machine-harness.ts';
 import { countAccesses } from './count-accesses.ts';
 import { fill, fillOperation, toTransaction } from './fill.ts';
-import { createFacts, type SceneName, type Store, scenes } from './scenes.ts';
+import { createFacts, type SceneName, type Store, scenes, unit } from './scenes.ts';
 import { loads, type NamedLoad } from './table.ts';
 
 /** One row, such as a job, is in several indexes, and each is read and written. */
@@ -129,3 +132,30 @@ for (const scene of Object.keys(scenes) as SceneName[]) {
     t.deepEqual(problems, []);
   });
 }
+
+test('a renewal scores the nodes once for a unit whose replicas all stay pending', t => {
+  const log = createLog();
+  const needs = { cpuMille: 5000, memoryMib: 0 };
+  const units = [{ ...unit('web', 1000), needs }];
+  log.send(admin, txn(fillOperation({ op: 'services.deploy', name: 'shop', units })));
+  const getInstances = () => getState(log.state.states, servicesSlot).instances;
+  const before = getInstances();
+  t.deepEqual(new Set(before.values().map(({ state }) => state)), new Set(['pending']));
+  const { scoreNodes } = Fleet.prototype;
+  let scoreCount = 0;
+  Fleet.prototype.scoreNodes = function (...parameters) {
+    scoreCount += 1;
+    return scoreNodes.apply(this, parameters);
+  };
+  t.teardown(() => Object.assign(Fleet.prototype, { scoreNodes }));
+  log.tick([fillOperation({ op: 'services.renew', nodes: [], leader: 'n0' })]);
+  t.deepEqual([scoreCount, getInstances() === before], [1, true]);
+});
+
+test('a series of changes of rights searches the tokens for an admin only once', async t => {
+  const log = createLog();
+  await scenes.accounts(toStore(log), createFacts(scale));
+  const change = fillOperation({ op: 'auth.changeUser', name: 'user-0', add: ['role-0'] });
+  const accesses = countAccesses(() => log.send(admin, txn(...new Array(100).fill(change))));
+  t.true(accesses < 100 * accessesPerRowMax, `${accesses}`);
+});

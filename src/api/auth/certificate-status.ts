@@ -43,13 +43,14 @@ export async function fetchKnownCertificates(
   client: ClusterClient,
   timeoutMs: number,
 ): Promise<KnownCertificates> {
+  const view = await fetchClusterView(client);
   const { answer } = await client
     .query('auth.certificates', {}, leaseReadOptions, timeoutMs)
     .catch((error: unknown) => {
       if (!(error instanceof ClusterError) || error.code !== 'notUnderstood') throw error;
       throw new ClusterError('level', 'the leader runs a version before 0.5.0; upgrade it');
     });
-  return { view: await fetchClusterView(client), records: answer.certificates };
+  return { view, records: answer.certificates };
 }
 
 export function toCertificateStatus({ view, records }: KnownCertificates): CertificateStatus {

@@ -46,19 +46,41 @@ export function getDeploymentRules({ client, workloads }: Cluster): DeploymentRu
  * Parses a Compose file into the input of `services.deploy`. The file gets no access to the files
  * and variables of this process. Throws a RequestProblem.
  */
-export function parseDeploymentRequest(
+export const parseDeploymentRequest = (
   document: Uint8Array,
   context: DeploymentContext,
-): DeploymentRequest {
+): DeploymentRequest =>
+  readingToRequest(
+    readDocument({ document, name: context.name, rules: getDeploymentRules(context) }),
+    context,
+  );
+
+/* The input and the outcome of reading a document. Both can be sent to another thread. */
+export type SentDocument = {
+  readonly document: Uint8Array;
+  readonly name: string | undefined;
+  readonly rules: DeploymentRules;
+};
+export type DocumentReading =
+  | { readonly deployment: ParsedDeployment; readonly warnings: readonly string[] }
+  | Pick<BadDeployment, 'kind' | 'message'>;
+
+export function readDocument({ document, name, rules }: SentDocument): DocumentReading {
   try {
-    const input = { from: document, name: context.name };
-    const deployment = readDeployment(input, getDeploymentRules(context));
-    const warnings = deployment.warnings.map(({ message }) => message);
-    return { ...toDeploymentRequest(deployment, context), warnings };
+    const { warnings, ...deployment } = readDeployment({ from: document, name }, rules);
+    return { deployment, warnings: warnings.map(({ message }) => message) };
   } catch (error) {
     if (!(error instanceof BadDeployment)) throw error;
-    throw new RequestProblem(codes[error.kind], error.message, fixHint);
+    return { kind: error.kind, message: error.message };
   }
+}
+
+export function readingToRequest(
+  reading: DocumentReading,
+  context: DeploymentContext,
+): DeploymentRequest {
+  if ('kind' in reading) throw new RequestProblem(codes[reading.kind], reading.message, fixHint);
+  return { ...toDeploymentRequest(reading.deployment, context), warnings: reading.warnings };
 }
 
 const nameErrorFormat: ValidationErrorFormat = {

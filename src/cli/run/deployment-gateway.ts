@@ -1,5 +1,4 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import {
   collectLoadReports,
   formatPlacement,
@@ -11,6 +10,7 @@ import { formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import { parseDeploymentInTurn } from '../../gateway/services/parse-in-turn.ts';
 import { DeploymentListener, type DocumentSender } from '../../gateway/services/tcp-listener.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';
@@ -63,7 +63,7 @@ type DeployContext = DocumentSender & {
 
 async function deploy(text: Uint8Array, sender: DeployContext): Promise<readonly string[]> {
   const { client, workloads } = sender;
-  const request = parseDeploymentRequest(text, { ...sender, deriveName });
+  const request = await parseDeploymentInTurn(text, { ...sender, deriveName }, commandTimeoutMs);
   const { desired } = request;
   if (sender.wentIdle) await assertNoServiceRemoved(client, desired);
   await collectLoadReports(client, workloads, commandTimeoutMs);

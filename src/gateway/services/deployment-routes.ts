@@ -17,17 +17,18 @@ import {
   serviceName,
 } from '../../api/services/deployment-fields.ts';
 import { listEmptyMoveWarnings } from '../../api/services/move-warnings.ts';
-import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
 import { submitDeployment } from '../../api/services/submit-deployment.ts';
 import { readUpdate, toUpdateBody } from '../../api/services/update-body.ts';
 import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
+import { requireTimeLeftMs } from '../http/request-state.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation, transact } from '../http/transact.ts';
 import { authorQuery } from './author-query.ts';
 import { composeBody } from './compose-body.ts';
+import { parseDeploymentInTurn } from './parse-in-turn.ts';
 import { planDeployment, toPlanBody } from './plan-deployment.ts';
 
 const deploymentsPath = '/v1/deployments';
@@ -46,9 +47,14 @@ const deployRoute = route({
   body: composeBody,
   isWrite: true,
   retryHint,
-  async handle(ctx, context, { query: { plan, name, by = ctx.ip }, body, ...options }) {
+  async handle(
+    ctx,
+    context,
+    { query: { plan, name, by = ctx.ip }, body, deadlineMs, idempotency },
+  ) {
     const { client, workloads } = context;
-    const request = parseDeploymentRequest(body, { client, workloads, name, by });
+    const request = await parseDeploymentInTurn(body, { client, workloads, name, by }, deadlineMs);
+    const options = { deadlineMs: requireTimeLeftMs(ctx), idempotency };
     await collectLoadReports(client, workloads, options.deadlineMs);
     const target = { client, timeoutMs: options.deadlineMs };
     if (plan) {

@@ -1,9 +1,9 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
-import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { TLSSocket } from 'node:tls';
 import { isLoopback } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { processSlices } from '../../common/platform/slice-queue.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { DocumentBuffer } from './document-buffer.ts';
@@ -56,7 +56,6 @@ export class DeploymentListener {
   readonly #server: Server;
   readonly #acceptor: TlsAcceptor;
   readonly #sockets = new Set<Socket>();
-  #parseQueue: Promise<unknown> = Promise.resolve();
 
   private constructor(options: DeploymentListenerOptions) {
     this.#options = options;
@@ -118,7 +117,6 @@ export class DeploymentListener {
     if (typeof receivedDocument === 'string') return [`rejected: ${receivedDocument}`];
     const submission = await this.#authenticate(socket, receivedDocument.text);
     if (typeof submission === 'string') return [`rejected: ${submission}`];
-    await this.#waitToParse();
     const { document, userToken } = submission;
     const senderAddress = socket.remoteAddress ?? 'an unknown address';
     return this.#options.handle(document, {
@@ -144,12 +142,6 @@ export class DeploymentListener {
     }
   }
 
-  /** Lets one document be parsed per event-loop iteration, because parsing a large one is slow. */
-  #waitToParse(): Promise<unknown> {
-    this.#parseQueue = this.#parseQueue.then(() => yieldToEventLoop());
-    return this.#parseQueue;
-  }
-
   /** Resolves to the document, or to the reason for rejecting it. */
   #receive(socket: Socket): Promise<ReceivedDocument | string> {
     const { receiveTimeoutMs: timeoutMs = receiveTimeoutMs, isComplete } = this.#options;
@@ -165,7 +157,7 @@ export class DeploymentListener {
       const onIdle = async (): Promise<void> => {
         const { bytes, text } = documentBuffer;
         const submission = await this.#authenticate(socket, text);
-        await this.#waitToParse();
+        await processSlices.waitForTurn('Compose');
         if (documentBuffer.bytes !== bytes) return;
         if (typeof submission === 'string') {
           if (text.includes('\n')) finish(submission);

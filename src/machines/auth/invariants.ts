@@ -6,6 +6,7 @@ import {
   authSlot,
   isTokenValid,
   listValues,
+  type TokenRecord,
   type User,
   updateAuth,
 } from './state.ts';
@@ -20,12 +21,20 @@ export function updateRights(draft: Draft, changes: Partial<AuthState>): void {
   );
 }
 
+/** The admin token that the last scan found. Trying it first saves a scan, and changes no result. */
+let likelyAdminToken = '';
+
 function hasAdmin(draft: Draft): boolean {
   const state = draft.get(authSlot);
-  return listValues(state.tokens).some(token => {
+  const isAdmin = (token: TokenRecord): boolean => {
     const user = isTokenValid(token, draft.at.wallMs) ? state.users.get(token.user) : undefined;
     return user !== undefined && getRights(state, user).isAdmin;
-  });
+  };
+  const likely = state.tokens.get(likelyAdminToken);
+  if (likely !== undefined && isAdmin(likely)) return true;
+  const found = listValues(state.tokens).find(isAdmin);
+  likelyAdminToken = found?.id ?? '';
+  return found !== undefined;
 }
 
 export function requireUser(draft: Draft, name: string): User {

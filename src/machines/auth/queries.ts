@@ -38,7 +38,8 @@ const listRolesQuery = query({
   input: {},
   output: { roles: list(fields({ name: nameCodec, grants: grantsCodec, isBuiltIn: flag })) },
   permission: needsAdmin,
-  cost: ({ roles }: AuthState) => roles.size,
+  cost: ({ roles }: AuthState) =>
+    listValues(roles).reduce((sum, { grants }) => sum + 1 + grants.length, 0),
   execute: (state: AuthState) => ({
     roles: [
       ...Array.from(builtInRoles, ([name, grants]) => ({ name, grants, isBuiltIn: true })),

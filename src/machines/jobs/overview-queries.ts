@@ -45,7 +45,7 @@ export const activity = query({
     ),
   },
   permission: ({ queues }) => needs.any([needsQueues('read', queues), needs.monitor()]),
-  cost: (_: JobsState, { queues }) => queues.length,
+  cost: (_: JobsState, { queues }) => rowsPerQueue * queues.length,
 });
 
 /** Lists the workers that hold jobs or wait for jobs at this server, by name. The host serves it. */

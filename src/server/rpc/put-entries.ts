@@ -36,7 +36,7 @@ const replyBacklogMaxMessages = 1000;
 const defaultChunkTimeoutMs = 30_000;
 
 /** Even a small message can be slow to validate. After this time, it continues in slices. */
-const inlineMaxMs = 10;
+const inlineMaxMs = 3;
 
 /** Handles PutEntries: proposes the commands of each message as one batch. */
 export function putEntries(

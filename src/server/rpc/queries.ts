@@ -190,6 +190,7 @@ class ResponseBatcher {
       // Send a large response in its own message: together with others it could exceed the gRPC
       // size limit.
       if (replyBytes > messageMaxBytes) {
+        if (replies.length > 0) this.#write(replies.splice(0), sizeBytes);
         this.#write([{ id, reply }], replyBytes);
         break;
       }

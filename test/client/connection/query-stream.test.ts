@@ -72,3 +72,21 @@ test('a query reply that arrives after the timeout is ignored and does not affec
   calls[0]?.answerLast(ids => ids);
   t.is((await nextQuery).answer?.view?.server, 'n2');
 });
+
+test('small results pass large ones, and the stream is paused until the large ones are delivered', async t => {
+  const { stream, calls, written } = createFakeStream();
+  const order: (number | string)[] = [];
+  const replies = [1, 2, 3].map(id => stream.query(query, 10_000).then(() => order.push(id)));
+  await written();
+  const toReply = (id: number, bytes: number) => ({
+    id,
+    reply: { answer: { fields: Buffer.alloc(bytes) } },
+  });
+  Object.assign(calls[0] ?? {}, {
+    pause: () => order.push('pause'),
+    resume: () => order.push('resume'),
+  });
+  calls[0]?.emit('data', { replies: [toReply(1, 5000), toReply(2, 5000), toReply(3, 10)] });
+  await Promise.all(replies);
+  t.deepEqual(order, ['pause', 3, 1, 'resume', 2]);
+});

@@ -199,9 +199,7 @@ test('PullReplyQueue limits the log entries buffered for a slow follower, and dr
   t.true(call.written.length < 6 + 4 * 34);
 });
 
-test('the Queries RPC encodes large responses only as fast as the client reads, and skips queries whose deadline has passed', async t => {
-  const state = createReplicatedState();
-  setKeys(state, 10);
+function createQueryContext(state: ReplicatedState): never {
   const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined } as never;
   const run = async (name: 'keys.range', query: never) => ({
     answer: executeQuery(state.states, name, query, view),
@@ -213,15 +211,27 @@ test('the Queries RPC encodes large responses only as fast as the client reads, 
     applyLoop: { state },
     host: { view: () => ({ term: 1 }) },
   };
-  const call = Object.assign(new SlowStream(), { pause: () => undefined, resume: () => undefined });
-  const fields = encodeQuery('keys.range', keyRange({ limit: 1000 }));
+  return context as never;
+}
+
+function createRangeQuery(withValues: boolean) {
+  const fields = encodeQuery('keys.range', { ...keyRange({ limit: 1000 }), withValues });
   const consistency = 'CONSISTENCY_LOCAL';
-  const query = { name: 'keys.range', fields, consistency, maxStalenessMs: 0, minIndex: 0 };
+  return { name: 'keys.range', fields, consistency, maxStalenessMs: 0, minIndex: 0 };
+}
+
+test('the Queries RPC encodes large responses only as fast as the client reads, and skips queries whose deadline has passed', async t => {
+  const state = createReplicatedState();
+  setKeys(state, 10);
+  const call = Object.assign(new SlowStream(), { pause: () => undefined, resume: () => undefined });
+  const query = createRangeQuery(true);
   const batch = Array.from({ length: 20 }, (_, id) => ({
     ...{ id, query },
     leftMs: id === 19 ? 0 : 60_000,
   }));
-  createQueriesHandler(context as never)(call as never).handle({ queries: batch } as never);
+  createQueriesHandler(createQueryContext(state))(call as never).handle({
+    queries: batch,
+  } as never);
   await flushEventLoop();
   // Each response is several MiB.
   t.true(call.written.length <= 5, `${call.written.length} responses were encoded`);
@@ -230,4 +240,25 @@ test('the Queries RPC encodes large responses only as fast as the client reads, 
     await flushEventLoop();
   }
   t.is(call.written.length, 19);
+});
+
+test.serial('the Queries RPC sends a small response before the large ones that wait', async t => {
+  const state = createReplicatedState();
+  setKeys(state, 10);
+  const call = Object.assign(new SlowStream(), { pause: () => undefined, resume: () => undefined });
+  const handler = createQueriesHandler(createQueryContext(state))(call as never);
+  const ask = (ids: readonly number[], withValues: boolean): void => {
+    const query = createRangeQuery(withValues);
+    handler.handle({ queries: ids.map(id => ({ id, query, leftMs: 60_000 })) } as never);
+  };
+  ask([1, 2, 3, 4, 5, 6, 7, 8, 9, 10], true);
+  await flushEventLoop();
+  ask([11], false);
+  await flushEventLoop();
+  const sentCount = call.written.length;
+  call.drain();
+  await flushEventLoop();
+  t.true(sentCount < 10);
+  call.emit('close');
+  t.like(call.written[sentCount], { replies: [{ id: 11 }] });
 });

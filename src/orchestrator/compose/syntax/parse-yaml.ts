@@ -33,7 +33,7 @@ import {
  * time or memory is rejected early.
  */
 
-/** Limit on lexer tokens, including whitespace. Each blocks the event loop for about 10 µs. */
+/** Limit on lexer tokens, including whitespace. Each takes about 10 µs. */
 const lexemesMax = 50_000;
 /** The YAML library recurses once per nesting level and would overflow the stack. */
 const nestingDepthMax = 50;

@@ -107,7 +107,7 @@ test('a busy limiter rejects writes whose deadline is too close for the recent l
   t.true(burstCount > 150 && burstCount <= 200, `${burstCount} admitted after 100 took 100 ms`);
 });
 
-test('writes in the bulk lane hold no slot, lower no limit, and use up the bytes of large writes only', async t => {
+test('large writes hold no slot, lower no limit, and use up the bytes of large writes only', async t => {
   let nowMs = 0;
   const limiter = new ConcurrencyLimiter({
     writesMax: 20,
@@ -121,9 +121,7 @@ test('writes in the bulk lane hold no slot, lower no limit, and use up the bytes
     const ctx = { req, state: {} } as unknown as Exchange;
     const run = async (): Promise<void> => {
       ctx.state.permit?.addBody(bytes);
-      if (!isBulk) return;
-      ctx.state.permit?.markBulk?.();
-      await new Promise<void>(resolve => ends.push(resolve));
+      if (isBulk) await new Promise<void>(resolve => ends.push(resolve));
     };
     return limiter.run(ctx, run).then(
       () => 'admitted',
@@ -155,7 +153,6 @@ test('a large body is refused at once if the backlog of the bulk lane would outl
     const ctx = { req, state: { endsAtMs: nowMs + deadlineMs } } as unknown as Exchange;
     const run = (): Promise<void> => {
       ctx.state.permit?.addBody(bytes);
-      ctx.state.permit?.markBulk?.();
       return new Promise<void>(resolve => ends.push(resolve));
     };
     limiter.run(ctx, run).catch(() => undefined);

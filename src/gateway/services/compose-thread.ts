@@ -1,0 +1,4 @@
+import { parentPort, workerData } from 'node:worker_threads';
+import { readDocument } from '../../api/services/parse-deployment.ts';
+
+parentPort?.postMessage(readDocument(workerData));
