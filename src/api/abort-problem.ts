@@ -58,6 +58,16 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'a debounced job has no delay',
     'Set its delay to the debounce period.',
   ],
+  queueNotPaused: [
+    'aborted',
+    'the queue is not paused, so it cannot take imported jobs',
+    'Do not resume a queue during its import.',
+  ],
+  invalidImport: [
+    'wrongShape',
+    'an imported job has invalid JSON, or a log of over 64 KiB',
+    'Import jobs with "gossip-raft import bullmq", which checks them first.',
+  ],
   tooManySchedules: [
     'tooManySchedules',
     'the cluster has reached the maximum number of schedules',

@@ -179,10 +179,45 @@ const boundaryMutants: readonly Mutant[] = [
   ),
 ];
 
+const importMutants: readonly Mutant[] = [
+  define(
+    'an import fills a running queue',
+    'bullmq/import',
+    '?.isPaused === true',
+    '?.isPaused !== null',
+  ),
+  define(
+    'an import stores invalid JSON',
+    'bullmq/import',
+    "=== undefined, 'invalidImport'",
+    "!== null, 'invalidImport'",
+  ),
+  define('an import emits events', 'bullmq/import', 'getProgress(draft).changeCount += 1;', ''),
+  define(
+    'an import awaits a child that never reports',
+    'bullmq/import',
+    '|| willReport',
+    '|| true',
+  ),
+  define(
+    'an import keeps a key that nothing frees',
+    'bullmq/import',
+    ' && !isTerminal(holder)',
+    '',
+  ),
+  define(
+    'an import lowers the ID counter',
+    'bullmq/import',
+    'Math.max(record.lastId, ',
+    'Math.min(record.lastId, ',
+  ),
+];
+
 /** Mutants of the state machine behind the BullMQ backend. */
 export const bullmqMutants: readonly Mutant[] = [
   ...lockMutants,
   ...flowMutants,
   ...duplicateMutants,
   ...boundaryMutants,
+  ...importMutants,
 ];

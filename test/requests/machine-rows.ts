@@ -154,6 +154,19 @@ export const operationRows: OperationRows = {
     like('bullmq.schedule'),
   ),
   'bullmq.unschedule': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, constant),
+  'bullmq.import': load(
+    'pausedQueue',
+    {
+      queue: 'paused',
+      records: times(500, index => ({
+        type: 'job' as const,
+        id: `job-${index}`,
+        job: { ...bullJob('paused'), data: emptyObjects(1000) },
+        logs: times(1000, () => ''),
+      })),
+    },
+    consumes,
+  ),
   'bullmq.resume': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, serversOnly),
 
   'custom.call': load('table', ({ scaled }) => ({

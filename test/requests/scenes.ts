@@ -295,6 +295,13 @@ export const scenes = {
   bullSchedulers: (store, { scaled }) =>
     runMany(store, scaled(5000), index => scheduler(`scheduler-${index}`)),
 
+  pausedQueue: store =>
+    runMany(store, 1, () => ({
+      op: 'bullmq.configure',
+      queue: 'paused',
+      change: { type: 'pause', isPaused: true },
+    })),
+
   /** The custom state machine `table`, with about as many rows as a query can return. */
   table: (store, { scaled }) =>
     runPages(store, times(scaled(50_000), String), names => ({

@@ -51,7 +51,7 @@ export function setLink(
   draft: Draft,
   { number: parent }: JobRecord,
   { queue, id }: JobRef,
-  { status, value }: { readonly status?: ChildStatus; readonly value?: string } = {},
+  { status, value }: { readonly status?: ChildStatus; readonly value?: string | undefined } = {},
 ): void {
   let { links } = draft.get(bullmqSlot);
   for (const other of childStatuses)

@@ -17,6 +17,7 @@ import { add } from './add.ts';
 import { steerMany } from './bulk-operation.ts';
 import { emptyStream, streamSection } from './event-stream.ts';
 import { extend, fetch, recover } from './fetch.ts';
+import { importOperation } from './import.ts';
 import { steer, update } from './job-operations.ts';
 import { move } from './move.ts';
 import { queries } from './queries.ts';
@@ -88,6 +89,7 @@ export const bullmq = machine(bullmqSlot, {
     advance,
     resume,
     unschedule,
+    import: importOperation,
   },
   conditions: {},
   queries,

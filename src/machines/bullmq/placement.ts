@@ -11,6 +11,7 @@ import {
   type JobRules,
   type JobRun,
   nameMaxBytes,
+  updateJob,
 } from '../jobs/job.ts';
 import { transition } from '../jobs/lifecycle.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
@@ -34,6 +35,22 @@ const toStartTime = (atMs: number, delayMs: number): number =>
 
 /** Stores a job under a free ID. The caller checks the limits. */
 export function insertJob(draft: Draft, request: NewBullJob, id: string): void {
+  const job = createJob(request, id, takeOrigin(draft, request.queue, id));
+  const isFirst = job.state === 'ready' && request.isLifo && request.priority === 0;
+  replaceJob(draft, undefined, isFirst ? updateJob(job, { sortKey: nextFrontKey(draft) }) : job);
+}
+
+/** The fields of a new job that the cluster chooses. */
+export type JobOrigin = Pick<JobRecord, 'number' | 'name' | 'addedAtMs'>;
+
+export const takeOrigin = (draft: Draft, queue: string, id: string): JobOrigin => ({
+  number: draft.nextToken(),
+  name: toOwnId(draft, queue, id),
+  addedAtMs: draft.at.wallMs,
+});
+
+/** Returns the record of a new job, at the back of its state. */
+export function createJob(request: NewBullJob, id: string, origin: JobOrigin): JobRecord {
   const { queue, name, options, timestampMs, attempts, parent, scheduler } = request;
   const { keepCompleted, keepFailed, delayMs, priority, deduplication } = request;
   const spec = {
@@ -49,12 +66,11 @@ export function insertJob(draft: Draft, request: NewBullJob, id: string): void {
     deduplicationId: deduplication?.id,
     isAdopted: false,
   };
-  const number = draft.nextToken();
+  const { number, addedAtMs } = origin;
   const state = request.hasChildren ? 'blocked' : delayMs > 0 ? 'scheduled' : 'ready';
-  const isFirst = state === 'ready' && request.isLifo && priority === 0;
-  replaceJob(draft, undefined, {
+  return {
     number,
-    name: toOwnId(draft, queue, id),
+    name: origin.name,
     queue,
     type: name.length <= 32 ? name || 'job' : truncateUtf8(name, nameMaxBytes),
     group: '',
@@ -62,9 +78,9 @@ export function insertJob(draft: Draft, request: NewBullJob, id: string): void {
     priority: defaultPriority,
     rules: toRules(request),
     state,
-    sortKey: isFirst ? nextFrontKey(draft) : number,
-    addedAtMs: draft.at.wallMs,
-    changedAtMs: draft.at.wallMs,
+    sortKey: number,
+    addedAtMs,
+    changedAtMs: addedAtMs,
     dueAtMs: 0,
     startsAtMs: state === 'scheduled' ? toStartTime(timestampMs, delayMs) : 0,
     expiresAtMs: 0,
@@ -73,7 +89,7 @@ export function insertJob(draft: Draft, request: NewBullJob, id: string): void {
     nextChildToNotify: 0,
     notes: undefined,
     bull: createBullFields(spec, priority, delayMs),
-  });
+  };
 }
 
 /** Our own IDs are cluster-wide. The job gets `QUEUE:ID` if that is valid and free. */

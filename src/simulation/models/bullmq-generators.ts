@@ -1,5 +1,7 @@
 import type { FetchRequest } from '../../machines/bullmq/fetch.ts';
-import type { NewBullJob } from '../../machines/bullmq/records.ts';
+import { importLevel } from '../../machines/bullmq/import.ts';
+import type { ImportRecord } from '../../machines/bullmq/import-records.ts';
+import type { NewBullJob, Timing } from '../../machines/bullmq/records.ts';
 import type { JobRef } from '../../machines/bullmq/state.ts';
 import type { BullRetention } from '../../machines/jobs/bull-fields.ts';
 import type { JobRecord } from '../../machines/jobs/job.ts';
@@ -7,7 +9,7 @@ import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Random } from '../core/random.ts';
 import { getBullmqData, getId, getState, listLinks, type Request, states } from './bullmq-data.ts';
 import { toJobId } from './bullmq-schedulers.ts';
-import { isFinished, listJobs } from './jobs-data.ts';
+import { getQueueSettings, isFinished, listJobs } from './jobs-data.ts';
 import { queueNames } from './jobs-generators.ts';
 import type { GeneratorContext, NamedQuery } from './model.ts';
 
@@ -231,10 +233,10 @@ function randomChange(source: Source): Operation {
   return { op: 'bullmq.configure', queue: random.pick(queueNames), change };
 }
 
-function randomSchedule(source: Source, ref: JobRef, nextAtMs: number): Operation {
+function randomTiming(source: Source): Timing {
   const { random, ttlMs, atMs } = source;
   const everyMs = maybe(random, 0.6, Math.ceil(ttlMs) * (1 + random.below(2)));
-  const timing = {
+  return {
     everyMs,
     offsetMs: maybe(random, 0.3, random.below(ttlMs)),
     pattern: everyMs === undefined ? '* * * * * *' : undefined,
@@ -244,11 +246,14 @@ function randomSchedule(source: Source, ref: JobRef, nextAtMs: number): Operatio
     endsAtMs: maybe(random, 0.2, atMs + 5 * randomMs(source)),
     limit: maybe(random, 0.3, 1 + random.below(3)),
   };
+}
+
+function randomSchedule(source: Source, ref: JobRef, nextAtMs: number): Operation {
   return {
     op: 'bullmq.schedule',
     ...ref,
-    atMs,
-    timing,
+    atMs: source.atMs,
+    timing: randomTiming(source),
     nextAtMs,
     templateOptions: '{}',
     job: randomJob(source),
@@ -277,6 +282,77 @@ function randomSchedulerOperation(source: Source): Operation {
   return { op: 'bullmq.advance', ...ref, atMs, startedId: toJobId(ref, lastAtMs), nextAtMs, job };
 }
 
+function randomImportedJob(source: Source, id: string): ImportRecord & { readonly type: 'job' } {
+  const { random, value, holder, atMs } = source;
+  return {
+    type: 'job',
+    id,
+    job: randomJob(source),
+    state: random.pick(['waiting', 'delayed', 'waiting-children', 'completed', 'failed'] as const),
+    dueAtMs: atMs + randomMs(source),
+    attemptsMade: random.below(3),
+    startCount: random.below(3),
+    stallCount: random.below(2),
+    processedAtMs: random.pick([0, atMs]),
+    finishedAtMs: random.pick([0, atMs]),
+    processedBy: maybe(random, 0.3, holder),
+    failedReason: maybe(random, 0.5, value),
+    stacktrace: maybe(random, 0.3, '["at"]'),
+    deferredFailure: maybe(random, 0.1, value),
+    progress: maybe(random, 0.3, '50'),
+    result: maybe(random, 0.7, JSON.stringify(value)),
+    logs: random.pick([[], [value, holder]]),
+  };
+}
+
+function randomImport(source: Source, queue: string): Operation {
+  const { random, value, atMs } = source;
+  const imported = randomImportedJob(source, random.pick([...jobIds, `i${value}`]));
+  const { id, job } = imported;
+  const parentId = job.parent?.id ?? pickJob(source).ref.id;
+  const metrics = { count: 2, lastAtMs: atMs, lastCount: random.below(4), points: [1] };
+  const others: readonly ImportRecord[] = [
+    {
+      type: 'link',
+      parentId,
+      child: { queue, id },
+      status: random.pick([
+        'unprocessed',
+        'unprocessed',
+        'processed',
+        'ignored',
+        'failed',
+      ] as const),
+      value: maybe(random, 0.5, '1'),
+    },
+    {
+      type: 'key',
+      id: job.deduplication?.id ?? random.pick(keyIds),
+      jobId: id,
+      ttlMs: random.pick([0, randomMs(source)]),
+      next: maybe(random, 0.3, randomJob(source)),
+    },
+    {
+      type: 'scheduler',
+      id: random.pick(schedulerIds),
+      timing: randomTiming(source),
+      templateOptions: '{}',
+      job,
+      nextAtMs: atMs,
+      iteration: random.below(3),
+    },
+    {
+      type: 'counters',
+      lastId: random.below(6),
+      window: maybe(random, 0.3, { remainingMs: randomMs(source), count: 1 }),
+      completed: maybe(random, 0.5, metrics),
+      failed: maybe(random, 0.5, metrics),
+    },
+  ];
+  const records = [imported, ...others.filter(() => random.chance(0.4))];
+  return { op: 'bullmq.import', queue, records };
+}
+
 function createSource(random: Random, context: GeneratorContext): Source {
   const skewMs = random.chance(0.2)
     ? random.below(2 * context.ttlMs) - Math.ceil(context.ttlMs)
@@ -289,6 +365,9 @@ export function randomBullmqOperation(random: Random, context: GeneratorContext)
   const { atMs } = source;
   const queue = random.pick(queueNames);
   const roll = random.next();
+  const canImport = (context.level ?? 0) >= importLevel;
+  if (roll < 0.3 && canImport && getQueueSettings(context.draft, queue).isPaused)
+    return randomImport(source, queue);
   if (roll < 0.18) return randomAdd(source);
   if (roll < 0.38) return { op: 'bullmq.fetch', queue, atMs, request: randomFetchRequest(source) };
   if (roll < 0.6) return randomMove(source);

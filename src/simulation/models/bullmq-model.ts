@@ -3,6 +3,7 @@ import { remove, steer, steerMany, update } from './bullmq-admin.ts';
 import { type BullmqData, changeData, getBullmqData } from './bullmq-data.ts';
 import { followJobs } from './bullmq-follow.ts';
 import { randomBullmqOperation, randomBullmqQuery } from './bullmq-generators.ts';
+import { importRecords } from './bullmq-import.ts';
 import { configure } from './bullmq-queues.ts';
 import { bullmqQueries } from './bullmq-reads.ts';
 import { advance, resume, schedule, unschedule } from './bullmq-schedulers.ts';
@@ -32,6 +33,7 @@ const operations: Operations = {
   'bullmq.advance': (draft, request) => ({ jobId: advance(draft, request) }),
   'bullmq.resume': (draft, request) => ({ jobId: resume(draft, request) }),
   'bullmq.unschedule': (draft, ref) => ({ wasThere: unschedule(draft, ref) }),
+  'bullmq.import': importRecords,
 };
 
 /** Every operation sees the consequences of earlier changes to jobs, and draws its own. */

@@ -114,6 +114,20 @@ export const permissionTable = {
       scope: 'job',
     }),
     row('bullmq.schedule', writers, ['queues:submit:app/', 'queues:manage:app/']),
+    row('bullmq.import', writers, ['queues:submit:app/', 'queues:manage:app/'], { records: [] }),
+    ...[
+      { type: 'link', child: { queue: 'b/q', id: 'x' } },
+      { type: 'job', job: { parent: { queue: 'b/q', id: 'x' } } },
+    ].map(record =>
+      row(
+        'bullmq.import',
+        writers,
+        ['queues:submit:app/', 'queues:manage:app/', 'queues:submit:b/'],
+        {
+          records: [record],
+        },
+      ),
+    ),
     row('bullmq.resume', servers),
     ...['pause', 'concurrency', 'rate', 'resetWindow', 'trimEvents'].map(type =>
       row('bullmq.configure', writers, ['queues:manage:app/'], change(type)),

@@ -18,6 +18,7 @@ import { txn } from '../../fixtures/commands.ts';
 import { addJob, claimJobs, newJob } from '../../fixtures/state-fillers.ts';
 import { admin, SecuredLog } from '../auth/secured-log.ts';
 import { BullmqLog } from './bullmq-log.ts';
+import { importCases } from './import-cases.ts';
 
 /* BullMQ's safety rules as examples, which do not depend on the reference model. */
 
@@ -313,4 +314,5 @@ export const bullmqCases: readonly Case[] = [
   ...flowCases,
   ...duplicateCases,
   ...permissionCases,
+  ...importCases,
 ];
