@@ -16,15 +16,11 @@ import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { createBackendFactory } from '../../src/sdk/bullmq/index.ts';
 import { connect } from '../../src/sdk/client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
+import { installLibrary } from '../fixtures/install-library.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
-import {
-  createTempDirectory,
-  installLibrary,
-  killOnTeardown,
-  readCpuTimeUs,
-} from './queue-targets.ts';
+import { createTempDirectory, killOnTeardown, readCpuTimeUs } from './queue-targets.ts';
 
 /** BullMQ's classes on one connection to a store. */
 export type BullClient = BackendClasses<IQueueBackend, unknown> & { readonly connection: unknown };

@@ -2,11 +2,11 @@ import { spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../fixtures/free-ports.ts';
+import { installLibrary } from '../fixtures/install-library.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
 import {
   createTempDirectory,
-  installLibrary,
   killOnTeardown,
   payload,
   type QueueTarget,

@@ -1,13 +1,13 @@
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { createRequire } from 'node:module';
-import { homedir, tmpdir } from 'node:os';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { defaultRetainedCounts } from '../../src/machines/jobs/lifecycle.ts';
 import * as currentSdk from '../../src/sdk/jobs/index.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
+import { installLibrary } from '../fixtures/install-library.ts';
 import { buildRelease, type Release } from '../fixtures/release-build.ts';
 import type { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
@@ -93,21 +93,6 @@ export function killOnTeardown(scope: TeardownScope, server: ChildProcess): void
     server.kill('SIGKILL');
     await exited;
   });
-}
-
-/**
- * Loads another queue's client library, which is not a dependency of this package. The first call
- * installs it in the user's cache directory.
- */
-export function installLibrary<Library>(name: string, version: number): Library {
-  const cache = process.env['XDG_CACHE_HOME'] ?? join(homedir(), '.cache');
-  const folder = join(cache, 'gossip-raft', 'bench', `${name}-${version}`);
-  // npm writes the lock file last.
-  if (!existsSync(join(folder, 'package-lock.json'))) {
-    const flags = ['--prefix', folder, '--no-audit', '--no-fund'];
-    execFileSync('npm', ['install', ...flags, `${name}@${version}`], { stdio: 'ignore' });
-  }
-  return createRequire(join(folder, 'x.js'))(name);
 }
 
 /** The part of BullMQ that is used here. */

@@ -190,6 +190,7 @@ export const grpcRows: readonly Row[] = [
   fails('backup new.backup', /no HTTP route/),
   fails('restore --from-text logs.txt', /no HTTP route/),
   fails('import etcd $ADDRESS', /no HTTP route/),
+  fails('import bullmq redis://$ADDRESS', /no HTTP route/),
   fails('security status', /no HTTP route/),
   fails('member invite n5=$ADDRESS --config $CONFIG', /no HTTP route/),
   fails('member uninvite n5', /no HTTP route/),

@@ -61,6 +61,7 @@ export const examples: Readonly<Record<string, readonly string[]>> = {
   audit: ['gossip-raft audit --after 100 --json'],
   backup: ['gossip-raft backup cluster.backup'],
   'import etcd': ['gossip-raft import etcd 127.0.0.1:2379 --prefix /registry/'],
+  'import bullmq': ['gossip-raft import bullmq redis://127.0.0.1:6379 --queue mail'],
   restore: ['gossip-raft restore cluster.backup'],
   recover: ['gossip-raft recover data/n2 --dry-run'],
   export: ['gossip-raft export data/n2 contents.ndjson'],

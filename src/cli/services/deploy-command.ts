@@ -1,8 +1,6 @@
 import { type Command, Option } from 'commander';
-import { configOption } from '../support/options.ts';
+import { collect, configOption } from '../support/options.ts';
 import { addWaitOptions } from './wait-options.ts';
-
-const collect = (value: string, values: readonly string[] = []): string[] => [...values, value];
 
 export function addDeployCommand(program: Command): void {
   const command = program

@@ -148,3 +148,9 @@ export const machineOption = (): Option =>
     '--machine <file>',
     'load the state machines that this module exports by default; may be repeated',
   ).argParser((file, files: readonly string[] = []) => [...files, file]);
+
+/** Parses an option that can be repeated. */
+export const collect = (value: string, values: readonly string[] = []): string[] => [
+  ...values,
+  value,
+];

@@ -1,8 +1,8 @@
 import { createHash, type Hash } from 'node:crypto';
 import pLimit from 'p-limit';
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { splitIntoBatches } from '../../client/write/import-writes.ts';
 import { type ByteString, decodeUtf8, endOfPrefix } from '../../common/codec/byte-string.ts';
-import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import {
   type ImportedKey,
@@ -38,7 +38,6 @@ export type ImportResult = {
   readonly keepsRevisions: boolean;
 };
 
-const batchMaxBytes = 512 * 1024;
 const concurrentBatchesMax = 4;
 const concurrentGrantsMax = 64;
 const namedKeysMax = 3;
@@ -216,14 +215,5 @@ const toPut = ({ key, value, lease }: ImportedKey): Operation => ({
   wantsPrevious: false,
 });
 
-function toBatches(keys: readonly ImportedKey[]): ImportedKey[][] {
-  const batches: ImportedKey[][] = [];
-  const sizeOf = ({ key, value }: ImportedKey): number => key.length + value.length;
-  for (let start = 0; start < keys.length; ) {
-    const candidates = keys.slice(start, start + importedKeysMax);
-    const count = findBatchEnd(candidates, 0, batchMaxBytes, sizeOf);
-    batches.push(candidates.slice(0, count));
-    start += count;
-  }
-  return batches;
-}
+const toBatches = (keys: readonly ImportedKey[]): ImportedKey[][] =>
+  splitIntoBatches(keys, importedKeysMax, ({ key, value }) => key.length + value.length);

@@ -1,6 +1,6 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { probeOperation, type Refusal } from '../../client/write/import-writes.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Item } from '../../machines/kv/item.ts';
@@ -12,12 +12,10 @@ const timeoutMs = 30_000;
 const pageKeys = 10_000;
 const linearizable = { consistency: 'quorum' } as const;
 
-const oldCluster = `the cluster is below feature level ${featureLevels.etcdImport}; upgrade all servers`;
-/** Why the cluster refuses `etcd.import`, by error code. Servers up to 0.4.0 cannot decode it. */
-const obstacles: Partial<Record<ClusterError['code'], string>> = {
-  level: oldCluster,
-  notUnderstood: oldCluster,
-  permissionDenied: 'this user lacks keys:write on all keys; grant it for the import',
+/** Why the cluster refuses `etcd.import`. */
+const obstacles: Readonly<Record<Refusal, string>> = {
+  level: `the cluster is below feature level ${featureLevels.etcdImport}; upgrade all servers`,
+  permission: 'this user lacks keys:write on all keys; grant it for the import',
 };
 
 /** The range of our keys that an import fills. */
@@ -38,16 +36,12 @@ export class TargetRange {
 
   /** Returns why keys cannot be written with their revisions, if they cannot. Changes no key. */
   async findImportObstacle(): Promise<string | undefined> {
-    // The failure branch never runs, but the leader checks its feature level and permission.
-    const failure = [{ op: 'etcd.import', revision: 1, keys: [] } as const];
-    try {
-      await this.#client.transact({ compare: [], success: [], failure }, { timeoutMs });
-      return undefined;
-    } catch (error) {
-      const obstacle = error instanceof ClusterError ? obstacles[error.code] : undefined;
-      if (obstacle === undefined) throw error;
-      return obstacle;
-    }
+    const refusal = await probeOperation(this.#client, {
+      op: 'etcd.import',
+      revision: 1,
+      keys: [],
+    });
+    return refusal && obstacles[refusal];
   }
 
   /** Yields the current keys in ascending order, one page at a time. */

@@ -4,18 +4,17 @@ import type {
   JobProgress,
   JobsOptions,
   MinimalJob,
-  RepeatableOptions,
   RetryOptions,
 } from 'bullmq';
 import type { BullOperation } from '../../api/bullmq/requests.ts';
-import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import { mebibyte } from '../../common/types.ts';
 import { toJobKey, toQueueName } from '../../machines/bullmq/names.ts';
 import type { NewBullJob } from '../../machines/bullmq/records.ts';
 import { requireSuccess } from './errors.ts';
-import { toCount, toNewJob } from './jobs.ts';
+import { toCount, toNewJob, toTiming } from './jobs.ts';
 import { readRange } from './pages.ts';
 import { QueueBackend } from './queue-backend.ts';
+import { shorten } from './shorten.ts';
 
 type Input<Op> = Extract<BullOperation, { readonly op: Op }>;
 type Entries<Method extends 'addJobs' | 'addFlow'> = Parameters<IQueueBackend[Method]>[0];
@@ -24,13 +23,6 @@ type Entries<Method extends 'addJobs' | 'addFlow'> = Parameters<IQueueBackend[Me
 const bulkMaxJobs = 10_000;
 const bulkMaxLength = 3 * mebibyte;
 const logLineMaxBytes = 4096;
-const cutMarker = ' [truncated]';
-
-/** Shortens a text visibly, where refusing it would fail a job. */
-export const shorten = (text: string, maxBytes: number): string =>
-  Buffer.byteLength(text) <= maxBytes
-    ? text
-    : truncateUtf8(text, maxBytes - cutMarker.length) + cutMarker;
 
 function* splitBulk(jobs: readonly NewBullJob[]): Generator<readonly NewBullJob[]> {
   let chunk: NewBullJob[] = [];
@@ -321,19 +313,4 @@ export class JobBackend extends QueueBackend {
     );
     return items.flatMap(({ id, nextAtMs }) => [id, String(nextAtMs)]);
   }
-}
-
-function toTiming(repeat: RepeatableOptions): Input<'bullmq.schedule'>['timing'] {
-  const toOptional = (value: number | undefined): number | undefined =>
-    value ? toCount(value) : undefined;
-  return {
-    everyMs: toOptional(repeat.every),
-    offsetMs: toOptional(repeat.offset),
-    pattern: repeat.pattern || undefined,
-    timezone: repeat.tz || undefined,
-    startsAtMs: toOptional(repeat.startDate),
-    endsAtMs: toOptional(repeat.endDate),
-    limit: toOptional(repeat.limit),
-    clientTimezone: repeat.pattern && Intl.DateTimeFormat().resolvedOptions().timeZone,
-  };
 }

@@ -1,7 +1,7 @@
-import type { JobJson, JobsOptions, KeepJobs } from 'bullmq';
+import type { JobJson, JobsOptions, KeepJobs, RepeatableOptions } from 'bullmq';
 import type { JobView } from '../../machines/bullmq/job-view.ts';
 import { qualify, toJobKey, unqualify } from '../../machines/bullmq/names.ts';
-import type { NewBullJob } from '../../machines/bullmq/records.ts';
+import type { NewBullJob, Timing } from '../../machines/bullmq/records.ts';
 import type { BullParent, BullRetention } from '../../machines/jobs/bull-fields.ts';
 
 /* Converts between BullMQ's jobs and those of the `bullmq` machine. */
@@ -129,4 +129,19 @@ export function toJobJson({ bull, data, attemptsMade, progress, result }: JobVie
     parent: parent && { id: parent.id, queueKey: qualify(parent.queue), ...flag },
     processedBy: bull.processedBy,
   } as JobJson;
+}
+
+export function toTiming(repeat: RepeatableOptions): Timing {
+  const toOptional = (value: number | undefined): number | undefined =>
+    value ? toCount(value) : undefined;
+  return {
+    everyMs: toOptional(repeat.every),
+    offsetMs: toOptional(repeat.offset),
+    pattern: repeat.pattern || undefined,
+    timezone: repeat.tz || undefined,
+    startsAtMs: toOptional(repeat.startDate),
+    endsAtMs: toOptional(repeat.endDate),
+    limit: toOptional(repeat.limit),
+    clientTimezone: repeat.pattern && Intl.DateTimeFormat().resolvedOptions().timeZone,
+  };
 }

@@ -11,8 +11,9 @@ import type { Fetched, FetchRequest } from '../../machines/bullmq/fetch.ts';
 import { unqualify } from '../../machines/bullmq/names.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { requireSuccess } from './errors.ts';
-import { JobBackend, shorten } from './job-backend.ts';
+import { JobBackend } from './job-backend.ts';
 import { toCount, toJobJson, toRetention, yearMs } from './jobs.ts';
+import { shorten, shortenStacks } from './shorten.ts';
 
 type Move = Extract<BullOperation, { readonly op: 'bullmq.move' }>;
 type MoveOptions = {
@@ -26,20 +27,15 @@ type Removal = boolean | number | KeepJobs | undefined;
 type Finished = Awaited<ReturnType<IQueueBackend['moveToCompleted']>>;
 
 const reasonMaxBytes = 4 * 1024;
-const stackMaxBytes = 6 * 1024;
-const stacktraceMaxBytes = 32 * 1024;
 /** The cluster itself recovers a stalled job only if no BullMQ worker has done so for this long. */
 const graceMinMs = 60_000;
 
-/** Keeps the newest stacks that fit. */
 function toFailure(
   reason: unknown,
   fields: Readonly<Record<string, unknown>> = {},
 ): Move['failure'] {
   const { stacktrace: json } = fields;
-  const stacks: string[] = typeof json === 'string' ? JSON.parse(json) : [];
-  const kept = stacks.map(stack => shorten(String(stack), stackMaxBytes));
-  while (Buffer.byteLength(JSON.stringify(kept)) > stacktraceMaxBytes) kept.shift();
+  const kept = shortenStacks(typeof json === 'string' ? JSON.parse(json) : []);
   const details = JSON.stringify({ stack: kept.at(-1) });
   return {
     reason: shorten(String(reason ?? ''), reasonMaxBytes),

@@ -1,14 +1,13 @@
-import { createSecureContext } from 'node:tls';
-import { Presets, SingleBar } from 'cli-progress';
 import { findAddressError } from '../../common/addresses.ts';
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { EtcdImport, type ImportOptions } from '../../etcd/import/import-etcd.ts';
+import { EtcdImport } from '../../etcd/import/import-etcd.ts';
 import { EtcdSource, type SourceOptions } from '../../etcd/import/source.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printNotice, printResult } from '../support/print.ts';
-import { readBytes } from '../support/read-text.ts';
 import { withClient } from '../support/with-client.ts';
+import { incompleteCopy, nothingChanged, runImport } from './run-import.ts';
+import { readTlsFiles } from './tls-files.ts';
 
 type Options = ClientOptions & {
   readonly prefix?: string;
@@ -24,48 +23,30 @@ const renumberWarning =
   'clients must forget the revisions that they know.';
 
 const adviceByChanges = {
-  nothing: 'Nothing was changed',
+  nothing: nothingChanged,
   leases: 'No key was changed',
-  keys: 'The copy is incomplete; run the import again with --replace',
+  keys: incompleteCopy,
 } as const;
-const interruptedExitCode = 130;
 
 /** `gossip-raft import etcd ENDPOINT` */
 export async function importEtcd(endpoint: string, options: Options): Promise<void> {
   // An unset shell variable must not widen --replace to every key.
   if (options.prefix === '') throw new StartupError('--prefix is empty; omit it to copy all keys');
   const source = new EtcdSource(readSourceOptions(endpoint, options));
-  const bar = new SingleBar(
-    { format: '{phase} {bar} {value} of {total} keys', noTTYOutput: true, notTTYSchedule: 5000 },
-    Presets.shades_classic,
-  );
-  const onProgress: ImportOptions['onProgress'] = (phase, done, total) => {
-    if (bar.isActive) bar.update(done, { phase });
-    else bar.start(total, done, { phase });
-  };
   const prefix = encodeUtf8(options.prefix ?? '');
   let hasUser = false;
   const result = await withClient(options, client => {
     hasUser = client.hasUser;
-    const job = new EtcdImport(source, client, {
-      prefix,
-      replaces: options.replace === true,
-      onProgress,
-      onRenumber: reason => printNotice(`${renumberWarning} Reason: ${reason}.`),
+    return runImport('keys', onProgress => {
+      const job = new EtcdImport(source, client, {
+        prefix,
+        replaces: options.replace === true,
+        onProgress,
+        onRenumber: reason => printNotice(`${renumberWarning} Reason: ${reason}.`),
+      });
+      return { run: () => job.run(), getAdvice: () => adviceByChanges[job.changes] };
     });
-    process.once('SIGINT', () => {
-      bar.stop();
-      printNotice(`interrupted. ${adviceByChanges[job.changes]}`);
-      process.exit(interruptedExitCode);
-    });
-    return job.run().catch((error: Error) => {
-      error.message += `. ${adviceByChanges[job.changes]}`;
-      throw error;
-    });
-  }).finally(() => {
-    bar.stop();
-    source.close();
-  });
+  }).finally(() => source.close());
   const { keys, bytes, leases, revision, keepsRevisions, deletedKeys } = result;
   if (deletedKeys > 0) printNotice(`--replace deleted ${deletedKeys} keys of the cluster`);
   if (hasUser && leases > 0)
@@ -88,7 +69,11 @@ function readSourceOptions(endpoint: string, options: Options): SourceOptions {
       'the endpoint is invalid; expected one HOST:PORT or URL, such as 127.0.0.1:2379',
     );
   }
-  const tls = readTlsFiles(options);
+  const tls = readTlsFiles('etcd', {
+    ca: options.etcdCa,
+    cert: options.etcdCert,
+    key: options.etcdKey,
+  });
   if (tls !== undefined && scheme === 'http')
     throw new StartupError(
       'the endpoint begins with http://, but TLS files are given; use https://',
@@ -98,26 +83,6 @@ function readSourceOptions(endpoint: string, options: Options): SourceOptions {
     ...((tls !== undefined || scheme === 'https') && { tls: tls ?? {} }),
     ...(options.etcdUser !== undefined && { user: readUser(options.etcdUser) }),
   };
-}
-
-function readTlsFiles({ etcdCa, etcdCert, etcdKey }: Options): SourceOptions['tls'] {
-  if ((etcdCert === undefined) !== (etcdKey === undefined))
-    throw new StartupError('pass both --etcd-cert and --etcd-key, or neither');
-  if (etcdCa === undefined && etcdCert === undefined) return undefined;
-  const files = {
-    ...(etcdCa !== undefined && { ca: readBytes(etcdCa) }),
-    ...(etcdCert !== undefined && { cert: readBytes(etcdCert) }),
-    ...(etcdKey !== undefined && { key: readBytes(etcdKey) }),
-  };
-  try {
-    createSecureContext(files);
-  } catch (error) {
-    const { message } = error as Error;
-    throw new StartupError(
-      `${etcdCert} and ${etcdKey} are not a PEM certificate and its key (${message})`,
-    );
-  }
-  return files;
 }
 
 function readUser(name: string): NonNullable<SourceOptions['user']> {
