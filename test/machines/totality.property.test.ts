@@ -127,6 +127,8 @@ function toLoggable(operation: Operation): Operation {
   if (operation.op === 'journal.append') return { ...operation, count: 1 };
   // A server stops, by design, at the activation of code that it has not loaded.
   if (operation.op === 'custom.activate') return { ...operation, machine: 'ledger', version: 2 };
+  // The leader logs only patches that its code has produced, so a random one must not take effect.
+  if (operation.op === 'custom.install') return { ...operation, stagedCount: 1000 };
   return operation;
 }
 
