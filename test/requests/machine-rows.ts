@@ -56,6 +56,12 @@ const activeJob = { queue: 'bull', id: 'active-0' };
 const shop = { name: 'shop-0' };
 const onNode = { node: 'n0' };
 const queueNames = times(1000, index => `queue-${index}`);
+const importedJobs = times(500, index => ({
+  type: 'job' as const,
+  id: `job-${index}`,
+  job: { ...bullJob('paused'), data: emptyObjects(1000) },
+  logs: times(1000, () => ''),
+}));
 const largeDeployment = ({ scaled }: Facts) => ({
   ...shop,
   units: times(200, index => unit(`web-${index}`, scaled(5))),
@@ -154,19 +160,7 @@ export const operationRows: OperationRows = {
     like('bullmq.schedule'),
   ),
   'bullmq.unschedule': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, constant),
-  'bullmq.import': load(
-    'pausedQueue',
-    {
-      queue: 'paused',
-      records: times(500, index => ({
-        type: 'job' as const,
-        id: `job-${index}`,
-        job: { ...bullJob('paused'), data: emptyObjects(1000) },
-        logs: times(1000, () => ''),
-      })),
-    },
-    consumes,
-  ),
+  'bullmq.import': load('pausedQueue', { queue: 'paused', records: importedJobs }, consumes),
   'bullmq.resume': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, serversOnly),
 
   'custom.call': load('table', ({ scaled }) => ({

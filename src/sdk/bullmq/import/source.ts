@@ -55,7 +55,10 @@ export class RedisSource {
   private constructor(redis: RedisConnection, found: ReadonlySet<string>, selection: Selection) {
     this.#redis = redis;
     this.#qualifiedNames = found;
-    const selected = select([...found].sort(), selection);
+    const selected = select(
+      [...found].sort((a, b) => (a < b ? -1 : 1)),
+      selection,
+    );
     this.queues = new Map(selected.map(name => [unqualify(name), new SourceQueue(redis, name)]));
   }
 
