@@ -82,6 +82,8 @@ export const featureLevels = {
 
   /** A replica that a volume move has stopped waits, even if it no longer declares the volume. */
   formerUsersWait: 14,
+  /** Queues imported from Redis. */
+  bullmqImport: 14,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

@@ -1,6 +1,7 @@
 import { unreachable } from '../../common/assert.ts';
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { list } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { createRowCounter } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
@@ -36,8 +37,6 @@ import {
   toRefKey,
 } from './state.ts';
 
-/** The feature level of `bullmq.import`. */
-export const importLevel = 14;
 /** Maximum number of records in one `bullmq.import` operation. */
 export const importedRecordsMax = 500;
 
@@ -50,7 +49,7 @@ export const importedRecordsMax = 500;
  */
 export const importOperation = followedOperation({
   code: 15,
-  since: importLevel,
+  since: featureLevels.bullmqImport,
   input: { queue: queueNameCodec, records: list(importRecordCodec, { max: importedRecordsMax }) },
   output: {},
   permission: ({ queue, records }) =>

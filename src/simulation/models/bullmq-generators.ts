@@ -1,5 +1,5 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { FetchRequest } from '../../machines/bullmq/fetch.ts';
-import { importLevel } from '../../machines/bullmq/import.ts';
 import type { ImportRecord } from '../../machines/bullmq/import-records.ts';
 import type { NewBullJob, Timing } from '../../machines/bullmq/records.ts';
 import type { JobRef } from '../../machines/bullmq/state.ts';
@@ -365,7 +365,7 @@ export function randomBullmqOperation(random: Random, context: GeneratorContext)
   const { atMs } = source;
   const queue = random.pick(queueNames);
   const roll = random.next();
-  const canImport = (context.level ?? 0) >= importLevel;
+  const canImport = (context.level ?? 0) >= featureLevels.bullmqImport;
   if (roll < 0.3 && canImport && getQueueSettings(context.draft, queue).isPaused)
     return randomImport(source, queue);
   if (roll < 0.18) return randomAdd(source);

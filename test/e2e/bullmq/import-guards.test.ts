@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import type { JobsOptions } from 'bullmq';
+import { featureLevels } from '../../../src/common/feature-levels.ts';
 import { mebibyte } from '../../../src/common/types.ts';
-import { importLevel } from '../../../src/machines/bullmq/import.ts';
 import { type CliResult, createCliRunner } from '../../fixtures/cli-runner.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../../fixtures/prerequisites.ts';
@@ -269,7 +269,7 @@ importTest(
     const { redis, source } = await setUp(t);
     await source.queue('heavy').addBulk(createJobs(20, 'x'.repeat(1_000_000)));
     const held = await TestCluster.create(t, { count: 1 });
-    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(importLevel - 1);
+    process.env['GOSSIP_RAFT_FEATURE_LEVEL'] = String(featureLevels.bullmqImport - 1);
     held.startServer('n0');
     delete process.env['GOSSIP_RAFT_FEATURE_LEVEL'];
     assertRefused(t, await runImport(held, [redis.url]), /below feature level 14.*Nothing was/);

@@ -2,8 +2,8 @@ import { readMemoryStatus } from '../../../client/cluster/memory-status.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import { probeOperation } from '../../../client/write/import-writes.ts';
 import { StartupError } from '../../../common/errors/startup-error.ts';
+import { featureLevels } from '../../../common/feature-levels.ts';
 import { formatBytes } from '../../../common/format-bytes.ts';
-import { importLevel } from '../../../machines/bullmq/import.ts';
 import { type CheckOptions, SourceCheck } from './check.ts';
 import { describeQueue, Findings } from './findings.ts';
 import type { RedisSource } from './source.ts';
@@ -112,7 +112,7 @@ export class BullmqImport {
     if (refusal === undefined) return;
     throw new StartupError(
       refusal === 'level'
-        ? `the cluster is below feature level ${importLevel}; upgrade all servers`
+        ? `the cluster is below feature level ${featureLevels.bullmqImport}; upgrade all servers`
         : `this user needs queues:submit and queues:manage on ${describeQueue(queue)}`,
     );
   }
