@@ -223,7 +223,7 @@ export class QueryExecutor {
     });
   }
 
-  /** Starts the query on the current state, and returns a function that yields its result or throws its error. */
+  /** Starts the query on the current state. The function returns its result or throws its error. */
   #execute<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,

@@ -190,7 +190,7 @@ class ResponseBatcher {
       // Send a large response in its own message: together with others it could exceed the gRPC
       // size limit.
       if (replyBytes > messageMaxBytes) {
-        if (replies.length > 0) this.#write(replies.splice(0), sizeBytes);
+        this.#write(replies.splice(0), sizeBytes);
         this.#write([{ id, reply }], replyBytes);
         break;
       }
@@ -202,11 +202,12 @@ class ResponseBatcher {
         ? []
         : this.#pendingResponses.slice(handledCount);
     this.#hasLargeResponse &&= this.#pendingResponses.length > 0;
-    if (replies.length > 0) this.#write(replies, sizeBytes);
+    this.#write(replies, sizeBytes);
     this.#scheduleSend();
   }
 
   #write(replies: NumberedReply[], sizeBytes: number): void {
+    if (replies.length === 0) return;
     this.#writer.write({ replies }, sizeBytes, () => {
       if (this.#isFull) return;
       if (!this.#isHeld) this.#call.resume();

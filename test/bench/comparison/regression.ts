@@ -59,13 +59,26 @@ const failoverGroup: Group<FailoverTarget> = {
   })),
 };
 
+/** Each system gets half of the machine, so the warm-up and the turns are longer. */
+const runTogether = (group: Group): Group => ({
+  ...group,
+  rows: group.rows.map(row => {
+    const { warmUpMs, turnMs } = row.schedule;
+    const schedule = { ...row.schedule, warmUpMs: 2 * warmUpMs, turnMs: 3 * turnMs };
+    return { ...row, schedule: { ...schedule, isTogether: turnMs > 0 } };
+  }),
+});
+
 /**
- * `npm run bench -- regression [--runs N] [--rows TEXT]`: compares the throughput and failover of
+ * `npm run bench -- regression [--runs N] [--rows TEXT] [--together]`: compares the throughput and failover of
  * this build with those of the last release.
  */
 export async function benchRegression(...args: string[]): Promise<void> {
-  const selection = parseSelection(args, [keyGroup, jobGroup, failoverGroup]);
+  const selection = parseSelection(args, [keyGroup, jobGroup, failoverGroup], ['together']);
   const problem = missingRelease(release);
   if (problem !== undefined) throw new StartupError(`${problem}; run git fetch --unshallow`);
-  await runGroups('regression', selection);
+  const groups = selection.flags.includes('together')
+    ? selection.groups.map(runTogether)
+    : selection.groups;
+  await runGroups('regression', { ...selection, groups });
 }

@@ -35,6 +35,8 @@ export type Schedule = {
   readonly turnMs: number;
   /** Limits the runs of a slow row. */
   readonly runsMax?: number;
+  /** The systems run at the same time, and so at the same speed of the machine. */
+  readonly isTogether?: boolean;
 };
 
 export type NamedSystem = { readonly name: string };

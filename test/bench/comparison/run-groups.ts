@@ -147,7 +147,7 @@ async function runRow(
   run: number,
   groupScope: TeardownScope,
 ): Promise<readonly Side[]> {
-  const { warmUpMs, turnsPerRun, turnMs } = row.schedule;
+  const { warmUpMs, turnsPerRun, turnMs, isTogether } = row.schedule;
   const scope = new TeardownScope();
   // An interruption does not wait for the row.
   groupScope.teardown(() => scope.end());
@@ -162,13 +162,20 @@ async function runRow(
       const turn: Turn = durationMs => prepared(durationMs).catch(fail);
       sides.push({ name: system.name, turn, samples: [] });
     }
-    const order = (round: number) => ((run + round) % 2 === 0 ? sides : sides.toReversed());
+    const runRound = async (
+      round: number,
+      runTurn: (side: (typeof sides)[number]) => Promise<unknown>,
+    ) => {
+      const ordered = (run + round) % 2 === 0 ? sides : sides.toReversed();
+      if (isTogether) await Promise.all(ordered.map(runTurn));
+      else for (const side of ordered) await runTurn(side);
+    };
     const warmUpTurns = Math.ceil(warmUpMs / warmUpTurnMaxMs);
     for (let round = 0; round < warmUpTurns; round += 1) {
-      for (const side of order(round)) await side.turn(warmUpMs / warmUpTurns);
+      await runRound(round, side => side.turn(warmUpMs / warmUpTurns));
     }
     for (let round = 0; round < turnsPerRun; round += 1) {
-      for (const side of order(round)) side.samples.push(await side.turn(turnMs));
+      await runRound(round, async side => side.samples.push(await side.turn(turnMs)));
     }
     return sides.map(({ name, samples }) => ({ name, runs: [samples] }));
   } finally {
