@@ -82,6 +82,12 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Deadline',
     'Diagnosis',
   ],
+  'describes how other work takes turns, and refuses nothing before its deadline': [
+    'Parsing, encoding, TLS handshakes and backups',
+    '`/metrics`, `/readyz`, `/v1/cluster` and `/v1/diagnostics`',
+    '`POST /v1/snapshots`',
+    'Compose files',
+  ],
   'is reached only by an admin, whose membership change is refused': ['Members'],
   'gives the answer that any held lock can give': ['Waiters per lock'],
 };
