@@ -3,7 +3,7 @@ import { FairQueue } from './collections/fair-queue.ts';
 /** A request that costs at most this many rows never waits. */
 export const cheapMaxRows = 32;
 /** A queue that has not been empty for this long is reported. */
-const reportedWaitMs = 2000;
+export const reportedWaitMs = 2000;
 /** Requests of one caller form separate flows if their costs differ by about this factor. */
 const costClassFactor = 8;
 

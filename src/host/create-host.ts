@@ -224,7 +224,9 @@ function createTasks(
     runner,
   });
   const writes = new WriteScheduler(context);
-  context.conditions.addSource(() => [...queries.listConditions(), ...writes.listConditions()]);
+  context.conditions.addSource(() =>
+    [queries, writes, executor].flatMap(source => source.listConditions()),
+  );
   const repair = new StateRepair(context, { verifier, store: options.snapshotStore, emit });
   const services = { queries, dispatcher, executor, nodeLease, customMachines, verifier, repair };
   return {

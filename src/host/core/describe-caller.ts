@@ -10,6 +10,9 @@ export function describeCaller(
   { applyLoop }: Pick<HostContext, 'applyLoop'>,
   caller: RequestCaller | undefined,
 ): string {
-  if (caller?.principal === undefined) return caller?.address ?? 'this server';
-  return describePrincipal(applyLoop.state.states, caller.principal);
+  if (caller === undefined) return 'this server';
+  const { address, principal } = caller;
+  if (principal !== undefined) return describePrincipal(applyLoop.state.states, principal);
+  // Port 0 stands for a call without a socket.
+  return address.endsWith(':0') ? "clients of this server's gateway or etcd port" : address;
 }

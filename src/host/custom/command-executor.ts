@@ -1,6 +1,8 @@
+import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { reportedWaitMs } from '../../common/cost-scheduler.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Entry, RequestResult } from '../../consensus/state/types.ts';
-import { getOwnerId } from '../../machines/auth/caller.ts';
+import { describePrincipal, getOwnerId } from '../../machines/auth/caller.ts';
 import type { TransactionEffects } from '../../machines/contract/call-effects.ts';
 import type { MachineQueryContext } from '../../machines/contract/definition.ts';
 import { customState } from '../../machines/custom/state.ts';
@@ -65,6 +67,8 @@ export class CommandExecutor implements Proposer {
   readonly #queue = new CallQueue();
   #cancelTimer: (() => void) | undefined;
   #awaitsRunner = false;
+  /** When a new command last found the queue empty. */
+  #waitingSinceMs = 0;
   #subscriptions: readonly (() => void)[] = [];
 
   constructor(context: HostContext, proposer: Proposer, runner: CodeRunner) {
@@ -118,7 +122,8 @@ export class CommandExecutor implements Proposer {
       for (const _ of payloads) callback({ type: 'refused', reason: 'overloaded', leader });
       return;
     }
-    // Commands run in the order of their arrival.
+    if (this.#queue.size === 0) this.#waitingSinceMs = host.now();
+    // The commands of a machine run in the order of their arrival.
     const batch = this.#run(this.#queue.size === 0 ? candidates : []);
     const entries = commands.map((command, offset) =>
       withoutWaiting(command, payloads[offset] as Uint8Array, batch),
@@ -130,6 +135,19 @@ export class CommandExecutor implements Proposer {
       callback(result);
     });
     if (this.#queue.size > 0) this.#schedule(0);
+  }
+
+  listConditions(): ConditionReport[] {
+    const { host, applyLoop } = this.#context;
+    const backlog = this.#queue.findBacklog();
+    if (backlog === undefined || host.now() - this.#waitingSinceMs < reportedWaitMs) return [];
+    const { call, principal } = backlog;
+    const caller = principal && ` from ${describePrincipal(applyLoop.state.states, principal)}`;
+    const source = `"${call.command}" of the state machine "${call.machine}"${caller ?? ''}`;
+    const cause = `${host.view().identity.id} is delaying ${this.#queue.size} commands, such as ${source}`;
+    return [
+      { code: 'overloaded', cause, remedy: 'Make that command faster, or send fewer at once.' },
+    ];
   }
 
   /** Call it after each applied entry. */

@@ -14,6 +14,9 @@ const isCall = (operation: Operation): operation is CallOperation => operation.o
 export const hasCalls = ({ success, failure }: Transaction): boolean =>
   success.some(isCall) || failure.some(isCall);
 
+export const findFirstCall = ({ success, failure }: Transaction): CallOperation | undefined =>
+  success.find(isCall) ?? failure.find(isCall);
+
 export const callsMachine = ({ success, failure }: Transaction, machine: string): boolean =>
   [...success, ...failure].some(operation => isCall(operation) && operation.machine === machine);
 

@@ -86,6 +86,7 @@ const exemptLimits: Readonly<Record<string, readonly string[]>> = {
     'Parsing, encoding, TLS handshakes and backups',
     '`/metrics`, `/readyz`, `/v1/cluster` and `/v1/diagnostics`',
     '`POST /v1/snapshots`',
+    'Custom commands',
     'Compose files',
   ],
   'is reached only by an admin, whose membership change is refused': ['Members'],

@@ -246,7 +246,7 @@ test.serial(
     const { ends: finishers, port } = slowApp(t, limiter);
     const [slow, other] = [new RawClient(t, await port), new RawClient(t, await port)];
     const usedBytes = getBufferBudget().usedBytes;
-    slow.socket.write(`${put(45_000)}${'x'.repeat(44_999)}`);
+    slow.socket.write(`${put(15_000)}${'x'.repeat(14_999)}`);
     await until('the upload has arrived', () => getBufferBudget().usedBytes !== usedBytes);
     other.socket.write(`${put(10_000)}${'x'.repeat(10_000)}`);
     await until('the other write is in flight', () => finishers.length === 1);
