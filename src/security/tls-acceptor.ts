@@ -92,17 +92,19 @@ export class TlsAcceptor {
       return;
     }
     this.#startHandshakeDeadline(socket);
-    const detectProtocol = (): void => {
+    // Reading notices a client that has gone, which the TLS layer would no longer learn.
+    const awaitEnd = (): unknown => socket.read(0);
+    const detectProtocol = async (): Promise<void> => {
       const bytes: Buffer | null = socket.read();
       if (bytes === null) return;
-      socket.off('readable', detectProtocol).off('end', destroy).unshift(bytes);
+      const isTls = bytes[0] === handshakeRecordType;
+      socket.on('readable', awaitEnd).off('readable', detectProtocol);
+      // A handshake takes milliseconds. Each port has a line, so that clients cannot delay peers.
+      if (isTls) await processSlices.waitForTurn(`TLS on port ${socket.localPort}`);
+      if (socket.destroyed) return;
+      socket.off('readable', awaitEnd).off('end', destroy).unshift(bytes);
       // The stream leaves paused mode one tick after its last `readable` listener is removed.
-      process.nextTick(async () => {
-        const isTls = bytes[0] === handshakeRecordType;
-        // A handshake takes milliseconds. Each port has a line, so that clients cannot delay peers.
-        if (isTls) await processSlices.waitForTurn(`TLS on port ${socket.localPort}`);
-        this.#routeByProtocol(socket, isTls);
-      });
+      process.nextTick(() => this.#routeByProtocol(socket, isTls));
     };
     socket.on('readable', detectProtocol).on('end', destroy);
   }

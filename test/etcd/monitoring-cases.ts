@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { abandonHttp2 } from '../fixtures/abandon-http2.ts';
 import { fetchWithCa } from '../fixtures/test-security.ts';
 import { until } from '../fixtures/until.ts';
 import { outcome } from './etcd-client.ts';
@@ -27,6 +28,10 @@ const findValue = (metrics: string, series: string): number =>
 
 /** Cases for one server without security. */
 export const monitoringCases: readonly EtcdCase[] = [
+  {
+    title: 'a connection whose client has ended without GOAWAY is closed',
+    run: async ({ ports: [port = 0] }) => assert.ok(await abandonHttp2(port)),
+  },
   {
     title: '/livez and /readyz have etcd’s checks, sub-paths and parameters',
     run: async servers => {

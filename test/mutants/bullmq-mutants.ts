@@ -162,7 +162,7 @@ const boundaryMutants: readonly Mutant[] = [
   define(
     "removing a flow needs no grant on its children's queues",
     'bullmq/remove-operation',
-    "      needsQueues('manage', queues, needs.hiddenQueue),\n",
+    "      needs.lookedUp(needs.queue('manage', ''), needsDescendants),\n",
     '',
   ),
   define(

@@ -3,6 +3,7 @@ import { supportedFeatureLevel } from '../../src/common/feature-levels.ts';
 import { isSteps, type MaybeSteps, type Steps } from '../../src/common/steps.ts';
 import { followJobChanges } from '../../src/machines/bullmq/follow.ts';
 import { getState } from '../../src/machines/contract/draft.ts';
+import { authorizeTransaction } from '../../src/machines/runtime/authorize.ts';
 import { encodeRequest } from '../../src/machines/runtime/command.ts';
 import { createDraft } from '../../src/machines/runtime/entry-draft.ts';
 import {
@@ -158,4 +159,17 @@ test('a series of changes of rights searches the tokens for an admin only once',
   const change = fillOperation({ op: 'auth.changeUser', name: 'user-0', add: ['role-0'] });
   const accesses = countAccesses(() => log.send(admin, txn(...new Array(100).fill(change))));
   t.true(accesses < 100 * accessesPerRowMax, `${accesses}`);
+});
+
+test('a caller who may manage all queues is authorized without a walk through the flow', async t => {
+  const log = createLog();
+  await scenes.bullFlow(toStore(log), createFacts(scale));
+  const removal = txn(
+    fillOperation({ op: 'bullmq.remove', queue: 'flow', id: 'root', scope: 'flow' }),
+  );
+  const authContext = { states: log.state.states, wallMs: 0 };
+  const accesses = countAccesses(() =>
+    t.is(authorizeTransaction(authContext, admin, removal), undefined),
+  );
+  t.true(accesses < accessesPerRowMax, `${accesses}`);
 });

@@ -60,7 +60,8 @@ const importedJobs = times(500, index => ({
   type: 'job' as const,
   id: `job-${index}`,
   job: { ...bullJob('paused'), data: emptyObjects(1000) },
-  logs: times(1000, () => ''),
+  // The quota of the campaign has no room for full logs.
+  logs: times(200, () => ''),
 }));
 const largeDeployment = ({ scaled }: Facts) => ({
   ...shop,

@@ -295,12 +295,11 @@ export const scenes = {
   bullSchedulers: (store, { scaled }) =>
     runMany(store, scaled(5000), index => scheduler(`scheduler-${index}`)),
 
-  pausedQueue: store =>
-    runMany(store, 1, () => ({
-      op: 'bullmq.configure',
-      queue: 'paused',
-      change: { type: 'pause', isPaused: true },
-    })),
+  async pausedQueue(store) {
+    await clearQueue(store, 'paused');
+    const change = { type: 'pause', isPaused: true } as const;
+    await store.run({ op: 'bullmq.configure', queue: 'paused', change });
+  },
 
   /** The custom state machine `table`, with about as many rows as a query can return. */
   table: (store, { scaled }) =>

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { processSlices } from '../../src/common/platform/slice-queue.ts';
 import type { SecurityMode } from '../../src/config/security-settings.ts';
 import type { KeyPair } from '../../src/security/certificates.ts';
 import { clientTlsOptions } from '../../src/security/client-tls.ts';
@@ -15,6 +16,7 @@ import { describeTlsError } from '../../src/security/tls-errors.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { fetchWithCa } from '../fixtures/test-security.ts';
+import { until } from '../fixtures/until.ts';
 import { createStore, n0, n1, type Owner } from './scratch.ts';
 
 /** Starts an HTTP server that responds with what the acceptor knows about the caller. */
@@ -57,6 +59,23 @@ const request = (socket: Socket): Promise<string> =>
   });
 
 const scenarios: Readonly<Record<string, (t: Owner) => Promise<void>>> = {
+  async 'a handshake waits for its turn, and is dropped if its client leaves meanwhile'(t) {
+    const { address, dial, rejections } = await listen(t, 'require');
+    let isBlocked = true;
+    function* block(): Generator<void> {
+      while (isBlocked) yield;
+    }
+    void processSlices.run(`TLS on port ${address.port}`, block());
+    t.teardown(() => {
+      isBlocked = false;
+    });
+    const response = request(dial());
+    const leaving = connect(address).end('\x16').resume();
+    await until('the acceptor closes the connection', () => leaving.closed);
+    assert.deepEqual([await Promise.race([response, 'waiting']), rejections], ['waiting', []]);
+    isBlocked = false;
+    assert.equal(await response, 'anonymous');
+  },
   async 'the mode decides between plaintext and TLS, also for open connections'(t) {
     const { store, writeMode, address, dial, security } = await listen(t, 'off');
     const earlySocket = connect(address);

@@ -1,4 +1,5 @@
 import { type ServiceError, status } from '@grpc/grpc-js';
+import pLimit from 'p-limit';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { ClusterClient } from '../cluster-client.ts';
@@ -45,8 +46,10 @@ export async function takeSnapshots(client: ClusterClient, erase: boolean): Prom
     // A member that is added later starts from the new state, but one added until now may not.
     const config = await client.currentConfig(probeTimeoutMs);
     directory.updateConfig(config);
+    // A snapshot keeps a server's CPU and disk busy, so most servers are spared at any time.
+    const inTurn = pLimit(Math.max(1, Math.floor((config.members.length - 1) / 2)));
     const results = await Promise.all(
-      config.members.map(({ id }) => takeSnapshot(calls, id, { index, erase })),
+      config.members.map(({ id }) => inTurn(takeSnapshot, calls, id, { index, erase })),
     );
     const servers = results.filter(result => 'took_ms' in result);
     const failures = results.filter(result => 'failure' in result);

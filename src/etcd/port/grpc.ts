@@ -10,6 +10,7 @@ import { finishUpload } from '../../common/memory/count-upload.ts';
 import { Outbox } from '../../common/memory/outbox.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Connection } from '../../security/tls-acceptor.ts';
+import { closeAtEnd } from '../../transport/grpc/close-at-end.ts';
 import { resetStream } from '../../transport/grpc/stream-buffers.ts';
 import {
   initialConcurrentStreams,
@@ -63,6 +64,7 @@ export function serveGrpc(port: GrpcPort, connection: Connection): ServerHttp2Se
   // Node.js destroys a session or stream that fails, and the client sees that.
   session.on('error', ignoreError);
   drainBeforeResetLimit(session);
+  closeAtEnd(connection.socket);
   session.on('stream', (stream, headers) => {
     stream.on('error', ignoreError);
     serveCall(port, connection, stream, headers);

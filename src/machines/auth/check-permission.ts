@@ -76,6 +76,11 @@ function findMissingRight(
     }
     case 'identified':
       return findMissingRight(states, caller, permission.permission);
+    case 'lookedUp':
+      return (
+        findMissingRight(states, caller, permission.sufficient) &&
+        findMissingRight(states, caller, permission.lookUp())
+      );
     case 'all':
       return findFirstMissingRight(states, caller, permission.permissions);
     case 'any': {

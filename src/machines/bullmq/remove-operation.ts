@@ -64,13 +64,18 @@ export const remove = followedOperation({
   input: { ...bullJobRefFields, atMs: count(), scope: enumeration('job', 'flow', 'unprocessed') },
   output: { code: integer },
   permission: ({ scope, ...ref }, states) => {
-    const root =
-      scope === 'job' ? undefined : findJob((states[jobsSlot.name] as JobsState).table, ref);
-    const queues =
-      root === undefined ? [] : runToEnd(listDescendants(states, root)).map(({ queue }) => queue);
+    const needsDescendants = () => {
+      const root = scope === 'job' ? undefined : findJob(getState(states, jobsSlot).table, ref);
+      const jobs = root === undefined ? [] : runToEnd(listDescendants(states, root));
+      return needsQueues(
+        'manage',
+        jobs.map(({ queue }) => queue),
+        needs.hiddenQueue,
+      );
+    };
     return needs.all([
       needs.queue('manage', ref.queue),
-      needsQueues('manage', queues, needs.hiddenQueue),
+      needs.lookedUp(needs.queue('manage', ''), needsDescendants),
     ]);
   },
   proposedBy: 'client',

@@ -41,6 +41,7 @@ export type Permission =
   | { readonly type: 'lease'; readonly action: Action<'keys'>; readonly lease: number }
   | { readonly type: 'ownToken'; readonly id: string }
   | { readonly type: 'identified'; readonly permission: Permission }
+  | { readonly type: 'lookedUp'; readonly sufficient: Permission; lookUp(): Permission }
   | { readonly type: 'all' | 'any'; readonly permissions: readonly Permission[] };
 
 const needsGrant = <Of extends Resource>(
@@ -69,6 +70,15 @@ export const needs = {
    * admit them.
    */
   identified: (permission: Permission): Permission => ({ type: 'identified', permission }),
+  /**
+   * Requires the result of `lookUp`, which takes long. It runs only for a caller who lacks
+   * `sufficient`, which must imply any such result.
+   */
+  lookedUp: (sufficient: Permission, lookUp: () => Permission): Permission => ({
+    type: 'lookedUp',
+    sufficient,
+    lookUp,
+  }),
   ownToken: (id: string): Permission => ({ type: 'ownToken', id }),
   monitor: (): Permission => needsGrant('cluster', 'monitor', ''),
   backup: (): Permission => needsGrant('cluster', 'backup', ''),

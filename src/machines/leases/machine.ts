@@ -194,6 +194,8 @@ const chosenIdQuery = query({
   execute: ({ aliases }: LeasesState, { id }) => ({ lease: aliases.live.get(id)?.lease }),
 });
 
+const unqueuedRenewalsMax = 256;
+
 /**
  * Restarts the TTL of each lease. Only the leader serves this query, because it tracks the exact
  * deadlines. `ttlMs` is 0 for a lease that has ended.
@@ -206,7 +208,8 @@ const keepAliveQuery = query({
     }),
   },
   permission: needsLeases,
-  cost: unitCost,
+  // Only a large batch takes turns, so that renewals do not wait behind other reads.
+  cost: (_, { leases }) => (leases.length <= unqueuedRenewalsMax ? 1 : leases.length),
 });
 
 /** The lease state machine. Keys and locks can be attached to a lease and are deleted with it. */

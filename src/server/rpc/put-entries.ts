@@ -18,6 +18,7 @@ import type { StreamHandler } from './handlers.ts';
 import { proposeInTurn, type ReplyStream } from './propose-writes.ts';
 import { createRefusal, notLeaderRefusal } from './rejections.ts';
 import { InvalidTransactions, readTransactionsInSteps } from './validate-commands.ts';
+import { inlineMaxMs, waitToRead } from './wait-to-read.ts';
 import type { WorkStreams } from './work-streams.ts';
 import { WriteBatch } from './write-access.ts';
 
@@ -34,9 +35,6 @@ const replyBacklogMaxMessages = 1000;
 
 /** A client that sends no further chunk within this time is disconnected to free its memory. */
 const defaultChunkTimeoutMs = 30_000;
-
-/** Even a small message can be slow to validate. After this time, it continues in slices. */
-const inlineMaxMs = 3;
 
 /** Handles PutEntries: proposes the commands of each message as one batch. */
 export function putEntries(
@@ -131,9 +129,15 @@ function handlePutRequest(context: ServerContext, request: PutRequest, stream: P
   };
   const steps = readTransactionsInSteps(commands);
   if (!isChunked(commands)) {
-    const step = orRefuse(() => runUntil(steps, systemTimers.slice(inlineMaxMs)), refuse);
-    if (step?.done) accept(step.value);
-    if (step === undefined || step.done) return;
+    // Even a small message can be slow to validate and to authorize.
+    const isSlow = systemTimers.slice(inlineMaxMs);
+    const step = orRefuse(() => runUntil(steps, isSlow), refuse);
+    if (step === undefined) return;
+    if (step.done) {
+      accept(step.value);
+      if (isSlow()) waitToRead(stream, 'PutEntries');
+      return;
+    }
   }
   // Later messages wait, which keeps the session's order and bounds the undecoded bytes.
   stream.pause();

@@ -1,6 +1,7 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { decode } from '../../common/codec/codec.ts';
+import { systemTimers } from '../../common/platform/system-timers.ts';
 import { mebibyte } from '../../common/types.ts';
 import { needs } from '../../machines/contract/permission.ts';
 import { claimRequestCodec } from '../../machines/jobs/worker-operations.ts';
@@ -18,6 +19,7 @@ import { denyStream } from './end-stream.ts';
 import type { StreamHandler } from './handlers.ts';
 import { describeJobNotes } from './job-notes.ts';
 import { createRefusal, notLeaderRefusal } from './rejections.ts';
+import { inlineMaxMs, waitToRead } from './wait-to-read.ts';
 import type { WorkStreams } from './work-streams.ts';
 
 type Call = ServerDuplexStream<WorkRequest, WorkReply>;
@@ -50,11 +52,15 @@ export const createWorkHandler =
           for (const event of closeEvents) call.on(event, () => streams.delete(streamKey));
           connection = connectToDispatcher(context, call, { streamKey, end });
         }
+        // A repeated claim is answered with all of its jobs.
+        const isSlow = systemTimers.slice(inlineMaxMs);
         const problem = handleRequest(connection, request, sender.forward(request.token));
         if (problem !== undefined) end(createRefusal('REFUSAL_INVALID', problem));
+        else if (isSlow()) waitToRead(call, 'Work');
       },
       reject: (_, refusal) => end(refusal),
     };
+    waitToRead(call, 'Work');
     return handler;
   };
 

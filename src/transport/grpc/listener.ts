@@ -4,6 +4,7 @@ import { handshakeRecordType } from '../../common/network.ts';
 import { ConnectionLimiter } from '../../common/platform/connection-limiter.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { type Connection, TlsAcceptor } from '../../security/tls-acceptor.ts';
+import { closeAtEnd } from './close-at-end.ts';
 import { type ListenRetryOptions, listenWithRetry } from './listen-retry.ts';
 import { rejectPlaintext } from './tls-required.ts';
 
@@ -112,6 +113,7 @@ export class Listener {
     }
     if (certificateError !== undefined) refused(address, certificateError);
     this.#admittedSockets.add(socket);
+    closeAtEnd(socket);
     admit(connection);
   }
 

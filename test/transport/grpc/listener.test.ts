@@ -10,6 +10,7 @@ import {
   startGrpcServer,
 } from '../../../src/transport/grpc/grpc-server.ts';
 import { ServerToServer } from '../../../src/transport/grpc/proto-definitions.ts';
+import { abandonHttp2 } from '../../fixtures/abandon-http2.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { until } from '../../fixtures/until.ts';
 
@@ -155,4 +156,8 @@ test('the gRPC server rejects a 5 MiB request with RESOURCE_EXHAUSTED', async t 
   const failure = new Promise<ServiceError>(resolve => stream.on('error', resolve));
   stream.write({ envelope: { clusterName: 'x'.repeat(5 * mebibyte) } });
   t.is((await failure).code, status.RESOURCE_EXHAUSTED);
+});
+
+test('the gRPC server closes a connection whose client has ended without GOAWAY', async t => {
+  t.true(await abandonHttp2((await countingServer(t)).port));
 });
