@@ -39,6 +39,8 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
     ...parts,
   } as never);
   const call = Object.assign(new EventEmitter(), {
+    pause: () => undefined,
+    resume: () => undefined,
     request: { ...cluster, ...fields },
     write: (reply: Reply) => replies.push(reply),
     getDeadline: () => Number.POSITIVE_INFINITY,

@@ -20,12 +20,15 @@ const foreign = { clusterId: 'another-id', clusterName: 'test' };
 /** The batched reply of the Queries RPC. */
 type Replies = { readonly replies?: readonly { readonly reply: Reply }[] };
 
+const flowControl = { pause: () => undefined, resume: () => undefined };
+
 /** Calls a unary or streaming handler with a foreign cluster ID and returns its first reply. */
 function invoke(name: string): Promise<Reply> {
   const handlers: Readonly<Record<string, unknown>> = createClientHandlers(context as never);
   const handle = handlers[name] as (call: unknown, callback?: unknown) => void;
   return new Promise(resolve => {
     const call = Object.assign(new EventEmitter(), {
+      ...flowControl,
       request: foreign,
       sendMetadata: () => undefined,
       write: (reply: Reply & Replies) => resolve(reply.replies?.[0]?.reply ?? reply),
@@ -50,7 +53,10 @@ test('every client RPC rejects a request addressed to another cluster', async t 
 test('the server ends a PutEntries, Queries or Work stream when the client half-closes it', async t => {
   const handlers: Readonly<Record<string, unknown>> = createClientHandlers(context as never);
   for (const name of ['PutEntries', 'Queries', 'Work']) {
-    const call = Object.assign(new EventEmitter(), { sendMetadata: () => undefined });
+    const call = Object.assign(new EventEmitter(), {
+      ...flowControl,
+      sendMetadata: () => undefined,
+    });
     const ended = new Promise<void>(resolve => Object.assign(call, { end: resolve }));
     (handlers[name] as (call: unknown) => void)(call);
     call.emit('end');
