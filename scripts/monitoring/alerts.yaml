@@ -316,6 +316,14 @@ groups:
         annotations:
           summary: At least 80 % of the memory quota is used{{ with $labels.server }} ({{ . }}){{ end }}
           description: Delete keys or finished jobs, or give the servers that set the quota more memory.
+      - alert: GossipRaftClaimsHeld
+        expr: max by (job, server) (gossip_raft_condition{code="claimsHeld"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: Ready jobs are held back, because the memory quota leaves no room for their results{{ with $labels.server }} ({{ . }}){{ end }}
+          description: Run `gossip-raft queue clean` on the named queues and limit how many jobs they keep, or give the servers more memory. The results of an unfinished flow stay until the flow is removed. Running jobs can still finish.
       - alert: GossipRaftMemberTooSmall
         expr: max by (job, server) (gossip_raft_condition{code="memberTooSmall"}) == 1
         for: 5m

@@ -68,6 +68,12 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'an imported job has invalid JSON, or a log of over 64 KiB',
     'Import jobs with "gossip-raft import bullmq", which checks them first.',
   ],
+  flowIncomplete: [
+    'aborted',
+    'parts of the flow are missing, so none of its jobs was added',
+    'Add the flow again. Its upload must finish within five minutes.',
+  ],
+  flowTooLarge: ['tooLarge', 'the flow has over 100,000 jobs', 'Split it into smaller flows.'],
   tooManySchedules: [
     'tooManySchedules',
     'the cluster has reached the maximum number of schedules',

@@ -84,6 +84,14 @@ export const featureLevels = {
   formerUsersWait: 14,
   /** Queues imported from Redis. */
   bullmqImport: 14,
+  /** Started jobs can be finished above the memory quota, and claims stop before that ends. */
+  outcomeRoom: 14,
+  /** Results and progress as large as a payload. */
+  largeJobOutput: 14,
+  /** Flows, retention and stalls have the same effect through both job APIs. */
+  mixedJobApis: 14,
+  /** Smaller memory estimates, events kept per queue, paged cleaning and flows of any request size. */
+  largeBacklogs: 14,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

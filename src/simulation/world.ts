@@ -3,6 +3,7 @@ import type { ByteString } from '../common/codec/byte-string.ts';
 import { isMember, isMembershipStable } from '../consensus/state/quorum.ts';
 import type { Message, NodeId } from '../consensus/state/types.ts';
 import { InvariantChecker } from './checkers/invariant-checker.ts';
+import { QuotaChecker } from './checkers/quota-checker.ts';
 import { describeServer } from './cluster/describe-server.ts';
 import type { Environment } from './cluster/environment.ts';
 import { SimulatedServer } from './cluster/server.ts';
@@ -11,6 +12,7 @@ import { EventQueue } from './core/event-queue.ts';
 import { assertInvariant } from './core/failure.ts';
 import { Network, type NetworkTotals } from './core/network.ts';
 import { getInitialLevel, isListedAsNonVoter, type SimulationOptions } from './core/options.ts';
+import { QuotaScript } from './core/quota-script.ts';
 import { mixSeed, Random } from './core/random.ts';
 import { FaultInjector } from './faults/fault-injector.ts';
 import type { Fault } from './faults/fault-plan.ts';
@@ -91,9 +93,11 @@ export class World {
 
   constructor(options: SimulationOptions, trace: Environment['trace'], extension?: WorldExtension) {
     this.#options = options;
+    this.#extension = extension;
     this.trace = trace && (text => trace(`${this.#nowMs.toFixed(2).padStart(10)} ${text}`));
     this.#random = new Random(mixSeed(options.seed, 6));
-    this.#checker = new InvariantChecker(() => this.#nowMs, options.clockDrift, options.machines);
+    const quota = options.workload.hasJobs ? new QuotaScript(options.seed) : undefined;
+    this.#checker = this.#createChecker(quota);
     const { serverCount, spareCount } = options;
     const serverIds = createServerIds(serverCount + spareCount);
     const receive = (message: Message): void =>
@@ -102,26 +106,7 @@ export class World {
       receive(message);
       this.#foreignCluster?.receiveMisrouted(message);
     });
-    const env: Environment = {
-      options,
-      queue: this.#queue,
-      network: this.#network,
-      checker: this.#checker,
-      coverage: this.#coverage,
-      directoryPrefix: '',
-      now: () => this.#nowMs,
-      misroute: id => this.#foreignCluster?.misroute(id),
-      getPeerData: id => this.#servers.find(server => server.id === id)?.peerData,
-      powerLost: id => {
-        for (const workload of this.#serviceWorkloads) workload.powerLost(id);
-      },
-      flushPromises: () => {
-        this.#arePromisesFlushed = false;
-      },
-      fail: violation => this.fail(violation),
-      trace: this.trace,
-      applied: extension?.applied,
-    };
+    const env = this.#createEnvironment(quota);
     this.#env = env;
     const initialMembers = serverIds.slice(0, serverCount);
     this.#servers = serverIds.map((_, index) => {
@@ -143,7 +128,6 @@ export class World {
     const { watcherCount, pipelineDepth, ttlMs, holderCount } = options.workload;
     const { hasStore, hasJobs, hasBullmq, hasServices } = options.workload;
     this.#clients = createMany(options.clients.count, SimulatedClient);
-    this.#extension = extension;
     this.#extraClients = extension?.createClients(this.#servers, env) ?? [];
     this.#readers = createMany(options.clients.readerCount, SimulatedReader);
     this.#leaseHolders = createMany(ttlMs > 0 ? holderCount : 0, SimulatedLeaseHolder);
@@ -155,6 +139,36 @@ export class World {
       ...createMany(hasJobs ? 1 : 0, JobWorkload),
     ];
     this.#serviceWorkloads = createMany(hasServices ? 1 : 0, ServiceWorkload);
+  }
+
+  #createChecker(quota: QuotaScript | undefined): InvariantChecker {
+    const { clockDrift, machines } = this.#options;
+    const quotaChecker = quota && new QuotaChecker(quota, machines, this.#coverage);
+    return new InvariantChecker(() => this.#nowMs, clockDrift, machines, quotaChecker);
+  }
+
+  #createEnvironment(quota: QuotaScript | undefined): Environment {
+    return {
+      options: this.#options,
+      queue: this.#queue,
+      network: this.#network,
+      checker: this.#checker,
+      coverage: this.#coverage,
+      directoryPrefix: '',
+      now: () => this.#nowMs,
+      misroute: id => this.#foreignCluster?.misroute(id),
+      getPeerData: id => this.#servers.find(server => server.id === id)?.peerData,
+      powerLost: id => {
+        for (const workload of this.#serviceWorkloads) workload.powerLost(id);
+      },
+      flushPromises: () => {
+        this.#arePromisesFlushed = false;
+      },
+      fail: violation => this.fail(violation),
+      trace: this.trace,
+      applied: this.#extension?.applied,
+      quota,
+    };
   }
 
   /** Ends the run with a violation after the current event. The first violation is kept. */
@@ -190,6 +204,7 @@ export class World {
     for (const fault of plan) this.#queue.push(fault.atMs, () => this.#faultInjector.inject(fault));
     await this.#runUntil(this.#options.stormMs);
     this.#faultInjector.repairAll();
+    this.#env.quota?.endAt(this.#checker.committedCount + 1);
     await this.#runLivenessPhase();
     const runUntil = (endMs: number, isDone?: () => boolean) => this.#runUntil(endMs, isDone);
     for (const workload of this.#serviceWorkloads) {

@@ -94,6 +94,8 @@ export const gatewayRows: Readonly<Record<string, readonly Row[]>> = {
     row('job retry a:1', /^$/),
     row('queue pause q', /"paused": true/),
     read('queue list', /^q\t1 ready, paused\n$/),
+    read('queue workers', /^$/),
+    row('queue clean q --state dead --older-than 3600', /^dead jobs removed: 0\n$/),
     row('queue resume q', /"paused": false/),
     row('job add q 3 --id gone', /gone/),
     row('job remove gone --json', /"action":"remove"/),

@@ -213,6 +213,71 @@ const importMutants: readonly Mutant[] = [
   ),
 ];
 
+const outcomeMutants: readonly Mutant[] = [
+  define(
+    'a fetch ignores the memory quota',
+    'bullmq/fetch',
+    'getDraftAllowance(draft, queue)',
+    '{ count: 1 }',
+  ),
+  define(
+    'claims reserve no room for results',
+    'jobs/quota-rules',
+    'attemptBytes + outputBytes / Math.max(1, count)',
+    'attemptBytes + 0 * count',
+  ),
+  define(
+    "a scheduler's next job is refused at the limits",
+    'bullmq/schedulers',
+    'atMs, draft.level < featureLevels.outcomeRoom)',
+    'atMs, true)',
+  ),
+  define(
+    'the writes that complete a job are refused at the quota',
+    'runtime/transaction',
+    "op === 'jobs.finish'",
+    "op === 'jobs.limit'",
+  ),
+  define(
+    'a retried parent does not wait for its children',
+    'jobs/lifecycle',
+    ' || awaitsChildren(draft, job)',
+    '',
+  ),
+  define(
+    'a flow is added without one of its parts',
+    'bullmq/staged-flows',
+    ' && parts.at(-1)?.index === partCount - 1',
+    '',
+  ),
+  define(
+    'dropped events go unreported',
+    'jobs/event-archive',
+    'if (after < droppedThrough) throw',
+    'if (after < 0) throw',
+  ),
+];
+
+/** Only the simulator's quota kills these, because the checks of their focus have none. */
+const simulatedQuotaMutants: readonly Mutant[] = [
+  withFocus('quota')(
+    'quota: claims go on although their outcomes may not fit',
+    inFile(
+      'machines/jobs/worker-operations.ts',
+      'getDraftAllowance(draft, name)',
+      '{ count: jobsMax }',
+    ),
+  ),
+  withFocus('quota')(
+    'quota: the outcome of a claim is refused',
+    inFile(
+      'machines/jobs/quota-rules.ts',
+      'Math.max(jobChangeQuotaFactor, getOutcomeQuotaFactor(draft))',
+      'jobChangeQuotaFactor',
+    ),
+  ),
+];
+
 /** Mutants of the state machine behind the BullMQ backend. */
 export const bullmqMutants: readonly Mutant[] = [
   ...lockMutants,
@@ -220,4 +285,6 @@ export const bullmqMutants: readonly Mutant[] = [
   ...duplicateMutants,
   ...boundaryMutants,
   ...importMutants,
+  ...outcomeMutants,
+  ...simulatedQuotaMutants,
 ];

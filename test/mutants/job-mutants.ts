@@ -40,7 +40,7 @@ export const jobMutants: readonly Mutant[] = [
       "else failAttempt(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });",
       "else if (timesOutAtMs <= nowMs) failAttempt(draft, job, { end: 'timedOut' });\n  else releaseJob(draft, job);",
     ),
-    inFile(timers, '  moveToTerminal,\n', '  moveToTerminal,\n  releaseJob,\n'),
+    inFile(timers, 'moveToTerminal, transition }', 'moveToTerminal, releaseJob, transition }'),
   ),
   jobMutant(
     'the ready count of a queue never drops to zero',
@@ -89,7 +89,7 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'retention deletes the newest finished job instead of the oldest',
     inFile(
-      lifecycle,
+      'machines/jobs/retention.ts',
       'table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0)',
       'table.get(job.number)',
     ),
@@ -209,18 +209,14 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a job starts as soon as one of its parents completes',
-    inFile(
-      timers,
-      'if (pendingParents.length === 0)\n      transition(',
-      'if (pendingParents.length >= 0) transition(',
-    ),
+    inFile(timers, 'pendingParents.length === 0 &&', 'pendingParents.length >= 0 &&'),
   ),
   jobMutant(
     'a job is deleted while other jobs depend on it',
     inFile(
-      lifecycle,
-      'if (table.childrenOf(job.number) === undefined) removeJob(draft, job);',
-      'if (job.number > 0) removeJob(draft, job);',
+      'machines/jobs/retention.ts',
+      'table.childrenOf(job.number) === undefined',
+      'table.size > 0',
     ),
   ),
   jobMutant(

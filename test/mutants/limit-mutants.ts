@@ -44,8 +44,8 @@ export const limitMutants: readonly Mutant[] = [
   limitMutant(
     'a full disk rejects remedies',
     'host/core/disk-admission.ts',
-    'isRemedyTransaction(transaction) ?',
-    'false ?',
+    'isRemedyTransaction(transaction) &&',
+    'false &&',
   ),
   limitMutant(
     'a remedy may add data in its failure branch',

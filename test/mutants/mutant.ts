@@ -26,6 +26,7 @@ export type Mutant = {
     | 'bullmq'
     | 'services'
     | 'fleet'
+    | 'quota'
     | 'textFiles'
     | 'agentAccess'
     | 'discovery'

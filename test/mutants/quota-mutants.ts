@@ -17,11 +17,7 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'quota: job results are unlimited',
-    inFile(
-      'machines/jobs/quota-rules.ts',
-      'jobOutputQuotaFactor = 1.25',
-      'jobOutputQuotaFactor = 125',
-    ),
+    inFile('machines/jobs/quota-rules.ts', 'outputBytes > smallOutputMaxBytes', 'outputBytes < 0'),
   ),
   machineMutant(
     'quota: schedules are not checked',

@@ -13,6 +13,7 @@ const seedFilters: Readonly<Record<string, (seed: number) => boolean>> = {
   rollback: seed => hasFault(seed, 'olderDisk'),
   divergence: seed => hasFault(seed, 'diverge'),
   sleep: seed => hasFault(seed, 'sleep'),
+  quota: seed => optionsForSeed(seed).workload.hasJobs,
   fleet: seed => optionsForSeed(seed).workload.hasServices,
 };
 

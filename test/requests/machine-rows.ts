@@ -1,10 +1,5 @@
 import { mebibyte } from '../../src/common/types.ts';
-import type {
-  Condition,
-  Operation,
-  QueryFields,
-  QueryName,
-} from '../../src/machines/runtime/registry.ts';
+import type { Condition, Operation } from '../../src/machines/runtime/registry.ts';
 import type { Outline } from './fill.ts';
 import { constant, consumes, coveredBy, type Load, load, serversOnly } from './row.ts';
 import {
@@ -32,7 +27,6 @@ type OperationRows = {
 type ConditionRows = {
   readonly [Name in Condition['on']]: Load<Outline<Extract<Condition, { on: Name }>>>;
 };
-type QueryRows = { readonly [Name in QueryName]: Load<Outline<QueryFields<Name>>> };
 
 /** As many as one transaction holds. */
 const repeated = { copies: 1000 };
@@ -40,7 +34,7 @@ const like = (name: Operation['op']) => coveredBy(`operation ${name}`);
 const likeRoleChange = like('auth.putRole');
 const likeRestart = like('services.restart');
 const likeVersion = coveredBy('condition keys.version');
-const allKeys = prefixRange('keys');
+export const allKeys = prefixRange('keys');
 const newJobs = ({ scaled }: Facts) => times(scaled(10_000), () => job('new'));
 const deduplicatedJobs = (facts: Facts) =>
   newJobs(facts).map((fields, index) => ({
@@ -51,11 +45,10 @@ const toEtcdId = (lease: number): string =>
   Buffer.from(lease.toString(16).padStart(16, '0'), 'hex').toString('latin1');
 const firstClaim = ({ claims }: Facts) => claims[0] ?? {};
 const heldLock = ({ lockToken }: Facts) => ({ lock: 'lock-0', token: lockToken });
-const readyJobs = { queue: 'ready', state: 'ready' } as const;
-const activeJob = { queue: 'bull', id: 'active-0' };
-const shop = { name: 'shop-0' };
-const onNode = { node: 'n0' };
-const queueNames = times(1000, index => `queue-${index}`);
+export const readyJobs = { queue: 'ready', state: 'ready' } as const;
+export const activeJob = { queue: 'bull', id: 'active-0' };
+export const shop = { name: 'shop-0' };
+export const onNode = { node: 'n0' };
 const importedJobs = times(500, index => ({
   type: 'job' as const,
   id: `job-${index}`,
@@ -63,7 +56,7 @@ const importedJobs = times(500, index => ({
   // The quota of the campaign has no room for full logs.
   logs: times(200, () => ''),
 }));
-const largeDeployment = ({ scaled }: Facts) => ({
+export const largeDeployment = ({ scaled }: Facts) => ({
   ...shop,
   units: times(200, index => unit(`web-${index}`, scaled(5))),
 });
@@ -144,6 +137,17 @@ export const operationRows: OperationRows = {
     { queue: 'flow', action: { type: 'clean', state: 'waiting', untilMs: 1 }, limit: 1000 },
     { copies: 200 },
   ),
+  'bullmq.sweep': load(
+    'bullFlow',
+    { queue: 'flow', action: { type: 'clean', state: 'waiting', untilMs: 1 }, limit: 1000 },
+    { copies: 10 },
+  ),
+  'bullmq.stage': load(
+    'empty',
+    ({ scaled }) => ({ queue: 'new', jobs: times(scaled(10_000), () => bullJob('new')) }),
+    like('bullmq.add'),
+  ),
+  'bullmq.addStaged': load('stagedFlow', { queue: 'staged', id: 'flow', partCount: 2 }, consumes),
   'bullmq.configure': load(
     'history',
     { queue: 'history', change: { type: 'trimEvents', keptCount: 1 } },
@@ -327,103 +331,4 @@ export const conditionRows: ConditionRows = {
   'keys.token': load('locks', heldLock, constant),
   'leases.alive': load('keys', ({ keysLease }) => ({ lease: keysLease }), constant),
   'jobs.holds': load('claimedJobs', firstClaim, constant),
-};
-
-const page = { limit: 1000 };
-const longPage = { limit: 10_000 };
-
-export const queryRows: QueryRows = {
-  'auth.users': load('accounts', {}),
-  'auth.roles': load('accounts', {}),
-  'auth.tokens': load('accounts', {}),
-  'auth.tokenUses': load('accounts', {}),
-  'auth.certificates': load('accounts', {}),
-  'auth.revokedSerials': load('accounts', {}),
-  'auth.audit': load('accounts', page),
-  'auth.whoami': load('accounts', { id: 'token-0' }),
-  'auth.invitations': load('accounts', {}, constant),
-  'auth.invitation': load('accounts', {}, constant),
-
-  'bullmq.job': load('bullJobs', activeJob, constant),
-  'bullmq.state': load('bullJobs', activeJob, constant),
-  'bullmq.queue': load('bullJobs', { queue: 'bull' }, constant),
-  'bullmq.logs': load(
-    'claimedJobs',
-    { queue: 'claimed', id: 'claimed-0' },
-    coveredBy('query jobs.logs'),
-  ),
-  'bullmq.metrics': load('finishedBullJobs', { queue: 'finished' }, constant),
-  'bullmq.clients': load('bullJobs', { queue: 'bull' }, constant),
-  'bullmq.key': load('bullJobs', activeJob, constant),
-  'bullmq.priorities': load('bullFlow', { queue: 'flow', priorities: times(10_000, Number) }),
-  'bullmq.delayed': load('bullJobs', { queue: 'bull', beforeMs: farFutureMs + dayMs }),
-  'bullmq.range': load('bullFlow', ({ scaled }) => ({
-    queue: 'flow',
-    skip: scaled(40_000),
-    ...longPage,
-  })),
-  'bullmq.children': load('bullFlow', ({ scaled }) => ({
-    queue: 'flow',
-    id: 'root',
-    skip: scaled(40_000),
-    ...longPage,
-  })),
-  'bullmq.scheduler': load('bullSchedulers', { queue: 'schedulers', id: 'scheduler-0' }, constant),
-  'bullmq.schedulers': load('bullSchedulers', { queue: 'schedulers', ...longPage }),
-
-  'custom.read': load('table', { machine: 'table', query: 'read' }),
-  'custom.status': load('table', {}, constant),
-
-  'jobs.get': load('dependentJobs', { id: 'child-0' }),
-  'jobs.parents': load('dependentJobs', { id: 'child-0' }),
-  'jobs.held': load('claimedJobs', ({ claims }) => ({ jobs: claims })),
-  // No job matches, so the longest scan is made.
-  'jobs.list': load('readyJobs', { type: 'none', ...page }),
-  'jobs.claimed': load('claimedBatch', { claim: 'batch' }),
-  'jobs.countMany': load('readyJobs', { action: 'cancel', ...readyJobs }),
-  'jobs.logs': load('claimedJobs', { id: 'claimed-0' }),
-  'jobs.newest': load('readyJobs', {}, constant),
-  'jobs.queues': load('queues', {}),
-  'jobs.queuePage': load('queues', page),
-  'jobs.activity': load('queues', { queues: queueNames }),
-  'jobs.groupRules': load('queues', { queues: times(10_000, index => `queue-${index}`) }),
-  'jobs.workers': load('claimedJobs', {}),
-  'jobs.workerPage': load('claimedJobs', page),
-
-  'journal.entries': load('journal', ({ lastEntry }) => ({
-    from: lastEntry - 10_000,
-    ...longPage,
-  })),
-  'journal.firstWithin': load('journal', { ageMs: 1 }),
-  'journal.batch': load('journal', { batchId: 'batch-0' }, constant),
-
-  'keys.range': load('keys', { ...allKeys, ...longPage, withValues: true, sort: 'value' }),
-  'keys.attached': load('keys', ({ keysLease }) => ({ lease: keysLease, ...page })),
-  'keys.lock': load('locks', { lock: 'lock-0', ...page }),
-  'keys.locks': load('locks', page),
-
-  'leases.list': load('leases', longPage),
-  'leases.keepAlive': load('leases', ({ leases }) => ({ leases: leases.slice(0, 1000) })),
-  'leases.get': load('keys', ({ keysLease }) => ({ lease: keysLease }), constant),
-  'leases.byChosenId': load('leases', { id: '12345678' }, constant),
-
-  'schedules.list': load('schedules', page),
-  'schedules.inQueue': load('schedules', { queue: 'none', ...page }),
-  'schedules.get': load('schedules', { id: 'schedule-0' }, constant),
-
-  'services.list': load('services', page),
-  'services.get': load('services', shop),
-  'services.instances': load('services', {}),
-  'services.nodes': load('services', {}),
-  'services.decisions': load('services', page),
-  'services.plan': load('services', largeDeployment),
-  'services.routes': load('services', {}),
-  'services.update': load('services', shop),
-  'services.volumes': load('services', {}),
-  'services.volumeCopies': load('services', page),
-  'services.checksSpecLevel': load('services', {}, constant),
-  'services.ballot': load('services', {}, constant),
-  'services.duties': load('services', onNode, serversOnly),
-  'services.storedCopies': load('services', onNode, serversOnly),
-  'services.networks': load('services', onNode, serversOnly),
 };

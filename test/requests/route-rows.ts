@@ -168,6 +168,7 @@ export const routeRows: Readonly<Record<string, Row<HttpRequest>>> = {
     const queries = times(32, () => ({ ...query, skip: 40_000, limit: 10_000 }));
     return ['/v1/bullmq/read', { queries }];
   }),
+  'GET /v1/bullmq/schedulers': load('bullSchedulers', ['/v1/bullmq/schedulers?limit=1000']),
   'POST /v1/bullmq/events': load('history', ({ history }) => [
     '/v1/bullmq/events',
     { queue: 'history', after: history.bullmq, waitMs: 10_000 },

@@ -258,6 +258,14 @@ export const scenes = {
     await runPages(store, children, jobs => ({ op: 'bullmq.add', jobs }));
   },
 
+  /** The two uploaded parts of the flow `flow` of the queue `staged`. */
+  async stagedFlow(store, { scaled }) {
+    await clearQueue(store, 'staged');
+    for (const index of [0, 1]) {
+      const jobs = times(scaled(10_000), () => bullJob('staged'));
+      await store.run({ op: 'bullmq.stage', queue: 'staged', id: 'flow', index, jobs });
+    }
+  },
   /** The queue `bull`, with 1,000 active jobs, and delayed jobs that are due in the far future. */
   async bullJobs(store, { scaled }) {
     const queue = 'bull';

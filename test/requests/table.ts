@@ -1,4 +1,5 @@
-import { conditionRows, operationRows, queryRows } from './machine-rows.ts';
+import { conditionRows, operationRows } from './machine-rows.ts';
+import { queryRows } from './query-rows.ts';
 import { routeRows } from './route-rows.ts';
 import type { Load, Row } from './row.ts';
 import { etcdRows, rpcRows } from './rpc-rows.ts';

@@ -4,6 +4,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { mebibyte } from '../../src/common/types.ts';
 import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { InProcessCluster, ids } from '../corruption/in-process-cluster.ts';
+import { fetchBullJob } from '../fixtures/bullmq-operations.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -173,6 +174,8 @@ export const fullDiskCases: readonly Case[] = [
       (await f.call<Claim>('GET', '/v1/jobs?queue=timed')).jobs.length;
     const timedCount = await countTimed();
     assert.deepEqual((await claim(f, 1500)).jobs, []);
+    const fetch = await f.write('POST', '/v1/bullmq/write', { operations: [fetchBullJob()] });
+    assert.match(fetch.text, /diskFull/);
     assert.equal(await countTimed(), timedCount);
     const waiting = claim(f, 20_000);
     await f.setFree(ids, totalBytes, /healthy/);

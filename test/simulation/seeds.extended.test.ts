@@ -70,6 +70,7 @@ const requiredCoverage = [
   'requests batched in one entry',
   'transaction across machines done',
   'transaction across machines aborted',
+  'write refused at the quota',
   'store write',
   'store range read',
   'store historical read',

@@ -1,3 +1,5 @@
 /* `npm run soak -- 15` runs the steady campaign, and `npm run soak -- NAME` one of the others. */
 const name = process.argv[2];
-await import(name === 'mixed' || name === 'neighbour' ? `./${name}/campaign.js` : './steady.js');
+await import(
+  ['mixed', 'neighbour', 'backlog'].includes(name ?? '') ? `./${name}/campaign.js` : './steady.js'
+);

@@ -2,6 +2,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import type { EventPage, EventPoll } from './requests.ts';
+import { WakeUps } from './wake-ups.ts';
 
 type Events = EventPage['events'];
 export type WatchingClient = Pick<ClusterClient, 'token'> & {
@@ -19,13 +20,16 @@ const bufferMaxLength = 256 * 1024;
  */
 export class EventPoller {
   readonly #idleWatches = new Map<EventWatch, NodeJS.Timeout>();
+  readonly #wakeUps = new WakeUps();
 
   /** Resolves with the first matching events, or without any after `waitMs` or once `signal` aborts. */
   async poll(client: WatchingClient, poll: EventPoll, signal: AbortSignal): Promise<EventPage> {
     const watch = this.#takeWatch(client, poll) ?? new EventWatch(client, poll);
+    const waiter = this.#wakeUps.join(client.token, poll);
     try {
-      return await watch.read(poll, signal);
+      return await watch.read(poll, signal, waiter.select);
     } finally {
+      waiter.leave();
       if (signal.aborted || this.#idleWatches.size >= idleWatchesMax) watch.close();
       if (watch.isOpen) this.#keepWatch(watch);
     }
@@ -85,7 +89,11 @@ class EventWatch {
     });
   }
 
-  read(poll: EventPoll, signal: AbortSignal): Promise<EventPage> {
+  read(
+    poll: EventPoll,
+    signal: AbortSignal,
+    select: (events: Events) => Events,
+  ): Promise<EventPage> {
     return new Promise((resolve, reject) => {
       const stop = (): void => {
         this.#reader = undefined;
@@ -101,7 +109,7 @@ class EventWatch {
       signal.addEventListener('abort', giveUp);
       this.#reader = {
         onEvents: () => {
-          const events = selectEvents(this.#takeEvents(), poll);
+          const events = signal.aborted ? [] : select(selectEvents(this.#takeEvents(), poll));
           if (events.length > 0 || signal.aborted) end(events);
         },
         onEnd: error => {

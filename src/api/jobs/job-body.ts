@@ -52,6 +52,7 @@ const toJobDetails = ({ rules, run, after, ...job }: JobDetails) => ({
     ...parseErrorDetails(job.notes?.errors.find(({ token }) => token === attempt.token)?.details),
   })),
   ...toTraceBody(job.notes?.trace),
+  ...(job.notes?.bullmq && { bullmq: job.notes.bullmq }),
 });
 
 /** Serializes all details of a job to JSON. */

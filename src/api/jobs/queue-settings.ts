@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { defaultRetainedCounts } from '../../machines/jobs/lifecycle.ts';
+import { defaultRetainedCounts } from '../../machines/jobs/retention.ts';
 import { retainedJobsMax } from '../../machines/runtime/input-rules.ts';
 import type { Operation, QueryResult } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';

@@ -116,6 +116,29 @@ function addQueueCommands(queue: Command): void {
       const { listQueues } = await import('./queues.ts');
       await listQueues(options);
     });
+  queue
+    .command('workers')
+    .description('list the workers that hold jobs or wait for them')
+    .addOption(configOption())
+    .action(async options => {
+      const { listWorkers } = await import('./queues.ts');
+      await listWorkers(options);
+    });
+  queue
+    .command('clean')
+    .description('remove finished jobs, except those that unfinished jobs depend on')
+    .argument('<queue>', 'queue name')
+    .addOption(
+      new Option('-s, --state <state>', 'state of the jobs to remove')
+        .choices(['done', 'dead', 'cancelled', 'expired'])
+        .default('done'),
+    )
+    .addOption(secondsOption('--older-than', 'keep jobs that finished within this time').default(0))
+    .addOption(configOption())
+    .action(async (name: string, options) => {
+      const { cleanQueue } = await import('./queues.ts');
+      await cleanQueue(name, options);
+    });
   for (const [action, description] of [
     ['pause', 'stop dispatching the jobs of a queue to workers'],
     ['resume', 'resume a paused queue'],
@@ -155,7 +178,7 @@ function addScheduleCommands(schedule: Command): void {
     });
   schedule
     .command('list')
-    .description('list schedules with their next and last run times')
+    .description("list schedules and BullMQ's job schedulers with their next run times")
     .addOption(configOption())
     .action(async options => {
       const { listSchedules } = await import('./schedules.ts');

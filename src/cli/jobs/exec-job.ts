@@ -15,7 +15,7 @@ const errorMaxLength = 2000;
  * Maximum number of characters kept from a command's output. It is far above the size limit of a
  * job result, because whitespace in JSON output is not stored.
  */
-const outputMaxLength = 1024 * 1024;
+const outputMaxLength = 4 * 1024 * 1024;
 
 const commandKillers = new Set<() => void>();
 

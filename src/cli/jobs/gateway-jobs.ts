@@ -3,12 +3,17 @@ import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { isTerminal } from '../../machines/jobs/job.ts';
-import { timeoutMaxMs } from '../../sdk/client/call-options.ts';
+import { timeoutMaxMs } from '../../sdk/session/call-options.ts';
 import { type Gateway, unlessRejected } from '../support/gateway.ts';
 import { isPathSegment, urlPath, withQuery } from '../support/url-path.ts';
 import { withServers } from '../support/with-client.ts';
 import { createGrpcJobs } from './grpc-jobs.ts';
-import { type AddedJob, type JobBackend, pageLimit as limit } from './job-backend.ts';
+import {
+  type AddedJob,
+  type JobBackend,
+  pageLimit as limit,
+  unlessUnsupported,
+} from './job-backend.ts';
 
 /** A long poll ends well within the time limit of one attempt. */
 const pollSeconds = 5;
@@ -60,6 +65,9 @@ export const createGatewayJobs = (gateway: Gateway): JobBackend => ({
       start = JSON.parse(json).next ?? undefined;
     } while (start !== undefined);
   },
+  listBullmqSchedulers: () =>
+    unlessUnsupported(gateway.readPages('/v1/bullmq/schedulers', 'schedulers', { limit })),
+  listWorkers: () => gateway.readPages('/v1/workers', 'workers', { idle: 'true', limit }),
   async removeSchedule(id) {
     const removal = gateway.write({ method: 'DELETE', path: schedulePath(id), expects: 'leader' });
     return (await unlessRejected('scheduleNotFound', removal)) !== undefined;

@@ -1,3 +1,4 @@
+import { toSchedulerBody } from '../../api/bullmq/scheduler-body.ts';
 import { serializeJob, toAddedJobs, toJobSummary } from '../../api/jobs/job-body.ts';
 import { jobNotFoundProblem } from '../../api/jobs/job-problems.ts';
 import { serializeSchedule } from '../../api/jobs/schedule-body.ts';
@@ -7,7 +8,7 @@ import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { runQuery } from '../support/run-query.ts';
-import { type JobBackend, pageLimit as limit } from './job-backend.ts';
+import { type JobBackend, pageLimit as limit, unlessUnsupported } from './job-backend.ts';
 
 /** Jobs, queues and schedules, reached through the servers' gRPC ports. */
 export const createGrpcJobs = (client: ClusterClient): JobBackend => ({
@@ -44,14 +45,27 @@ export const createGrpcJobs = (client: ClusterClient): JobBackend => ({
     const { found } = await runQuery(client, 'schedules.get', { id });
     return found && serializeSchedule(found);
   },
-  async *listSchedules() {
-    let start: string | undefined;
-    do {
+  listSchedules: () =>
+    readPages(async start => {
       const page = await runQuery(client, 'schedules.list', { start, limit });
-      yield* page.schedules.map(serializeSchedule);
-      start = page.next;
-    } while (start !== undefined);
-  },
+      return [page.schedules.map(serializeSchedule), page.next];
+    }),
+  listBullmqSchedulers: () =>
+    unlessUnsupported(
+      readPages(async start => {
+        const page = await runQuery(client, 'bullmq.schedulerPage', {
+          queue: undefined,
+          start,
+          limit,
+        });
+        return [page.schedulers.map(toSchedulerBody), page.next];
+      }),
+    ),
+  listWorkers: () =>
+    readPages(async start => {
+      const page = await runQuery(client, 'jobs.workerPage', { start, limit });
+      return [page.workers, page.next];
+    }),
   removeSchedule: async id => (await runOperation(client, { op: 'schedules.remove', id })).wasThere,
 });
 
@@ -59,4 +73,17 @@ async function getJob(client: ClusterClient, id: string): Promise<string> {
   const { found } = await runQuery(client, 'jobs.get', { id });
   if (found === undefined) throw jobNotFoundProblem(id);
   return serializeJob(found);
+}
+
+async function* readPages<Item>(
+  readPage: (
+    start: string | undefined,
+  ) => Promise<[items: readonly Item[], next: string | undefined]>,
+): AsyncGenerator<Item> {
+  let start: string | undefined;
+  do {
+    const [items, next] = await readPage(start);
+    yield* items;
+    start = next;
+  } while (start !== undefined);
 }

@@ -1,5 +1,9 @@
+import type { SchedulerBody } from '../../api/bullmq/scheduler-body.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
 import type { JobToAdd } from '../../api/jobs/add-operation.ts';
 import type { toAddedJobs, toJobSummary } from '../../api/jobs/job-body.ts';
+import { isUnsupported } from '../../api/jobs/job-notes.ts';
+import type { WorkerBody } from '../../api/jobs/overview-body.ts';
 import type { toPutSchedule } from '../../api/jobs/schedule-fields.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
 import type { Cluster } from '../../sdk/jobs/backend/create-backend.ts';
@@ -12,6 +16,7 @@ export type JobFilter = {
 };
 export type JobSummary = ReturnType<typeof toJobSummary>;
 export type AddedJob = ReturnType<typeof toAddedJobs>[number];
+export type WorkerSummary = Pick<WorkerBody, 'worker' | 'jobs' | 'queues'>;
 export type QueueSummary = {
   readonly name: string;
   readonly jobs: Readonly<Record<string, number>>;
@@ -37,8 +42,21 @@ export type JobBackend = {
   putSchedule(operation: ReturnType<typeof toPutSchedule>, json: string): Promise<void>;
   getSchedule(id: string): Promise<string | undefined>;
   listSchedules(): AsyncIterable<string>;
+  /** Lists nothing if the cluster has a release without this list. */
+  listBullmqSchedulers(): AsyncIterable<SchedulerBody>;
+  listWorkers(): AsyncIterable<WorkerSummary>;
   /** Returns whether the schedule existed. */
   removeSchedule(id: string): Promise<boolean>;
 };
 
 export const pageLimit = 1000;
+
+/** Yields nothing if a gateway or a server does not know the listing. */
+export async function* unlessUnsupported<Item>(items: AsyncIterable<Item>): AsyncGenerator<Item> {
+  try {
+    yield* items;
+  } catch (error) {
+    const isUnknownRoute = error instanceof RequestProblem && error.code === 'notFound';
+    if (!isUnknownRoute && !isUnsupported(error)) throw error;
+  }
+}

@@ -1,4 +1,5 @@
 import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
+import type { TerminalState } from '../../machines/jobs/job.ts';
 import { Queue } from '../../sdk/jobs/queue/queue.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
@@ -20,6 +21,15 @@ export const listQueues = (options: ClientOptions): Promise<void> =>
     }
   });
 
+/** `gossip-raft queue workers`: prints each worker with its jobs and the queues that it waits for. */
+export const listWorkers = (options: ClientOptions): Promise<void> =>
+  withJobs(options, async backend => {
+    for await (const { worker, jobs, queues } of backend.listWorkers()) {
+      const row = formatRow(worker, jobs === 0 ? 'idle' : `${jobs} claimed`, queues.join(', '));
+      printResult(options, { worker, jobs, queues }, row);
+    }
+  });
+
 /** `gossip-raft queue set QUEUE SETTINGS`: updates the queue and prints the resulting settings. */
 export const setQueue = (name: string, settings: string, options: ClientOptions): Promise<void> =>
   withJobs(options, async ({ cluster }) => {
@@ -31,4 +41,19 @@ export const setQueue = (name: string, settings: string, options: ClientOptions)
     const summary = Object.fromEntries(fields.filter(([field]) => !activityFields.includes(field)));
     queue.close();
     printResult(options, summary, JSON.stringify(summary, undefined, 2));
+  });
+
+type CleanOptions = ClientOptions & { readonly state: TerminalState; readonly olderThan: number };
+
+/** `gossip-raft queue clean QUEUE`: removes finished jobs and prints their number. */
+export const cleanQueue = (name: string, options: CleanOptions): Promise<void> =>
+  withJobs(options, async ({ cluster }) => {
+    const { state, olderThan } = options;
+    const queue = new Queue(cluster, name, { requestTimeoutMs: commandTimeoutMs });
+    try {
+      const { length: removed } = await queue.clean({ state, olderThanMs: olderThan * 1000 });
+      printResult(options, { queue: name, state, removed }, `${state} jobs removed: ${removed}`);
+    } finally {
+      queue.close();
+    }
   });

@@ -20,13 +20,21 @@ export const putSchedule = (id: string, fields: string, options: ClientOptions):
 export const listSchedules = (options: ClientOptions): Promise<void> =>
   withJobs(options, async backend => {
     for await (const schedule of backend.listSchedules()) print(formatSchedule(schedule, options));
+    for await (const scheduler of backend.listBullmqSchedulers()) {
+      const { id, next_at: nextAt, queue } = scheduler;
+      const row = [id, `next ${nextAt}`, `BullMQ scheduler of ${queue}`];
+      printResult(options, { ...scheduler, bullmq: true }, row.map(escapeControls).join('\t'));
+    }
   });
 
 /** `gossip-raft schedule remove ID`: removes the schedule but not the jobs it created. */
 export const removeSchedule = (id: string, options: ClientOptions): Promise<void> =>
   withJobs(options, async backend => {
     const wasThere = await backend.removeSchedule(id);
-    if (!wasThere) throw new StartupError(`there is no schedule ${JSON.stringify(id)}`);
+    if (!wasThere) {
+      const hint = 'a BullMQ scheduler is removed in the console, or with removeJobScheduler()';
+      throw new StartupError(`there is no schedule ${JSON.stringify(id)}; ${hint}`);
+    }
     printResult(options, { id, removed: true });
   });
 

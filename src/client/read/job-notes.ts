@@ -9,6 +9,14 @@ export type NotedJob = {
     readonly errors: readonly { readonly token: number; readonly details: Uint8Array }[];
     /** In a listing, how the last attempt of a `failed` or `dead` job ended. */
     readonly lastFailure: { readonly end: string; readonly error: string | null } | undefined;
+    /** Set for a single job that BullMQ has added or changed. */
+    readonly bullmq?: {
+      readonly id: string;
+      readonly priority: number;
+      readonly parent: string | null;
+      readonly children: number;
+      readonly scheduler: string | null;
+    };
   };
 };
 
@@ -22,9 +30,16 @@ export function attachJobNotes<Result>(
   if (wireNotes.length === 0) return result;
   const { found, jobs = found ? [found] : [] } = result as { found?: Numbered; jobs?: Numbered[] };
   const jobsByNumber = new Map(jobs.map(job => [job.number, job]));
-  for (const { job, trace, errors, lastFailure: failure } of wireNotes) {
+  for (const { job, trace, errors, lastFailure: failure, bullmq: bull } of wireNotes) {
     const lastFailure = failure ? { end: failure.end, error: failure.error ?? null } : undefined;
-    const noted: NotedJob = { notes: { trace, errors, lastFailure } };
+    const bullmq = bull && {
+      id: bull.id,
+      priority: bull.priority,
+      parent: bull.parent ?? null,
+      children: bull.children,
+      scheduler: bull.scheduler ?? null,
+    };
+    const noted: NotedJob = { notes: { trace, errors, lastFailure, ...(bullmq && { bullmq }) } };
     Object.assign(jobsByNumber.get(job) ?? {}, noted);
   }
   return result;

@@ -122,3 +122,14 @@ export function getRank<Value>(root: Node<Value>, key: string): number {
   }
   return rank + lowerBound(node.keys, key);
 }
+
+/** The inverse of `getRank`. */
+export function findKeyAt<Value>(node: Node<Value>, rank: number): string | undefined {
+  if (node.children === undefined) return node.keys[rank];
+  let remaining = rank;
+  for (const child of node.children) {
+    if (remaining < child.size) return findKeyAt(child, remaining);
+    remaining -= child.size;
+  }
+  return undefined;
+}

@@ -14,6 +14,7 @@ import {
   collapseRoot,
   createLeaf,
   findChildIndex,
+  findKeyAt,
   getRank,
   lowerBound,
   type Node,
@@ -157,6 +158,12 @@ export class PersistentMap<Value extends object> {
   count(start: string, end?: string): number {
     const endRank = end === undefined ? this.size : getRank(this.#root, end);
     return Math.max(0, endRank - getRank(this.#root, start));
+  }
+
+  /** Yields the entries with keys from `start`, without the first `skip`, in ascending order. */
+  entriesAfterSkipping(skip: number, start = ''): Iterable<TreeEntry<Value>> {
+    const key = findKeyAt(this.#root, getRank(this.#root, start) + skip);
+    return key === undefined ? [] : this.entries(key);
   }
 
   /** Yields the entries with keys from `start`, in ascending order. */

@@ -25,6 +25,8 @@ type Node = {
   readonly slots: unknown[];
   /** Number of occupied slots. */
   count: number;
+  /** Number of items in this subtree. */
+  size: number;
   /** All slots before this index are empty. */
   first: number;
 };
@@ -33,6 +35,7 @@ const createNode = (writeToken: object): Node => ({
   owner: writeToken,
   slots: new Array<unknown>(slotsPerNode).fill(undefined),
   count: 0,
+  size: 0,
   first: 0,
 });
 
@@ -78,7 +81,7 @@ export class RadixMap<Item> {
 
   set(key: number, item: Item): void {
     while (key >= (keysPerSlotByHeight[this.#height] ?? 1) * slotsPerNode) this.#increaseHeight();
-    const node = this.#mutableLeaf(key);
+    const node = this.#mutableLeaf(key, this.get(key) === undefined ? 1 : 0);
     const slot = key - slotsPerNode * Math.floor(key / slotsPerNode);
     if (node.slots[slot] === undefined) {
       node.count += 1;
@@ -122,9 +125,20 @@ export class RadixMap<Item> {
     return iterateEntries<Item>(this.#root, this.#height, from);
   }
 
-  /** Yields entries in descending order. The map must not change meanwhile. */
-  entriesDescending(): Generator<readonly [number: number, item: Item]> {
-    return iterateDescending<Item>(this.#root, this.#height, 0);
+  /** Returns the key that `index` other keys precede, in O(log n). */
+  keyAt(index: number): number | undefined {
+    if (index >= this.#size) return undefined;
+    let node = this.#root;
+    let key = 0;
+    let remaining = index;
+    for (let height = this.#height; height >= 0; height -= 1) {
+      let slot = 0;
+      for (; remaining >= countInSlot(node, height, slot); slot += 1)
+        remaining -= countInSlot(node, height, slot);
+      key += slot * (keysPerSlotByHeight[height] ?? 1);
+      node = node.slots[slot] as Node;
+    }
+    return key;
   }
 
   /** Returns the current entries in O(1). Later changes to the map do not affect them. */
@@ -138,6 +152,7 @@ export class RadixMap<Item> {
       const parent = createNode(this.#writeToken);
       parent.slots[0] = this.#root;
       parent.count = 1;
+      parent.size = this.#size;
       this.#root = parent;
     }
     this.#height += 1;
@@ -145,9 +160,10 @@ export class RadixMap<Item> {
   }
 
   /** Returns the mutable leaf for a key, creating or copying the nodes on its path. */
-  #mutableLeaf(key: number): Node {
+  #mutableLeaf(key: number, addedCount: number): Node {
     let node = this.#makeMutable(this.#root);
     this.#root = node;
+    node.size += addedCount;
     let keyRemainder = key;
     for (let height = this.#height; height > 0; height -= 1) {
       const keysPerSlot = keysPerSlotByHeight[height] ?? 1;
@@ -155,6 +171,7 @@ export class RadixMap<Item> {
       keyRemainder -= slot * keysPerSlot;
       if (node.slots[slot] === undefined) this.#trackChildMemory(key, height, 1);
       node = this.#mutableChild(node, slot);
+      node.size += addedCount;
     }
     return node;
   }
@@ -174,6 +191,7 @@ export class RadixMap<Item> {
   #remove(node: Node, height: number, key: number): void {
     const keysPerSlot = keysPerSlotByHeight[height] ?? 1;
     const slot = Math.floor(key / keysPerSlot) % slotsPerNode;
+    node.size -= 1;
     if (height > 0) {
       const child = this.#makeMutable(node.slots[slot] as Node);
       node.slots[slot] = child;
@@ -200,8 +218,8 @@ export class RadixMap<Item> {
 
   #makeMutable(node: Node): Node {
     if (node.owner === this.#writeToken) return node;
-    const { count, first } = node;
-    return { owner: this.#writeToken, slots: node.slots.slice(), count, first };
+    const { count, size, first } = node;
+    return { owner: this.#writeToken, slots: node.slots.slice(), count, size, first };
   }
 }
 
@@ -233,16 +251,7 @@ function* iterateEntries<Item>(
   }
 }
 
-function* iterateDescending<Item>(
-  node: Node,
-  height: number,
-  firstKey: number,
-): Generator<readonly [number: number, item: Item]> {
-  for (let slot = slotsPerNode - 1; slot >= 0; slot -= 1) {
-    const child = node.slots[slot];
-    if (child === undefined) continue;
-    const key = firstKey + slot * (keysPerSlotByHeight[height] ?? 1);
-    if (height === 0) yield [key, child as Item];
-    else yield* iterateDescending<Item>(child as Node, height - 1, key);
-  }
+function countInSlot({ slots }: Node, height: number, slot: number): number {
+  if (slots[slot] === undefined) return 0;
+  return height === 0 ? 1 : (slots[slot] as Node).size;
 }

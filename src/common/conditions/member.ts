@@ -16,6 +16,13 @@ export const memberConditions = {
     remedy: 'Delete keys or finished jobs, or give the servers that set the quota more memory.',
     limits: ['limits.memoryQuotaBytes', 'quotaExceeded'],
   },
+  claimsHeld: {
+    check: 'quota',
+    severity: 'error',
+    summary: 'Ready jobs are held back, because the memory quota leaves no room for their results',
+    remedy:
+      'Run `gossip-raft queue clean` on the named queues and limit how many jobs they keep, or give the servers more memory. The results of an unfinished flow stay until the flow is removed. Running jobs can still finish.',
+  },
   memberTooSmall: {
     check: 'quota',
     severity: 'warning',

@@ -2,7 +2,7 @@
 export type Permission =
   | `${'keys' | 'locks' | 'journal'}:${'read' | 'write'}`
   | 'machines:read'
-  | `queues:${'read' | 'manage'}`
+  | `queues:${'read' | 'submit' | 'manage'}`
   | `services:${'read' | 'deploy'}`
   | `cluster:${'monitor' | 'admin'}`;
 

@@ -1,3 +1,4 @@
+import type { SchedulerBody } from '../../api/bullmq/scheduler-body.ts';
 import type { JobBody, JobSummaryBody } from '../../api/jobs/job-body.ts';
 import type { JobLogBody } from '../../api/jobs/job-log.ts';
 import type { QueueActivityBody, WorkerBody } from '../../api/jobs/overview-body.ts';
@@ -12,6 +13,7 @@ export type JobState = JobSummary['state'];
 export type Job = Parsed<JobBody>;
 export type JobLog = JobLogBody;
 export type Schedule = Parsed<ScheduleBody>;
+export type BullmqScheduler = Parsed<SchedulerBody>;
 export type Worker = Parsed<WorkerBody>;
 
 /** The job states in display order. */

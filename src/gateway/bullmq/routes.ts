@@ -1,7 +1,13 @@
 import { z } from 'zod';
 import { operationsPerRequestMax, queriesPerRequestMax } from '../../api/bullmq/requests.ts';
 import { eventPollSchema, parseOperations, runQueries } from '../../api/bullmq/run-requests.ts';
+import { toSchedulerBody } from '../../api/bullmq/scheduler-body.ts';
+import { pageLimitParam } from '../../api/core/fields.ts';
+import { boundedLabelSchema, queueNameSchema } from '../../api/jobs/job-fields.ts';
+import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
+import { schedulerKeyMaxBytes } from '../../machines/bullmq/queries.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { computeInSlices } from '../http/request/compute.ts';
 import { requireTimeLeftMs } from '../http/request-state.ts';
@@ -10,7 +16,7 @@ import { transact } from '../http/transact.ts';
 
 const callsSchema = (max: number) => z.array(z.unknown()).min(1).max(max);
 
-/** The routes that `gossip-raft/bullmq` calls. */
+/** The routes that `gossip-raft/bullmq` calls, and the list of its schedulers. */
 export const bullmqRoutes: readonly Route[] = [
   route({
     method: 'post',
@@ -56,6 +62,30 @@ export const bullmqRoutes: readonly Route[] = [
     body: jsonBody(eventPollSchema, '{"queue":"mail","after":0,"waitMs":0}'),
     async handle(ctx, { client, eventPoller }, { body }) {
       ctx.body = await eventPoller.poll(client, body, disconnectSignal(ctx, body.waitMs));
+    },
+  }),
+  route({
+    method: 'get',
+    path: '/v1/bullmq/schedulers',
+    permission: 'queues:read',
+    query: z
+      .strictObject({
+        queue: queueNameSchema.optional(),
+        start: boundedLabelSchema(schedulerKeyMaxBytes).optional(),
+        limit: pageLimitParam(),
+        ...readOptionFields,
+      })
+      .superRefine(checkReadOptions),
+    async handle(ctx, { client }, { query: { queue, start, limit, ...options }, deadlineMs }) {
+      const page = { queue, start, limit };
+      const { answer, view } = await client.query(
+        'bullmq.schedulerPage',
+        page,
+        options,
+        deadlineMs,
+      );
+      setReadHeaders(ctx, view);
+      ctx.body = { schedulers: answer.schedulers.map(toSchedulerBody), next: answer.next ?? null };
     },
   }),
 ];

@@ -20,7 +20,7 @@ import {
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
-import { jobStates, parentsMax } from '../../machines/jobs/job.ts';
+import { jobStates } from '../../machines/jobs/job.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
@@ -113,7 +113,7 @@ const jobParentsRoute = route({
   params: jobParamsSchema,
   query: z
     .strictObject({
-      from: integerParam({ min: 0, max: parentsMax }).default(0),
+      from: integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).default(0),
       ...readOptionFields,
     })
     .superRefine(checkReadOptions),

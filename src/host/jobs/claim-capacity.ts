@@ -1,5 +1,9 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import { getClaimCapacity } from '../../machines/jobs/configure.ts';
+import { getClaimAllowance } from '../../machines/jobs/quota-rules.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import { measureQuota } from '../../machines/runtime/quota-check.ts';
+import type { ReplicatedState } from '../../machines/runtime/state-types.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';
 
@@ -10,7 +14,17 @@ type CapacityListener = {
   onDiskLow(): void;
 };
 
-/** Tells the leader how many jobs it may assign now, given queue limits and disk space. */
+/** Returns how many more jobs of a queue the memory quota lets workers claim. */
+export function countClaimsWithinQuota(
+  state: ReplicatedState,
+  queue: string,
+  usage = measureQuota(state),
+): number {
+  if (state.level < featureLevels.outcomeRoom) return Number.POSITIVE_INFINITY;
+  return getClaimAllowance(state.states, queue, usage).count;
+}
+
+/** Tells the leader how many jobs it may assign now, given queue limits, memory and disk space. */
 export class ClaimCapacity {
   readonly #context: HostContext;
   readonly #listener: CapacityListener;
@@ -38,7 +52,7 @@ export class ClaimCapacity {
       });
       this.#rateLimitTimer = { atMs, cancel };
     }
-    return count;
+    return count === 0 ? 0 : Math.min(count, countClaimsWithinQuota(applyLoop.state, queue));
   }
 
   /** Claims pause when the disk reserve runs low, which leaves the rest to jobs that are running. */

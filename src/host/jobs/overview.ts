@@ -1,7 +1,12 @@
+import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import { selectNamePage } from '../../common/collections/name-page.ts';
+import { bullmqSlot } from '../../machines/bullmq/state.ts';
+import { getState } from '../../machines/contract/draft.ts';
+import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import { countJobsByWorker } from '../../machines/jobs/queries.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
+import type { ReplicatedState } from '../../machines/runtime/state-types.ts';
 import type { HostContext } from '../core/host-context.ts';
 import type { JobDispatcher } from './dispatcher.ts';
 import type { JobMeter } from './metrics.ts';
@@ -16,13 +21,29 @@ export type OverviewSources = Pick<HostContext, 'applyLoop'> & {
 /** Maximum number of queues listed for one worker. */
 const workerQueuesMax = 32;
 
+/** Lists the connected BullMQ workers of a queue that hold no job. */
+function listIdleBullWorkers({ states, clock }: ReplicatedState, queue: string): string[] {
+  const { clients = [] } = getState(states, bullmqSlot).queues.get(queue) ?? {};
+  // BullMQ ends the name of an event listener with `:qe`, and puts `:w:` before that of a worker.
+  const workers = clients.filter(
+    ({ name, endsAtMs }) =>
+      endsAtMs > clock.nowMs && (!name.endsWith(':qe') || name.includes(':w:')),
+  );
+  if (workers.length === 0) return [];
+  const idle = new Set(workers.map(({ id }) => truncateUtf8(id, 2 * nameMaxBytes)));
+  const { table } = getState(states, jobsSlot);
+  for (const [, number] of table.queue(queue)?.getJobs('claimed').entries() ?? [])
+    idle.delete(table.get(number)?.run.claim?.worker ?? '');
+  return [...idle];
+}
+
 export const describeActivity = (
-  { meter, dispatcher }: OverviewSources,
+  { applyLoop, meter, dispatcher }: OverviewSources,
   { queues }: QueryFields<'jobs.activity'>,
 ): QueryResult<'jobs.activity'> => ({
   queues: queues.map(queue => ({
     ...meter.recentCounts(queue),
-    waiting: dispatcher.waitingFor(queue),
+    waiting: dispatcher.waitingFor(queue) + listIdleBullWorkers(applyLoop.state, queue).length,
   })),
 });
 
@@ -32,7 +53,12 @@ export function listWorkers(
 ): QueryResult<'jobs.workerPage'> {
   const { table } = applyLoop.state.states[jobsSlot.name] as JobsState;
   const jobCounts = countJobsByWorker(table, Number.POSITIVE_INFINITY);
-  const requests = dispatcher.openRequests();
+  const bullRequests = getState(applyLoop.state.states, bullmqSlot)
+    .queues.values()
+    .flatMap(({ queue }) =>
+      listIdleBullWorkers(applyLoop.state, queue).map(worker => ({ worker, queues: [queue] })),
+    );
+  const requests = [...dispatcher.openRequests(), ...bullRequests];
   for (const { worker } of requests) jobCounts.set(worker, jobCounts.get(worker) ?? 0);
   const { names, next } = selectNamePage(jobCounts.keys(), page);
   const queueLists = new Map(names.map(name => [name, [] as (readonly string[])[]]));

@@ -1,7 +1,7 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, integer, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { mapRows } from '../../common/steps.ts';
+import { mapRows, type Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { resultWeights, stringBytes, sumBytes } from '../contract/memory-estimate.ts';
@@ -10,6 +10,7 @@ import { checkCapacity, checkJobLimit, jobsPerAddMax } from '../jobs/add.ts';
 import { bullIdCodec } from '../jobs/bull-fields.ts';
 import type { JobRecord } from '../jobs/job.ts';
 import { needsQueues } from '../jobs/permissions.ts';
+import { getClaimQuotaFactor } from '../jobs/quota-rules.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { isSameJob, releaseIfChildrenEnded, setLink } from './children.ts';
 import { findHolder, findKey, putKey, takeKey } from './deduplication.ts';
@@ -22,6 +23,7 @@ import {
   getBullState,
   getJob,
   getResult,
+  isRunning,
   withBullFields,
 } from './job-view.ts';
 import { delayJob, insertJob, takeNextId } from './placement.ts';
@@ -30,7 +32,8 @@ import { dropJob, hasDependents } from './removal.ts';
 import { ensureQueue, type JobRef, toRefKey } from './state.ts';
 
 /** `id` is set if it differs from the request's: a generated ID, or that of the original job. */
-const outcomeCodec = fields({ code: integer, id: optional(bullIdCodec) });
+export const outcomeFields = { code: integer, id: optional(bullIdCodec) };
+const outcomeCodec = fields(outcomeFields);
 type Outcome = ValueOf<typeof outcomeCodec>;
 
 /** Adds jobs to any queues. A job that BullMQ refuses does not stop the others. */
@@ -44,31 +47,50 @@ export const add = followedOperation({
     isFlow: flag,
   },
   output: { jobs: list(outcomeCodec, { max: jobsPerAddMax }) },
-  // A parent receives the results of its children.
-  permission: ({ jobs }) =>
-    needsQueues(
-      'submit',
-      jobs.flatMap(({ queue, parent }) => (parent ? [queue, parent.queue] : queue)),
-    ),
+  permission: ({ jobs }) => needsQueues('submit', listQueues(jobs)),
   proposedBy: 'client',
   isAudited: false,
-  whenFull: refused,
+  whenFull: {
+    ...refused,
+    quotaFactor: ({ jobs }, draft) =>
+      extendsRunningJob(draft, jobs) ? getClaimQuotaFactor(draft) : 1,
+  },
   resultBytes: ({ jobs }) => sumBytes(jobs, ({ id }) => resultWeights.jobOutcome + stringBytes(id)),
   cost: ({ jobs }) => jobs.length,
-  *apply(draft, { atMs, jobs, isFlow }) {
-    const outcomes = yield* mapRows(jobs, request => {
-      const outcome = addJob(draft, request);
-      if (!isFlow) releaseParents(draft, [request], [outcome], atMs);
-      followJobChanges(draft);
-      checkCapacity(draft);
-      return outcome;
-    });
-    if (isFlow) releaseParents(draft, jobs, outcomes, atMs);
-    return { jobs: outcomes };
+  *apply(draft, request) {
+    return { jobs: yield* addJobs(draft, request) };
   },
   text: ({ jobs }) =>
     `BULLMQ ADD ${jobs.map(({ queue, name }) => quoteToken(`${queue}/${name}`)).join(' ')}`,
 });
+
+/** A parent receives the results of its children, so its queue counts too. */
+export const listQueues = (jobs: readonly NewBullJob[]): string[] =>
+  jobs.flatMap(({ queue, parent }) => (parent ? [queue, parent.queue] : queue));
+
+/** Whether a handler adds children to its own job. A refusal would fail that job. */
+const extendsRunningJob = (draft: Draft, [first]: readonly NewBullJob[]): boolean =>
+  draft.level >= featureLevels.outcomeRoom && isRunning(draft, first?.parent);
+
+export function* addJobs(
+  draft: Draft,
+  {
+    atMs,
+    jobs,
+    isFlow,
+  }: { readonly atMs: number; readonly jobs: readonly NewBullJob[]; readonly isFlow: boolean },
+): Steps<Outcome[]> {
+  const continuesWork = extendsRunningJob(draft, jobs);
+  const outcomes = yield* mapRows(jobs, request => {
+    const outcome = addJob(draft, request);
+    if (!isFlow) releaseParents(draft, [request], [outcome], atMs);
+    followJobChanges(draft);
+    checkCapacity(draft, continuesWork);
+    return outcome;
+  });
+  if (isFlow) releaseParents(draft, jobs, outcomes, atMs);
+  return outcomes;
+}
 
 /** Releases the parents whose children had all completed before, unless one was refused. */
 function releaseParents(

@@ -1,5 +1,5 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
-import { count, enumeration, flag, integer, list } from '../../common/codec/codecs.ts';
+import { count, enumeration, flag, integer, list, optional } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { quoteToken } from '../../common/tokenize.ts';
@@ -16,7 +16,7 @@ import { trimQueueEvents } from './event-stream.ts';
 import { emit } from './events.ts';
 import { isLocked } from './fetch.ts';
 import { followedOperation, followJobChanges } from './follow.ts';
-import { countJobs, listJobNumbers } from './job-lists.ts';
+import { countJobs, type ListCursor, listCursorCodec, listJobs } from './job-lists.ts';
 import { retryJob } from './job-operations.ts';
 import { type BullState, bullStateCodec, getBullFields, getBullId } from './job-view.ts';
 import { enqueue } from './placement.ts';
@@ -34,13 +34,16 @@ import {
 } from './state.ts';
 import { variants } from './variants.ts';
 
+/** Requeues the jobs that finished until `untilMs`. */
+const retry = { state: enumeration('failed', 'completed'), untilMs: count() };
+/** Removes the jobs that last finished, started or were added until `untilMs`. */
+const clean = { state: bullStateCodec, untilMs: count() };
+
 const actionCodec = variants({
-  /** Requeues the jobs that finished until `untilMs`. */
-  retry: { state: enumeration('failed', 'completed'), untilMs: count() },
+  retry,
   promote: {},
   drain: { includesDelayed: flag },
-  /** Removes the jobs that last finished, started or were added until `untilMs`. */
-  clean: { state: bullStateCodec, untilMs: count() },
+  clean,
   /** Ends a series of `clean` operations with BullMQ's event. */
   cleaned: { count: count() },
   obliterate: { isForced: flag },
@@ -78,17 +81,38 @@ export const steerMany = followedOperation({
     if (action.type === 'cleaned') emit(draft, queue, 'cleaned', 'count', String(action.count));
     const code = action.type === 'obliterate' ? checkObliterate(draft, queue, action.isForced) : 0;
     if (code !== 0) return { code, hasMore: false, ids: [] };
-    const { table } = draft.get(jobsSlot);
-    const jobs = yield* selectJobs(draft, request);
-    const ids = action.type === 'clean' ? jobs.map(job => getBullId(table, job)) : [];
-    for (const { number } of jobs) {
-      // Removing a child can remove its parent.
-      const job = table.get(number);
-      if (job !== undefined) applyAction(draft, job, action);
-    }
+    const { jobs } = yield* selectJobs(draft, request);
+    const ids = applyToAll(draft, jobs, action);
     const hasMore = jobs.length === limit;
     if (action.type !== 'obliterate' || hasMore) return { code, hasMore, ids };
     return { ...finishObliterate(draft, queue), ids };
+  },
+  text: ({ queue, action }) => `BULLMQ ${action.type.toUpperCase()}_ALL ${quoteToken(queue)}`,
+});
+
+/** The most jobs that one `sweep` examines. Changing it needs a new feature level. */
+export const sweptJobsMax = 4000;
+
+/** Like `steerMany`, for one bounded part of a list. Repeat it from `next` to cover the list. */
+export const sweep = followedOperation({
+  code: 16,
+  since: featureLevels.largeBacklogs,
+  input: { ...input, action: variants({ retry, clean }), from: optional(listCursorCodec) },
+  /** `ids` lists the jobs that `clean` removed. */
+  output: {
+    count: count(),
+    ids: list(bullIdCodec, { max: jobsPerActionMax }),
+    next: optional(listCursorCodec),
+  },
+  permission: ({ queue }) => needs.queue('manage', queue),
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedyWithReserve,
+  resultBytes: ({ ids }) => sumBytes(ids, stringBytes),
+  cost: (request, states) => Math.min(sweptJobsMax, estimateAction(request, states)),
+  *apply(draft, request) {
+    const { jobs, next } = yield* selectJobs(draft, request, request.from, sweptJobsMax);
+    return { count: jobs.length, ids: applyToAll(draft, jobs, request.action), next };
   },
   text: ({ queue, action }) => `BULLMQ ${action.type.toUpperCase()}_ALL ${quoteToken(queue)}`,
 });
@@ -113,19 +137,38 @@ function estimateAction({ queue, action, limit }: Request, states: States): numb
   return Math.min(jobCount, limit) + (trimsEvents ? countEvents(states) : 0);
 }
 
-function* selectJobs(draft: Draft, { queue, action, limit }: Request): Steps<JobRecord[]> {
+/** `next` is the position of the first job that it has not examined. */
+function* selectJobs(
+  draft: Draft,
+  { queue, action, limit }: Request,
+  from?: ListCursor,
+  scanMax = Number.POSITIVE_INFINITY,
+): Steps<{ readonly jobs: JobRecord[]; readonly next: ListCursor | undefined }> {
   const isStepOver = createRowCounter();
   const { table } = draft.get(jobsSlot);
   const jobs: JobRecord[] = [];
+  let scanCount = 0;
   for (const state of listStates(action)) {
-    for (const number of listJobNumbers(table, queue, state, true)) {
-      const job = table.get(number);
-      if (job !== undefined && isSelected(draft, job, action)) jobs.push(job);
-      if (jobs.length === limit) return jobs;
+    for (const [cursor, job] of listJobs(table, queue, state, from)) {
+      if (jobs.length === limit || scanCount === scanMax) return { jobs, next: cursor };
+      scanCount += 1;
+      if (isSelected(draft, job, action)) jobs.push(job);
       if (isStepOver()) yield;
     }
   }
-  return jobs;
+  return { jobs, next: undefined };
+}
+
+/** Returns the IDs of the jobs if the action is `clean`. */
+function applyToAll(draft: Draft, jobs: readonly JobRecord[], action: Action): string[] {
+  const { table } = draft.get(jobsSlot);
+  const ids = action.type === 'clean' ? jobs.map(job => getBullId(table, job)) : [];
+  for (const { number } of jobs) {
+    // Removing a child can remove its parent.
+    const job = table.get(number);
+    if (job !== undefined) applyAction(draft, job, action);
+  }
+  return ids;
 }
 
 function isSelected(draft: Draft, job: JobRecord, action: Action): boolean {

@@ -1,39 +1,21 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
 import { bullReasonMaxBytes } from '../jobs/bull-fields.ts';
+import {
+  type ChildStatus,
+  childStatuses,
+  countChildren,
+  endOf,
+  toLinkPrefix,
+} from '../jobs/bull-links.ts';
 import type { JobRecord } from '../jobs/job.ts';
 import { replaceJob } from '../jobs/state.ts';
 import { getBullState, getJob, getResult, withBullFields } from './job-view.ts';
 import { toJobKey } from './names.ts';
 import { delayJob, enqueue, hasNoPriority } from './placement.ts';
-import { type ChildLink, type ChildStatus, childStatuses } from './records.ts';
-import {
-  type BullmqState,
-  bullmqSlot,
-  changeState,
-  type JobRef,
-  toLinkKey,
-  toLinkPrefix,
-  valuesWithPrefix,
-} from './state.ts';
+import { bullmqSlot, changeState, type JobRef, toLinkKey } from './state.ts';
 
 /* The links between a BullMQ parent and the children that it waits for. */
-
-/** Sorts after every key that starts with a link prefix. */
-const endOf = (prefix: string): string =>
-  prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
-
-export function countChildren({ links }: BullmqState, parent: number, status: ChildStatus): number {
-  if (links.size === 0) return 0;
-  const prefix = toLinkPrefix(parent, status);
-  return links.count(prefix, endOf(prefix));
-}
-
-export const listChildren = (
-  { links }: BullmqState,
-  parent: number,
-  status?: ChildStatus,
-): Iterable<ChildLink> => valuesWithPrefix(links, toLinkPrefix(parent, status));
 
 export const hasChildren = (draft: Draft, { number }: JobRecord, status: ChildStatus): boolean =>
   countChildren(draft.get(bullmqSlot), number, status) > 0;

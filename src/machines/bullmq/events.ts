@@ -1,7 +1,6 @@
-import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
 import type { JobChange } from '../jobs/events.ts';
-import type { JobRecord } from '../jobs/job.ts';
+import { type JobRecord, progressMaxBytes } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { appendEvent } from './event-stream.ts';
 import {
@@ -10,6 +9,7 @@ import {
   getBullId,
   getBullState,
   getResult,
+  toText,
 } from './job-view.ts';
 import { bullmqSlot, changeState } from './state.ts';
 
@@ -21,7 +21,7 @@ export const emit = (draft: Draft, queue: string, event: string, ...details: str
 
 export function publish(draft: Draft, queue: string, fields: readonly string[]): void {
   const event = { queue, atMs: draft.at.wallMs, fields };
-  changeState(draft, { stream: appendEvent(draft.get(bullmqSlot).stream, event) });
+  changeState(draft, { stream: appendEvent(draft.get(bullmqSlot).stream, event, draft.level) });
 }
 
 export const getCursor = (draft: Draft): number => draft.get(bullmqSlot).stream.events.end - 1;
@@ -38,7 +38,7 @@ export function emitChange(draft: Draft, { before, progress }: JobChange, job: J
   const emitForJob = (event: string, ...details: string[]): void =>
     emit(draft, job.queue, event, 'jobId', id, ...details);
   if (before === undefined) emitForJob('added', 'name', job.bull?.spec.name ?? job.type);
-  if (progress !== undefined) emitForJob('progress', 'data', decodeUtf8(progress));
+  if (progress !== undefined) emitForJob('progress', 'data', toText(progress, progressMaxBytes));
   if (before?.state === job.state && before.startsAtMs === job.startsAtMs) return;
   for (const event of describeState(draft, job, before)) emitForJob(...event);
 }

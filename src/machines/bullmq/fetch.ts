@@ -23,6 +23,8 @@ import {
 } from '../jobs/job.ts';
 import { assignJob, claimDeadlineMs } from '../jobs/lifecycle.ts';
 import { jobsPerClaimMax } from '../jobs/limits.ts';
+import { getDraftAllowance } from '../jobs/quota-rules.ts';
+import { shareText } from '../jobs/shared-values.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { findNextJob } from '../jobs/worker-operations.ts';
 import { estimatePromotions } from './costs.ts';
@@ -84,7 +86,8 @@ export function fetchJob(
   const settings = getQueueSettings(state, queue);
   const rate = settings?.rate ?? request.limiter;
   let waitMs = getRateWaitMs(draft, queue, rate);
-  const job = waitMs > 0 ? undefined : findNextJob(state, queue, nowMs);
+  const allowance = getDraftAllowance(draft, queue);
+  const job = waitMs > 0 ? undefined : findNextJob(draft, queue, allowance);
   if (job !== undefined) {
     if (job.bull?.deferredFailure === undefined) countClaim(draft, queue, rate);
     return claimJob(draft, job, request, atMs);
@@ -93,7 +96,9 @@ export function fetchJob(
   const queueIndex = state.table.queue(queue);
   const limit = (queueIndex?.countOf('ready') ?? 0) > 0 ? 'limit' : undefined;
   const blockedBy = settings?.isPaused ? 'pause' : limit;
-  waitMs ||= (getClaimCapacity(state, queue, nowMs).opensAtMs ?? nowMs) - nowMs;
+  const { count: capacity, opensAtMs = nowMs } = getClaimCapacity(state, queue, nowMs);
+  // The end of a rate window does not help if only the quota holds the jobs back.
+  if (allowance.count > 0 || capacity === 0) waitMs ||= opensAtMs - nowMs;
   const dueAtMs = waitMs > 0 ? 0 : (queueIndex?.bull?.firstDelayed?.startsAtMs ?? 0);
   return { id: undefined, job: undefined, waitMs, dueAtMs, blockedBy, cursor: getCursor(draft) };
 }
@@ -104,7 +109,7 @@ function claimJob(draft: Draft, job: JobRecord, request: FetchRequest, atMs: num
   const locked = withBullFields(draft, job, {
     lock: { token, stallsMax, graceMs },
     processedAtMs: atMs,
-    processedBy: request.name ?? job.bull?.processedBy,
+    processedBy: shareText(request.name) ?? job.bull?.processedBy,
   });
   assignJob(draft, locked, { id: `bullmq-${job.number}`, worker, leaseMs });
   followJobChanges(draft);

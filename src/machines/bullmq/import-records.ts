@@ -12,6 +12,7 @@ import {
   bullReasonCodec,
   stacktraceCodec,
 } from '../jobs/bull-fields.ts';
+import { childStatusCodec } from '../jobs/bull-links.ts';
 import {
   type Attempt,
   initialRunState,
@@ -24,7 +25,6 @@ import {
 import { logLineMaxBytes, logMaxBytes, logMaxLines } from '../jobs/job-log.ts';
 import { createJob, type JobOrigin } from './placement.ts';
 import {
-  childStatusCodec,
   metricPointsMax,
   type NewBullJob,
   newBullJobCodec,

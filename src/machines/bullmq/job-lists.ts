@@ -1,8 +1,9 @@
+import type { ValueOf } from '../../common/codec/codec.ts';
+import { count, fields } from '../../common/codec/codecs.ts';
 import { toSortable } from '../../common/collections/expiring-map.ts';
-import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import type { RadixMap } from '../../common/collections/radix-map.ts';
-import type { DelayedJob } from '../jobs/bull-index.ts';
-import { firstPrioritizedRank, isBullDelayed, toFrontRank } from '../jobs/bull-job.ts';
+import { toDelayKey } from '../jobs/bull-index.ts';
+import { firstPrioritizedRank, toFrontRank } from '../jobs/bull-job.ts';
+import type { JobList } from '../jobs/fair-queue.ts';
 import type { JobRecord, JobState } from '../jobs/job.ts';
 import type { JobTable } from '../jobs/job-table.ts';
 import type { QueueIndex } from '../jobs/queue-index.ts';
@@ -39,56 +40,81 @@ export function countWithPriority(index: QueueIndex | undefined, priority: numbe
 export const countDelayedBefore = (index: QueueIndex | undefined, atMs: number): number =>
   index?.bull?.delayed.count('', toSortable(atMs)) ?? 0;
 
-const iterate = <Item>(
-  map: Pick<RadixMap<Item>, 'entries' | 'entriesDescending'>,
-  isAscending: boolean,
-) => (isAscending ? map.entries() : map.entriesDescending());
+/**
+ * A position in the list of a state, which stays valid while jobs come and go. Part 0 holds the ready
+ * jobs by rank, or the jobs that BullMQ has delayed by time. Each of our own states is a further part.
+ */
+export const listCursorCodec = fields({ part: count(), line: count(), place: count() });
+export type ListCursor = ValueOf<typeof listCursorCodec>;
 
-/** Lists job numbers. In ascending order, the next job to run or the oldest comes first. */
-export function listJobNumbers(
-  table: JobTable,
-  queue: string,
-  state: BullState,
-  isAscending: boolean,
-): Iterable<number> {
-  const index = table.queue(queue);
-  if (index === undefined) return [];
-  if (state === 'delayed') return listDelayed(table, index, isAscending);
-  if (state === 'waiting' || state === 'prioritized')
-    return listReady(index, state === 'prioritized', isAscending);
-  return listInStates(index, ownStates[state], isAscending);
+const listStart: ListCursor = { part: 0, line: 0, place: 0 };
+
+type Segment = Omit<ListCursor, 'place'> & { readonly jobs: JobList };
+
+/** Yields the indexes that make up a state's list, apart from the jobs that BullMQ has delayed. */
+function* listSegments(index: QueueIndex, state: BullState, from: ListCursor): Generator<Segment> {
+  if (state !== 'waiting' && state !== 'prioritized') {
+    for (const [offset, own] of ownStates[state].entries()) {
+      const jobs = state === 'delayed' ? index.getTimedJobs(own) : index.getJobs(own);
+      if (1 + offset >= from.part) yield { part: 1 + offset, line: 0, jobs };
+    }
+  } else if (from.part === 0) yield* listRanks(index, state === 'prioritized', from.line);
 }
 
-function* listReady(
-  index: QueueIndex,
-  isPrioritized: boolean,
-  isAscending: boolean,
-): Generator<number> {
-  for (const [rank, { all }] of iterate(index.ranks, isAscending)) {
-    if (rank >= firstPrioritizedRank !== isPrioritized) continue;
-    for (const [, number] of iterate(all, isAscending)) yield number;
+function* listRanks(index: QueueIndex, isPrioritized: boolean, from: number): Generator<Segment> {
+  const firstRank = Math.max(from, isPrioritized ? firstPrioritizedRank : 0);
+  for (const [line, { all: jobs }] of index.ranks.entries(firstRank)) {
+    if (!isPrioritized && line >= firstPrioritizedRank) return;
+    yield { part: 0, line, jobs };
   }
 }
 
-function* listInStates(
-  index: QueueIndex,
-  states: readonly OwnState[],
-  isAscending: boolean,
-): Generator<number> {
-  for (const state of isAscending ? states : states.toReversed())
-    for (const [, number] of iterate(index.getJobs(state), isAscending)) yield number;
+/** Lists jobs with their positions. The next job to run or the oldest comes first. */
+export function* listJobs(
+  table: JobTable,
+  queue: string,
+  state: BullState,
+  from = listStart,
+): Generator<readonly [at: ListCursor, job: JobRecord]> {
+  const index = table.queue(queue);
+  if (index === undefined) return;
+  if (state === 'delayed' && from.part === 0) {
+    const start = toDelayKey({ startsAtMs: from.line, sortKey: from.place });
+    for (const [, { number }] of index.bull?.delayed.entries(start) ?? []) {
+      const job = table.get(number) as JobRecord;
+      yield [toDelayedCursor(job), job];
+    }
+  }
+  for (const { part, line, jobs } of listSegments(index, state, from)) {
+    const start = part === from.part && line === from.line ? from.place : 0;
+    for (const [place, number] of jobs.entries(start))
+      yield [{ part, line, place }, table.get(number) as JobRecord];
+  }
 }
 
-/** Jobs that a timer of our own API delays follow the others. */
-function* listDelayed(table: JobTable, index: QueueIndex, isAscending: boolean): Generator<number> {
-  const delayed = index.bull?.delayed ?? PersistentMap.empty<DelayedJob>();
-  if (isAscending) for (const [, { number }] of delayed.entries()) yield number;
-  const hasTimers = countJobs(index, 'delayed') > delayed.size;
-  for (const number of hasTimers ? listInStates(index, ownStates.delayed, isAscending) : [])
-    if (!isBullDelayed(table.get(number) as JobRecord)) yield number;
-  if (!isAscending)
-    yield* delayed
-      .values()
-      .map(({ number }) => number)
-      .reverse();
+const toDelayedCursor = ({ startsAtMs, sortKey }: JobRecord): ListCursor => ({
+  part: 0,
+  line: startsAtMs,
+  place: sortKey,
+});
+
+/** Returns the position that `skip` jobs precede, without visiting them. */
+export function findCursor(
+  table: JobTable,
+  queue: string,
+  state: BullState,
+  skip: number,
+): ListCursor | undefined {
+  const index = table.queue(queue);
+  if (index === undefined) return undefined;
+  const delayed = state === 'delayed' ? index.bull?.delayed : undefined;
+  const [first] = delayed?.entriesAfterSkipping(skip) ?? [];
+  if (first !== undefined) return toDelayedCursor(table.get(first[1].number) as JobRecord);
+  let remaining = skip - (delayed?.size ?? 0);
+  for (const { part, line, jobs } of listSegments(index, state, listStart)) {
+    const place = jobs.keyAt(remaining);
+    if (place !== undefined) return { part, line, place };
+    remaining -= jobs.size;
+  }
+  return undefined;
 }

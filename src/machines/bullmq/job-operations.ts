@@ -8,12 +8,13 @@ import type { Draft } from '../contract/draft.ts';
 import { unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
-import { refused, remedy } from '../contract/when-full.ts';
+import { remedy } from '../contract/when-full.ts';
 import { checkCapacity } from '../jobs/add.ts';
 import { bullJobRefFields, bullPriorityCodec } from '../jobs/bull-fields.ts';
-import { type JobRecord, progressMaxBytes, updateJob } from '../jobs/job.ts';
+import { getOutputLevel, type JobRecord, progressMaxBytes, updateJob } from '../jobs/job.ts';
 import { appendLines, logLineMaxBytes } from '../jobs/job-log.ts';
-import { jobOutputQuotaFactor } from '../jobs/quota-rules.ts';
+import { reopenDependencies, transition } from '../jobs/lifecycle.ts';
+import { getOutputQuotaFactor, jobChangeQuotaFactor } from '../jobs/quota-rules.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { releaseIfChildrenEnded, unlinkFromParent } from './children.ts';
 import { followedOperation } from './follow.ts';
@@ -23,6 +24,7 @@ import {
   getBullFields,
   getBullState,
   getJob,
+  isRunning,
   withBullFields,
 } from './job-view.ts';
 import { delayJob, enqueue, hasNoPriority } from './placement.ts';
@@ -43,12 +45,21 @@ const changeCodec = variants({
 export const update = followedOperation({
   code: 6,
   since: featureLevels.bullmq,
+  inputLevel: ({ change }) =>
+    getOutputLevel(0, change.type === 'progress' ? Buffer.byteLength(change.progress) : 0),
   input: { ...bullJobRefFields, change: changeCodec },
   output: { code: integer, lineCount: count() },
   permission: ({ queue }) => needs.any([needs.queue('work', queue), needs.queue('manage', queue)]),
   proposedBy: 'client',
   isAudited: false,
-  whenFull: { ...refused, quotaFactor: () => jobOutputQuotaFactor },
+  whenFull: {
+    isRemedy: ({ change }, level) => level >= featureLevels.outcomeRoom && change.type !== 'data',
+    quotaFactor: ({ change, ...ref }, draft) =>
+      draft.level >= featureLevels.outcomeRoom && isRunning(draft, ref)
+        ? getOutputQuotaFactor(measureChange(change), draft)
+        : jobChangeQuotaFactor,
+    recordRoom: 'share',
+  },
   resultBytes: noResultBytes,
   cost: unitCost,
   apply: (draft, { change, ...ref }) => {
@@ -59,7 +70,7 @@ export const update = followedOperation({
     if (change.type === 'data') {
       const payload = encodeUtf8(change.data);
       replaceJob(draft, job, updateJob(job, { payload }));
-      if (payload.length > job.payload.length) checkCapacity(draft);
+      if (payload.length > job.payload.length) checkCapacity(draft, job.state === 'claimed');
     } else {
       const progress = encodeUtf8(change.progress);
       replaceJob(draft, job, updateJob(job, { run: { ...job.run, progress } }), progress);
@@ -69,6 +80,12 @@ export const update = followedOperation({
   text: ({ queue, id, change }) =>
     `BULLMQ UPDATE ${quoteToken(queue)} ${quoteToken(id)} ${change.type}`,
 });
+
+function measureChange(change: ValueOf<typeof changeCodec>): number {
+  if (change.type === 'data') return change.data.length;
+  if (change.type === 'progress') return change.progress.length;
+  return change.type === 'log' ? change.line.length : 0;
+}
 
 function changeLog(
   draft: Draft,
@@ -168,7 +185,11 @@ export function retryJob(draft: Draft, job: JobRecord, options: ValueOf<typeof r
   const attempt = options.resetsAttempts ? 0 : job.run.attempt;
   const retried = withBullFields(draft, job, options.resetsStarts ? { startCount: 0 } : {});
   const run = { ...job.run, attempt, result: undefined };
-  enqueue(draft, retried, { isFirst: options.isLifo && hasNoPriority(job), run });
+  const flow =
+    draft.level < featureLevels.mixedJobApis ? undefined : reopenDependencies(draft, job);
+  if (flow !== undefined && flow.open.length > 0)
+    transition(draft, retried, { state: 'blocked', expiresAtMs: 0, run, flow });
+  else enqueue(draft, retried, { isFirst: options.isLifo && hasNoPriority(job), run });
   return codes.ok;
 }
 

@@ -11,6 +11,7 @@ import {
   payloadMaxBytes,
   progressMaxBytes,
   resultMaxBytes,
+  smallResultMaxBytes,
   updateJob,
 } from '../jobs/job.ts';
 import type { JobTable } from '../jobs/job-table.ts';
@@ -55,6 +56,9 @@ export function findJob(table: JobTable, { queue, id }: JobRef): JobRecord | und
 
 export const getJob = (draft: Draft, ref: JobRef): JobRecord | undefined =>
   findJob(draft.get(jobsSlot).table, ref);
+
+export const isRunning = (draft: Draft, ref: JobRef | undefined): boolean =>
+  ref !== undefined && getJob(draft, ref)?.state === 'claimed';
 
 export function getBullId(table: JobTable, job: JobRecord): string {
   if (job.bull !== undefined) return job.bull.spec.id;
@@ -129,11 +133,14 @@ export const jobViewCodec = fields({
 export type JobView = ValueOf<typeof jobViewCodec>;
 
 /** Each invalid byte decodes to three, so the text could exceed the limit of the bytes. */
-const toText = (bytes: ByteString, maxBytes: number): string =>
+export const toText = (bytes: ByteString, maxBytes: number): string =>
   3 * bytes.length <= maxBytes ? decodeUtf8(bytes) : truncateUtf8(decodeUtf8(bytes), maxBytes);
 
-export const getResult = ({ run: { result } }: JobRecord): string =>
-  result === undefined ? 'null' : toText(result, resultMaxBytes);
+export function getResult({ run: { result } }: JobRecord): string {
+  if (result === undefined) return 'null';
+  // Links and events store this text, so a result that older levels accept keeps their limit.
+  return toText(result, result.length > smallResultMaxBytes ? resultMaxBytes : smallResultMaxBytes);
+}
 
 export const countAttemptsMade = ({ run }: JobRecord): number =>
   run.attempt - Number(run.claim !== undefined);

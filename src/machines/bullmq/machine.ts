@@ -1,21 +1,13 @@
-import { count, fields, optional } from '../../common/codec/codecs.ts';
+import { fields } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import {
-  changeFeed,
-  machine,
-  noLeases,
-  persistedExpiringMap,
-  persistedMap,
-  QueryRefused,
-} from '../contract/machine.ts';
-import { sumBytes } from '../contract/memory-estimate.ts';
-import { needs } from '../contract/permission.ts';
+import { machine, noLeases, persistedExpiringMap, persistedMap } from '../contract/machine.ts';
 import { bullJobRefFields } from '../jobs/bull-fields.ts';
-import { queueNameCodec } from '../jobs/job.ts';
+import { childLinkCodec } from '../jobs/bull-links.ts';
 import { add } from './add.ts';
-import { steerMany } from './bulk-operation.ts';
+import { steerMany, sweep } from './bulk-operation.ts';
 import { emptyStream, streamSection } from './event-stream.ts';
+import { changes } from './feed.ts';
 import { extend, fetch, recover } from './fetch.ts';
 import { importOperation } from './import.ts';
 import { steer, update } from './job-operations.ts';
@@ -23,49 +15,24 @@ import { move } from './move.ts';
 import { queries } from './queries.ts';
 import { configure } from './queue-operation.ts';
 import {
-  childLinkCodec,
   deduplicationKeyCodec,
-  eventFieldsCodec,
+  flowPartCodec,
   queueRecordCodec,
   schedulerCodec,
 } from './records.ts';
 import { remove } from './remove-operation.ts';
 import { advance, resume, schedule, unschedule } from './schedulers.ts';
+import { addStaged, stage } from './staged-flows.ts';
 import {
   type BullmqState,
   bullmqSlot,
   changeState,
   estimateStateBytes,
+  noFlowParts,
   noKeys,
   toLinkKey,
   toRefKey,
 } from './state.ts';
-
-const eventOverheadBytes = 50;
-
-/** The events of one queue, or of all. */
-const changes = changeFeed({
-  input: { queue: optional(queueNameCodec) },
-  output: { cursor: count(), queue: queueNameCodec, atMs: count(), fields: eventFieldsCodec },
-  permission: ({ queue = '' }) => needs.queue('read', queue),
-  cursor: ({ stream }: BullmqState) => stream.events.end - 1,
-  after: ({ stream: { events } }: BullmqState, { cursor, maxBytes }, { queue }) => {
-    const oldest = events.first - 1;
-    if (cursor < oldest)
-      throw new QueryRefused('forgotten', `events up to ${oldest} have been compacted`, oldest);
-    const found = [];
-    let through = cursor;
-    let bytes = 0;
-    for (const event of events.items(cursor + 1)) {
-      if (bytes >= maxBytes) break;
-      through += 1;
-      if (event.queue === '' || event.queue !== (queue ?? event.queue)) continue;
-      found.push({ cursor: through, ...event });
-      bytes += eventOverheadBytes + sumBytes(event.fields, ({ length }) => length);
-    }
-    return { changes: found, through };
-  },
-});
 
 /**
  * The operations of the BullMQ backend. Its jobs are those of the jobs machine; this machine adds
@@ -90,16 +57,28 @@ export const bullmq = machine(bullmqSlot, {
     resume,
     unschedule,
     import: importOperation,
+    sweep,
+    stage,
+    addStaged,
   },
   conditions: {},
   queries,
   timerRule: {
-    nextMs: ({ keys }: BullmqState) => keys.nextToExpire?.endsAtMs,
+    nextMs: ({ keys, staged }: BullmqState) => {
+      const never = Number.POSITIVE_INFINITY;
+      const atMs = Math.min(
+        keys.nextToExpire?.endsAtMs ?? never,
+        staged.nextToExpire?.endsAtMs ?? never,
+      );
+      return atMs === never ? undefined : atMs;
+    },
     fire: (draft, limit) => {
-      const before = draft.get(bullmqSlot).keys;
-      const keys = before.withoutExpired(draft.at.nowMs, limit);
-      changeState(draft, { keys });
-      return before.size - keys.size;
+      const before = draft.get(bullmqSlot);
+      const keys = before.keys.withoutExpired(draft.at.nowMs, limit);
+      const keyCount = before.keys.size - keys.size;
+      const staged = before.staged.withoutExpired(draft.at.nowMs, limit - keyCount);
+      changeState(draft, { keys, staged });
+      return keyCount + before.staged.size - staged.size;
     },
   },
   leasesEnded: noLeases,
@@ -110,6 +89,7 @@ export const bullmq = machine(bullmqSlot, {
     schedulers: persistedMap(schedulerCodec, toRefKey),
     unattended: persistedMap(fields(bullJobRefFields), toRefKey),
     stream: streamSection,
+    staged: persistedExpiringMap(flowPartCodec, noFlowParts),
   },
   changes,
   // The original cluster may have issued further job IDs and event cursors.

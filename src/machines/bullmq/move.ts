@@ -16,7 +16,7 @@ import {
   stacktraceCodec,
 } from '../jobs/bull-fields.ts';
 import { promoteDueJobs } from '../jobs/bull-lifecycle.ts';
-import type { JobRecord } from '../jobs/job.ts';
+import { getOutputLevel, type JobRecord } from '../jobs/job.ts';
 import {
   completeJob,
   endAttempt,
@@ -86,6 +86,7 @@ export const noChildrenCode = 1;
 export const move = followedOperation({
   code: 3,
   since: featureLevels.bullmq,
+  inputLevel: ({ to }) => getOutputLevel('result' in to ? Buffer.byteLength(to.result) : 0),
   input,
   /** `windowMs` is the rest of the queue's rate limit window. */
   output: { code: integer, windowMs: count(), fetched: optional(fetchedCodec) },
@@ -94,7 +95,7 @@ export const move = followedOperation({
   isAudited: false,
   whenFull: {
     ...remedyWithReserve,
-    quotaFactor: request => getOutputQuotaFactor(measureOutput(request)),
+    quotaFactor: (request, draft) => getOutputQuotaFactor(measureOutput(request), draft),
   },
   resultBytes: noResultBytes,
   cost: estimateMove,

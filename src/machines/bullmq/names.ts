@@ -1,4 +1,4 @@
-/* The names that the machine and the SDK share. This file has no imports. */
+/* The names and limits that the machine and the SDK share. This file has no imports. */
 
 /** An event that only wakes workers. Listeners do not receive it. */
 export const settingsEvent = 'gossip-raft:settings';
@@ -23,3 +23,10 @@ export function unqualify(qualifiedName: string): string {
 /** Returns the key under which BullMQ knows a job in a flow. */
 export const toJobKey = ({ queue, id }: { readonly queue: string; readonly id: string }): string =>
   `${qualify(queue)}:${id}`;
+
+/** The most jobs that one query reads by their IDs. */
+export const jobsPerReadMax = 500;
+/** The most jobs of a flow. All other writes wait while it is added. */
+export const flowJobsMax = 100_000;
+/** A flow that is too large for one request arrives in up to this many parts. */
+export const flowPartsMax = 100;

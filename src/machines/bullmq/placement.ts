@@ -14,6 +14,7 @@ import {
   updateJob,
 } from '../jobs/job.ts';
 import { transition } from '../jobs/lifecycle.ts';
+import { shareRules, shareSpecValues, shareText } from '../jobs/shared-values.ts';
 import { jobsSlot, replaceJob } from '../jobs/state.ts';
 import { createBullFields, getJob, withBullFields } from './job-view.ts';
 import type { NewBullJob } from './records.ts';
@@ -71,12 +72,12 @@ export function createJob(request: NewBullJob, id: string, origin: JobOrigin): J
   return {
     number,
     name: origin.name,
-    queue,
-    type: name.length <= 32 ? name || 'job' : truncateUtf8(name, nameMaxBytes),
+    queue: shareText(queue),
+    type: shareText(name.length <= 32 ? name || 'job' : truncateUtf8(name, nameMaxBytes)),
     group: '',
     payload: encodeUtf8(request.data),
     priority: defaultPriority,
-    rules: toRules(request),
+    rules: shareRules(toRules(request)),
     state,
     sortKey: number,
     addedAtMs,
@@ -88,7 +89,7 @@ export function createJob(request: NewBullJob, id: string, origin: JobOrigin): J
     flow: undefined,
     nextChildToNotify: 0,
     notes: undefined,
-    bull: createBullFields(spec, priority, delayMs),
+    bull: createBullFields(shareSpecValues(spec), priority, delayMs),
   };
 }
 

@@ -10,6 +10,7 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
+import type { States } from '../contract/draft.ts';
 import { type QueryContext, type QueryRule, query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import {
@@ -18,31 +19,61 @@ import {
   bullNameCodec,
   bullPriorityCodec,
 } from '../jobs/bull-fields.ts';
+import {
+  type ChildStatus,
+  childStatusCodec,
+  countChildren,
+  listChildren,
+} from '../jobs/bull-links.ts';
 import { getQueueSettings } from '../jobs/configure.ts';
-import { type JobRecord, queueNameCodec, toQueueKey } from '../jobs/job.ts';
+import {
+  estimateJobBytes,
+  getJobId,
+  isTerminal,
+  type JobRecord,
+  jobIdCodec,
+  queueNameCodec,
+  toQueueKey,
+} from '../jobs/job.ts';
 import { logLineMaxBytes } from '../jobs/job-log.ts';
+import type { JobTable } from '../jobs/job-table.ts';
 import { settingsFields } from '../jobs/settings.ts';
 import { type JobsState, jobsSlot } from '../jobs/state.ts';
-import { countChildren, listChildren } from './children.ts';
-import { countDelayedBefore, countJobs, countWithPriority, listJobNumbers } from './job-lists.ts';
+import {
+  countDelayedBefore,
+  countJobs,
+  countWithPriority,
+  findCursor,
+  listJobs,
+} from './job-lists.ts';
 import {
   bullStateCodec,
   bullStates,
   findJob,
+  getBullFields,
   getBullId,
   getBullState,
+  getResult,
   jobViewCodec,
   toJobView,
 } from './job-view.ts';
+import { jobsPerReadMax } from './names.ts';
 import { findOpenWindow } from './rate-limit.ts';
 import {
-  childStatusCodec,
   metaFieldCodec,
   metricsCodec,
   resultCodec,
   schedulerCodec,
+  timingCodec,
 } from './records.ts';
-import { type BullmqState, getQueueRecord, toRefKey, valuesWithPrefix } from './state.ts';
+import { toScheduledJobId } from './scheduler-jobs.ts';
+import {
+  type BullmqState,
+  getQueueRecord,
+  type JobRef,
+  toRefKey,
+  valuesWithPrefix,
+} from './state.ts';
 
 type Source = { readonly state: BullmqState; readonly jobs: JobsState; readonly nowMs: number };
 
@@ -102,6 +133,20 @@ const job = queueQuery(
   },
 );
 
+/** Reads jobs by ID. It omits the last ones if the result would be too large. */
+const manyJobs = queueQuery(
+  { ids: list(id, { max: jobsPerReadMax }) },
+  { items: list(fields({ found: optional(jobViewCodec) })) },
+  (_, { ids }) => ids.length,
+  ({ jobs: { table } }, { queue, ids }) => {
+    const records = ids.map(id => findJob(table, { queue, id }));
+    const page = takePage(records, { skip: 0, limit: ids.length }, job =>
+      job ? estimateJobBytes(job) : 0,
+    );
+    return { items: page.map(job => ({ found: job && toJobView(table, job) })) };
+  },
+);
+
 const state = queueQuery({ id }, { state: optional(bullStateCodec) }, unitCost, ({ jobs }, ref) => {
   const found = findJob(jobs.table, ref);
   return { state: found && getBullState(found) };
@@ -157,29 +202,60 @@ const delayed = queueQuery(
 const range = queueQuery(
   { state: bullStateCodec, isAscending: flag, ...pageFields },
   { items: list(id), total: count() },
-  ({ jobs }, { queue, state, skip, limit }) =>
-    Math.min(skip + limit, countJobs(jobs.table.queue(queue), state)),
-  ({ jobs: { table } }, { queue, state, isAscending, ...page }) => {
-    const getId = (number: number): string => getBullId(table, table.get(number) as JobRecord);
-    const numbers = listJobNumbers(table, queue, state, isAscending);
-    const items = takePage(numbers, page, number => getId(number).length).map(getId);
-    return { items, total: countJobs(table.queue(queue), state) };
+  ({ jobs }, { queue, state, limit }) => {
+    const index = jobs.table.queue(queue);
+    const rankCount = state === 'prioritized' ? (index?.ranks.size ?? 0) : 0;
+    return rankCount + Math.min(limit, countJobs(index, state));
+  },
+  ({ jobs: { table } }, { queue, state, isAscending, skip, limit }) => {
+    const total = countJobs(table.queue(queue), state);
+    const length = Math.min(limit, total - skip);
+    const first = isAscending ? skip : total - skip - length;
+    const from = length > 0 ? findCursor(table, queue, state, first) : undefined;
+    const ids: string[] = [];
+    for (const [, job] of from === undefined ? [] : listJobs(table, queue, state, from))
+      if (ids.push(getBullId(table, job)) === length) break;
+    const items = takePage(isAscending ? ids : ids.reverse(), { skip: 0, limit }, id => id.length);
+    return { items, total };
   },
 );
+
+type Child = JobRef & { readonly value: string | undefined };
+
+/** The jobs that a job waits for through our own API are children to BullMQ. */
+function listOwnChildren(table: JobTable, { flow }: JobRecord, status: ChildStatus): Child[] {
+  return (flow?.parents ?? []).flatMap(number => {
+    const job = table.get(number);
+    if (job === undefined) return [];
+    const isIgnored = flow?.ifDead === 'run' && isTerminal(job);
+    const ownStatus = job.state === 'done' ? 'processed' : isIgnored ? 'ignored' : 'unprocessed';
+    if (ownStatus !== status) return [];
+    const reason = status === 'ignored' ? getBullFields(table, job).failedReason : undefined;
+    const value = status === 'processed' ? getResult(job) : reason;
+    return { queue: job.queue, id: getBullId(table, job), value };
+  });
+}
 
 const children = queueQuery(
   { id, status: childStatusCodec, ...pageFields },
   { items: list(fields({ ...bullJobRefFields, value: optional(resultCodec) })), total: count() },
-  ({ state }, { skip, limit }) => Math.min(skip + limit, state.links.size),
-  ({ state, jobs }, { status, ...input }) => {
-    const { number = 0 } = findJob(jobs.table, input) ?? {};
-    const links = takePage(
-      listChildren(state, number, status),
-      input,
-      link => link.id.length + (link.value?.length ?? 0),
+  ({ state, jobs }, { limit, ...ref }) =>
+    Math.min(limit, state.links.size) + (findJob(jobs.table, ref)?.flow?.parents.length ?? 0),
+  ({ state, jobs: { table } }, { status, skip, limit, ...ref }) => {
+    const parent = findJob(table, ref);
+    if (parent === undefined) return { items: [], total: 0 };
+    const own = listOwnChildren(table, parent, status);
+    const links = listChildren(state, parent.number, status, Math.max(0, skip - own.length));
+    const all = (function* chain(): Generator<Child> {
+      yield* own.slice(skip);
+      for (const { queue, id, value } of links) yield { queue, id, value };
+    })();
+    const items = takePage(
+      all,
+      { skip: 0, limit },
+      ({ id, value = '' }) => id.length + value.length,
     );
-    const items = links.map(({ queue, id, value }) => ({ queue, id, value }));
-    return { items, total: countChildren(state, number, status) };
+    return { items, total: own.length + countChildren(state, parent.number, status) };
   },
 );
 
@@ -237,8 +313,57 @@ const schedulers = queueQuery(
   },
 );
 
+const schedulerPageMax = 1000;
+export const schedulerKeyMaxBytes = 1200;
+const schedulerKeyCodec = text({ min: 1, max: schedulerKeyMaxBytes });
+
+/** Lists the schedulers of one queue or of all, for dashboards. `start` is an earlier `next`. */
+const schedulerPage = query({
+  input: {
+    queue: optional(queueNameCodec),
+    start: optional(schedulerKeyCodec),
+    limit: count({ min: 1, max: schedulerPageMax }),
+  },
+  output: {
+    schedulers: list(
+      fields({
+        ...bullJobRefFields,
+        timing: timingCodec,
+        name: bullNameCodec,
+        nextAtMs: count(),
+        /** Our own ID of the scheduler's newest job, if that exists. */
+        job: optional(jobIdCodec),
+      }),
+    ),
+    next: optional(schedulerKeyCodec),
+  },
+  permission: ({ queue = '' }) => needs.queue('read', queue),
+  cost: ({ schedulers }: BullmqState, { limit }) => Math.min(limit, schedulers.size),
+  execute: ({ schedulers }: BullmqState, { queue: only, start, limit }, _, states) => {
+    const { table } = (states as States)[jobsSlot.name] as JobsState;
+    const prefix = only === undefined ? '' : toQueueKey(only, '');
+    const page = [];
+    for (const [key, scheduler] of schedulers.entries(start ?? prefix)) {
+      if (!key.startsWith(prefix)) break;
+      const { queue, id, timing, nextAtMs } = scheduler;
+      if (page.length === limit) return { schedulers: page, next: key };
+      const job = findJob(table, { queue, id: toScheduledJobId(id, nextAtMs) });
+      page.push({
+        queue,
+        id,
+        timing,
+        name: scheduler.job.name,
+        nextAtMs,
+        job: job && getJobId(job),
+      });
+    }
+    return { schedulers: page, next: undefined };
+  },
+});
+
 export const queries = {
   job,
+  jobs: manyJobs,
   state,
   queue,
   priorities,
@@ -251,4 +376,5 @@ export const queries = {
   key,
   scheduler,
   schedulers,
+  schedulerPage,
 };

@@ -20,9 +20,9 @@ import { settingsEvent } from './names.ts';
 import { findOpenWindow } from './rate-limit.ts';
 import {
   clientsMax,
-  eventFieldsCodec,
   metaFieldCodec,
   metaFieldsMax,
+  publishedFieldsCodec,
   type QueueRecord,
 } from './records.ts';
 import {
@@ -49,7 +49,7 @@ const changeCodec = variants({
   /** With `jobId`, only if that job holds the key. */
   releaseKey: { id: bullIdCodec, jobId: optional(bullIdCodec) },
   trimEvents: { keptCount: count() },
-  publish: { fields: eventFieldsCodec },
+  publish: { fields: publishedFieldsCodec },
   /** Lists a worker or listener for `ttlMs`. Without it, the client has closed. */
   client: { id: bullIdCodec, name: bullNameCodec, ttlMs: optional(durationCodec) },
 });

@@ -8,6 +8,7 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
+import { jobsPerAddMax } from '../jobs/add.ts';
 import {
   bullIdCodec,
   bullJobRefFields,
@@ -16,7 +17,14 @@ import {
   bullPriorityCodec,
   bullSpecFields,
 } from '../jobs/bull-fields.ts';
-import { durationMaxMs, payloadMaxBytes, queueNameCodec, resultMaxBytes } from '../jobs/job.ts';
+import {
+  durationMaxMs,
+  payloadMaxBytes,
+  queueNameCodec,
+  resultMaxBytes,
+  smallResultMaxBytes,
+} from '../jobs/job.ts';
+import { flowPartsMax } from './names.ts';
 
 /* The stored records of this machine, and the inputs that they embed. */
 
@@ -56,6 +64,22 @@ export const newBullJobCodec = fields({
 });
 export type NewBullJob = ValueOf<typeof newBullJobCodec>;
 
+/** `queue` is that of the flow's first job, and `id` is a random name for the flow. */
+export const flowPartFields = {
+  ...bullJobRefFields,
+  index: count({ max: flowPartsMax - 1 }),
+  jobs: list(newBullJobCodec, { max: jobsPerAddMax }),
+};
+
+export const flowPartCodec = fields({
+  ...flowPartFields,
+  /** The queues of the jobs and of their parents. */
+  queues: list(queueNameCodec),
+  /** Log time. */
+  endsAtMs: count(),
+});
+export type FlowPart = ValueOf<typeof flowPartCodec>;
+
 export const metaFieldsMax = 100;
 export const metaFieldCodec = fields({ name: bullIdCodec, value: bullNameCodec });
 export const clientsMax = 1000;
@@ -87,21 +111,6 @@ export const queueRecordCodec = fields({
   }),
 });
 export type QueueRecord = ValueOf<typeof queueRecordCodec>;
-
-export const childStatuses = ['unprocessed', 'processed', 'ignored', 'failed'] as const;
-export type ChildStatus = (typeof childStatuses)[number];
-export const childStatusCodec = enumeration(...childStatuses);
-
-/** A parent's record of one child. The result of a child outlives the child. */
-export const childLinkCodec = fields({
-  /** The parent's job number. */
-  parent: count({ min: 1 }),
-  status: childStatusCodec,
-  ...bullJobRefFields,
-  /** The result of a processed child, or the reason of an ignored one. */
-  value: optional(resultCodec),
-});
-export type ChildLink = ValueOf<typeof childLinkCodec>;
 
 export const deduplicationKeyCodec = fields({
   queue: queueNameCodec,
@@ -149,3 +158,6 @@ export type Scheduler = ValueOf<typeof schedulerCodec>;
 export const eventFieldsMax = 200;
 /** An event's names and values in turn, starting with `event`. */
 export const eventFieldsCodec = list(resultCodec, { max: eventFieldsMax });
+export const publishedFieldsCodec = list(text({ max: smallResultMaxBytes }), {
+  max: eventFieldsMax,
+});

@@ -6,7 +6,7 @@ import type { Draft } from '../contract/draft.ts';
 import { unitCost } from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
-import { refused, remedy } from '../contract/when-full.ts';
+import { refused, remedy, remedyIf } from '../contract/when-full.ts';
 import { checkCapacity, checkJobLimit } from '../jobs/add.ts';
 import { bullIdCodec, bullJobRefFields, bullOptionsCodec } from '../jobs/bull-fields.ts';
 import { getQueueSettings } from '../jobs/configure.ts';
@@ -65,7 +65,12 @@ function findIntervalTime(
 }
 
 /** Stores the scheduler and adds its job for `nextAtMs`. */
-function addScheduledJob(draft: Draft, scheduler: Scheduler, atMs: number): string {
+function addScheduledJob(
+  draft: Draft,
+  scheduler: Scheduler,
+  atMs: number,
+  isLimited = true,
+): string {
   const { queue, id, nextAtMs } = scheduler;
   const state = draft.get(bullmqSlot);
   const key = toRefKey(scheduler);
@@ -85,9 +90,9 @@ function addScheduledJob(draft: Draft, scheduler: Scheduler, atMs: number): stri
     unattended: state.unattended.without(key),
   });
   takeNextId(draft, queue);
-  checkJobLimit(draft.get(jobsSlot), queue);
+  if (isLimited) checkJobLimit(draft.get(jobsSlot), queue);
   insertJob(draft, job, toScheduledJobId(id, nextAtMs));
-  checkCapacity(draft);
+  if (isLimited) checkCapacity(draft);
   return toScheduledJobId(id, nextAtMs);
 }
 
@@ -180,11 +185,18 @@ function addNextJob(
     timing.everyMs === undefined
       ? patternAtMs
       : findIntervalTime(timing.everyMs, timing, scheduler.nextAtMs, atMs);
+  const next = { ...scheduler, nextAtMs, iteration: iteration + 1 };
   if (findJobAt(draft, scheduler, nextAtMs) === undefined)
-    return addScheduledJob(draft, { ...scheduler, nextAtMs, iteration: iteration + 1 }, atMs);
+    return addScheduledJob(draft, next, atMs, draft.level < featureLevels.outcomeRoom);
   emit(draft, queue, 'duplicated', 'jobId', toScheduledJobId(id, nextAtMs));
   return undefined;
 }
+
+/**
+ * No limit refuses a scheduler's next job, because BullMQ would drop the one that has started. Each
+ * follows a claim or a removal, so the limits on claims bound them.
+ */
+const whenFull = remedyIf((_, level) => level >= featureLevels.outcomeRoom);
 
 /** Adds the next job for the worker that has started `startedId`, if that is the newest. */
 export const advance = followedOperation({
@@ -201,7 +213,7 @@ export const advance = followedOperation({
   permission: ({ queue }) => needs.queue('work', queue),
   proposedBy: 'client',
   isAudited: false,
-  whenFull: refused,
+  whenFull,
   resultBytes: noResultBytes,
   cost: unitCost,
   apply: (draft, { startedId, nextAtMs, atMs, job, ...ref }) => {
@@ -232,7 +244,7 @@ export const resume = followedOperation({
   permission: needs.server,
   proposedBy: 'leader',
   isAudited: false,
-  whenFull: refused,
+  whenFull,
   resultBytes: noResultBytes,
   cost: unitCost,
   apply: (draft, { lastAtMs, nextAtMs, ...ref }) => {

@@ -3,16 +3,10 @@ import { ExpiringMap, toSortable } from '../../common/collections/expiring-map.t
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { type Draft, getState, type Slot, type States } from '../contract/draft.ts';
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
+import { type ChildLink, toLinkPrefix } from '../jobs/bull-links.ts';
 import { toQueueKey } from '../jobs/job.ts';
 import { type EventStream, emptyStream } from './event-stream.ts';
-import type {
-  ChildLink,
-  ChildStatus,
-  DeduplicationKey,
-  NewBullJob,
-  QueueRecord,
-  Scheduler,
-} from './records.ts';
+import type { DeduplicationKey, FlowPart, NewBullJob, QueueRecord, Scheduler } from './records.ts';
 
 /** What BullMQ keeps beside its jobs. The jobs themselves are in the jobs machine. */
 export type BullmqState = {
@@ -24,14 +18,13 @@ export type BullmqState = {
   /** The schedulers whose newest job no BullMQ worker will start, so the leader adds the next. */
   readonly unattended: PersistentMap<JobRef>;
   readonly stream: EventStream;
+  /** The parts of flows that are being uploaded. */
+  readonly staged: ExpiringMap<FlowPart>;
 };
 
 export type JobRef = { readonly queue: string; readonly id: string };
 export const toRefKey = ({ queue, id }: JobRef): string => toQueueKey(queue, id);
 
-/** A parent's links of one status are adjacent. */
-export const toLinkPrefix = (parent: number, status?: ChildStatus): string =>
-  `${toSortable(parent)}${status?.[0] ?? ''}`;
 export const toLinkKey = (link: Omit<ChildLink, 'value'>): string =>
   `${toLinkPrefix(link.parent, link.status)}${link.queue}\0${link.id}`;
 
@@ -57,6 +50,16 @@ export const noKeys = ExpiringMap.empty<DeduplicationKey>({
   weigh: key => weighRef(key) + stringBytes(key.jobId) + (key.next ? weighJob(key.next) : 0),
 });
 
+/** The parts of a flow are adjacent, in order. */
+export const toFlowPrefix = (flow: JobRef): string => toQueueKey(toRefKey(flow), '');
+
+export const noFlowParts = ExpiringMap.empty<FlowPart>({
+  getKey: part => toFlowPrefix(part) + toSortable(part.index),
+  weigh: part =>
+    weighRef(part) +
+    sumBytes(part.jobs, job => weighJob(job) + stringBytes(job.id) + stringBytes(job.parent?.id)),
+});
+
 const queueWeigher = new TreeWeigher<QueueRecord>(
   ({ meta, clients, completed, failed }) =>
     2 * recordOverheadBytes +
@@ -74,13 +77,17 @@ const schedulerWeigher = new TreeWeigher<Scheduler>(
 );
 
 /** The event stream has a fixed limit instead. */
-export const estimateStateBytes = ({ queues, links, keys, schedulers }: BullmqState): number =>
-  queues.size === 0
-    ? keys.memoryBytes
-    : queues.weigh(queueWeigher) +
-      links.weigh(linkWeigher) +
-      keys.memoryBytes +
-      schedulers.weigh(schedulerWeigher);
+export function estimateStateBytes(state: BullmqState): number {
+  const { queues, links, keys, schedulers, staged } = state;
+  const expiringBytes = keys.memoryBytes + staged.memoryBytes;
+  if (queues.size === 0) return expiringBytes;
+  return (
+    expiringBytes +
+    queues.weigh(queueWeigher) +
+    links.weigh(linkWeigher) +
+    schedulers.weigh(schedulerWeigher)
+  );
+}
 
 export const bullmqSlot: Slot<BullmqState, 'bullmq'> = {
   name: 'bullmq',
@@ -91,6 +98,7 @@ export const bullmqSlot: Slot<BullmqState, 'bullmq'> = {
     schedulers: PersistentMap.empty(),
     unattended: PersistentMap.empty(),
     stream: emptyStream(1),
+    staged: noFlowParts,
   }),
 };
 
@@ -103,6 +111,7 @@ export function changeState(draft: Draft, changes: Partial<BullmqState>): void {
     schedulers: changes.schedulers ?? state.schedulers,
     unattended: changes.unattended ?? state.unattended,
     stream: changes.stream ?? state.stream,
+    staged: changes.staged ?? state.staged,
   });
 }
 

@@ -53,6 +53,17 @@ export class Aborted extends Error {
   }
 }
 
+export type QuotaUsage = { readonly usedBytes: number; readonly quotaBytes: number };
+
+/** Applies the memory quota to one transaction. */
+export type QuotaMeter = {
+  readonly quotaBytes: number;
+  /** Throws `Aborted` if the draft's changes exceed the quota. */
+  check(draft: Draft): void;
+  /** Includes the draft's changes. */
+  measure(draft: Draft): QuotaUsage;
+};
+
 /** Limit on the user data that one transaction returns, because results are cached for retries. */
 const resultDataMaxBytes = 64 * 1024;
 
@@ -74,11 +85,14 @@ export class Draft {
   readonly preparedDeletions: Map<number, object> | undefined;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
+  /** Whether the operations that run complete a job, and so are all part of its outcome. */
+  completesJob = false;
+  /** Undefined if no quota applies. */
+  readonly quota: QuotaMeter | undefined;
   /** What the leader computed for the transaction's custom state machine commands. */
   effects: TransactionEffects | undefined;
   readonly #initialStates: States;
   readonly #leasesEnded: (draft: Draft, leases: readonly number[]) => void;
-  readonly #quotaCheck: ((draft: Draft) => void) | undefined;
   #states: Record<string, object> | undefined;
   #scratch: Record<string, object> | undefined;
   #commitActions: ((draft: Draft) => void)[] | undefined;
@@ -104,9 +118,9 @@ export class Draft {
       readonly preparedDeletions?: Map<number, object> | undefined;
     },
     leasesEnded: (draft: Draft, leases: readonly number[]) => void,
-    quotaCheck?: (draft: Draft) => void,
+    quota?: QuotaMeter,
   ) {
-    this.#quotaCheck = quotaCheck;
+    this.quota = quota;
     this.at = at;
     this.level = level;
     this.definitions = definitions;
@@ -170,7 +184,7 @@ export class Draft {
 
   /** Throws Aborted if the changes so far exceed the memory quota. */
   checkQuota(): void {
-    this.#quotaCheck?.(this);
+    this.quota?.check(this);
   }
 
   /** Counts user data towards the result size limit, and aborts if the limit is exceeded. */

@@ -191,7 +191,7 @@ export type ChangeFeedRule<State, Input extends FieldCodecs, Output extends Fiel
     state: State,
     from: { readonly cursor: number; readonly maxBytes: number },
     filter: ValuesOf<Input>,
-    view: QueryContext,
+    view: QueryContext & { readonly states?: States },
   ): { readonly changes: readonly ValuesOf<Output>[]; readonly through: number };
   /** Like `after`, in parts of bounded size. Needed if very many changes can share a cursor. */
   afterInParts?(

@@ -127,10 +127,10 @@ function findDuplicate(draft: Draft, { name = '', queue, type, payload }: NewJob
 }
 
 /** Adds a job and returns its number. `index` is its index in the batch. May throw `Aborted`. */
-export function addJob(draft: Draft, spec: NewJob, index = 0): number {
+export function addJob(draft: Draft, spec: NewJob, index = 0, continuesWork = false): number {
   const jobNumber = draft.nextToken();
   insertJob(draft, jobNumber, spec, index);
-  checkCapacity(draft);
+  checkCapacity(draft, continuesWork);
   return jobNumber;
 }
 
@@ -146,10 +146,15 @@ export function overwriteJob(draft: Draft, jobNumber: number, spec: NewJob): voi
   checkCapacity(draft);
 }
 
-/** Aborts if the jobs exceed their size limit or the memory quota. */
-export function checkCapacity(draft: Draft): void {
+/**
+ * Aborts if the jobs exceed their size limit or the memory quota. The size limit spares a change that
+ * continues existing work, which would otherwise be lost or repeated.
+ */
+export function checkCapacity(draft: Draft, continuesWork = false): void {
   const { table, bytesMax } = draft.get(jobsSlot);
-  if (table.bytes > bytesMax) throw new Aborted(`queueFull ${bytesMax}`);
+  const isSpared =
+    draft.completesJob || (continuesWork && draft.level >= featureLevels.outcomeRoom);
+  if (table.bytes > bytesMax && !isSpared) throw new Aborted(`queueFull ${bytesMax}`);
   // Check the memory quota after each job, because a single batch can create enough queues to
   // exhaust a small heap.
   draft.checkQuota();

@@ -6,7 +6,10 @@ import type { JobRecord } from './job.ts';
 
 export type DelayedJob = { readonly number: number; readonly startsAtMs: number };
 
-const toDelayKey = ({ startsAtMs, sortKey }: JobRecord): string =>
+export const toDelayKey = ({
+  startsAtMs,
+  sortKey,
+}: Pick<JobRecord, 'startsAtMs' | 'sortKey'>): string =>
   toSortable(startsAtMs) + toSortable(sortKey);
 
 /** Indexes the jobs of one queue by their BullMQ fields. */
@@ -14,6 +17,10 @@ export class BullIndex {
   readonly #numbersById = new Map<string, number>();
   #delayed = PersistentMap.empty<DelayedJob>();
   #prioritizedCount = 0;
+
+  get size(): number {
+    return this.#numbersById.size;
+  }
 
   /** The number of ready jobs that have a BullMQ priority. */
   get prioritizedCount(): number {

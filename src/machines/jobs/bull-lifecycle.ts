@@ -1,6 +1,8 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
 import { nextFrontKey } from './bull-job.ts';
+import { getLinks, hasScheduler, listChildren } from './bull-links.ts';
 import { type JobRecord, updateJob } from './job.ts';
 import { assignJob, failAttempt, makeReady, transition, undoAttempt } from './lifecycle.ts';
 import { jobsSlot } from './state.ts';
@@ -22,7 +24,7 @@ export function promoteDueJobs(draft: Draft, queue: string, atMs: number): void 
 
 /** Ends a job that must fail instead of running, which only a BullMQ worker would know. */
 export function failIfDeferred(draft: Draft, job: JobRecord): boolean {
-  const failedReason = job.bull?.deferredFailure;
+  const failedReason = job.bull?.deferredFailure ?? describeFailedChild(draft, job);
   if (failedReason === undefined) return false;
   const error = encodeUtf8(failedReason);
   const claimant = { id: `bullmq-${job.number}`, worker: 'bullmq', leaseMs: undefined };
@@ -30,6 +32,14 @@ export function failIfDeferred(draft: Draft, job: JobRecord): boolean {
   const claimed = draft.get(jobsSlot).table.get(job.number) ?? job;
   failAttempt(draft, claimed, { end: 'failed', error, isFinal: true });
   return true;
+}
+
+/** BullMQ does not let a parent complete after a child has failed it, even if the parent is retried. */
+function describeFailedChild(draft: Draft, { number }: JobRecord): string | undefined {
+  const links = getLinks(draft.states);
+  if (draft.level < featureLevels.mixedJobApis || links.links.size === 0) return undefined;
+  const [child] = listChildren(links, number, 'failed');
+  return child && `child ${child.queue}:${child.id} failed; retry it first`;
 }
 
 /**
@@ -51,7 +61,7 @@ export function stallJob(
   if (job.bull === undefined) return;
   const stallCount = job.bull.stallCount + 1;
   // A scheduler's job must start, because its worker then adds the next one.
-  const isExhausted = stallCount > stallsMax && job.bull.spec.scheduler === undefined;
+  const isExhausted = stallCount > stallsMax && !hasScheduler(draft, job);
   const deferredFailure = isExhausted ? stalledReason : job.bull.deferredFailure;
   const stalled = updateJob(job, { bull: { ...job.bull, stallCount, deferredFailure } });
   transition(draft, stalled, {

@@ -1,6 +1,12 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
-import type { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { mebibyte } from '../../common/types.ts';
+import {
+  type ArchivedEvent,
+  archivedValueMaxLength,
+  archiveEvents,
+  type EventLog,
+  toArchived,
+} from './event-archive.ts';
 import type { JobRecord, JobState } from './job.ts';
 
 /** A job has changed state, has been removed, or has reported progress. */
@@ -25,14 +31,18 @@ export type JobChange = {
   readonly progress: ByteString | undefined;
 };
 
-type Events = PersistentQueue<JobEvent>;
-
 /** Events are outside the memory quota, so both their number and their data are bounded. */
 const retainedEventCount = 10_000;
 const retainedProgressBytes = 2 * mebibyte;
+/** Estimated memory of an event's names. */
+const namesBytes = 100;
 
-/** Appends the events of a transaction's changes, and drops the oldest events. */
-export function appendEvents(before: Events, changes: readonly JobChange[], atMs: number): Events {
+/** Appends the events of a transaction's changes, and archives the oldest events. */
+export function appendEvents(
+  { events: before, archive }: EventLog<JobEvent>,
+  changes: readonly JobChange[],
+  atMs: number,
+): EventLog<JobEvent> {
   let events = before;
   let offset = events.get(events.end - 1)?.progressOffset ?? 0;
   for (const change of changes) {
@@ -41,13 +51,24 @@ export function appendEvents(before: Events, changes: readonly JobChange[], atMs
     events = events.with(toEvent(change, atMs, offset));
   }
   // Trim in bulk to amortise the cost.
-  if (events.length > 2 * retainedEventCount) events = events.from(events.end - retainedEventCount);
+  let first =
+    events.length > 2 * retainedEventCount ? events.end - retainedEventCount : events.first;
   const bytesAfter = (index: number): number =>
     offset - (events.get(index)?.progressOffset ?? offset);
-  if (bytesAfter(events.first) <= 2 * retainedProgressBytes) return events;
-  let { first } = events;
-  while (bytesAfter(first) > retainedProgressBytes) first += 1;
-  return events.from(first);
+  if (bytesAfter(first) > 2 * retainedProgressBytes)
+    while (bytesAfter(first) > retainedProgressBytes) first += 1;
+  const log = { events, archive };
+  return first === events.first ? log : archiveEvents(log, first, toArchivedEvent);
+}
+
+/** The progress of an archived event whose value was too large to keep. */
+export const omittedProgress = '' as ByteString;
+
+function toArchivedEvent(cursor: number, event: JobEvent): ArchivedEvent<JobEvent> {
+  const { length } = event.progress ?? '';
+  return length > archivedValueMaxLength
+    ? toArchived(cursor, { ...event, progress: omittedProgress }, namesBytes)
+    : toArchived(cursor, event, namesBytes + length);
 }
 
 function toEvent(

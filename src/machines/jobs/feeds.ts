@@ -1,8 +1,9 @@
 import type { ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, optional } from '../../common/codec/codecs.ts';
-import { changeFeed, QueryRefused, query, unitCost } from '../contract/machine.ts';
+import { changeFeed, query, unitCost } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import type { JobEvent } from './events.ts';
+import { readEvents } from './event-archive.ts';
+import { type JobEvent, omittedProgress } from './events.ts';
 import {
   attemptCodec,
   getJobId,
@@ -53,7 +54,7 @@ export const changes = changeFeed({
   ...sharedRules,
   output: eventFields,
   after: (state: JobsState, from, filter) =>
-    readEvents(state, from, filter, {
+    readJobEvents(state, from, filter, {
       convert: (event, cursor) =>
         event.progress === undefined ? toWatchEvent(event, cursor) : undefined,
       weigh: () => eventBytes,
@@ -68,11 +69,13 @@ export const details = changeFeed({
   ...sharedRules,
   output: detailedFields,
   after: (state: JobsState, from, filter) =>
-    readEvents(state, from, filter, {
+    readJobEvents(state, from, filter, {
       convert: (event, cursor) => {
-        const { attempts = [], result } = state.table.get(event.number)?.run ?? {};
+        const { attempts = [], result, progress } = state.table.get(event.number)?.run ?? {};
+        const isOmitted = event.progress === omittedProgress;
+        if (isOmitted && progress === undefined) return undefined;
         return Object.assign(toWatchEvent(event, cursor), {
-          progress: event.progress,
+          progress: isOmitted ? progress : event.progress,
           result: event.state === 'done' ? result : undefined,
           ended: attempts.find(({ token }) => token === event.endedToken),
         });
@@ -82,9 +85,9 @@ export const details = changeFeed({
     }),
 });
 
-function readEvents<Change>(
-  { events }: JobsState,
-  { cursor, maxBytes }: { readonly cursor: number; readonly maxBytes: number },
+function readJobEvents<Change>(
+  state: JobsState,
+  from: { readonly cursor: number; readonly maxBytes: number },
   { queue, id }: Filter,
   format: {
     /** Returns undefined to skip the event. */
@@ -92,25 +95,9 @@ function readEvents<Change>(
     weigh(change: Change): number;
   },
 ): { readonly changes: readonly Change[]; readonly through: number } {
-  const oldestCursor = events.first - 1;
-  if (cursor < oldestCursor) {
-    const detail = `events up to ${oldestCursor} have been compacted`;
-    throw new QueryRefused('forgotten', detail, oldestCursor);
-  }
-  const found: Change[] = [];
-  let through = cursor;
-  let bytes = 0;
-  for (const event of events.items(cursor + 1)) {
-    if (bytes >= maxBytes) break;
-    through += 1;
-    if (queue !== undefined && event.queue !== queue) continue;
-    if (id !== undefined && id !== getJobId(event)) continue;
-    const change = format.convert(event, through);
-    if (change === undefined) continue;
-    found.push(change);
-    bytes += format.weigh(change);
-  }
-  return { changes: found, through };
+  const convert = (event: JobEvent, cursor: number): Change | undefined =>
+    id === undefined || id === getJobId(event) ? format.convert(event, cursor) : undefined;
+  return readEvents(state, { ...from, queue }, { convert, weigh: format.weigh });
 }
 
 function toWatchEvent(event: JobEvent, cursor: number): ValuesOf<typeof eventFields> {

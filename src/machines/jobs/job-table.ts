@@ -10,7 +10,7 @@ import {
   type JobState,
   parseJobNumber,
 } from './job.ts';
-import { bytesPerQueue, jobMemoryBytes } from './memory.ts';
+import { bullSavings, bytesPerQueue, jobMemoryBytes } from './memory.ts';
 import { QueueIndex } from './queue-index.ts';
 
 /** A group's position in the round-robin order. The group with the lowest `turn` is served next. */
@@ -39,7 +39,11 @@ export class JobTable {
   readonly deadlines = new IndexedHeap();
   /** Start times of scheduled jobs, in wall time. */
   readonly dates = new IndexedHeap();
+  /** Whether `bullSavings` apply. It is set with the first BullMQ job at their feature level. */
+  hasSavings = false;
   #bytes = 0;
+  #bullJobCount = 0;
+  #bullAttemptCount = 0;
 
   get size(): number {
     return this.#jobs.size;
@@ -56,12 +60,16 @@ export class JobTable {
 
   /** Approximate size of all jobs, for the `jobsMaxBytes` limit. */
   get bytes(): number {
-    return this.#bytes;
+    return this.#bytes - (this.hasSavings ? this.#bullJobCount * bullSavings.sizeBytes : 0);
   }
 
   /** Estimated memory of all jobs, queues and indexes, for the memory quota. */
   get memoryBytes(): number {
-    return this.#memoryCounter.bytes + this.#queues.size * bytesPerQueue;
+    const savedBytes =
+      this.#bullJobCount * bullSavings.memoryBytes +
+      this.#bullAttemptCount * bullSavings.attemptBytes;
+    const bytes = this.#memoryCounter.bytes + this.#queues.size * bytesPerQueue;
+    return this.hasSavings ? bytes - savedBytes : bytes;
   }
 
   get(number: number): JobRecord | undefined {
@@ -149,16 +157,14 @@ export class JobTable {
       before?.bull?.spec.id === after?.bull?.spec.id &&
       before !== undefined;
     if (before !== undefined) {
-      this.#bytes -= estimateJobBytes(before);
-      this.#memoryCounter.bytes -= jobMemoryBytes(before);
+      this.#count(before, -1);
       if (!keepsPosition) this.#removeFromIndexes(before);
     }
     if (after !== undefined) {
-      this.#bytes += estimateJobBytes(after);
-      this.#memoryCounter.bytes += jobMemoryBytes(after);
       this.#jobs.set(after.number, after);
       if (after.name !== undefined) this.#numbersByName.set(after.name, after.number);
       if (!keepsPosition) this.#addToIndexes(after);
+      this.#count(after, 1);
       this.deadlines.set(after.number, getDeadline(after));
       this.dates.set(after.number, getStartDate(after));
       if (after.nextChildToNotify > 0) this.#parentsToNotify.set(after.number, true);
@@ -176,6 +182,16 @@ export class JobTable {
   /** Returns a point-in-time view of all jobs in number order, in O(1). */
   capture(): Iterable<readonly [number: number, job: JobRecord]> {
     return this.#jobs.snapshot();
+  }
+
+  /** Adds an indexed job to the totals, or subtracts it. */
+  #count(job: JobRecord, sign: 1 | -1): void {
+    this.#bytes += sign * estimateJobBytes(job);
+    this.#memoryCounter.bytes += sign * jobMemoryBytes(job);
+    if (isTerminal(job)) this.#queues.get(job.queue)?.countFinished(job, sign);
+    if (job.bull === undefined) return;
+    this.#bullJobCount += sign;
+    this.#bullAttemptCount += sign * job.run.attempts.length;
   }
 
   #addToIndexes(job: JobRecord): void {

@@ -9,6 +9,7 @@ import {
   optional,
   text,
 } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { type BullFields, estimateBullBytes } from './bull-fields.ts';
 import { estimateNotesBytes, type JobNotes } from './notes.ts';
 
@@ -35,9 +36,19 @@ export type TerminalState = (typeof terminalStates)[number];
 export const nameMaxBytes = 100;
 export const customIdMaxBytes = 128;
 export const payloadMaxBytes = 1024 * 1024;
-export const resultMaxBytes = 64 * 1024;
+export const resultMaxBytes = payloadMaxBytes;
 export const errorMaxBytes = 4 * 1024;
-export const progressMaxBytes = 4 * 1024;
+export const progressMaxBytes = payloadMaxBytes;
+/** The limits below the feature level `largeJobOutput`. */
+export const smallResultMaxBytes = 64 * 1024;
+const smallProgressMaxBytes = 4 * 1024;
+
+/** Returns the feature level that a result and a progress value of these sizes need. */
+export const getOutputLevel = (resultBytes: number, progressBytes = 0): number =>
+  resultBytes > smallResultMaxBytes || progressBytes > smallProgressMaxBytes
+    ? featureLevels.largeJobOutput
+    : 0;
+
 export const priorityMax = 1000;
 export const defaultPriority = 500;
 /** Upper bound for every delay, lease, timeout and TTL: one year. */

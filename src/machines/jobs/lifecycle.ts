@@ -2,7 +2,8 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Draft } from '../contract/draft.ts';
 import { advanceBullFields } from './bull-job.ts';
-import { getQueueSettings, recordRateUsage } from './configure.ts';
+import { awaitsChildren } from './bull-links.ts';
+import { recordRateUsage } from './configure.ts';
 import { getGroupRules, recordGroupUsage } from './groups.ts';
 import {
   type Attempt,
@@ -15,6 +16,8 @@ import {
   updateJob,
 } from './job.ts';
 import { addErrorDetails } from './notes.ts';
+import { startRetention } from './retention.ts';
+import { shareText } from './shared-values.ts';
 import { jobsSlot, replaceJob, setRoundRobinPosition } from './state.ts';
 
 /*
@@ -27,22 +30,6 @@ import { jobsSlot, replaceJob, setRoundRobinPosition } from './state.ts';
  * - any waiting state -> expired, cancelled
  * - dead, cancelled, expired -> ready or blocked, on a manual retry
  */
-
-/** Default number of terminal jobs retained per queue. The oldest is evicted first. */
-export const defaultRetainedCounts: Readonly<Record<TerminalState, number>> = {
-  done: 1000,
-  dead: 10_000,
-  cancelled: 1000,
-  expired: 1000,
-};
-/** Default retention period of terminal jobs, in log time. */
-const defaultRetentionMs = 7 * 24 * 60 * 60 * 1000;
-/**
- * A finished job is kept at least this long, even if its queue exceeds the retention count. This
- * lets a waiting client read the result, and gives a worker that resends its report the same
- * response.
- */
-export const evictionGraceMs = 10_000;
 
 type Transition = Pick<JobRecord, 'state'> & Partial<JobRecord>;
 
@@ -95,16 +82,21 @@ const getRetryPosition = (draft: Draft, job: JobRecord): { readonly sortKey?: nu
  * for parents that are not done, because they may be retried too.
  */
 export function retryJob(draft: Draft, job: JobRecord): void {
+  const flow = reopenDependencies(draft, job);
+  const state = (flow?.open.length ?? 0) > 0 || awaitsChildren(draft, job) ? 'blocked' : 'ready';
+  transition(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
+}
+
+/** Returns the job's dependencies as they are if it is retried now. */
+export function reopenDependencies(draft: Draft, { flow }: JobRecord): JobRecord['flow'] {
+  if (flow === undefined) return undefined;
   const { table } = draft.get(jobsSlot);
-  const { ifDead = 'wait', parents = [] } = job.flow ?? {};
-  const pendingParents = parents.filter(number => {
+  const open = flow.parents.filter(number => {
     const parent = table.get(number);
     const isUnfinished = parent !== undefined && parent.state !== 'done';
-    return isUnfinished && !(ifDead === 'run' && isTerminal(parent));
+    return isUnfinished && !(flow.ifDead === 'run' && isTerminal(parent));
   });
-  const flow = job.flow && { ...job.flow, open: pendingParents };
-  const state = pendingParents.length > 0 ? 'blocked' : 'ready';
-  transition(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
+  return { ...flow, open };
 }
 
 export type Claimant = {
@@ -210,13 +202,14 @@ export function endAttempt(
   const { worker, startedAtMs } = claim;
   const lastAttempt = {
     token,
-    worker,
+    worker: shareText(worker),
     startedAtMs,
     endedAtMs: draft.at.wallMs,
     end: outcome,
     error,
   };
-  const recentAttempts = [...attempts.slice(1 - attemptHistoryMax), lastAttempt];
+  // A spread would allocate spare room in every finished job.
+  const recentAttempts = attempts.slice(1 - attemptHistoryMax).concat(lastAttempt);
   return { attempt, token, claim: undefined, attempts: recentAttempts, progress, result };
 }
 
@@ -276,76 +269,7 @@ export function moveToTerminal(
 ): void {
   const { table } = draft.get(jobsSlot);
   const nextChildToNotify = table.childrenOf(job.number) === undefined ? 0 : 1;
-  if (isKeptUntilRemoved(draft, job)) {
-    transition(draft, job, { state, expiresAtMs: 0, run, nextChildToNotify });
-    return;
-  }
-  const expiresAtMs = retentionEndMs(draft, job);
-  const dueAtMs = exceedsRetention(draft, job.queue, state, 1)
-    ? Math.min(expiresAtMs, draft.at.nowMs + evictionGraceMs)
-    : expiresAtMs;
-  transition(draft, job, { state, dueAtMs, expiresAtMs, run, nextChildToNotify });
-}
-
-/** BullMQ's jobs follow their own retention options, unless the queue has retention settings. */
-function isKeptUntilRemoved(draft: Draft, { bull, queue }: JobRecord): boolean {
-  if (bull === undefined || bull.spec.isAdopted) return false;
-  const { keep, keepMs } = getQueueSettings(draft.get(jobsSlot), queue) ?? {};
-  return keep === undefined && keepMs === undefined;
-}
-
-/**
- * Whether the queue would exceed its retention count with `incomingCount` more jobs in this state.
- */
-function exceedsRetention(
-  draft: Draft,
-  queue: string,
-  state: TerminalState,
-  incomingCount = 0,
-): boolean {
-  const jobs = draft.get(jobsSlot);
-  const { keep: retainedCounts = defaultRetainedCounts } = getQueueSettings(jobs, queue) ?? {};
-  return (
-    (jobs.table.queue(queue)?.getJobs(state).size ?? 0) + incomingCount > retainedCounts[state]
-  );
-}
-
-/** Evicts the job if its retention has ended, or else the oldest job if there are too many. */
-export function enforceRetention(draft: Draft, job: JobRecord, state: TerminalState): void {
-  if (job.expiresAtMs <= draft.at.nowMs) {
-    evictJob(draft, job);
-    return;
-  }
-  const { table } = draft.get(jobsSlot);
-  const oldestJob = table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0);
-  if (exceedsRetention(draft, job.queue, state) && oldestJob !== undefined)
-    evictJob(draft, isKeptUntilRemoved(draft, oldestJob) ? job : oldestJob);
-  const retainedJob = table.get(job.number);
-  if (retainedJob?.dueAtMs === job.dueAtMs) {
-    replaceJob(draft, retainedJob, updateJob(retainedJob, { dueAtMs: retainedJob.expiresAtMs }));
-  }
-}
-
-const retentionEndMs = (draft: Draft, { queue }: JobRecord): number => {
-  const { keepMs: retentionMs = defaultRetentionMs } =
-    getQueueSettings(draft.get(jobsSlot), queue) ?? {};
-  return draft.at.nowMs + retentionMs;
-};
-
-/** Deletes a terminal job. If children still need its result, restarts its retention instead. */
-function evictJob(draft: Draft, job: JobRecord): void {
-  const { table } = draft.get(jobsSlot);
-  if (table.childrenOf(job.number) === undefined) removeJob(draft, job);
-  else
-    replaceJob(
-      draft,
-      job,
-      updateJob(job, {
-        sortKey: draft.nextToken(),
-        dueAtMs: retentionEndMs(draft, job),
-        expiresAtMs: retentionEndMs(draft, job),
-      }),
-    );
+  transition(draft, job, { state, ...startRetention(draft, job, state), run, nextChildToNotify });
 }
 
 export const removeJob = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);

@@ -2,11 +2,11 @@ import { count, enumeration, fields, list, optional } from '../../common/codec/c
 import { featureLevels } from '../../common/feature-levels.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { operation, query, unitCost } from '../contract/machine.ts';
-import { noResultBytes } from '../contract/memory-estimate.ts';
-import { refused } from '../contract/when-full.ts';
+import { noResultBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { jobIdCodec } from './job.ts';
 import { appendLines, logLineCodec, logMaxLines, logText } from './job-log.ts';
 import { needsJobs } from './permissions.ts';
+import { getOutputQuotaFactor } from './quota-rules.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
 /**
@@ -25,7 +25,17 @@ export const appendLog = operation({
   permission: ({ id }, states) => needsJobs('work', [id], states),
   proposedBy: 'client',
   isAudited: false,
-  whenFull: { ...refused, recordRoom: 'reserve' },
+  whenFull: {
+    isRemedy: (_, level) => level >= featureLevels.outcomeRoom,
+    quotaFactor: ({ lines }, draft) =>
+      draft.level < featureLevels.outcomeRoom
+        ? 1
+        : getOutputQuotaFactor(
+            sumBytes(lines, ({ length }) => length),
+            draft,
+          ),
+    recordRoom: 'reserve',
+  },
   resultBytes: noResultBytes,
   cost: ({ lines }) => lines.length,
   apply: (draft, { id, token, lines }) => {

@@ -1,6 +1,13 @@
 import { count } from '../../common/codec/codecs.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
-import { machine, noLeases, operation, persistedValue, unitCost } from '../contract/machine.ts';
+import {
+  derived,
+  machine,
+  noLeases,
+  operation,
+  persistedValue,
+  unitCost,
+} from '../contract/machine.ts';
 import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { maintenanceRemedy } from '../contract/when-full.ts';
@@ -124,6 +131,7 @@ export const jobs = machine(jobsSlot, {
   parts: {
     table,
     events,
+    archive: derived(() => undefined),
     configured,
     bytesMax: persistedValue(count(), defaultJobsMaxBytes),
     deduplication,

@@ -30,3 +30,17 @@ export function jobMemoryBytes(job: JobRecord): number {
     sumBytes(attempts, attemptBytes)
   );
 }
+
+/** The size of what workers have reported for a job, apart from its log. */
+export const measureOutput = ({ run, notes, bull }: JobRecord): number =>
+  (run.result?.length ?? 0) +
+  (run.progress?.length ?? 0) +
+  (bull?.stacktrace?.length ?? 0) +
+  sumBytes(run.attempts, ({ error }) => error?.length ?? 0) +
+  sumBytes(notes?.errors ?? [], ({ details }) => details.length);
+
+/**
+ * From the feature level `largeBacklogs` on, a job with BullMQ fields counts this much less: towards
+ * `jobsMaxBytes`, towards the memory quota, and towards the quota for each of its attempts.
+ */
+export const bullSavings = { sizeBytes: 400, memoryBytes: 350, attemptBytes: 250 } as const;

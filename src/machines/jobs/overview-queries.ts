@@ -48,7 +48,7 @@ export const activity = query({
   cost: (_: JobsState, { queues }) => rowsPerQueue * queues.length,
 });
 
-/** Lists the workers that hold jobs or wait for jobs at this server, by name. The host serves it. */
+/** Lists the workers that hold jobs or wait for jobs, by name. The host serves it. */
 export const workerPage = query({
   input: { start: optional(workerNameCodec), limit },
   output: {

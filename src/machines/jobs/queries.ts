@@ -1,18 +1,20 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
+import type { States } from '../contract/draft.ts';
 import { type QueryContext, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { jobCursorCodec } from './admin-operations.ts';
 import { getQueueSettings } from './configure.ts';
+import { countDependencies, type Dependency, listDependencies } from './dependencies.ts';
 import {
-  getJobId,
   type JobRecord,
   type JobState,
   jobIdCodec,
   jobStateCodec,
   jobStates,
   nameMaxBytes,
+  parentsMax,
   queueNameCodec,
   retryRulesCodec,
   runCodec,
@@ -50,7 +52,7 @@ const detailsCodec = fields({
   payload: byteString(),
   rules: retryRulesCodec,
   run: runCodec,
-  /** The job's parents and their current states. */
+  /** The first jobs that it waits for, and their current states. */
   after: list(fields(parentFields)),
 });
 
@@ -63,7 +65,7 @@ function toSummary(job: JobRecord, { nowMs }: QueryContext): ValueOf<typeof summ
     queue,
     type,
     group,
-    priority,
+    priority: job.bull?.priority || priority,
     state,
     attempt: run.attempt,
     maxAttempts: rules.maxAttempts,
@@ -77,34 +79,38 @@ function toSummary(job: JobRecord, { nowMs }: QueryContext): ValueOf<typeof summ
 }
 
 function toDetails(
-  table: JobsState['table'],
   job: JobRecord,
+  dependencies: Iterable<Dependency>,
   queryContext: QueryContext,
 ): ValueOf<typeof detailsCodec> {
-  const { payload, rules, run, flow } = job;
-  const after = (flow?.parents ?? []).map(number => describeParent(table, number));
+  const { payload, rules, run } = job;
+  const after = Array.from(dependencies, ({ id, state }) => ({ id, state }));
   return { payload, rules, run, after, ...toSummary(job, queryContext) };
 }
 
-function describeParent(table: JobsState['table'], number: number) {
-  const parent = table.get(number);
-  return { id: getJobId(parent ?? { number, name: undefined }), state: parent?.state };
+function estimateDependencies(
+  { table }: JobsState,
+  { id }: { readonly id: string },
+  states: States,
+): number {
+  const job = table.find(id);
+  return 1 + Math.min(parentsMax, job === undefined ? 0 : countDependencies(job, states));
 }
 
 export const getJobQuery = query({
   input: { id: jobIdCodec },
   output: { found: optional(detailsCodec) },
   permission: ({ id }, states) => needsJobs('read', [id], states),
-  cost: ({ table }: JobsState, { id }) => 1 + table.countParents(id),
-  execute: ({ table }: JobsState, { id }, queryContext) => {
+  cost: estimateDependencies,
+  execute: ({ table }: JobsState, { id }, queryContext, states) => {
     const job = table.find(id);
-    return { found: job && toDetails(table, job, queryContext) };
+    return { found: job && toDetails(job, listDependencies(table, job, states), queryContext) };
   },
 });
 
 const resultsMaxBytes = 4 * mebibyte;
 
-/** Returns one page of the results of a job's parents, starting at index `from`. */
+/** Returns one page of the results of the jobs that a job waits for, starting at index `from`. */
 export const parents = query({
   input: { id: jobIdCodec, from: count() },
   output: {
@@ -116,21 +122,22 @@ export const parents = query({
     ),
   },
   permission: ({ id }, states) => needsJobs('read', [id], states),
-  cost: ({ table }: JobsState, { id }) => 1 + table.countParents(id),
-  execute: ({ table }: JobsState, { id, from }) => {
+  cost: estimateDependencies,
+  execute: ({ table }: JobsState, { id, from }, _, states) => {
     const job = table.find(id);
     if (job === undefined) return { found: undefined };
-    const numbers = job.flow?.parents ?? [];
-    const pageParents = [];
+    const page = [];
     let bytes = 0;
-    for (const number of numbers.slice(from)) {
-      const { result } = table.get(number)?.run ?? {};
+    for (const { id, state, getResult } of listDependencies(table, job, states, from)) {
+      const result = getResult();
       bytes += result?.length ?? 0;
       if (bytes > resultsMaxBytes) break;
-      pageParents.push({ ...describeParent(table, number), result });
+      page.push({ id, state, result });
     }
-    const next = from + pageParents.length;
-    return { found: { parents: pageParents, next: next < numbers.length ? next : undefined } };
+    const next = from + page.length;
+    return {
+      found: { parents: page, next: next < countDependencies(job, states) ? next : undefined },
+    };
   },
 });
 
@@ -141,7 +148,9 @@ export const claimedJobsQuery = query({
   permission: ({ claim }, states) => needsClaims([{ id: claim, queues: [] }], states),
   cost: ({ table }: JobsState, { claim }) => table.countClaimed(claim),
   execute: ({ table }: JobsState, { claim }, queryContext) => ({
-    jobs: table.claimed(claim).map(job => toDetails(table, job, queryContext)),
+    jobs: table
+      .claimed(claim)
+      .map(job => toDetails(job, listDependencies(table, job), queryContext)),
   }),
 });
 

@@ -1,9 +1,10 @@
 import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
 import { BullIndex } from './bull-index.ts';
-import { getRank } from './bull-job.ts';
+import { getRank, isBullDelayed } from './bull-job.ts';
 import { FairQueue, type JobList } from './fair-queue.ts';
 import { isRetrying, type JobRecord, type JobState } from './job.ts';
+import { jobMemoryBytes, measureOutput } from './memory.ts';
 
 const emptyList: JobList = new RadixMap();
 
@@ -28,6 +29,12 @@ type GroupStats = {
   turn: number | undefined;
 };
 
+/** Totals over the finished jobs of a queue. `bytes` is their memory, including their output. */
+type FinishedTotals = { count: number; bytes: number; outputBytes: number };
+
+const isTimed = (job: JobRecord): boolean =>
+  (job.state === 'scheduled' || job.state === 'failed') && !isBullDelayed(job);
+
 /** Indexes the jobs of one queue by state, each in FIFO order. */
 export class QueueIndex {
   readonly #jobsByState = new Map<JobState, JobList>();
@@ -36,6 +43,11 @@ export class QueueIndex {
   readonly #statsByGroup = new Map<string, GroupStats>();
   /** By group, the number of jobs that wait for a retry. */
   readonly #retryingCounts = new Map<string, number>();
+  /** The delayed jobs that a timer of our own API makes ready, by state. */
+  readonly #timedByState = new Map<JobState, JobList>();
+  /** The numbers of the ready jobs that have parents in our own API. */
+  readonly #readyDependents = new RadixMap<true>();
+  readonly #finished: FinishedTotals = { count: 0, bytes: 0, outputBytes: 0 };
   #bull: BullIndex | undefined;
   #readyCount = 0;
   #size = 0;
@@ -56,8 +68,16 @@ export class QueueIndex {
   }
 
   /** The ready jobs by rank. */
-  get ranks(): Pick<RadixMap<FairQueue>, 'get' | 'entries' | 'entriesDescending'> {
+  get ranks(): Pick<RadixMap<FairQueue>, 'get' | 'entries' | 'size'> {
     return this.#readyQueues;
+  }
+
+  get finished(): Readonly<FinishedTotals> {
+    return this.#finished;
+  }
+
+  get firstReadyDependent(): number | undefined {
+    return this.#readyDependents.first?.[0];
   }
 
   get isEmpty(): boolean {
@@ -94,6 +114,18 @@ export class QueueIndex {
     return this.#jobsByState.get(state) ?? emptyList;
   }
 
+  /** Like `getJobs`, without the jobs that wait for a time on a BullMQ client's clock. */
+  getTimedJobs(state: JobState): JobList {
+    return this.#timedByState.get(state) ?? emptyList;
+  }
+
+  /** Adds a finished job to the totals, or subtracts it. */
+  countFinished(job: JobRecord, sign: 1 | -1): void {
+    this.#finished.count += sign;
+    this.#finished.bytes += sign * jobMemoryBytes(job);
+    this.#finished.outputBytes += sign * measureOutput(job);
+  }
+
   /** Yields the oldest ready job of each priority. */
   *readyHeads(): Generator<number> {
     for (const [, { all: readyJobs }] of this.#readyQueues.entries())
@@ -126,6 +158,7 @@ export class QueueIndex {
     if (state === 'claimed') this.#adjustCount(group, 'claimed', 1);
     if (state === 'ready') {
       this.#readyCount += 1;
+      if (job.flow?.parents.length) this.#readyDependents.set(number, true);
       this.#adjustCount(group, 'ready', 1);
       const jobs = this.#readyQueues.get(getRank(job)) ?? new FairQueue(this.#memoryCounter);
       if (jobs.size === 0) this.#readyQueues.set(getRank(job), jobs);
@@ -135,6 +168,10 @@ export class QueueIndex {
     const jobs = this.#jobsByState.get(state) ?? new RadixMap(this.#memoryCounter);
     this.#jobsByState.set(state, jobs);
     jobs.set(sortKey, number);
+    if (!isTimed(job)) return;
+    const timedJobs = this.#timedByState.get(state) ?? new RadixMap();
+    this.#timedByState.set(state, timedJobs);
+    timedJobs.set(sortKey, number);
   }
 
   remove(job: JobRecord): void {
@@ -145,10 +182,13 @@ export class QueueIndex {
     if (state !== 'ready') {
       this.#jobsByState.get(state)?.delete(sortKey);
       if (this.getJobs(state).size === 0) this.#jobsByState.delete(state);
+      this.#timedByState.get(state)?.delete(sortKey);
+      if (this.#timedByState.get(state)?.size === 0) this.#timedByState.delete(state);
       if (state === 'claimed') this.#adjustCount(group, 'claimed', -1);
       return;
     }
     this.#readyCount -= 1;
+    if (this.#readyDependents.size > 0) this.#readyDependents.delete(job.number);
     this.#adjustCount(group, 'ready', -1);
     const jobs = this.#readyQueues.get(getRank(job));
     jobs?.remove(group, sortKey, this.turnOf(group));

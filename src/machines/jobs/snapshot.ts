@@ -3,7 +3,7 @@ import { byteString, count, fields, oneOf, optional, text } from '../../common/c
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { persisted, persistedExpiringMap, persistedMap } from '../contract/machine.ts';
-import { bullFieldsCodec } from './bull-fields.ts';
+import { type BullFields, bullFieldsCodec } from './bull-fields.ts';
 import { DeduplicationTable, deduplicationKeyCodec } from './deduplication-table.ts';
 import type { JobEvent } from './events.ts';
 import { groupRulesCodec, groupWindowCodec, noGroupWindows } from './group-rules.ts';
@@ -14,6 +14,7 @@ import {
   initialRunState,
   type JobRecord,
   type JobRules,
+  type JobRun,
   jobIdCodec,
   jobStateCodec,
   nameMaxBytes,
@@ -26,6 +27,7 @@ import { jobLogCodec } from './job-log.ts';
 import { type GroupTurn, JobTable } from './job-table.ts';
 import { jobNotesCodec } from './notes.ts';
 import { type QueueConfig, queueConfigCodec } from './settings.ts';
+import { areRulesEqual, shareRules, shareSpecValues, shareText } from './shared-values.ts';
 
 const optionalIdCodec = optional(jobIdCodec);
 const groupNameCodec = text({ max: nameMaxBytes });
@@ -34,7 +36,6 @@ const optionalRunCodec = optional(runCodec);
 const optionalFlowCodec = optional(dependenciesCodec);
 
 const optionalRulesCodec = optional(retryRulesCodec);
-let lastDecodedRules = defaultRetryRules;
 /**
  * Consecutive jobs with equal rules share one object after decoding, to save memory. The encoding
  * must not depend on that sharing, or replicas with equal jobs would have different state hashes.
@@ -42,20 +43,22 @@ let lastDecodedRules = defaultRetryRules;
 const sharedRulesCodec: Codec<JobRules> = {
   write: (writer, value) =>
     optionalRulesCodec.write(writer, areRulesEqual(value, defaultRetryRules) ? undefined : value),
-  read: reader => {
-    const decodedRules = optionalRulesCodec.read(reader) ?? defaultRetryRules;
-    if (!areRulesEqual(decodedRules, lastDecodedRules)) lastDecodedRules = decodedRules;
-    return lastDecodedRules;
-  },
+  read: reader => shareRules(optionalRulesCodec.read(reader) ?? defaultRetryRules),
 };
 
-const areRulesEqual = (a: JobRules, b: JobRules): boolean =>
-  a.maxAttempts === b.maxAttempts &&
-  a.leaseMs === b.leaseMs &&
-  a.timeoutMs === b.timeoutMs &&
-  a.backoff.kind === b.backoff.kind &&
-  a.backoff.ms === b.backoff.ms &&
-  a.backoff.maxMs === b.backoff.maxMs;
+function shareRunValues(run: JobRun | undefined): JobRun {
+  if (run === undefined) return initialRunState;
+  const attempts = run.attempts.map(attempt => ({ ...attempt, worker: shareText(attempt.worker) }));
+  return { ...run, attempts };
+}
+
+const sharedBullCodec: Codec<BullFields> = {
+  ...bullFieldsCodec,
+  read: reader => {
+    const bull = bullFieldsCodec.read(reader);
+    return { ...bull, spec: shareSpecValues(bull.spec), processedBy: shareText(bull.processedBy) };
+  },
+};
 
 /** Hand-written for speed, because a snapshot may contain a million jobs. */
 const jobCodec: Codec<BasicJobRecord> = {
@@ -82,8 +85,8 @@ const jobCodec: Codec<BasicJobRecord> = {
   read: reader => ({
     number: reader.count(),
     name: optionalIdCodec.read(reader),
-    queue: queueNameCodec.read(reader),
-    type: queueNameCodec.read(reader),
+    queue: shareText(queueNameCodec.read(reader)),
+    type: shareText(queueNameCodec.read(reader)),
     group: groupNameCodec.read(reader),
     payload: payloadCodec.read(reader),
     priority: reader.count(),
@@ -95,7 +98,7 @@ const jobCodec: Codec<BasicJobRecord> = {
     dueAtMs: reader.count(),
     startsAtMs: reader.count(),
     expiresAtMs: reader.count(),
-    run: optionalRunCodec.read(reader) ?? initialRunState,
+    run: shareRunValues(optionalRunCodec.read(reader)),
     flow: optionalFlowCodec.read(reader),
     nextChildToNotify: reader.count(),
   }),
@@ -107,7 +110,8 @@ type JobTableRow =
       JobRecord,
       'notes' | 'bull'
     >)
-  | ({ readonly is: 'turn' } & GroupTurn);
+  | ({ readonly is: 'turn' } & GroupTurn)
+  | { readonly is: 'savings' };
 const rowCodec = oneOf<JobTableRow>('is', {
   job: { code: 1, shape: fields({ job: jobCodec }) },
   turn: { code: 2, shape: fields({ queue: queueNameCodec, group: groupNameCodec, turn: count() }) },
@@ -116,9 +120,10 @@ const rowCodec = oneOf<JobTableRow>('is', {
     shape: fields({
       job: jobCodec,
       notes: optional(jobNotesCodec),
-      bull: optional(bullFieldsCodec),
+      bull: optional(sharedBullCodec),
     }),
   },
+  savings: { code: 4, shape: fields({}) },
 });
 
 export const table = persisted({
@@ -130,6 +135,7 @@ export const table = persisted({
       if (row.is === 'job') table.replace(undefined, updateJob(row.job, {}));
       else if (row.is === 'extendedJob')
         table.replace(undefined, updateJob(row.job, { notes: row.notes, bull: row.bull }));
+      else if (row.is === 'savings') table.hasSavings = true;
       else table.setTurn(row.queue, row.group, row.turn);
     }
     return table;
@@ -139,6 +145,7 @@ export const table = persisted({
 function captureRows(table: JobTable): Iterable<JobTableRow> {
   const jobs = table.capture();
   const groupPositions = table.turns();
+  const { hasSavings } = table;
   return (function* rows(): Generator<JobTableRow> {
     for (const [, job] of jobs) {
       const { notes, bull } = job;
@@ -147,6 +154,7 @@ function captureRows(table: JobTable): Iterable<JobTableRow> {
         : { is: 'extendedJob', job, notes, bull };
     }
     for (const turn of groupPositions) yield { is: 'turn', ...turn };
+    if (hasSavings) yield { is: 'savings' };
   })();
 }
 

@@ -2,9 +2,11 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { ExpiringMap } from '../../common/collections/expiring-map.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import { type DeduplicationKey, DeduplicationTable } from './deduplication-table.ts';
+import type { EventArchive } from './event-archive.ts';
 import { appendEvents, type JobChange, type JobEvent } from './events.ts';
 import { type GroupRules, type GroupWindow, noGroupWindows } from './group-rules.ts';
 import { isTerminal, type JobRecord } from './job.ts';
@@ -17,6 +19,8 @@ export type JobsState = {
   readonly table: JobTable;
   /** Recent events for watchers. Snapshots store only the cursor. */
   readonly events: PersistentQueue<JobEvent>;
+  /** Older events, by queue. Snapshots do not store them. */
+  readonly archive: EventArchive<JobEvent> | undefined;
   /** Limit on the total size of all jobs. */
   readonly bytesMax: number;
   /** Queue settings by queue name. */
@@ -36,6 +40,7 @@ export const jobsSlot: Slot<JobsState, 'jobs'> = {
   create: () => ({
     table: new JobTable(),
     events: PersistentQueue.emptyAt(1),
+    archive: undefined,
     bytesMax: defaultJobsMaxBytes,
     configured: PersistentMap.empty(),
     deduplication: DeduplicationTable.empty,
@@ -71,6 +76,14 @@ export function replaceJob(
   });
   changes.push({ before, after, progress });
   table.replace(before, after);
+  if (
+    after?.bull !== undefined &&
+    !table.hasSavings &&
+    draft.level >= featureLevels.largeBacklogs
+  ) {
+    table.hasSavings = true;
+    draft.onAbort(() => Object.assign(table, { hasSavings: false }));
+  }
   if (before !== undefined) releaseAttachments(draft, before.number, after);
 }
 
@@ -112,5 +125,5 @@ export function setRoundRobinPosition(
 
 function emitEvents(draft: Draft, changes: readonly JobChange[]): void {
   const state = draft.get(jobsSlot);
-  draft.set(jobsSlot, { ...state, events: appendEvents(state.events, changes, draft.at.wallMs) });
+  draft.set(jobsSlot, { ...state, ...appendEvents(state, changes, draft.at.wallMs) });
 }

@@ -1,14 +1,9 @@
 import type { Draft } from '../contract/draft.ts';
 import { stallJob, stallsOnExpiry } from './bull-lifecycle.ts';
+import { awaitsChildren } from './bull-links.ts';
 import { isTerminalRecord, isWaiting, type JobRecord, updateJob } from './job.ts';
-import {
-  cancelJob,
-  enforceRetention,
-  failAttempt,
-  makeReady,
-  moveToTerminal,
-  transition,
-} from './lifecycle.ts';
+import { cancelJob, failAttempt, makeReady, moveToTerminal, transition } from './lifecycle.ts';
+import { enforceRetention } from './retention.ts';
 import { jobsSlot, replaceJob } from './state.ts';
 
 /* The transitions that no request causes: those of timers, and of the jobs that a job depends on. */
@@ -20,7 +15,7 @@ function onParentEnded(draft: Draft, job: JobRecord, parent: JobRecord): void {
   const isSatisfied = parent.state === 'done' || flow.ifDead === 'run';
   if (isSatisfied) {
     const pendingParents = flow.open.filter(number => number !== parent.number);
-    if (pendingParents.length === 0)
+    if (pendingParents.length === 0 && !awaitsChildren(draft, job))
       transition(draft, job, { state: 'ready', flow: { ...flow, open: pendingParents } });
     else replaceJob(draft, job, updateJob(job, { flow: { ...flow, open: pendingParents } }));
   } else if (flow.ifDead === 'cancel') cancelJob(draft, job);

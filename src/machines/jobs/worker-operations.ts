@@ -27,6 +27,7 @@ import {
   durationMaxMs,
   errorTextCodec,
   estimateJobBytes,
+  getOutputLevel,
   type JobRecord,
   jobIdCodec,
   jobStateCodec,
@@ -48,7 +49,7 @@ import {
 import { jobsPerClaimMax } from './limits.ts';
 import { errorDetailsCodec } from './notes.ts';
 import { needsClaims, needsJobs } from './permissions.ts';
-import { getOutputQuotaFactor } from './quota-rules.ts';
+import { type ClaimAllowance, getDraftAllowance, getOutputQuotaFactor } from './quota-rules.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
 export const queuesPerClaimMax = 100;
@@ -114,23 +115,33 @@ function claimJobs(
   let bytes = 0;
   for (const name of request.queues) {
     promoteDueJobs(draft, name, draft.at.wallMs);
-    while (tokens.length < jobsMax && bytes < claimMaxBytes) {
-      const job = findNextJob(draft.get(jobsSlot), name, draft.at.nowMs);
+    const allowance = getDraftAllowance(draft, name);
+    const tokensMax = Math.min(jobsMax, tokens.length + allowance.count);
+    while (tokens.length < tokensMax && bytes < claimMaxBytes) {
+      const job = findNextJob(draft, name, allowance);
       if (job === undefined) break;
       bytes += estimateJobBytes(job);
       if (!failIfDeferred(draft, job)) tokens.push(assignJob(draft, job, request));
+      if (allowance.onlyJob !== undefined) break;
     }
   }
   return tokens;
 }
 
 /** Returns the next job that the queue's limits allow to be claimed. */
-export function findNextJob(state: JobsState, queue: string, nowMs: number): JobRecord | undefined {
+export function findNextJob(
+  draft: Draft,
+  queue: string,
+  allowance: ClaimAllowance,
+): JobRecord | undefined {
+  if (allowance.count === 0) return undefined;
+  const state = draft.get(jobsSlot);
   const { table } = state;
+  const { nowMs } = draft.at;
   const settings = getQueueSettings(state, queue);
   if (settings !== undefined && getClaimCapacity(state, queue, nowMs).count === 0) return undefined;
   const limit = getGroupLimit(state, queue, { concurrency: settings?.groupConcurrency, nowMs });
-  return table.get(table.queue(queue)?.next(limit) ?? 0);
+  return allowance.onlyJob ?? table.get(table.queue(queue)?.next(limit) ?? 0);
 }
 
 const result = optional(byteString({ max: resultMaxBytes }));
@@ -189,10 +200,7 @@ export const settleOperation = stepwiseOperation({
     words: list(settleRequestCodec, { max: jobsPerClaimMax }),
   },
   output: { outcomes: list(outcomeCodec, { max: jobsPerClaimMax }) },
-  inputLevel: ({ words: requests }) =>
-    requests.some(({ type }) => type === 'failWithDetails' || type === 'postpone')
-      ? featureLevels.jobNotes
-      : 0,
+  inputLevel: ({ words: requests }) => Math.max(0, ...requests.map(getRequestLevel)),
   permission: ({ words: settleRequests }, states) =>
     needsJobs(
       'work',
@@ -203,7 +211,8 @@ export const settleOperation = stepwiseOperation({
   isAudited: false,
   whenFull: {
     ...remedy,
-    quotaFactor: ({ words }) => getOutputQuotaFactor(Math.max(0, ...words.map(measureOutput))),
+    quotaFactor: ({ words }, draft) =>
+      getOutputQuotaFactor(Math.max(0, ...words.map(measureOutput)), draft),
     // Fencing tokens deduplicate the reports.
     recordRoom: 'spare',
   },
@@ -221,6 +230,13 @@ type JobOutput = { readonly id: string } & {
 
 const measureOutput = ({ result, error, progress, details = '' }: JobOutput): number =>
   (result ?? error ?? progress ?? '').length + details.length;
+
+function getRequestLevel(request: SettleRequest): number {
+  if (request.type === 'failWithDetails' || request.type === 'postpone')
+    return featureLevels.jobNotes;
+  const { result = '', progress = '' }: JobOutput = request;
+  return getOutputLevel(result.length, progress.length);
+}
 
 const formatSettleRequest = ({ type, id, token }: SettleRequest): string =>
   `${type.toUpperCase()} ${quoteToken(id)} ${token}`;
@@ -287,6 +303,7 @@ export const claimHeldCondition = condition({
 export const finishOperation = operation({
   code: 8,
   since: featureLevels.jobs,
+  inputLevel: ({ result = '' }) => getOutputLevel(result.length),
   input: { ...claimRefFields, result },
   output: {},
   permission: ({ id }, states) => needsJobs('work', [id], states),
@@ -294,7 +311,7 @@ export const finishOperation = operation({
   isAudited: false,
   whenFull: {
     ...remedy,
-    quotaFactor: input => getOutputQuotaFactor(measureOutput(input)),
+    quotaFactor: (input, draft) => getOutputQuotaFactor(measureOutput(input), draft),
     recordRoom: 'reserveForAll',
   },
   resultBytes: noResultBytes,

@@ -1,6 +1,6 @@
 import { followJobChanges } from '../bullmq/follow.ts';
 import { type ApplyPoint, Draft } from '../contract/draft.ts';
-import { createQuotaCheck } from './quota-check.ts';
+import { createQuotaMeter } from './quota-check.ts';
 import { machines } from './registry.ts';
 import type { AppliedEntry, ReplicatedState } from './state-types.ts';
 import type { Transaction } from './transaction.ts';
@@ -24,7 +24,7 @@ export const createDraft = (
   at: ApplyPoint,
   transaction?: Transaction,
 ): Draft =>
-  new Draft(at, state, notifyLeasesEnded, transaction && createQuotaCheck(state, transaction));
+  new Draft(at, state, notifyLeasesEnded, transaction && createQuotaMeter(state, transaction));
 
 function notifyLeasesEnded(draft: Draft, leases: readonly number[]): void {
   for (const { leasesEnded } of machines) leasesEnded(draft, leases);

@@ -180,7 +180,10 @@ export function changesAfter<Name extends WatchName>(
 ): { readonly changes: readonly WatchChange<Name>[]; readonly through: number } {
   const { machine, rule } = getFeed(name);
   const state = states[machine.name] ?? {};
-  const feedPage = rule.after(state, from, filter as Record<string, unknown>, queryContext);
+  const feedPage = rule.after(state, from, filter as Record<string, unknown>, {
+    ...queryContext,
+    states,
+  });
   return feedPage as { changes: readonly WatchChange<Name>[]; through: number };
 }
 

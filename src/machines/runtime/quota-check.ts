@@ -1,40 +1,58 @@
 import { quotaAbortReason } from '../../common/errors/quota-error.ts';
-import { Aborted, type Draft } from '../contract/draft.ts';
+import { Aborted, type Draft, type QuotaMeter, type QuotaUsage } from '../contract/draft.ts';
+import { getOutcomeQuotaFactor } from '../jobs/quota-rules.ts';
 import { compactToRevision, keysSlot, newestRevision } from '../kv/state.ts';
 import {
   bookkeepingBytes,
   historyReserveBytes,
-  type MeteredState,
   totalMachineBytes,
+  usedBytes,
 } from './memory-usage.ts';
 import type { Operation } from './registry.ts';
+import type { ReplicatedState } from './state-types.ts';
 import { getOperationRule, type Transaction } from './transaction.ts';
 
 /**
- * Creates the quota check for a transaction that has not started yet. The check throws Aborted if
+ * Creates the quota meter for a transaction that has not started yet. Its check throws Aborted if
  * the transaction has grown the state and the result exceeds the quota.
  *
  * The check runs during apply, after deduplication, against a quota from the log. So all replicas
  * agree, writes in flight cannot overshoot, and a retry of a committed write gets its first result.
  */
-export function createQuotaCheck(
-  state: MeteredState,
-  { success, failure }: Transaction,
-): ((draft: Draft) => void) | undefined {
-  const { quotaBytes } = state;
+export function createQuotaMeter(
+  state: ReplicatedState,
+  transaction: Transaction,
+): QuotaMeter | undefined {
+  const scripted = state.limits.scriptUsage?.(state.appliedIndex, transaction);
+  const { quotaBytes } = scripted ?? state;
   if (quotaBytes === undefined) return undefined;
   const beforeBytes = totalMachineBytes(state.states);
-  return draft => {
-    const afterBytes = totalMachineBytes(draft.states);
-    if (afterBytes <= beforeBytes) return;
-    const neededBytes = afterBytes + bookkeepingBytes(state);
-    const exceedsQuota = (operation: Operation): boolean =>
-      neededBytes > quotaBytes * getOperationRule(operation).whenFull.quotaFactor(operation, draft);
-    if (neededBytes > quotaBytes && (draft.succeeded ? success : failure).some(exceedsQuota)) {
-      throw new Aborted(quotaAbortReason(neededBytes, quotaBytes));
-    }
-    reclaimHistory(draft, historyReserveBytes(state) + Math.max(0, quotaBytes - neededBytes));
+  const toUsedBytes = (machineBytes: number): number =>
+    scripted?.usedBytes ?? machineBytes + bookkeepingBytes(state);
+  return {
+    quotaBytes,
+    measure: draft => ({ usedBytes: toUsedBytes(totalMachineBytes(draft.states)), quotaBytes }),
+    check(draft) {
+      const afterBytes = totalMachineBytes(draft.states);
+      if (afterBytes <= beforeBytes) return;
+      const neededBytes = toUsedBytes(afterBytes);
+      const exceedsQuota = (operation: Operation): boolean =>
+        neededBytes >
+        quotaBytes * getOperationRule(operation).whenFull.quotaFactor(operation, draft);
+      const allowedBytes = quotaBytes * (draft.completesJob ? getOutcomeQuotaFactor(draft) : 1);
+      const branch = draft.succeeded ? transaction.success : transaction.failure;
+      if (neededBytes > allowedBytes && branch.some(exceedsQuota))
+        throw new Aborted(quotaAbortReason(neededBytes, quotaBytes));
+      reclaimHistory(draft, historyReserveBytes(state) + Math.max(0, quotaBytes - neededBytes));
+    },
   };
+}
+
+/** Returns undefined while there is no quota. */
+export function measureQuota(state: ReplicatedState): QuotaUsage | undefined {
+  const { limits, appliedIndex, quotaBytes } = state;
+  if (limits.scriptUsage !== undefined) return limits.scriptUsage(appliedIndex);
+  return quotaBytes === undefined ? undefined : { usedBytes: usedBytes(state), quotaBytes };
 }
 
 /**

@@ -1,11 +1,12 @@
 import type { MachineDefinition } from '../contract/definition.ts';
-import type { CallObserver, States } from '../contract/draft.ts';
+import type { CallObserver, QuotaUsage, States } from '../contract/draft.ts';
 import type { CallLimits, CallRecords } from './call-records.ts';
 import type { IdempotencyKeys, IdempotencyLimits } from './idempotency-keys.ts';
 import type { LegacyState } from './legacy/old-state.ts';
 import type { LogClock } from './log-clock.ts';
 import type { Result } from './result.ts';
 import type { SessionLimits, Sessions } from './sessions.ts';
+import type { Transaction } from './transaction.ts';
 
 export type StateLimits = {
   readonly sessions: SessionLimits;
@@ -15,6 +16,11 @@ export type StateLimits = {
   readonly duePerEntryMax: number;
   /** The highest feature level that this version supports. */
   readonly supportedLevel: number;
+  /**
+   * Replaces the quota and its usage at a log index. The simulator sets it, because its states are
+   * too small to fill a real quota.
+   */
+  readonly scriptUsage?: ((index: number, transaction?: Transaction) => QuotaUsage) | undefined;
 };
 
 /** The fields of a log entry that the state machines use. */

@@ -11,6 +11,7 @@ import {
   text,
   type Variant,
 } from '../../common/codec/codecs.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { isSteps, type Steps } from '../../common/steps.ts';
 import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
@@ -212,6 +213,8 @@ export function* transact(
   try {
     draft.succeeded = compare.length === 0 || conditionsHold(draft, compare);
     const branch = draft.succeeded ? success : failure;
+    if (branch.length > 1 && draft.level >= featureLevels.outcomeRoom)
+      draft.completesJob = branch.some(({ op }) => op === 'jobs.finish');
     // Sessions keep the results, and `push` would allocate spare room.
     const results = new Array<OperationResult>(branch.length);
     for (let index = 0; index < branch.length; index += 1) {

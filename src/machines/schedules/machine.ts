@@ -17,6 +17,7 @@ import { type Action, needs, type Permission } from '../contract/permission.ts';
 import { refused, remedyWithReserve } from '../contract/when-full.ts';
 import { addJob } from '../jobs/add.ts';
 import { isTerminal, queueNameCodec } from '../jobs/job.ts';
+import { getOutcomeQuotaFactor } from '../jobs/quota-rules.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { scheduleWeigher } from './memory.ts';
 import {
@@ -140,7 +141,10 @@ const fire = operation({
   permission: needs.server,
   proposedBy: 'leader',
   isAudited: false,
-  whenFull: refused,
+  whenFull: {
+    ...refused,
+    quotaFactor: (input, draft) => (isSoleRun(draft, input) ? getOutcomeQuotaFactor(draft) : 1),
+  },
   resultBytes: noResultBytes,
   cost: ({ slotsMs }) => slotsMs.length,
   apply: (draft, { id, slotsMs: occurrencesMs, throughMs: processedThroughMs }) => {
@@ -152,10 +156,11 @@ const fire = operation({
       scheduledAtMs =>
         scheduledAtMs > existingSchedule.throughMs && scheduledAtMs <= processedThroughMs,
     );
+    const continuesWork = isSoleRun(draft, { id, slotsMs: occurrencesMs });
     let { fires: runs } = existingSchedule;
     for (const scheduledAtMs of dueTimesMs) {
       const job = mayRun(draft, { ...existingSchedule, fires: runs })
-        ? addScheduledJob(draft, existingSchedule)
+        ? addScheduledJob(draft, existingSchedule, continuesWork)
         : undefined;
       runs = appendRun(runs, { slotMs: scheduledAtMs, job });
     }
@@ -177,27 +182,33 @@ function appendRun(
   return allRuns.toSpliced(mustKeepOldest ? 1 : 0, 1);
 }
 
-function mayRun(draft: Draft, { overlap, fires: runs }: ScheduleRecord): boolean {
-  if (overlap === 'allow') return true;
+/**
+ * Whether a schedule adds one job, and has no other unfinished. Such a job is added above the storage
+ * limits, because it may be the one that cleans up.
+ */
+function isSoleRun(
+  draft: Draft,
+  { id, slotsMs }: { readonly id: string; readonly slotsMs: readonly number[] },
+): boolean {
+  const schedule = draft.before(schedulesSlot).schedules.get(id);
+  return slotsMs.length <= 1 && schedule !== undefined && hasLastJobEnded(draft, schedule);
+}
+
+const mayRun = (draft: Draft, schedule: ScheduleRecord): boolean =>
+  schedule.overlap === 'allow' || hasLastJobEnded(draft, schedule);
+
+function hasLastJobEnded(draft: Draft, { fires: runs }: ScheduleRecord): boolean {
   const lastRun = runs.findLast(({ job }) => job !== undefined);
   const job = draft.get(jobsSlot).table.get(lastRun?.job ?? 0);
   return job === undefined || isTerminal(job);
 }
 
-const addScheduledJob = (draft: Draft, schedule: ScheduleRecord): number => {
+function addScheduledJob(draft: Draft, schedule: ScheduleRecord, continuesWork: boolean): number {
   const { queue, type, group, payload, priority, ttlMs, rules } = schedule;
   const jobTiming = { delayMs: 0, startsAtMs: 0, ttlMs, after: undefined };
-  return addJob(draft, {
-    name: undefined,
-    queue,
-    type,
-    group,
-    payload,
-    priority,
-    rules,
-    ...jobTiming,
-  });
-};
+  const job = { name: undefined, queue, type, group, payload, priority, rules, ...jobTiming };
+  return addJob(draft, job, 0, continuesWork);
+}
 
 const pageMaxSchedules = 1000;
 

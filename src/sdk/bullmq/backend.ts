@@ -2,12 +2,8 @@ import type { IQueueBackend, StreamReadRaw } from 'bullmq';
 import { type EventPage, type EventPoll, pollMaxMs } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { settingsEvent } from '../../machines/bullmq/names.ts';
-import type { BackendOptions } from './base-backend.ts';
-import type { Channel } from './channel.ts';
 import { toCount } from './jobs.ts';
 import { WorkerBackend } from './worker-backend.ts';
-
-export type Role = 'worker' | 'listener' | 'other';
 
 /** The events after which a fetch may succeed, by what held back the last one. */
 const wakingEvents = {
@@ -30,18 +26,11 @@ const toEventId = (atMs: number, cursor: number): string => `${atMs}-${cursor}`;
 export class Backend extends WorkerBackend implements IQueueBackend {
   readonly minimumBlockTimeout = 0.001;
   readonly maximumBlockTimeout = pollMaxMs / 1000;
-  readonly #role: Role;
-  #waits = new AbortController();
   /** The cursor at which a listener starts, unless it names an event. */
   #start: Promise<number> | undefined;
   #listed: Promise<void> | undefined;
   /** The last event ID that `readEvents` received or returned, and the cursor it has reached since. */
   #position: { readonly id: string; readonly cursor: number } | undefined;
-
-  constructor(channel: Channel, name: string, options: BackendOptions, role: Role) {
-    super(channel, name, options);
-    this.#role = role;
-  }
 
   forQueue(name: string, prefix = this.prefix): Backend {
     return new Backend(this.channel, name, { ...this.options, prefix }, 'other');
@@ -49,8 +38,8 @@ export class Backend extends WorkerBackend implements IQueueBackend {
 
   protected override async connect(): Promise<void> {
     const { name } = this.options;
-    if (this.#role === 'worker') await this.listClient(this.clientName(name ? `:w:${name}` : ''));
-    if (this.#role !== 'listener') return;
+    if (this.role === 'worker') await this.listClient(this.clientName(name ? `:w:${name}` : ''));
+    if (this.role !== 'listener') return;
     await (this.#start ?? this.#readCursor());
     // Our own API's changes emit events only in a queue that BullMQ is known to use.
     await this.#listed;
@@ -76,8 +65,8 @@ export class Backend extends WorkerBackend implements IQueueBackend {
   }
 
   async disconnectBlocking(): Promise<void> {
-    this.#waits.abort();
-    this.#waits = new AbortController();
+    this.waits.abort();
+    this.waits = new AbortController();
   }
 
   /** Each wait is a request of its own. */
@@ -86,7 +75,7 @@ export class Backend extends WorkerBackend implements IQueueBackend {
   /** Returns undefined if the wait was interrupted. */
   async #poll(
     poll: Omit<EventPoll, 'queue'>,
-    signal = this.#waits.signal,
+    signal = this.waits.signal,
   ): Promise<EventPage | undefined> {
     if (this.closing !== undefined) return undefined;
     try {
@@ -120,7 +109,7 @@ export class Backend extends WorkerBackend implements IQueueBackend {
   }
 
   async readEvents(id: string, timeoutMs: number): Promise<StreamReadRaw> {
-    const { signal } = this.#waits;
+    const { signal } = this.waits;
     // An ID without a cursor, such as `0-0`, is a time.
     const [, sinceMs = '0', named = '0'] = /^(\d+)(?:-(\d+))?$/.exec(id) ?? [];
     const known = this.#position?.id === id ? this.#position.cursor : undefined;
@@ -145,7 +134,7 @@ export class Backend extends WorkerBackend implements IQueueBackend {
     return events.length === 0 ? null : [[this.toKey('events'), events]];
   }
 
-  /** The stream of all queues has one limit, so the call's own limit does not apply. */
+  /** The cluster limits the events of all queues, so the call's own limit does not apply. */
   async publishEvent(values: Record<string, string | number>): Promise<string> {
     const change = { type: 'publish', fields: Object.entries(values).flat().map(String) } as const;
     const { atMs, count } = await this.write({ op: 'bullmq.configure', queue: this.queue, change });

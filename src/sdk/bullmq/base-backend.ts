@@ -8,13 +8,19 @@ import {
   QueueKeys,
   type WorkerOptions,
 } from 'bullmq';
-import type { BullOperation, BullQueryName, BullResult } from '../../api/bullmq/requests.ts';
+import {
+  type BullOperation,
+  type BullQueryName,
+  type BullResult,
+  queriesPerRequestMax,
+} from '../../api/bullmq/requests.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import { defaultPrefix, toQueueName } from '../../machines/bullmq/names.ts';
 import type { QueueChange } from '../../machines/bullmq/queue-operation.ts';
 import type { QueryFields, QueryResult } from '../../machines/runtime/registry.ts';
+import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { isTransient } from '../session/retry.ts';
-import type { Channel } from './channel.ts';
+import type { CallOptions, Channel } from './channel.ts';
 import { toBullError } from './errors.ts';
 
 /** A worker's backend also receives the worker's options. */
@@ -25,12 +31,16 @@ type WithoutQueue<Input> = Input extends unknown ? Omit<Input, 'queue'> : never;
 /** A crashed client stays in `getWorkers()` for this long. */
 const clientTtlMs = 60_000;
 
-/** BullMQ makes these calls by itself, and a closed worker or listener does not need them. */
-const isBackground = (operation: BullOperation): boolean =>
-  operation.op === 'bullmq.fetch' ||
+export type Role = 'worker' | 'listener' | 'other';
+
+/** BullMQ repeats these calls by itself, and a closed worker or listener does not need them. */
+const isPeriodic = (operation: BullOperation): boolean =>
   operation.op === 'bullmq.recover' ||
   operation.op === 'bullmq.extend' ||
   (operation.op === 'bullmq.configure' && operation.change.type === 'client');
+
+/** An object's reads beyond this many at a time, or of more items, count as a listing. */
+const ordinaryReadsMax = queriesPerRequestMax;
 
 /** The identity and the lifecycle of a backend. The classes above it add BullMQ's operations. */
 export class BaseBackend extends EventEmitter {
@@ -39,19 +49,28 @@ export class BaseBackend extends EventEmitter {
   closing: Promise<void> | undefined;
   protected readonly channel: Channel;
   protected readonly options: BackendOptions;
+  protected readonly role: Role;
   protected readonly prefix: string;
   /** The queue's name in our own API. */
   protected readonly queue: string;
   protected readonly clientId: string =
     `${hostname().slice(0, 64)}:${process.pid}:${randomUUID().slice(0, 8)}`;
+  /** Aborts when BullMQ interrupts the waits for jobs and events, to pause or to close. */
+  protected waits = new AbortController();
   readonly #name: string;
   readonly #pendingCalls = new Set<Promise<unknown>>();
   readonly #closed = new AbortController();
+  /** For a worker's calls, other than its fetches. They wait for the cluster until it is closed. */
+  readonly #callOptions: CallOptions;
+  #listingChannel: Channel | undefined;
+  #readCount = 0;
   #ready: Promise<void> | undefined;
   #listing: { readonly name: string; readonly timer: NodeJS.Timeout } | undefined;
 
-  constructor(channel: Channel, name: string, options: BackendOptions) {
+  constructor(channel: Channel, name: string, options: BackendOptions, role: Role) {
     super();
+    this.role = role;
+    this.#callOptions = role === 'worker' ? this.#waitUntil(this.#closed.signal) : {};
     this.channel = channel;
     this.options = options;
     this.prefix = options.prefix ?? defaultPrefix;
@@ -102,7 +121,10 @@ export class BaseBackend extends EventEmitter {
       .setInterval(() => report().catch(() => undefined), clientTtlMs / 3)
       .unref();
     this.#listing = { name, timer };
-    await report();
+    await report().catch((error: unknown) => {
+      // Full storage must not keep a worker from starting.
+      if (!isOutOfRoom(error)) throw error;
+    });
   }
 
   close(force = false): Promise<void> {
@@ -133,21 +155,59 @@ export class BaseBackend extends EventEmitter {
     );
   }
 
+  /** Returns the options of calls that wait out an outage until `signal` aborts. */
+  #waitUntil(signal: AbortSignal): CallOptions {
+    const patience = {
+      holds: () => !signal.aborted,
+      report: (error: Error) => this.#report(error),
+    };
+    return { abandoned: this.#closed.signal, patience };
+  }
+
   protected write<Op extends BullOperation['op']>(
     operation: BullOperation & { readonly op: Op },
   ): Promise<Extract<BullResult, { readonly op: Op }>> {
-    const abandoned = isBackground(operation) ? this.#closed.signal : undefined;
-    return this.#track(this.channel.write<Op>(operation, abandoned));
+    const { signal } = this.#closed;
+    if (operation.op === 'bullmq.fetch')
+      return this.#track(this.channel.write<Op>(operation, this.#waitUntil(this.waits.signal)));
+    if (isPeriodic(operation)) {
+      const channel = operation.op === 'bullmq.extend' ? this.channel.renewals : this.channel;
+      return this.#track(channel.write<Op>(operation, { abandoned: signal }));
+    }
+    const send = () => this.channel.write<Op>(operation, this.#callOptions);
+    if (this.role !== 'worker') return this.#track(send());
+    const waitsForRoom = (error: unknown): boolean => {
+      // The caller sends such a move again without its claim, which a full disk refuses first.
+      if (!isOutOfRoom(error) || Reflect.get(operation, 'next') !== undefined) return false;
+      this.#report(error);
+      return true;
+    };
+    return this.#track(repeatWhile(send, waitsForRoom, signal));
   }
 
-  protected read<Name extends BullQueryName>(
+  /** Whether so many reads are under way that a further one belongs to a listing. */
+  protected get isListing(): boolean {
+    return this.#readCount >= ordinaryReadsMax;
+  }
+
+  protected async read<Name extends BullQueryName>(
     name: Name,
     input: WithoutQueue<QueryFields<Name>>,
     queue = this.queue,
   ): Promise<QueryResult<Name>> {
-    return this.#track(
-      this.channel.read(name, { queue, ...input } as unknown as QueryFields<Name>),
-    );
+    const { limit = 0, ids } = input as { readonly limit?: number; readonly ids?: unknown };
+    let { channel } = this;
+    if (this.isListing || limit > ordinaryReadsMax || ids !== undefined) {
+      this.#listingChannel ??= channel.createListingChannel();
+      channel = this.#listingChannel;
+    }
+    const fields = { queue, ...input } as unknown as QueryFields<Name>;
+    this.#readCount += 1;
+    try {
+      return await this.#track(channel.read(name, fields, this.#callOptions));
+    } finally {
+      this.#readCount -= 1;
+    }
   }
 
   protected async configure(change: QueueChange): Promise<number> {
@@ -156,10 +216,13 @@ export class BaseBackend extends EventEmitter {
 
   /** BullMQ hides connection errors of its background loops, so they are also emitted here. */
   protected translateError(error: unknown): unknown {
-    const isRunning = this.#listing !== undefined && this.closing === undefined;
-    if (isRunning && isTransient(error) && this.listenerCount('error') > 0)
-      this.emit('error', error);
+    if (isTransient(error)) this.#report(error);
     return toBullError(error);
+  }
+
+  #report(error: Error): void {
+    const isRunning = this.#listing !== undefined && this.closing === undefined;
+    if (isRunning && this.listenerCount('error') > 0) this.emit('error', error);
   }
 
   async #track<Outcome>(call: Promise<Outcome>): Promise<Outcome> {

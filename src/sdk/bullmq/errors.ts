@@ -1,4 +1,6 @@
 import { ConnectionClosedError, RedisQueueBackend } from 'bullmq';
+import { RequestProblem } from '../../api/core/problem.ts';
+import { isUnsupported } from '../../api/jobs/job-notes.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { isTransient } from '../session/retry.ts';
 
@@ -18,3 +20,21 @@ export function toBullError(error: unknown): unknown {
 
 export const unsupported = (what: string): ClusterError =>
   new ClusterError('invalidOperation', `the Gossip-Raft backend does not support ${what}`);
+
+/** Whether the cluster has rejected the call itself, so that it has had no effect. */
+export const isRefusal = (error: unknown): error is RequestProblem | ClusterError =>
+  error instanceof RequestProblem ||
+  (error instanceof ClusterError && error.outcome === 'rejected' && !isTransient(error));
+
+/** Whether a call is invalid, too large, or unknown to a gateway or a server of an older release. */
+export const isInvalidCall = (error: unknown): error is Error =>
+  isUnsupported(error) ||
+  (error instanceof RequestProblem && (error.code === 'wrongShape' || error.code === 'tooLarge'));
+
+/**
+ * Rethrows the error of a call that stores a job's output. If the cluster can never store that value,
+ * the error gets the name by which BullMQ fails the job without a retry.
+ */
+export function rethrowAsFinal(error: unknown): never {
+  throw isInvalidCall(error) ? Object.assign(error, { name: 'UnrecoverableError' }) : error;
+}

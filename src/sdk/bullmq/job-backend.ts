@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import type {
   IQueueBackend,
   JobJson,
@@ -7,10 +8,11 @@ import type {
   RetryOptions,
 } from 'bullmq';
 import type { BullOperation } from '../../api/bullmq/requests.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { mebibyte } from '../../common/types.ts';
-import { toJobKey, toQueueName } from '../../machines/bullmq/names.ts';
+import { flowJobsMax, flowPartsMax, toJobKey, toQueueName } from '../../machines/bullmq/names.ts';
 import type { NewBullJob } from '../../machines/bullmq/records.ts';
-import { requireSuccess } from './errors.ts';
+import { isInvalidCall, isRefusal, requireSuccess, rethrowAsFinal } from './errors.ts';
 import { toCount, toNewJob, toTiming } from './jobs.ts';
 import { readRange } from './pages.ts';
 import { QueueBackend } from './queue-backend.ts';
@@ -85,7 +87,42 @@ export class JobBackend extends QueueBackend {
       ...toNewJob(toQueueName(prefix, queueName), jobData, jobId),
       hasChildren: Boolean(parentKeyOpts.addToWaitingChildren),
     }));
-    return (await this.#add(jobs, true)).map(({ code, id }) => [null, code === 0 ? id : code]);
+    const parts = [...splitBulk(jobs)];
+    const outcomes = await (parts.length > 1
+      ? this.#addInParts(jobs, parts)
+      : this.#add(jobs, true));
+    return outcomes.map(({ code, id }) => [null, code === 0 ? id : code]);
+  }
+
+  /** Uploads a large flow in parts, and then adds it in one step. */
+  async #addInParts(jobs: readonly NewBullJob[], parts: readonly (readonly NewBullJob[])[]) {
+    if (jobs.length > flowJobsMax || parts.length > flowPartsMax) {
+      const limits = `${flowJobsMax} jobs and ${(flowPartsMax * bulkMaxLength) / mebibyte} MiB`;
+      throw new ClusterError(
+        'tooMuch',
+        `the flow of ${jobs.length} jobs exceeds the limit of ${limits}; split it`,
+      );
+    }
+    const flow = { queue: jobs[0]?.queue ?? '', id: randomUUID() };
+    const finish = (partCount: number) =>
+      this.write({ op: 'bullmq.addStaged', ...flow, atMs: Date.now(), partCount });
+    let storedCount = 0;
+    try {
+      for (const part of parts) {
+        await this.write({ op: 'bullmq.stage', ...flow, index: storedCount, jobs: part });
+        storedCount += 1;
+      }
+      const outcomes = jobs.map(({ id = '' }) => ({ code: 0, id }));
+      for (const { index, code, id } of (await finish(parts.length)).jobs)
+        outcomes[index] = { code, id: id ?? jobs[index]?.id ?? '' };
+      return outcomes;
+    } catch (error) {
+      // Below feature level 14, a flow must fit into one request.
+      if (storedCount === 0 && isInvalidCall(error)) return await this.#add(jobs, true);
+      // Otherwise the parts expire.
+      if (isRefusal(error)) await finish(0).catch(() => undefined);
+      throw error;
+    }
   }
 
   async #update(
@@ -98,7 +135,7 @@ export class JobBackend extends QueueBackend {
       queue: this.queue,
       id: String(jobId),
       change,
-    });
+    }).catch(rethrowAsFinal);
     if (change.type !== 'trimLog') requireSuccess({ code, jobId, command });
     return lineCount;
   }

@@ -1,10 +1,14 @@
 import type { FinishedStatus } from 'bullmq';
 import type { BullOperation } from '../../api/bullmq/requests.ts';
-import { unsupported } from './errors.ts';
+import { isInvalidCall, unsupported } from './errors.ts';
 import { toCount, yearMs } from './jobs.ts';
 import { ReadBackend, toState } from './read-backend.ts';
 
 type BulkAction = Extract<BullOperation, { readonly op: 'bullmq.steerMany' }>['action'];
+
+type Sweep = Extract<BullOperation, { readonly op: 'bullmq.sweep' }>;
+type SweepAction = Sweep['action'];
+type SweepCursor = Sweep['from'];
 
 const jobsPerActionMax = 1000;
 /** By the code of the machine's refusal. Applications match BullMQ's texts for the first two. */
@@ -20,6 +24,9 @@ const settingFields: ReadonlySet<string> = new Set(['paused', 'concurrency', 'ma
 
 /** BullMQ's operations on a whole queue. */
 export class QueueBackend extends ReadBackend {
+  /** Where a large sweep has stopped. BullMQ continues one by repeating its call. */
+  #lastSweep: { readonly action: string; readonly next: SweepCursor } | undefined;
+
   async pause(isPaused: boolean): Promise<void> {
     await this.configure({ type: 'pause', isPaused });
   }
@@ -132,14 +139,49 @@ export class QueueBackend extends ReadBackend {
     });
   }
 
+  /** Applies an action to up to `max` jobs, in one pass over their list. */
+  async #sweep(
+    action: SweepAction,
+    max: number,
+  ): Promise<{ readonly count: number; readonly ids: string[] }> {
+    const ids: string[] = [];
+    let count = 0;
+    const key = JSON.stringify(action);
+    let from = this.#lastSweep?.action === key ? this.#lastSweep.next : undefined;
+    this.#lastSweep = undefined;
+    for (let hasMore = true; hasMore && count < max; ) {
+      const limit = Math.min(jobsPerActionMax, max - count);
+      const page = await this.#sweepPage(action, limit, from);
+      ids.push(...page.ids);
+      count += page.count;
+      ({ next: from, hasMore } = page);
+    }
+    if (max >= jobsPerActionMax) this.#lastSweep = { action: key, next: from };
+    return { count, ids };
+  }
+
+  async #sweepPage(action: SweepAction, limit: number, from: SweepCursor) {
+    try {
+      const request = { queue: this.queue, atMs: Date.now(), action, limit, from };
+      const page = await this.write({ op: 'bullmq.sweep', ...request });
+      return { ...page, hasMore: page.next !== undefined };
+    } catch (error) {
+      if (!isInvalidCall(error)) throw error;
+      // Below feature level 14, each page starts at the front of the list.
+      const { ids, hasMore } = await this.#steerMany(action, limit);
+      return { ids, count: hasMore ? limit : ids.length, next: undefined, hasMore };
+    }
+  }
+
+  /** Returns 1 if BullMQ should call again. */
   async retryFinishedJobs(
     state: FinishedStatus = 'failed',
-    count?: number,
+    count = jobsPerActionMax,
     timestamp = Date.now(),
   ): Promise<number> {
-    return Number(
-      (await this.#steerMany({ type: 'retry', state, untilMs: toCount(timestamp) }, count)).hasMore,
-    );
+    const max = Math.max(1, toCount(count));
+    const action = { type: 'retry', state, untilMs: toCount(timestamp) } as const;
+    return Number((await this.#sweep(action, max)).count === max);
   }
 
   async promoteJobs(count?: number): Promise<number> {
@@ -156,16 +198,9 @@ export class QueueBackend extends ReadBackend {
 
   async cleanJobsByState(type: string, timestamp: number, limit = 0): Promise<string[]> {
     const state = toState(type);
-    const max = limit || Number.POSITIVE_INFINITY;
-    const ids: string[] = [];
-    while (state !== undefined && ids.length < max) {
-      const page = await this.#steerMany(
-        { type: 'clean', state, untilMs: toCount(timestamp) },
-        max - ids.length,
-      );
-      ids.push(...page.ids);
-      if (!page.hasMore) break;
-    }
+    const max = limit ? toCount(limit) : Number.POSITIVE_INFINITY;
+    const action = state && ({ type: 'clean', state, untilMs: toCount(timestamp) } as const);
+    const { ids } = action === undefined ? { ids: [] } : await this.#sweep(action, max);
     await this.#steerMany({ type: 'cleaned', count: ids.length });
     return ids;
   }

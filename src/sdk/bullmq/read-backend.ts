@@ -1,9 +1,10 @@
 import type { DependenciesOpts, IQueueBackend, JobJson, JobState, JobType } from 'bullmq';
 import type { BullState } from '../../machines/bullmq/job-view.ts';
 import { toJobKey } from '../../machines/bullmq/names.ts';
-import type { ChildStatus } from '../../machines/bullmq/records.ts';
+import type { ChildStatus } from '../../machines/jobs/bull-links.ts';
 import { BaseBackend } from './base-backend.ts';
 import { unsupported } from './errors.ts';
+import { JobPager } from './job-pager.ts';
 import { toCount, toJobJson } from './jobs.ts';
 import { readRange, sliceRange } from './pages.ts';
 
@@ -44,8 +45,16 @@ const defaultChildrenPerPage = 20;
 
 /** BullMQ's reads of jobs. All are linearizable. */
 export class ReadBackend extends BaseBackend {
+  readonly #pager = new JobPager({
+    readOne: id => this.read('bullmq.job', { id }),
+    readMany: ids => this.read('bullmq.jobs', { ids }),
+  });
+
   async getJobData(jobId: string, queue = this.queue): Promise<JobJson | undefined> {
-    const { found } = await this.read('bullmq.job', { id: String(jobId) }, queue);
+    const id = String(jobId);
+    const { found } = await (this.isListing && queue === this.queue
+      ? this.#pager.read(id)
+      : this.read('bullmq.job', { id }, queue));
     return found && toJobJson(found);
   }
 

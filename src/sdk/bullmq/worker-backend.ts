@@ -7,12 +7,16 @@ import type {
   RetryJobOpts,
 } from 'bullmq';
 import type { BullOperation } from '../../api/bullmq/requests.ts';
+import { timerMaxMs } from '../../common/types.ts';
 import type { Fetched, FetchRequest } from '../../machines/bullmq/fetch.ts';
 import { unqualify } from '../../machines/bullmq/names.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
-import { requireSuccess } from './errors.ts';
+import { isOutOfRoom } from '../session/patience.ts';
+import { sleep } from '../session/signals.ts';
+import { isRefusal, requireSuccess, rethrowAsFinal } from './errors.ts';
 import { JobBackend } from './job-backend.ts';
 import { toCount, toJobJson, toRetention, yearMs } from './jobs.ts';
+import { LockKeeper } from './lock-keeper.ts';
 import { shorten, shortenStacks } from './shorten.ts';
 
 type Move = Extract<BullOperation, { readonly op: 'bullmq.move' }>;
@@ -29,6 +33,7 @@ type Finished = Awaited<ReturnType<IQueueBackend['moveToCompleted']>>;
 const reasonMaxBytes = 4 * 1024;
 /** The cluster itself recovers a stalled job only if no BullMQ worker has done so for this long. */
 const graceMinMs = 60_000;
+const refusedFetchDelayMs = 2000;
 
 function toFailure(
   reason: unknown,
@@ -51,11 +56,17 @@ export class WorkerBackend extends JobBackend {
   /** When to fetch again, if the last fetch could not tell the worker. */
   protected unreportedDueAtMs: number | undefined;
 
+  readonly #lockMs = Math.max(1, toCount(this.options.lockDuration ?? 30_000, yearMs));
+  /** BullMQ's last renewal can be half a lock old, and the first one here takes up to two periods. */
+  readonly #locks = new LockKeeper(Math.min(timerMaxMs, Math.max(10, this.#lockMs / 8)), locks =>
+    this.#extend(locks, this.#lockMs),
+  );
+
   #toFetchRequest(token: string, name = this.options.name): FetchRequest {
-    const { lockDuration = 30_000, limiter, maxStalledCount = 1, stalledInterval } = this.options;
+    const { limiter, maxStalledCount = 1, stalledInterval } = this.options;
     return {
       token: String(token),
-      lockMs: Math.max(1, toCount(lockDuration, yearMs)),
+      lockMs: this.#lockMs,
       worker: this.clientId,
       name: name || undefined,
       limiter: limiter && {
@@ -77,13 +88,20 @@ export class WorkerBackend extends JobBackend {
 
   async moveToActive(token: string, name?: string): Promise<unknown[]> {
     const request = this.#toFetchRequest(token, name);
-    const { fetched } = await this.write({
-      op: 'bullmq.fetch',
-      queue: this.queue,
-      atMs: Date.now(),
-      request,
-    });
-    return await this.#toNextJob(fetched);
+    const { signal } = this.waits;
+    try {
+      const operation = {
+        op: 'bullmq.fetch',
+        queue: this.queue,
+        atMs: Date.now(),
+        request,
+      } as const;
+      return await this.#toNextJob((await this.write(operation)).fetched);
+    } catch (error) {
+      // BullMQ fetches again at once after any error but a lost connection.
+      if (isRefusal(error)) await sleep(refusedFetchDelayMs, signal);
+      throw error;
+    }
   }
 
   async #move(jobId: string, to: Move['to'], options: MoveOptions) {
@@ -98,7 +116,8 @@ export class WorkerBackend extends JobBackend {
       failure,
       next,
     };
-    const { code, windowMs, fetched } = await this.write({ op: 'bullmq.move', ...request });
+    const report = this.#report({ op: 'bullmq.move', ...request });
+    const { code, windowMs, fetched } = await this.#locks.keepDuring(request, report);
     requireSuccess({ code, jobId, command, state: 'active' });
     return {
       code,
@@ -106,6 +125,16 @@ export class WorkerBackend extends JobBackend {
       result: fetched === undefined ? [] : await this.#toNextJob(fetched),
       finishedOn: atMs,
     };
+  }
+
+  /** If storage is short, the outcome is recorded without claiming the next job. */
+  async #report(move: Move) {
+    try {
+      return await this.write(move);
+    } catch (error) {
+      if (move.next === undefined || !isOutOfRoom(error)) throw error;
+      return await this.write({ ...move, next: undefined });
+    }
   }
 
   #toFinishFields(own: Removal, workers: Removal) {
@@ -124,7 +153,8 @@ export class WorkerBackend extends JobBackend {
   ): Promise<Finished> {
     const fields = this.#toFinishFields(removal, this.options.removeOnComplete);
     const to = { type: 'completed', result: JSON.stringify(value) ?? 'null', ...fields } as const;
-    return await this.#move(job.id ?? '', to, { command: 'moveToFinished', token, fetchNext });
+    const options = { command: 'moveToFinished', token, fetchNext };
+    return await this.#move(job.id ?? '', to, options).catch(rethrowAsFinal);
   }
 
   async moveToFailed(
@@ -217,17 +247,26 @@ export class WorkerBackend extends JobBackend {
     );
   }
 
-  async extendLocks(jobIds: string[], tokens: string[], duration: number): Promise<string[]> {
-    const lockMs = Math.max(1, toCount(duration, yearMs));
+  extendLocks(jobIds: string[], tokens: string[], duration: number): Promise<string[]> {
+    const locks = jobIds.map((id, index) => ({
+      id: String(id),
+      token: String(tokens[index] ?? ''),
+    }));
+    return this.#locks.listLost(this.#extend(locks, Math.max(1, toCount(duration, yearMs))));
+  }
+
+  /** Returns the IDs of the jobs whose locks are lost. */
+  async #extend(
+    all: readonly { readonly id: string; readonly token: string }[],
+    lockMs: number,
+  ): Promise<string[]> {
     const pages: Promise<string[]>[] = [];
-    for (let start = 0; start < jobIds.length; start += jobsPerClaimMax) {
-      const ids = jobIds.slice(start, start + jobsPerClaimMax);
-      const locks = ids.map((id, index) => ({
-        id: String(id),
-        token: String(tokens[start + index] ?? ''),
-      }));
+    for (let start = 0; start < all.length; start += jobsPerClaimMax) {
+      const locks = all
+        .slice(start, start + jobsPerClaimMax)
+        .map(({ id, token }) => ({ id, token }));
       const page = this.write({ op: 'bullmq.extend', queue: this.queue, locks, lockMs });
-      pages.push(page.then(({ lost }) => lost.flatMap(index => ids[index] ?? [])));
+      pages.push(page.then(({ lost }) => lost.flatMap(index => locks[index]?.id ?? [])));
     }
     return (await Promise.all(pages)).flat();
   }

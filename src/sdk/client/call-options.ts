@@ -1,11 +1,8 @@
 import { selectOptions } from '../listener-arguments.ts';
-import type { CallOptions } from '../session/call-options.ts';
+import { type CallOptions, timeoutMaxMs } from '../session/call-options.ts';
 import { expect, type FieldChecks, milliseconds, object, optional } from './checks.ts';
 
 export type { CallOptions, WriteOptions } from '../session/call-options.ts';
-
-/** Idempotency keys are kept for at least ten minutes. A later retry could apply a write twice. */
-export const timeoutMaxMs = 600_000;
 
 export const callFields: FieldChecks = {
   signal: optional(expect('an AbortSignal', value => value instanceof AbortSignal)),

@@ -4,9 +4,9 @@ import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { type AccessOptions, resolveAccess } from '../http/access-options.ts';
 import { loadGrpc } from '../load-grpc.ts';
+import { timeoutMaxMs } from '../session/call-options.ts';
 import { GatewayPool } from '../session/gateway-pool.ts';
 import { Session } from '../session/session.ts';
-import { timeoutMaxMs } from './call-options.ts';
 import {
   all,
   arrayOf,

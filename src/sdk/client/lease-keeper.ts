@@ -1,7 +1,8 @@
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
 import { isError } from '../is-error.ts';
+import { timeoutMaxMs } from '../session/call-options.ts';
 import { AbortScope, onAbort, sleep, unlessAborted } from '../session/signals.ts';
-import { type CallOptions, timeoutMaxMs } from './call-options.ts';
+import type { CallOptions } from './call-options.ts';
 import { milliseconds, optional } from './checks.ts';
 import { LeaseLostError } from './errors.ts';
 import { sendOperation } from './transaction.ts';

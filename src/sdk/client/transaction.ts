@@ -1,3 +1,4 @@
+import type { PatientOptions } from '../session/patience.ts';
 import { type AddTrace, sendTraced, withoutTrace } from '../trace-context.ts';
 import { type WriteOptions, writeFields } from './call-options.ts';
 import { arrayOf, expect, type FieldChecks, isRecord, object, optional } from './checks.ts';
@@ -66,6 +67,7 @@ export async function runTransaction<Success extends Operations, Failure extends
   session: ClientSession,
   request: TxnRequest<Success, Failure>,
   options: FencedWriteOptions,
+  patience?: PatientOptions,
 ): Promise<TxnResult<Success, Failure>> {
   checkTransactionRequest(request, 'transaction: request');
   checkFencedWriteOptions(options, 'transaction: options');
@@ -79,7 +81,7 @@ export async function runTransaction<Success extends Operations, Failure extends
     return sendTransaction(
       session,
       { compare: compare.map(encodeComparison), ...branches },
-      options,
+      patience ? { ...options, ...patience, signal: options.signal ?? patience.signal } : options,
     );
   };
   // The caller may repeat its key in another trace, and the request must then be identical.

@@ -15,3 +15,6 @@ export type WriteOptions = CallOptions & {
    */
   readonly idempotencyKey?: string | undefined;
 };
+
+/** Idempotency keys are kept for at least ten minutes. A later retry could apply a write twice. */
+export const timeoutMaxMs = 600_000;

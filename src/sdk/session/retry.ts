@@ -17,6 +17,11 @@ export type RetryOptions = {
   readonly attemptMaxMs?: number;
   /** Makes one attempt only. */
   readonly isSingleAttempt?: boolean;
+  /**
+   * Receives the error with which the request would end at its deadline, and returns by how many
+   * milliseconds to extend that. Further attempts keep the idempotency key.
+   */
+  readonly extendDeadline?: (error: ClusterError) => number;
 };
 
 /** A request with everything that its retries depend on. */
@@ -148,7 +153,11 @@ class RetryPolicy {
     if (elapsedMs - heldMs > this.#attemptMs / 2) this.#attemptMs *= attemptGrowth;
     this.#failures += 1;
     const delayMs = backoffMs(this.#failures, this.#transport);
-    if (delayMs + retryMinMs > this.#getRemainingMs(performance.now())) return undefined;
+    if (delayMs + retryMinMs > this.#getRemainingMs(performance.now())) {
+      const extraMs = this.#call.extendDeadline?.(this.toFinalError(error) as ClusterError) ?? 0;
+      if (extraMs === 0) return undefined;
+      this.#deadlineMs = performance.now() + extraMs;
+    }
     onRetry(error);
     return delayMs;
   }

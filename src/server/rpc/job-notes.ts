@@ -1,5 +1,8 @@
 import { toBuffer } from '../../common/codec/byte-string.ts';
-import type { JobRecord } from '../../machines/jobs/job.ts';
+import { findJob } from '../../machines/bullmq/job-view.ts';
+import type { States } from '../../machines/contract/draft.ts';
+import { countChildren, getLinks } from '../../machines/jobs/bull-links.ts';
+import { getJobId, type JobRecord } from '../../machines/jobs/job.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
@@ -28,7 +31,7 @@ export function describeJobNotes(
     });
   switch (name) {
     case 'jobs.get':
-      return describe([(result as QueryResult<'jobs.get'>).found], selectAll);
+      return describe([(result as QueryResult<'jobs.get'>).found], job => selectAll(job, states));
     case 'jobs.claimed':
       return describe((result as QueryResult<'jobs.claimed'>).jobs, selectTrace);
     case 'jobs.list':
@@ -41,11 +44,30 @@ export function describeJobNotes(
 const selectTrace = ({ notes }: JobRecord): JobNotes | undefined =>
   notes?.trace === undefined ? undefined : { trace: notes.trace };
 
-const selectAll = (job: JobRecord): JobNotes | undefined =>
-  job.notes && {
-    errors: job.notes.errors.map(({ token, details }) => ({ token, details: toBuffer(details) })),
+function selectAll(job: JobRecord, states: States): JobNotes | undefined {
+  if ((job.notes ?? job.bull) === undefined) return undefined;
+  const { errors = [] } = job.notes ?? {};
+  return {
+    errors: errors.map(({ token, details }) => ({ token, details: toBuffer(details) })),
     ...selectTrace(job),
+    ...selectBullmq(job, states),
   };
+}
+
+function selectBullmq({ number, bull }: JobRecord, states: States): JobNotes | undefined {
+  if (bull === undefined) return undefined;
+  const { id, parent: ref, scheduler } = bull.spec;
+  const parent = ref && findJob((states[jobsSlot.name] as JobsState).table, ref);
+  return {
+    bullmq: {
+      id,
+      priority: bull.priority,
+      children: countChildren(getLinks(states), number),
+      ...(parent && { parent: getJobId(parent) }),
+      ...(scheduler && { scheduler: scheduler.id }),
+    },
+  };
+}
 
 function selectLastFailure({ state, run }: JobRecord): JobNotes | undefined {
   const attempt = state === 'dead' || state === 'failed' ? run.attempts.at(-1) : undefined;

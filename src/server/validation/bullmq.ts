@@ -9,6 +9,7 @@ import { validateName } from './jobs.ts';
 export function validateBullOperation(operation: Operation): MaybeSteps<Violation> {
   switch (operation.op) {
     case 'bullmq.add':
+    case 'bullmq.stage':
       return validateJobs(operation.jobs);
     case 'bullmq.advance':
       return validateJob(operation.job);

@@ -15,7 +15,7 @@ const eventCount = 20;
 /** Compares the BullMQ machine's state with its reference model's. Returns the first mismatch. */
 export function findBullmqMismatch(state: BullmqState, draft: ModelDraft): string | undefined {
   const model = getBullmqData(draft);
-  for (const part of ['queues', 'links', 'keys', 'schedulers', 'unattended'] as const) {
+  for (const part of ['queues', 'links', 'keys', 'schedulers', 'unattended', 'staged'] as const) {
     const [actual, expected] = [state[part].values(), model[part]].map(toSortedJson);
     if (!isDeepStrictEqual(actual, expected))
       return `actual ${part}: ${actual}\nexpected: ${expected}`;

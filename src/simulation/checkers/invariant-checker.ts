@@ -26,7 +26,7 @@ import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { KeyHistory } from '../linearizability/key-history.ts';
 import { StoreHistory } from '../linearizability/store-history.ts';
-import { serializeResults } from '../models/model-log.ts';
+import { type QuotaOracle, serializeResults } from '../models/model-log.ts';
 import { assertDurable, type DurableState } from './durability-checker.ts';
 import { HashChecker } from './hash-checker.ts';
 import { StateChecker } from './state-checker.ts';
@@ -93,9 +93,14 @@ export class InvariantChecker {
   readonly stateChecker: StateChecker;
   readonly #now: () => number;
 
-  constructor(now: () => number, clockDrift: number, machines?: readonly MachineDefinition[]) {
+  constructor(
+    now: () => number,
+    clockDrift: number,
+    machines?: readonly MachineDefinition[],
+    quota?: QuotaOracle,
+  ) {
     this.#now = now;
-    this.stateChecker = new StateChecker(clockDrift, machines);
+    this.stateChecker = new StateChecker(clockDrift, machines, quota);
     this.store = new StoreHistory(now, clockDrift);
   }
 

@@ -135,6 +135,9 @@ export class JobChecker {
       `claim ${claim.id} was served twice: jobs ${jobWithSameClaim?.number} and ${previous.number}`,
     );
     if (!isNeverClaimed(previous) || claim.place !== previous.sortKey) return;
+    // Beyond the quota, a job that reads the results of others may go first.
+    const { usedBytes = 0, quotaBytes = 0 } = after.at.usage ?? {};
+    if (usedBytes > quotaBytes && previous.flow?.parents.length) return;
     const skippedJob = allJobs.find(
       job =>
         job.queue === previous.queue &&

@@ -12,7 +12,12 @@ import { getJournalData } from '../models/journal-model.ts';
 import { getKeysData, getRevision, type KeyData, listRows, toItem } from '../models/keys-data.ts';
 import { getLeases } from '../models/leases-model.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
-import { ModelLog, type ModelStep, serializeResults } from '../models/model-log.ts';
+import {
+  ModelLog,
+  type ModelStep,
+  type QuotaOracle,
+  serializeResults,
+} from '../models/model-log.ts';
 import { runModelQuery } from '../models/model-transaction.ts';
 import { findBullmqMismatch, findBullmqViolation } from './bullmq-checker.ts';
 import { ClockChecker } from './clock-checker.ts';
@@ -80,8 +85,8 @@ export class StateChecker {
   readonly #clockChecker: ClockChecker;
   readonly jobs: JobChecker;
 
-  constructor(clockDrift: number, machines?: readonly MachineDefinition[]) {
-    this.#modelLog = new ModelLog(machines);
+  constructor(clockDrift: number, machines?: readonly MachineDefinition[], quota?: QuotaOracle) {
+    this.#modelLog = new ModelLog(machines, quota);
     this.#leaseChecker = new LeaseChecker(clockDrift);
     this.#clockChecker = new ClockChecker(clockDrift);
     this.jobs = new JobChecker(clockDrift);

@@ -16,6 +16,7 @@ import type {
 import {
   createReplicatedState,
   type ReplicatedState,
+  type StateLimits,
   stateLimits,
 } from '../../machines/runtime/replicated-state.ts';
 import { StateBuilder } from '../../machines/runtime/snapshot-records.ts';
@@ -182,8 +183,8 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   }
 
   /** Restores the state from the snapshot, or creates an empty state if there is no snapshot. */
-  load(supportedLevel: number): ReplicatedState {
-    const limits = { ...stateLimits, calls: simulatedCallLimits, supportedLevel };
+  load(supportedLevel: number, scriptUsage?: StateLimits['scriptUsage']): ReplicatedState {
+    const limits = { ...stateLimits, calls: simulatedCallLimits, supportedLevel, scriptUsage };
     if (this.#snapshot === undefined) return createReplicatedState(limits);
     const builder = new StateBuilder(limits);
     for (const record of this.#snapshot.records) builder.add(record);

@@ -7,6 +7,7 @@ import type { Coverage } from '../core/coverage.ts';
 import type { EventQueue } from '../core/event-queue.ts';
 import type { Network } from '../core/network.ts';
 import type { SimulationOptions } from '../core/options.ts';
+import type { QuotaScript } from '../core/quota-script.ts';
 import type { DiskContent } from './disk.ts';
 
 /** What a running server offers to a peer that fetches its snapshot. */
@@ -25,6 +26,8 @@ export type Environment = {
   readonly network: Network;
   readonly checker: InvariantChecker;
   readonly coverage: Coverage;
+  /** Fills the memory quota in every run with jobs. */
+  readonly quota?: QuotaScript | undefined;
   /**
    * Prefix for data directory IDs. Set only in the second cluster that tests misrouted messages.
    */

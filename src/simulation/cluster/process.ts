@@ -257,7 +257,7 @@ export class SimulatedProcess implements ProcessLifetime {
     const { snapshotInterval, workload } = env.options;
     return createHost({
       replica: this.replica,
-      state: disk.load(commandLevel),
+      state: disk.load(commandLevel, env.quota?.getUsage),
       machines: this.#options.machines,
       // Simulated time does not pass while code runs.
       codeLimits: { callMs: 1, migrationMs: 1, runWithin: runToEnd },

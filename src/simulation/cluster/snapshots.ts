@@ -109,7 +109,10 @@ export class SimulatedSnapshots implements SnapshotStore {
     if (replacesThrough !== undefined) disk.archive.clear();
     disk.archive.copyFrom(archive, snapshot.position.index);
     disk.storeSnapshot(snapshot);
-    return { position: snapshot.position, state: disk.load(commandLevel) };
+    return {
+      position: snapshot.position,
+      state: disk.load(commandLevel, this.#options.env.quota?.getUsage),
+    };
   }
 
   keepEvidence(): Promise<void> {

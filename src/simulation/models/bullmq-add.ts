@@ -1,9 +1,11 @@
 import type { DeduplicationKey, NewBullJob } from '../../machines/bullmq/records.ts';
 import type { JobRecord } from '../../machines/jobs/job.ts';
 import {
+  changeData,
   emit,
   findJob,
   findKey,
+  getBullmqData,
   getFields,
   getResult,
   getState,
@@ -13,6 +15,7 @@ import {
   putQueue,
   type Request,
   withFields,
+  without,
 } from './bullmq-data.ts';
 import { followJobs } from './bullmq-follow.ts';
 import {
@@ -32,7 +35,7 @@ import type { ModelDraft } from './model-draft.ts';
 
 type Outcome = { readonly code: number; readonly id: string | undefined };
 
-export function add(draft: ModelDraft, { atMs, jobs, isFlow }: Request<'add'>) {
+export function add(draft: ModelDraft, { atMs, jobs, isFlow }: Omit<Request<'add'>, 'op'>) {
   const outcomes = jobs.map(request => {
     const outcome = addJob(draft, request, atMs);
     const parent = request.parent && findJob(draft, request.parent);
@@ -144,4 +147,30 @@ function extendsKey(request: NewBullJob, { next }: DeduplicationKey): boolean {
 function findHolder(draft: ModelDraft, { queue, id, jobId }: DeduplicationKey) {
   const job = findJob(draft, { queue, id: jobId });
   return job?.bull?.spec.deduplicationId === id ? job : undefined;
+}
+
+export function stage(draft: ModelDraft, { queue, id, index, jobs }: Request<'stage'>) {
+  const queues = [...new Set(jobs.flatMap(job => [job.queue, job.parent?.queue ?? job.queue]))];
+  const part = { queue, id, index, jobs, queues, endsAtMs: draft.at.nowMs + 300_000 };
+  const others = getBullmqData(draft).staged.filter(
+    other => !isSame(other, part) || other.index !== index,
+  );
+  changeData(draft, { staged: [...others, part] });
+  return {};
+}
+
+export function addStaged(draft: ModelDraft, { atMs, partCount, ...flow }: Request<'addStaged'>) {
+  const { staged } = getBullmqData(draft);
+  const parts = staged.filter(part => isSame(part, flow)).sort((a, b) => a.index - b.index);
+  changeData(draft, { staged: without(staged, flow) });
+  if (partCount === 0) return { jobs: [] };
+  const isComplete =
+    parts.length === partCount && parts.every((part, index) => part.index === index);
+  draft.require(isComplete, 'flowIncomplete');
+  const { jobs } = add(draft, { atMs, jobs: parts.flatMap(part => part.jobs), isFlow: true });
+  return {
+    jobs: jobs
+      .map((outcome, index) => ({ index, ...outcome }))
+      .filter(({ code, id }) => code !== 0 || id !== undefined),
+  };
 }

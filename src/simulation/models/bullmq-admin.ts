@@ -11,6 +11,7 @@ import {
   isLocked,
   listInState,
   listLinks,
+  ownStates,
   putLink,
   type Request,
   withFields,
@@ -26,13 +27,17 @@ import {
   removeJob,
 } from './bullmq-lifecycle.ts';
 import { removeQueue } from './bullmq-queues.ts';
+import { awaitsClaim, getRank } from './jobs-bull.ts';
 import {
   getJobsData,
   getQueueSettings,
+  hasMixedApis,
   isFinished,
   type JobsData,
   putJob,
   readLog,
+  reopenFlow,
+  transitionJob,
 } from './jobs-data.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
 
@@ -107,7 +112,10 @@ function retry(
 ): void {
   const run = { ...job.run, attempt: resetsAttempts ? 0 : job.run.attempt, result: undefined };
   const retried = withFields(draft, job, resetsStarts ? { startCount: 0 } : {});
-  enqueue(draft, retried, isLifo ? 'lifo' : 'back', run);
+  const flow = hasMixedApis(draft) ? reopenFlow(draft, job) : undefined;
+  if (flow?.open.length)
+    transitionJob(draft, retried, { state: 'blocked', expiresAtMs: 0, run, flow });
+  else enqueue(draft, retried, isLifo ? 'lifo' : 'back', run);
 }
 
 function detach(draft: ModelDraft, job: JobRecord, atMs: number): number {
@@ -166,14 +174,51 @@ export function steerMany(draft: ModelDraft, { queue, action, limit, atMs }: Req
     .flatMap(state => listInState(draft, queue, state))
     .filter(job => isSelected(draft, job, action))
     .slice(0, limit);
+  const ids = applyToAll(draft, jobs, action, atMs);
+  const hasMore = jobs.length === limit;
+  const code = action.type === 'obliterate' && !hasMore ? removeQueue(draft, queue, atMs) : 0;
+  return { code, hasMore, ids };
+}
+
+/** Returns a job's position in the list of its state, as `[part, line, place]`. */
+function getPosition(job: JobRecord): [number, number, number] {
+  if (job.state === 'ready') return [0, getRank(job), job.sortKey];
+  if (awaitsClaim(job)) return [0, job.startsAtMs, job.sortKey];
+  return [1 + ownStates[getState(job)].indexOf(job.state), 0, job.sortKey];
+}
+
+/** No run has enough jobs to reach the limit on one sweep. */
+export function sweep(draft: ModelDraft, { queue, action, limit, atMs, from }: Request<'sweep'>) {
+  const { part = 0, line = 0, place = 0 } = from ?? {};
+  const listed = listInState(draft, queue, action.state).filter(job => {
+    const position = getPosition(job);
+    // A line of another part does not exist, so that part starts at its beginning.
+    if (position[0] === part && part > 0 && line > 0) return true;
+    return (position[0] - part || position[1] - line || position[2] - place) >= 0;
+  });
+  const jobs = listed.filter(job => isSelected(draft, job, action)).slice(0, limit);
+  const nextJob =
+    jobs.length === limit ? listed[listed.indexOf(jobs.at(-1) as JobRecord) + 1] : undefined;
+  const next = nextJob && getPosition(nextJob);
+  return {
+    count: jobs.length,
+    ids: applyToAll(draft, jobs, action, atMs),
+    next: next && { part: next[0], line: next[1], place: next[2] },
+  };
+}
+
+function applyToAll(
+  draft: ModelDraft,
+  jobs: readonly JobRecord[],
+  action: BulkAction,
+  atMs: number,
+): string[] {
   const ids = action.type === 'clean' ? jobs.map(job => getId(draft, job)) : [];
   for (const { number } of jobs) {
     const job = getJobsData(draft).jobs.get(number);
     if (job !== undefined) applyAction(draft, job, action, atMs);
   }
-  const hasMore = jobs.length === limit;
-  const code = action.type === 'obliterate' && !hasMore ? removeQueue(draft, queue, atMs) : 0;
-  return { code, hasMore, ids };
+  return ids;
 }
 
 function applyAction(draft: ModelDraft, job: JobRecord, action: BulkAction, atMs: number): void {

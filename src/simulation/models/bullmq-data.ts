@@ -2,19 +2,24 @@ import { type ByteString, decodeUtf8, truncateUtf8 } from '../../common/codec/by
 import type { StreamEvent } from '../../machines/bullmq/event-stream.ts';
 import type { BullState, JobView } from '../../machines/bullmq/job-view.ts';
 import type {
-  ChildLink,
-  ChildStatus,
   DeduplicationKey,
+  FlowPart,
   QueueRecord,
   Scheduler,
 } from '../../machines/bullmq/records.ts';
 import type { JobRef } from '../../machines/bullmq/state.ts';
 import type { BullFields } from '../../machines/jobs/bull-fields.ts';
+import type { ChildLink, ChildStatus } from '../../machines/jobs/bull-links.ts';
 import type { JobRecord, JobState } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { awaitsClaim, findFailedReason } from './jobs-bull.ts';
-import { listDelayedJobs } from './jobs-claim.ts';
-import { isFinished, type JobsData, listJobs, sortInQueueOrder } from './jobs-data.ts';
+import {
+  isFinished,
+  type JobsData,
+  listDelayedJobs,
+  listJobs,
+  sortInQueueOrder,
+} from './jobs-data.ts';
 import type { ModelDraft } from './model-draft.ts';
 
 /** The state of the BullMQ model. Its jobs are those of the jobs model. */
@@ -24,6 +29,7 @@ export type BullmqData = {
   readonly keys: readonly DeduplicationKey[];
   readonly schedulers: readonly Scheduler[];
   readonly unattended: readonly JobRef[];
+  readonly staged: readonly FlowPart[];
   /** Every event. The first has cursor 1, because no run is long enough to drop any. */
   readonly events: readonly StreamEvent[];
   /** The queue settings for which events have been emitted. */
@@ -162,7 +168,7 @@ export function getId(draft: ModelDraft, job: JobRecord): string {
 }
 
 /** Our own states behind each of BullMQ's, in the order in which their jobs are listed. */
-const ownStates: Readonly<Record<BullState, readonly JobState[]>> = {
+export const ownStates: Readonly<Record<BullState, readonly JobState[]>> = {
   waiting: ['ready'],
   prioritized: ['ready'],
   delayed: ['scheduled', 'failed'],
@@ -245,14 +251,14 @@ export const toText = (bytes: ByteString, maxBytes: number): string =>
   truncateUtf8(decodeUtf8(bytes), maxBytes);
 
 export const getResult = ({ run: { result } }: JobRecord): string =>
-  result === undefined ? 'null' : toText(result, 64 * 1024);
+  result === undefined ? 'null' : toText(result, (result.length > 64 * 1024 ? 1024 : 64) * 1024);
 
 export const toView = (draft: ModelDraft, job: JobRecord): JobView => ({
   state: getState(job),
   bull: { ...getFields(draft, job), lock: undefined },
   data: toText(job.payload, 1024 * 1024),
   attemptsMade: job.run.attempt - (job.state === 'claimed' ? 1 : 0),
-  progress: job.run.progress && toText(job.run.progress, 4096),
+  progress: job.run.progress && toText(job.run.progress, 1024 * 1024),
   result: job.state === 'done' ? getResult(job) : undefined,
 });
 

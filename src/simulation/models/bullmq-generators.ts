@@ -1,101 +1,31 @@
-import { featureLevels } from '../../common/feature-levels.ts';
 import type { FetchRequest } from '../../machines/bullmq/fetch.ts';
-import type { ImportRecord } from '../../machines/bullmq/import-records.ts';
-import type { NewBullJob, Timing } from '../../machines/bullmq/records.ts';
 import type { JobRef } from '../../machines/bullmq/state.ts';
-import type { BullRetention } from '../../machines/jobs/bull-fields.ts';
 import type { JobRecord } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Random } from '../core/random.ts';
-import { getBullmqData, getId, getState, listLinks, type Request, states } from './bullmq-data.ts';
+import { randomBulkAction, randomNewerOperation } from './bullmq-bulk-generators.ts';
+import { getBullmqData, getState, listLinks, type Request, states } from './bullmq-data.ts';
+import {
+  jobIds,
+  keyIds,
+  maybe,
+  pickAny,
+  pickJob,
+  priorities,
+  randomAdd,
+  randomJob,
+  randomMs,
+  randomRetention,
+  randomTiming,
+  type Source,
+  schedulerIds,
+} from './bullmq-random-jobs.ts';
 import { toJobId } from './bullmq-schedulers.ts';
-import { getQueueSettings, isFinished, listJobs } from './jobs-data.ts';
+import { isFinished } from './jobs-data.ts';
 import { queueNames } from './jobs-generators.ts';
 import type { GeneratorContext, NamedQuery } from './model.ts';
 
 /* Generates random BullMQ operations on the queues that the jobs model's generators use. */
-
-/** The input of every generator. `atMs` is the time on the client's clock. */
-type Source = GeneratorContext & { readonly random: Random; readonly atMs: number };
-
-/** These IDs collide with each other, with generated IDs and with those of our own API. */
-const jobIds = ['a', 'b', 'c d', 'one', '3'] as const;
-const keyIds = ['x', 'y'] as const;
-const schedulerIds = ['s', 't'] as const;
-const priorities = [0, 0, 0, 1, 2, 2 ** 21] as const;
-const failureRules = ['wait', 'fail', 'continue', 'ignore', 'drop'] as const;
-
-const maybe = <Value>(random: Random, chance: number, value: Value): Value | undefined =>
-  random.chance(chance) ? value : undefined;
-const pickAny = <Item>(random: Random, items: readonly Item[]): Item | undefined =>
-  items[random.below(items.length)];
-const randomMs = ({ random, ttlMs }: Source): number => Math.ceil(ttlMs * random.between(0.2, 3));
-
-/** Usually picks a job that is preferred, and sometimes one that does not exist. */
-function pickJob({ random, draft }: Source, isPreferred: (job: JobRecord) => boolean = () => true) {
-  const jobs = listJobs(draft).filter(job => queueNames.some(name => name === job.queue));
-  const preferredJobs = random.chance(0.85) ? jobs.filter(isPreferred) : [];
-  const job = pickAny(random, preferredJobs) ?? maybe(random, 0.9, pickAny(random, jobs));
-  const ref: JobRef = job
-    ? { queue: job.queue, id: getId(draft, job) }
-    : { queue: random.pick(queueNames), id: random.pick(jobIds) };
-  return { job, ref };
-}
-
-function randomRetention(source: Source): BullRetention | undefined {
-  const { random } = source;
-  return maybe(random, 0.25, {
-    count: maybe(random, 0.7, random.below(3)),
-    ageMs: maybe(random, 0.4, random.pick([0, randomMs(source)])),
-    limit: maybe(random, 0.3, 1),
-  });
-}
-
-function randomJob(source: Source): NewBullJob {
-  const { random, value, atMs } = source;
-  const parent = pickJob(source, ({ state }) => state === 'claimed' || state === 'blocked').ref;
-  return {
-    queue: random.pick(queueNames),
-    id: maybe(random, 0.3, random.pick(jobIds)),
-    name: random.pick(['', 'paint', 'é'.repeat(60)]),
-    options: '{}',
-    timestampMs: atMs,
-    attempts: random.below(4),
-    parent: maybe(random, 0.25, { ...parent, onFailure: random.pick(failureRules) }),
-    scheduler: undefined,
-    keepCompleted: randomRetention(source),
-    keepFailed: randomRetention(source),
-    data: JSON.stringify(value),
-    delayMs: random.chance(0.25) ? randomMs(source) : 0,
-    priority: random.pick(priorities),
-    isLifo: random.chance(0.3),
-    backoff: maybe(random, 0.4, {
-      kind: random.pick(['fixed', 'exponential'] as const),
-      ms: randomMs(source),
-    }),
-    hasChildren: false,
-    deduplication: maybe(random, 0.3, {
-      id: random.pick(keyIds),
-      ttlMs: random.chance(0.5) ? 4 * randomMs(source) : 0,
-      extends: random.chance(0.4),
-      replaces: random.chance(0.4),
-      reschedules: random.chance(0.3),
-      keepsLast: random.chance(0.4),
-    }),
-  };
-}
-
-function randomAdd(source: Source): Operation {
-  const { random, value, atMs } = source;
-  const jobs = Array.from({ length: 1 + random.below(3) }, () => randomJob(source));
-  if (random.chance(0.7)) return { op: 'bullmq.add', atMs, jobs, isFlow: false };
-  const root = { ...randomJob(source), id: `p${value}`, hasChildren: true };
-  const children = jobs.map(job => ({
-    ...job,
-    parent: { queue: root.queue, id: root.id, onFailure: random.pick(failureRules) },
-  }));
-  return { op: 'bullmq.add', atMs, jobs: [root, ...children], isFlow: true };
-}
 
 function randomFetchRequest(source: Source): FetchRequest {
   const { random, holder, value } = source;
@@ -186,28 +116,6 @@ function randomSteer(source: Source): Operation {
   return { op: 'bullmq.steer', ...pickJob(source, isPreferred).ref, atMs, action };
 }
 
-function randomBulkAction(source: Source): Operation {
-  const { random, atMs } = source;
-  const untilMs = Math.max(0, atMs - random.pick([0, randomMs(source)]));
-  const action = random.pick<Request<'steerMany'>['action']>([
-    { type: 'retry', state: random.pick(['failed', 'completed'] as const), untilMs },
-    { type: 'promote' },
-    { type: 'drain', includesDelayed: random.chance(0.5) },
-    { type: 'clean', state: random.pick(states), untilMs },
-    { type: 'clean', state: random.pick(states), untilMs },
-    { type: 'cleaned', count: 2 },
-    { type: 'obliterate', isForced: random.chance(0.7) },
-    { type: 'obliterate', isForced: true },
-  ]);
-  return {
-    op: 'bullmq.steerMany',
-    queue: random.pick(queueNames),
-    atMs,
-    action,
-    limit: random.pick([1, 3, 1000]),
-  };
-}
-
 function randomChange(source: Source): Operation {
   const { random, value, holder } = source;
   const change = random.pick<Request<'configure'>['change']>([
@@ -231,21 +139,6 @@ function randomChange(source: Source): Operation {
     { type: 'client', id: holder, name: value, ttlMs: maybe(random, 0.6, 4 * randomMs(source)) },
   ]);
   return { op: 'bullmq.configure', queue: random.pick(queueNames), change };
-}
-
-function randomTiming(source: Source): Timing {
-  const { random, ttlMs, atMs } = source;
-  const everyMs = maybe(random, 0.6, Math.ceil(ttlMs) * (1 + random.below(2)));
-  return {
-    everyMs,
-    offsetMs: maybe(random, 0.3, random.below(ttlMs)),
-    pattern: everyMs === undefined ? '* * * * * *' : undefined,
-    timezone: undefined,
-    clientTimezone: undefined,
-    startsAtMs: maybe(random, 0.2, atMs + randomMs(source)),
-    endsAtMs: maybe(random, 0.2, atMs + 5 * randomMs(source)),
-    limit: maybe(random, 0.3, 1 + random.below(3)),
-  };
 }
 
 function randomSchedule(source: Source, ref: JobRef, nextAtMs: number): Operation {
@@ -282,77 +175,6 @@ function randomSchedulerOperation(source: Source): Operation {
   return { op: 'bullmq.advance', ...ref, atMs, startedId: toJobId(ref, lastAtMs), nextAtMs, job };
 }
 
-function randomImportedJob(source: Source, id: string): ImportRecord & { readonly type: 'job' } {
-  const { random, value, holder, atMs } = source;
-  return {
-    type: 'job',
-    id,
-    job: randomJob(source),
-    state: random.pick(['waiting', 'delayed', 'waiting-children', 'completed', 'failed'] as const),
-    dueAtMs: atMs + randomMs(source),
-    attemptsMade: random.below(3),
-    startCount: random.below(3),
-    stallCount: random.below(2),
-    processedAtMs: random.pick([0, atMs]),
-    finishedAtMs: random.pick([0, atMs]),
-    processedBy: maybe(random, 0.3, holder),
-    failedReason: maybe(random, 0.5, value),
-    stacktrace: maybe(random, 0.3, '["at"]'),
-    deferredFailure: maybe(random, 0.1, value),
-    progress: maybe(random, 0.3, '50'),
-    result: maybe(random, 0.7, JSON.stringify(value)),
-    logs: random.pick([[], [value, holder]]),
-  };
-}
-
-function randomImport(source: Source, queue: string): Operation {
-  const { random, value, atMs } = source;
-  const imported = randomImportedJob(source, random.pick([...jobIds, `i${value}`]));
-  const { id, job } = imported;
-  const parentId = job.parent?.id ?? pickJob(source).ref.id;
-  const metrics = { count: 2, lastAtMs: atMs, lastCount: random.below(4), points: [1] };
-  const others: readonly ImportRecord[] = [
-    {
-      type: 'link',
-      parentId,
-      child: { queue, id },
-      status: random.pick([
-        'unprocessed',
-        'unprocessed',
-        'processed',
-        'ignored',
-        'failed',
-      ] as const),
-      value: maybe(random, 0.5, '1'),
-    },
-    {
-      type: 'key',
-      id: job.deduplication?.id ?? random.pick(keyIds),
-      jobId: id,
-      ttlMs: random.pick([0, randomMs(source)]),
-      next: maybe(random, 0.3, randomJob(source)),
-    },
-    {
-      type: 'scheduler',
-      id: random.pick(schedulerIds),
-      timing: randomTiming(source),
-      templateOptions: '{}',
-      job,
-      nextAtMs: atMs,
-      iteration: random.below(3),
-    },
-    {
-      type: 'counters',
-      lastId: random.below(6),
-      window: maybe(random, 0.3, { remainingMs: randomMs(source), count: 1 }),
-      completed: maybe(random, 0.5, metrics),
-      failed: maybe(random, 0.5, metrics),
-    },
-  ];
-  const records = [imported, ...others.filter(() => random.chance(0.4))];
-  return { op: 'bullmq.import', queue, records };
-}
-
 function createSource(random: Random, context: GeneratorContext): Source {
   const skewMs = random.chance(0.2)
     ? random.below(2 * context.ttlMs) - Math.ceil(context.ttlMs)
@@ -365,9 +187,8 @@ export function randomBullmqOperation(random: Random, context: GeneratorContext)
   const { atMs } = source;
   const queue = random.pick(queueNames);
   const roll = random.next();
-  const canImport = (context.level ?? 0) >= featureLevels.bullmqImport;
-  if (roll < 0.3 && canImport && getQueueSettings(context.draft, queue).isPaused)
-    return randomImport(source, queue);
+  const newer = randomNewerOperation(source, queue, roll);
+  if (newer !== undefined) return newer;
   if (roll < 0.18) return randomAdd(source);
   if (roll < 0.38) return { op: 'bullmq.fetch', queue, atMs, request: randomFetchRequest(source) };
   if (roll < 0.6) return randomMove(source);
@@ -403,6 +224,7 @@ export function randomBullmqQuery(random: Random, context: GeneratorContext): Na
   const parent = pickJob(source, job => listLinks(context.draft, job.number).length > 0).ref;
   return random.pick<NamedQuery>([
     { name: 'bullmq.job', query: ref },
+    { name: 'bullmq.jobs', query: { queue, ids: [parent.id, ref.id] } },
     { name: 'bullmq.state', query: ref },
     { name: 'bullmq.logs', query: ref },
     { name: 'bullmq.priorities', query: { queue, priorities } },

@@ -1,5 +1,5 @@
-import { add } from './bullmq-add.ts';
-import { remove, steer, steerMany, update } from './bullmq-admin.ts';
+import { add, addStaged, stage } from './bullmq-add.ts';
+import { remove, steer, steerMany, sweep, update } from './bullmq-admin.ts';
 import { type BullmqData, changeData, getBullmqData } from './bullmq-data.ts';
 import { followJobs } from './bullmq-follow.ts';
 import { randomBullmqOperation, randomBullmqQuery } from './bullmq-generators.ts';
@@ -34,6 +34,9 @@ const operations: Operations = {
   'bullmq.resume': (draft, request) => ({ jobId: resume(draft, request) }),
   'bullmq.unschedule': (draft, ref) => ({ wasThere: unschedule(draft, ref) }),
   'bullmq.import': importRecords,
+  'bullmq.sweep': sweep,
+  'bullmq.stage': stage,
+  'bullmq.addStaged': addStaged,
 };
 
 /** Every operation sees the consequences of earlier changes to jobs, and draws its own. */
@@ -55,6 +58,7 @@ export const bullmqModel: MachineModel<'bullmq'> = {
     keys: [],
     schedulers: [],
     unattended: [],
+    staged: [],
     events: [],
     followedSettings: new Map(),
   }),
@@ -64,7 +68,9 @@ export const bullmqModel: MachineModel<'bullmq'> = {
   conditions: {},
   queries: bullmqQueries,
   due: draft => {
-    const { keys } = getBullmqData(draft);
+    const { keys, staged } = getBullmqData(draft);
+    const keptParts = staged.filter(({ endsAtMs }) => endsAtMs > draft.at.nowMs);
+    if (keptParts.length < staged.length) changeData(draft, { staged: keptParts });
     const heldKeys = keys.filter(({ endsAtMs }) => endsAtMs === 0 || endsAtMs > draft.at.nowMs);
     if (heldKeys.length < keys.length) changeData(draft, { keys: heldKeys });
   },

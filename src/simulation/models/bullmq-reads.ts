@@ -1,14 +1,17 @@
 import type { BullState } from '../../machines/bullmq/job-view.ts';
-import type { ChildStatus } from '../../machines/bullmq/records.ts';
 import type { JobRef } from '../../machines/bullmq/state.ts';
+import type { ChildStatus } from '../../machines/jobs/bull-links.ts';
+import type { JobRecord } from '../../machines/jobs/job.ts';
 import {
   findJob,
   findKey,
   findScheduler,
   findWindow,
   getBullmqData,
+  getFields,
   getId,
   getQueue,
+  getResult,
   getState,
   listInState,
   listLinks,
@@ -18,9 +21,15 @@ import {
   toView,
 } from './bullmq-data.ts';
 import { listClients } from './bullmq-queues.ts';
-import { listDelayedJobs } from './jobs-claim.ts';
-import { getQueueSettings, readLog } from './jobs-data.ts';
+import {
+  getJobsData,
+  getQueueSettings,
+  isFinished,
+  listDelayedJobs,
+  readLog,
+} from './jobs-data.ts';
 import type { MachineModel } from './model.ts';
+import type { ModelDraft } from './model-draft.ts';
 
 type InQueue<Fields = object> = Readonly<Fields & { queue: string }>;
 type Page = InQueue<{ skip: number; limit: number; isAscending?: boolean }>;
@@ -29,6 +38,18 @@ const toPage = <Item>(items: readonly Item[], { skip, limit, isAscending = true 
   items: (isAscending ? items : items.toReversed()).slice(skip, skip + limit),
   total: items.length,
 });
+
+/** Describes the jobs that a job waits for through our own API as BullMQ's children. */
+const listOwnChildren = (draft: ModelDraft, { flow }: JobRecord) =>
+  (flow?.parents ?? [])
+    .flatMap(number => getJobsData(draft).jobs.get(number) ?? [])
+    .map(job => {
+      const ref = { queue: job.queue, id: getId(draft, job) };
+      if (job.state === 'done') return { ...ref, status: 'processed', value: getResult(job) };
+      return isFinished(job) && flow?.ifDead === 'run'
+        ? { ...ref, status: 'ignored', value: getFields(draft, job).failedReason }
+        : { ...ref, status: 'unprocessed', value: undefined };
+    });
 
 export const bullmqQueries: MachineModel<'bullmq'>['queries'] = {
   'bullmq.job': (draft, ref: JobRef) => {
@@ -69,12 +90,21 @@ export const bullmqQueries: MachineModel<'bullmq'>['queries'] = {
       page,
     ),
   'bullmq.children': (draft, page: Page & JobRef & { readonly status: ChildStatus }) => {
-    const links = listLinks(draft, findJob(draft, page)?.number ?? 0, page.status);
+    const parent = findJob(draft, page);
+    const children = [
+      ...(parent === undefined ? [] : listOwnChildren(draft, parent)),
+      ...listLinks(draft, parent?.number ?? 0),
+    ].filter(({ status }) => status === page.status);
     return toPage(
-      links.map(({ queue, id, value }) => ({ queue, id, value })),
+      children.map(({ queue, id, value }) => ({ queue, id, value })),
       page,
     );
   },
+  'bullmq.jobs': (draft, { queue, ids }: InQueue<{ ids: string[] }>) => ({
+    items: ids
+      .map(id => findJob(draft, { queue, id }))
+      .map(job => ({ found: job && toView(draft, job) })),
+  }),
   'bullmq.logs': (draft, ref: JobRef) => ({
     lines: readLog(draft, findJob(draft, ref)?.number ?? 0).lines.map(({ text }) =>
       toText(text, 4096),

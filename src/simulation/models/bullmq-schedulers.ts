@@ -1,3 +1,4 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { Scheduler, Timing } from '../../machines/bullmq/records.ts';
 import type { JobRef } from '../../machines/bullmq/state.ts';
 import {
@@ -49,7 +50,12 @@ function dropScheduler(draft: ModelDraft, ref: JobRef): void {
 }
 
 /** Stores the scheduler, adds its job, and returns the job's ID. */
-function putScheduler(draft: ModelDraft, scheduler: Scheduler, atMs: number): string {
+function putScheduler(
+  draft: ModelDraft,
+  scheduler: Scheduler,
+  atMs: number,
+  isLimited = true,
+): string {
   const { queue, id, nextAtMs } = scheduler;
   const job = {
     ...scheduler.job,
@@ -65,7 +71,7 @@ function putScheduler(draft: ModelDraft, scheduler: Scheduler, atMs: number): st
   dropScheduler(draft, scheduler);
   changeData(draft, { schedulers: [...getBullmqData(draft).schedulers, { ...scheduler, job }] });
   takeId(draft, queue);
-  requireRoom(draft, queue);
+  if (isLimited) requireRoom(draft, queue);
   insertJob(draft, job, toJobId(scheduler, nextAtMs));
   return toJobId(scheduler, nextAtMs);
 }
@@ -130,8 +136,14 @@ function addNextJob(
 ): string | undefined {
   const { timing, iteration } = scheduler;
   const nextAtMs = timing.everyMs ? getIntervalMs(timing, scheduler.nextAtMs, atMs) : patternAtMs;
+  const isLimited = (draft.at.level ?? 0) < featureLevels.outcomeRoom;
   if (!findJobAt(draft, scheduler, nextAtMs))
-    return putScheduler(draft, { ...scheduler, nextAtMs, iteration: iteration + 1 }, atMs);
+    return putScheduler(
+      draft,
+      { ...scheduler, nextAtMs, iteration: iteration + 1 },
+      atMs,
+      isLimited,
+    );
   emit(draft, scheduler.queue, 'duplicated', { jobId: toJobId(scheduler, nextAtMs) });
   return undefined;
 }

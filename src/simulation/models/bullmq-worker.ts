@@ -25,8 +25,8 @@ import {
   claimJob,
   findNextJob,
   getClaimEndMs,
+  getQueueAllowance,
   getRateWaitMs,
-  listDelayedJobs,
   listEligibleJobs,
   promoteDueJobs,
   stallJob,
@@ -36,6 +36,7 @@ import {
   getJobsData,
   getQueueSettings,
   isReadyOrClaimed,
+  listDelayedJobs,
   putJob,
   transitionJob,
   undoAttempt,
@@ -55,7 +56,7 @@ export function fetchJob(
   const { isPaused, rate = request.limiter } = getQueueSettings(draft, queue);
   const window = findWindow(draft, queue);
   const isLimited = rate !== undefined && window !== undefined && window.count >= rate.count;
-  const job = isLimited ? undefined : findNextJob(draft, queue);
+  const job = isLimited ? undefined : findNextJob(draft, queue, getQueueAllowance(draft, queue));
   if (job !== undefined) {
     if (rate !== undefined && job.bull?.deferredFailure === undefined)
       countClaim(draft, queue, rate.perMs);

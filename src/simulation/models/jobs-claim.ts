@@ -1,14 +1,18 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { JobRecord, JobRun } from '../../machines/jobs/job.ts';
+import type { ClaimAllowance } from '../../machines/jobs/quota-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import { awaitsClaim, getRank, toFrontPosition } from './jobs-bull.ts';
+import { findScheduler, listLinks } from './bullmq-data.ts';
+import { getRank, toFrontPosition } from './jobs-bull.ts';
 import {
   failJob,
   getJobsData,
   getQueueSettings,
   groupKey,
+  hasMixedApis,
   isReadyOrClaimed,
   type JobsData,
+  listDelayedJobs,
   listJobs,
   sortInQueueOrder,
   transitionJob,
@@ -16,6 +20,7 @@ import {
 } from './jobs-data.ts';
 import { countGroupClaim, mayGroupClaim } from './jobs-groups.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
+import { getAllowance } from './quota-model.ts';
 
 /* The reference model of claims, which the workers of both APIs share. */
 
@@ -44,9 +49,23 @@ export function getRateWaitMs(draft: ModelDraft, queue: string): number {
 }
 
 /** Returns the next job to claim from a queue, or undefined if none is available. */
-export function findNextJob(draft: ModelDraft, queue: string): JobRecord | undefined {
-  if (getRateWaitMs(draft, queue) > 0) return undefined;
-  const eligibleJobs = listEligibleJobs(draft, queue);
+export function findNextJob(
+  draft: ModelDraft,
+  queue: string,
+  { count, onlyJob }: ClaimAllowance,
+): JobRecord | undefined {
+  if (count === 0 || getRateWaitMs(draft, queue) > 0) return undefined;
+  const job = pickJob(draft, listEligibleJobs(draft, queue));
+  return job && (onlyJob ?? job);
+}
+
+/** The quota looks at the job that would be next if the queue had no limits. */
+export function getQueueAllowance(draft: ModelDraft, queue: string): ClaimAllowance {
+  const readyJobs = listJobs(draft).filter(job => job.queue === queue && job.state === 'ready');
+  return getAllowance(draft, queue, pickJob(draft, readyJobs));
+}
+
+function pickJob(draft: ModelDraft, eligibleJobs: readonly JobRecord[]): JobRecord | undefined {
   const topRank = Math.min(...eligibleJobs.map(getRank));
   const topJobs = sortInQueueOrder(eligibleJobs.filter(job => getRank(job) === topRank));
   const getGroupOrder = (job: JobRecord): number =>
@@ -55,12 +74,6 @@ export function findNextJob(draft: ModelDraft, queue: string): JobRecord | undef
     0;
   return topJobs.toSorted((a, b) => getGroupOrder(a) - getGroupOrder(b))[0];
 }
-
-/** Returns the jobs of a queue that BullMQ has delayed, earliest first. */
-export const listDelayedJobs = (draft: ModelDraft, queue: string): readonly JobRecord[] =>
-  listJobs(draft)
-    .filter(job => job.queue === queue && awaitsClaim(job))
-    .sort((a, b) => a.startsAtMs - b.startsAtMs || a.sortKey - b.sortKey);
 
 export function promoteDueJobs(draft: ModelDraft, queue: string, atMs: number): void {
   for (const job of listDelayedJobs(draft, queue))
@@ -73,15 +86,23 @@ export function claimJobs(draft: ModelDraft, request: ClaimRequest): number[] {
   const tokens: number[] = [];
   for (const queue of queues) {
     promoteDueJobs(draft, queue, draft.at.wallMs);
-    while (tokens.length < max) {
-      const job = findNextJob(draft, queue);
+    const allowance = getQueueAllowance(draft, queue);
+    const tokensMax = Math.min(max, tokens.length + allowance.count);
+    while (tokens.length < tokensMax) {
+      const job = findNextJob(draft, queue, allowance);
       if (job === undefined) break;
-      const reason = job.bull?.deferredFailure;
+      const reason = job.bull?.deferredFailure ?? describeFailedChild(draft, job);
       if (reason === undefined) tokens.push(claimJob(draft, job, request));
       else failInsteadOfRunning(draft, job, reason);
+      if (allowance.onlyJob !== undefined) break;
     }
   }
   return tokens;
+}
+
+function describeFailedChild(draft: ModelDraft, { number }: JobRecord): string | undefined {
+  const [child] = hasMixedApis(draft) ? listLinks(draft, number, 'failed') : [];
+  return child && `child ${child.queue}:${child.id} failed; retry it first`;
 }
 
 function failInsteadOfRunning(draft: ModelDraft, job: JobRecord, reason: string): void {
@@ -146,7 +167,10 @@ export function claimJob(
 export function stallJob(draft: ModelDraft, job: JobRecord, stallsMax: number): void {
   if (job.bull === undefined) return;
   const bull = { ...job.bull, stallCount: job.bull.stallCount + 1 };
-  if (bull.stallCount > stallsMax && bull.spec.scheduler === undefined)
+  const { id } = bull.spec.scheduler ?? {};
+  const isScheduled =
+    id !== undefined && (!hasMixedApis(draft) || findScheduler(draft, { queue: job.queue, id }));
+  if (bull.stallCount > stallsMax && !isScheduled)
     bull.deferredFailure = 'job stalled more than allowable limit';
   const sortKey = toFrontPosition(draft.nextToken());
   transitionJob(draft, { ...job, bull }, { state: 'ready', sortKey, run: undoAttempt(job) });

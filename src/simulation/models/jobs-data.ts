@@ -1,10 +1,11 @@
+import { featureLevels } from '../../common/feature-levels.ts';
 import type { DeduplicationKey } from '../../machines/jobs/deduplication-table.ts';
 import type { JobChange } from '../../machines/jobs/events.ts';
 import type { GroupRules, GroupWindow } from '../../machines/jobs/group-rules.ts';
 import type { Attempt, JobRecord, JobRun, JobState } from '../../machines/jobs/job.ts';
 import type { LogLine } from '../../machines/jobs/job-log.ts';
 import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
-import { getRank, terminalStates, updateBullFields } from './jobs-bull.ts';
+import { awaitsClaim, getRank, terminalStates, updateBullFields } from './jobs-bull.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
 
 /** The state of the jobs model. It has no indexes; every lookup scans all jobs. */
@@ -30,6 +31,9 @@ export type JobsData = {
 };
 
 export const getJobsData = (draft: ModelDraft): JobsData => draft.get('jobs');
+export const hasMixedApis = ({ at }: ModelDraft): boolean =>
+  (at.level ?? 0) >= featureLevels.mixedJobApis;
+
 export const getQueueSettings = (draft: ModelDraft, queue: string): Partial<QueueSettings> =>
   getJobsData(draft).queues.get(queue)?.settings ?? {};
 
@@ -41,6 +45,12 @@ export const listConfiguredQueues = (draft: ModelDraft): readonly string[] => [
 export const listJobs = (draft: ModelDraft): readonly JobRecord[] => [
   ...draft.get<JobsData>('jobs').jobs.values(),
 ];
+
+/** Returns the jobs of a queue that BullMQ has delayed, earliest first. */
+export const listDelayedJobs = (draft: ModelDraft, queue: string): readonly JobRecord[] =>
+  listJobs(draft)
+    .filter(job => job.queue === queue && awaitsClaim(job))
+    .sort((a, b) => a.startsAtMs - b.startsAtMs || a.sortKey - b.sortKey);
 
 export const findJob = (draft: ModelDraft, id: string): JobRecord | undefined =>
   listJobs(draft).find(({ name, number }) => (name ?? `j-${number}`) === id);
@@ -103,16 +113,16 @@ export function transitionJob(
 ): void {
   const { nowMs, wallMs } = draft.at;
   const position = changes.sortKey ?? findKeptPosition(draft, job, changes) ?? draft.nextToken();
-  const { keepMs = 7 * dayMs } = getQueueSettings(draft, job.queue);
   const isTerminal = isFinished(changes as JobRecord);
-  const retainedUntilMs = isTerminal && !isKeptUntilRemoved(draft, job) ? nowMs + keepMs : 0;
+  const isRetained = isTerminal && !isKeptUntilRemoved(draft, job);
+  const retainedUntilMs = isRetained ? getRetentionEndMs(draft, job) : 0;
   // A finished job stays readable for ten seconds even when the retention count is exceeded.
   const exceedsRetentionCount =
-    isTerminal &&
+    isRetained &&
     countRetained(draft, job.queue, changes.state) + 1 >
-      getRetentionLimit(draft, job.queue, changes.state);
+      getRetentionLimit(draft, job, changes.state);
   const dueAtMs = exceedsRetentionCount
-    ? Math.min(retainedUntilMs, nowMs + 10_000)
+    ? Math.min(retainedUntilMs || Number.POSITIVE_INFINITY, nowMs + 10_000)
     : retainedUntilMs;
   const expiresAtMs = isTerminal ? retainedUntilMs : job.expiresAtMs;
   const firstChildToNotify = isTerminal && listChildren(draft, job).length > 0 ? 1 : 0;
@@ -126,6 +136,16 @@ export function transitionJob(
 function isKeptUntilRemoved(draft: ModelDraft, { bull, queue }: JobRecord): boolean {
   const { keep, keepMs } = getQueueSettings(draft, queue);
   return bull?.spec.isAdopted === false && (keep ?? keepMs) === undefined;
+}
+
+/** Returns the job's dependencies as they are if it is retried. */
+export function reopenFlow(draft: ModelDraft, { flow }: JobRecord): JobRecord['flow'] {
+  const isOpen = (number: number): boolean => {
+    const parent = getJobsData(draft).jobs.get(number);
+    if (parent === undefined || parent.state === 'done') return false;
+    return !isFinished(parent) || flow?.ifDead !== 'run';
+  };
+  return flow && { ...flow, open: flow.parents.filter(isOpen) };
 }
 
 /** Whether the job has run and waits to run again. */
@@ -158,21 +178,33 @@ const listByState = (draft: ModelDraft, queue: string, state: JobState): readonl
   sortInQueueOrder(listJobs(draft).filter(job => job.queue === queue && job.state === state));
 const countRetained = (draft: ModelDraft, queue: string, state: JobState): number =>
   listByState(draft, queue, state).length;
-const getRetentionLimit = (draft: ModelDraft, queue: string, state: JobState): number =>
-  (getQueueSettings(draft, queue).keep as Record<string, number> | undefined)?.[state] ?? 1000;
+/** Only the limits that are set on its queue apply to a job that BullMQ added. */
+const hasDefaultLimits = (draft: ModelDraft, { bull }: JobRecord): boolean =>
+  bull?.spec.isAdopted !== false || !hasMixedApis(draft);
+
+const getRetentionLimit = (draft: ModelDraft, job: JobRecord, state: JobState): number =>
+  (getQueueSettings(draft, job.queue).keep as Record<string, number> | undefined)?.[state] ??
+  (hasDefaultLimits(draft, job) ? 1000 : Number.POSITIVE_INFINITY);
+
+/** Returns 0 if the job has no age limit. */
+function getRetentionEndMs(draft: ModelDraft, job: JobRecord): number {
+  const { keepMs } = getQueueSettings(draft, job.queue);
+  if (keepMs === undefined && !hasDefaultLimits(draft, job)) return 0;
+  return draft.at.nowMs + (keepMs ?? 7 * dayMs);
+}
 
 /**
  * Applies retention to a finished job: deletes it if expired, or the oldest job if over the limit.
  */
 export function applyRetention(draft: ModelDraft, job: JobRecord): void {
-  if (job.expiresAtMs <= draft.at.nowMs) {
+  if (job.expiresAtMs > 0 && job.expiresAtMs <= draft.at.nowMs) {
     deleteIfUnreferenced(draft, job);
     return;
   }
   const { queue, state } = job;
   const retainedJobs = listByState(draft, queue, state);
   const [oldestJob] = retainedJobs;
-  if (oldestJob !== undefined && retainedJobs.length > getRetentionLimit(draft, queue, state))
+  if (oldestJob !== undefined && retainedJobs.length > getRetentionLimit(draft, job, state))
     deleteIfUnreferenced(draft, isKeptUntilRemoved(draft, oldestJob) ? job : oldestJob);
   const remainingJob = getJobsData(draft).jobs.get(job.number);
   if (remainingJob?.dueAtMs === job.dueAtMs)
@@ -180,10 +212,9 @@ export function applyRetention(draft: ModelDraft, job: JobRecord): void {
 }
 
 export function deleteIfUnreferenced(draft: ModelDraft, job: JobRecord): void {
-  const { keepMs = 7 * dayMs } = getQueueSettings(draft, job.queue);
   if (listChildren(draft, job).length === 0) dropJob(draft, job);
   else {
-    const retainedUntilMs = draft.at.nowMs + keepMs;
+    const retainedUntilMs = getRetentionEndMs(draft, job);
     putJob(draft, {
       ...job,
       sortKey: draft.nextToken(),

@@ -1,6 +1,7 @@
 import { defaultRetryRules, type JobRecord } from '../../machines/jobs/job.ts';
 import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
+import { listLinks } from './bullmq-data.ts';
 import { addAll, endedUnsuccessfully } from './jobs-add.ts';
 import { awaitsClaim } from './jobs-bull.ts';
 import { claimJobs, getClaimEndMs, stallJob } from './jobs-claim.ts';
@@ -11,12 +12,14 @@ import {
   failJob,
   findJob,
   getJobsData,
+  hasMixedApis,
   isFinished,
   isWaiting,
   type JobsData,
   listChildren,
   listJobs,
   putJob,
+  reopenFlow,
   sortInQueueOrder,
   transitionJob,
   undoAttempt,
@@ -97,6 +100,11 @@ function settleJob(draft: ModelDraft, request: SettleRequest) {
   return { type: 'accepted', state: findJob(draft, request.id)?.state } as const;
 }
 
+const awaitsBullChildren = (draft: ModelDraft, { number, bull }: JobRecord): boolean =>
+  hasMixedApis(draft) &&
+  bull?.deferredFailure === undefined &&
+  listLinks(draft, number, 'unprocessed').length > 0;
+
 const jobActions: Readonly<Record<JobAction, (draft: ModelDraft, job: JobRecord) => boolean>> = {
   cancel: (draft, job) => {
     if (isFinished(job)) return false;
@@ -105,14 +113,8 @@ const jobActions: Readonly<Record<JobAction, (draft: ModelDraft, job: JobRecord)
   },
   retry: (draft, job) => {
     if (!isFinished(job) || job.state === 'done') return false;
-    const { jobs } = getJobsData(draft);
-    const pendingParents = (job.flow?.parents ?? []).filter(number => {
-      const parent = jobs.get(number);
-      if (parent === undefined || parent.state === 'done') return false;
-      return !isFinished(parent) || job.flow?.ifDead !== 'run';
-    });
-    const flow = job.flow && { ...job.flow, open: pendingParents };
-    const state = pendingParents.length > 0 ? 'blocked' : 'ready';
+    const flow = reopenFlow(draft, job);
+    const state = flow?.open.length || awaitsBullChildren(draft, job) ? 'blocked' : 'ready';
     transitionJob(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
     return true;
   },
@@ -162,7 +164,7 @@ function notifyChildren(draft: ModelDraft, parent: JobRecord): void {
     const updatedFlow = { ...flow, open: pendingParents };
     if (endedUnsuccessfully(parent) && flow.ifDead !== 'run') {
       if (flow.ifDead === 'cancel') transitionJob(draft, child, { state: 'cancelled' });
-    } else if (pendingParents.length === 0)
+    } else if (pendingParents.length === 0 && !awaitsBullChildren(draft, child))
       transitionJob(draft, child, { state: 'ready', flow: updatedFlow });
     else putJob(draft, { ...child, flow: updatedFlow });
   }

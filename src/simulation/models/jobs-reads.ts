@@ -1,4 +1,5 @@
 import type { JobRecord } from '../../machines/jobs/job.ts';
+import { listLinks } from './bullmq-data.ts';
 import { findJob, getJobsData, listJobs, readLog } from './jobs-data.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
@@ -12,13 +13,14 @@ function toJobDetails(draft: ModelDraft, job: JobRecord) {
     flow,
     nextChildToNotify: _nextChildToNotify,
     notes: _notes,
-    bull: _bull,
+    bull,
     ...rest
   } = job;
   const parents = flow?.parents ?? [];
   const { attempt, claim } = job.run;
   return {
     ...rest,
+    priority: bull?.priority || job.priority,
     attempt,
     maxAttempts: job.rules.maxAttempts,
     dueInMs: dueAtMs === 0 ? undefined : dueAtMs,
@@ -32,6 +34,15 @@ function toJobDetails(draft: ModelDraft, job: JobRecord) {
   };
 }
 
+const listBullChildren = (draft: ModelDraft, { number }: JobRecord) =>
+  listLinks(draft, number).map(({ queue, id, status }) => {
+    const child = listJobs(draft).find(job => job.queue === queue && job.bull?.spec.id === id);
+    return {
+      id: child === undefined ? `${queue}:${id}` : (child.name ?? `j-${child.number}`),
+      state: status === 'processed' ? 'done' : (child?.state ?? 'dead'),
+    };
+  });
+
 export const jobsQueries: MachineModel<'jobs'>['queries'] = {
   'jobs.workers': draft => {
     const jobCountByWorker: Record<string, number> = {};
@@ -44,7 +55,9 @@ export const jobsQueries: MachineModel<'jobs'>['queries'] = {
   },
   'jobs.get': (draft, { id }: { readonly id: string }) => {
     const job = findJob(draft, id);
-    return { found: job && toJobDetails(draft, job) };
+    if (job === undefined) return { found: undefined };
+    const details = toJobDetails(draft, job);
+    return { found: { ...details, after: [...details.after, ...listBullChildren(draft, job)] } };
   },
   'jobs.logs': (draft, { id }: { readonly id: string }) => {
     const job = findJob(draft, id);

@@ -1,7 +1,7 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { TransactionEffects } from '../../machines/contract/call-effects.ts';
 import type { MachineQueryContext } from '../../machines/contract/definition.ts';
-import { reasonMaxBytes } from '../../machines/contract/draft.ts';
+import { type QuotaUsage, reasonMaxBytes } from '../../machines/contract/draft.ts';
 
 /** Thrown by a reference model to abort the current transaction. */
 export class ModelAborted extends Error {
@@ -21,6 +21,8 @@ export type EntryContext = {
   readonly wallMs: number;
   /** The cluster's feature level, while an entry is applied. */
   readonly level?: number;
+  /** The use of the memory quota, if the simulation has one. */
+  readonly usage?: QuotaUsage | undefined;
 };
 
 /** The state of each reference model by name, and the counter for lease IDs and fencing tokens. */

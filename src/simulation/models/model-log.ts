@@ -3,6 +3,7 @@ import { encode } from '../../common/codec/codec.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { MachineDefinition } from '../../machines/contract/definition.ts';
+import type { QuotaUsage } from '../../machines/contract/draft.ts';
 import { hasClaims, readClaims } from '../../machines/runtime/claims-envelope.ts';
 import { measureClockStep } from '../../machines/runtime/clock-step.ts';
 import { type Command, type CommandItem, decodeCommand } from '../../machines/runtime/command.ts';
@@ -11,6 +12,7 @@ import { isJobReport, mayUseReserve } from '../../machines/runtime/idempotency-r
 import { bytesPerRecord } from '../../machines/runtime/idempotency-table.ts';
 import { advanceClock, initialClock, type LogClock } from '../../machines/runtime/log-clock.ts';
 import { isStale } from '../../machines/runtime/machine-calls.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
 import { stateLimits } from '../../machines/runtime/replicated-state.ts';
 import { type Result, transactionResultCodec } from '../../machines/runtime/result.ts';
 import {
@@ -52,6 +54,16 @@ export type ModelEntry = {
   readonly steps: readonly ModelStep[];
 };
 
+/** Supplies what the models cannot know about the memory quota. */
+export type QuotaOracle = {
+  getUsage(index: number): QuotaUsage;
+  /** Returns the transactions of an entry that the quota refuses, by their `success` branch. */
+  listRefusals(
+    entry: Entry,
+    command: Command,
+  ): ReadonlyMap<readonly Operation[], TransactionResult>;
+};
+
 type ModelSession = { ackedBelow: number; readonly results: Map<number, Result> };
 type IdempotencyRecord = {
   readonly fingerprint: string;
@@ -74,13 +86,17 @@ export class ModelLog {
   readonly #sessions = new Map<number, ModelSession>();
   readonly #idempotencyRecords = new Map<string, IdempotencyRecord>();
   readonly #calls = new CallModel();
+  readonly #quota: QuotaOracle | undefined;
+  /** Those of the entry that is being applied. */
+  #refusals: ReadonlyMap<readonly Operation[], TransactionResult> | undefined;
   #idempotencyBytes = 0;
   /** The part of `#idempotencyBytes` that counts towards the only caller's share. */
   #shareBytes = 0;
   #idempotencyMaxBytes = stateLimits.idempotency.maxBytes;
 
   /** `definitions` is the code of the custom state machines that the log may activate. */
-  constructor(definitions: readonly MachineDefinition[] = []) {
+  constructor(definitions: readonly MachineDefinition[] = [], quota?: QuotaOracle) {
+    this.#quota = quota;
     const draft = createModelDraft({ ...initialClock, index: 0 }, createEmptyStates());
     draft.change<CustomData>('custom', { definitions });
     this.#currentStates = { states: draft.states, token: draft.token };
@@ -104,11 +120,13 @@ export class ModelLog {
 
   #createDraft({ term, index }: Entry): ModelDraft {
     const { nowMs, wallMs } = this.#clock;
-    return createModelDraft({ term, index, nowMs, wallMs, level: this.level }, this.#currentStates);
+    const at = { term, index, nowMs, wallMs, level: this.level };
+    return createModelDraft({ ...at, usage: this.#quota?.getUsage(index) }, this.#currentStates);
   }
 
   #applyCommand(entry: Entry): ModelEntry {
     const command = decodeCommand(entry.payload);
+    this.#refusals = this.#quota?.listRefusals(entry, command);
     const stepMs = measureClockStep({ clock: this.#clock, level: this.level }, entry, command);
     this.#clock = advanceClock(this.#clock, entry, stepMs);
     if (stepMs !== 0) {
@@ -287,7 +305,8 @@ export class ModelLog {
     const before = this.#createDraft(entry);
     const after = this.#createDraft(entry);
     after.effects = effects;
-    const result = runModelTransaction(after, transaction);
+    const result =
+      this.#refusals?.get(transaction.success) ?? runModelTransaction(after, transaction);
     if (result.type === 'aborted') return { result, steps: [] };
     this.#currentStates = commitDraft(after);
     // Give the checkers the state from just before the commit, because committing clears the list

@@ -17,6 +17,10 @@ const unfinishedJobsMax = 20;
 /** Generated locks last up to nine times as long, and must end while the queues drain. */
 const ttlMaxMs = 1000;
 
+/** Only the leader resumes a scheduler, and an import can add jobs that never finish. */
+const unsentOperations: ReadonlySet<string> = new Set(['bullmq.resume', 'bullmq.import']);
+const addingOperations: ReadonlySet<string> = new Set(['bullmq.add', 'bullmq.stage']);
+
 type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
 /**
@@ -74,10 +78,17 @@ export class BullmqWorkload {
     if (this.#writeCount === writesMax) return [];
     this.#writeCount += 1;
     const ttlMs = Math.min(this.#env.options.workload.ttlMs, ttlMaxMs);
+    const { level } = this.#env.checker.stateChecker;
     const isFull = listJobs(draft).filter(job => !isFinished(job)).length >= unfinishedJobsMax;
     return Array.from({ length: 1 + this.#random.below(3) }, (_, index) =>
-      randomBullmqOperation(this.#random, { holder, value: `${name}.${index}`, ttlMs, draft }),
-    ).filter(({ op }) => op !== 'bullmq.resume' && !(isFull && op === 'bullmq.add'));
+      randomBullmqOperation(this.#random, {
+        holder,
+        value: `${name}.${index}`,
+        ttlMs,
+        draft,
+        level,
+      }),
+    ).filter(({ op }) => !unsentOperations.has(op) && !(isFull && addingOperations.has(op)));
   }
 
   #countCoverage(result: TransactionResult): void {

@@ -4,8 +4,8 @@ import {
   isTerminal,
   type JobRecord,
 } from '../../machines/jobs/job.ts';
-import { evictionGraceMs } from '../../machines/jobs/lifecycle.ts';
 import { jobs as machine } from '../../machines/jobs/machine.ts';
+import { evictionGraceMs } from '../../machines/jobs/retention.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import { singleOperation, type TransactionResult } from '../../machines/runtime/transaction.ts';
 import type { Environment } from '../cluster/environment.ts';
@@ -147,6 +147,11 @@ export class JobWorkload {
         words: batch.map(({ request }) => request),
       }),
       done: result => {
+        // `QuotaChecker` fails the run unless the entry was applied below the rule's feature level.
+        if (result.type === 'aborted' && result.reason.startsWith('quotaExceeded ')) {
+          this.#pendingSettles.push(...batch);
+          return;
+        }
         const { outcomes } = requireResult(result, 'jobs.settle');
         for (const [index, { job, request, onResponse }] of batch.entries()) {
           const type = outcomes[index]?.type;
@@ -194,7 +199,7 @@ export class JobWorkload {
     return (
       startsAtMs > 0 ||
       (hasLongLease && !claim.id.startsWith(this.#name)) ||
-      (state === 'blocked' && areParentsFinished === true)
+      (state === 'blocked' && areParentsFinished !== false)
     );
   }
 
@@ -222,7 +227,10 @@ export class JobWorkload {
     return {
       transaction: singleOperation({ op: 'jobs.add', jobs }),
       done: result => {
-        if (result.type === 'aborted' && /^(parentNotFound|queueAtLimit) /.test(result.reason)) {
+        if (
+          result.type === 'aborted' &&
+          /^(parentNotFound|queueAtLimit|quotaExceeded) /.test(result.reason)
+        ) {
           this.#env.coverage.increment('jobs refused');
           return;
         }

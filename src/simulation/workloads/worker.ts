@@ -140,8 +140,9 @@ export class SimulatedWorker {
 
   #pickOutcome(claim: { readonly id: string; readonly token: number }): SettleRequest {
     const randomFraction = this.#isFaulty ? this.#random.next() : 0;
-    if (randomFraction < 0.7)
-      return { type: 'complete', ...claim, result: encodeUtf8(`${claim.token}`) };
+    // Every other result is too large to be exempt from the memory quota.
+    const result = encodeUtf8(`${claim.token}`.padEnd(claim.token % 2 === 0 ? 600 : 0));
+    if (randomFraction < 0.7) return { type: 'complete', ...claim, result };
     if (randomFraction < 0.85) return { type: 'release', ...claim };
     const isFinal = this.#random.chance(0.2);
     return { type: 'fail', ...claim, error: encodeUtf8('"moody"'), isFinal, delayMs: undefined };

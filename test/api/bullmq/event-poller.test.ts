@@ -71,3 +71,31 @@ for (const [oldest, isCompacted] of [
     t.deepEqual(await page, { events: [], through: oldest, isCompacted });
   });
 }
+
+test('an event about one job ends the poll of one worker per token, and other events end all', async t => {
+  const poller = new EventPoller();
+  const watches: Parameters<WatchingClient['watch']>[0][] = [];
+  const watch: WatchingClient['watch'] = options => {
+    watches.push(options);
+    return { close: () => undefined };
+  };
+  const poll = { queue: 'q', after: 0, waitMs: 10_000, names: ['waiting', 'resumed'] };
+  const pages = ['a', 'a', 'a', 'a', 'b'].map(token =>
+    poller.poll({ token, watch }, poll, new AbortController().signal),
+  );
+  const send = (name: string, ...cursors: number[]): void => {
+    const events = cursors.map(cursor => ({
+      cursor,
+      queue: 'q',
+      atMs: 0,
+      fields: ['event', name],
+    }));
+    for (const { onChanges } of watches) onChanges(events, Math.max(...cursors));
+  };
+  send('waiting', 1, 2);
+  send('resumed', 3);
+  const cursors = (await Promise.all(pages)).map(({ events }) =>
+    events.map(({ cursor }) => cursor),
+  );
+  t.deepEqual(cursors, [[1], [2], [3], [3], [1]]);
+});

@@ -7,6 +7,10 @@ const internals = 'uses a module that the package does not export';
 const wording = 'asserts the wording of an error message';
 const olderServer = 'builds an older server from the git history; the current suite has this test';
 const singleAttempt = 'expects a started job with maxAttempts 1 to run again; it is now dead';
+const smallOutput = 'expects a result or progress to be refused that is now within the limit';
+const outage = "expects a handler's call to reject during an outage; it now waits";
+/** A test with this reason would never end, so it does not run. */
+export const endlessWait = 'waits for the refusal of progress that is now within the limit';
 const undefinedSelector = 'expects a read to reject an undefined selector, which 0.3.0 accepts';
 
 /**
@@ -25,6 +29,8 @@ export const exclusions: Readonly<Partial<Record<Release, Exclusions>>> = {
       'the answer of a proxy, or to too many connections, says nothing of the job': internals,
     },
     'test/jobs/workers.test.ts': {
+      'what a handler throws decides on the next attempt, over gRPC': smallOutput,
+      'what a handler throws decides on the next attempt, over HTTP': smallOutput,
       'a worker that closes gives back what is not done, over gRPC': singleAttempt,
       'a worker that closes gives back what is not done, over HTTP': singleAttempt,
     },
@@ -78,8 +84,35 @@ export const exclusions: Readonly<Partial<Record<Release, Exclusions>>> = {
       'HttpEvents reports an error and reconnects with Last-Event-ID when the job event stream sends nothing for idleTimeoutMs':
         internals,
     },
+    'test/sdk/jobs/workers.extended.test.ts': {
+      'a job is retried if its handler throws RetryError, but not if it throws UnrecoverableError, over gRPC':
+        smallOutput,
+      'a job is retried if its handler throws RetryError, but not if it throws UnrecoverableError, over HTTP':
+        smallOutput,
+    },
   },
   '0.5.0': {
+    'test/sdk/bullmq/conformance.extended.test.ts': {
+      'a call beyond a limit fails alone and names the field and the limit, over gRPC': smallOutput,
+      'a call beyond a limit fails alone and names the field and the limit, over HTTP': smallOutput,
+    },
+    'test/sdk/endpoints/endpoints.extended.test.ts': {
+      'Worker.handler.job.updateProgress fails over from a faulty endpoint, and has an honest error without another':
+        outage,
+      'Worker.handler.job.log fails over from a faulty endpoint, and has an honest error without another':
+        outage,
+      'Worker.handler.context.progress fails over from a faulty endpoint, and has an honest error without another':
+        outage,
+      'Worker.handler.context.log fails over from a faulty endpoint, and has an honest error without another':
+        outage,
+      'Worker.handler.context.complete fails over from a faulty endpoint, and has an honest error without another':
+        outage,
+      'Worker.handler.context.dependencies fails over from a faulty endpoint, and has an honest error without another':
+        outage,
+    },
+    'test/sdk/jobs/handler-features.extended.test.ts': {
+      'an unawaited progress that fails is an error event, over gRPC and HTTP': endlessWait,
+    },
     'test/client/arguments.test.ts': {
       'every query and watch filter has a schema that rejects unknown fields': internals,
     },

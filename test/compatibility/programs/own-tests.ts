@@ -3,7 +3,7 @@ import { pathToFileURL } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 import { testUnless } from '../../fixtures/prerequisites.ts';
 import { missingRelease, type Release } from '../../fixtures/release-build.ts';
-import { type Exclusions, exclusions } from './exclusions.ts';
+import { type Exclusions, endlessWait, exclusions } from './exclusions.ts';
 import { ReleaseProject } from './release-project.ts';
 
 /** How a release's tests find the product. All paths are those of the release's commit. */
@@ -45,12 +45,17 @@ export function testOwnTests(
       await compileTests(project, imports, [file, ...(imports.programs ?? [])]);
       const ava = ['node_modules/.bin/ava', '--tap', '--timeout=4m', toOutputPath(file)];
       if (imports.isSerial) ava.push('--serial');
+      const reasons = Object.entries(excluded[file] ?? {});
+      for (const [title, reason] of reasons)
+        if (reason === endlessWait) ava.push(`--match=!${title}`);
       const { stdout, stderr } = await project.runNode('.', ava);
       const report = `${stdout}\n${stderr}`;
       // A crash, a timeout and a failed hook are also reported as "not ok".
       const failed = listTitles(stdout, /^not ok \d+ - (.*)$/gm);
       const passed = listTitles(stdout, /^ok \d+ - (?!.* # SKIP$)(.*)$/gm);
-      const mustFail = Object.keys(excluded[file] ?? {});
+      const mustFail = reasons
+        .filter(([, reason]) => reason !== endlessWait)
+        .map(([title]) => title);
       const actual = {
         broken: failed.filter(title => !mustFail.includes(title)),
         staleExclusions: mustFail.filter(title => !failed.includes(title)),

@@ -19,5 +19,5 @@ testOwnTests(
     },
     setupModules: /^src\/cli\/program\.ts$/,
   },
-  { 'test/jobs/cut-off.test.ts': 0, 'test/jobs/workers.test.ts': 15 },
+  { 'test/jobs/cut-off.test.ts': 0, 'test/jobs/workers.test.ts': 13 },
 );

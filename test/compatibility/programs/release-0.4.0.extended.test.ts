@@ -69,7 +69,7 @@ testOwnTests('0.4.0', imports, {
   'test/sdk/jobs/prefetch.extended.test.ts': 7,
   'test/sdk/jobs/worker-faults.extended.test.ts': 8,
   'test/sdk/jobs/worker-safety.test.ts': 6,
-  'test/sdk/jobs/workers.extended.test.ts': 17,
+  'test/sdk/jobs/workers.extended.test.ts': 15,
   'test/sdk/loaded-modules.extended.test.ts': 6,
   'test/testing/simulate-machine.test.ts': 9,
 });

@@ -1,3 +1,4 @@
+import { addBullJobs, newBullJob, scheduleBullJob } from '../../fixtures/bullmq-operations.ts';
 import type { ConsoleSuite } from './console-suite.ts';
 import { markup } from './console-tab.ts';
 
@@ -108,4 +109,40 @@ export function addQueueTests({ consoleTest, api }: ConsoleSuite): void {
     await tab.confirm('Remove schedule daily', 'Remove');
     t.like(await api('GET /v1/schedules'), { count: 1 });
   });
+
+  consoleTest(
+    "jobs can be added and cleaned, and BullMQ's flows and schedulers are shown",
+    async (tab, t) => {
+      const queue = 'bull';
+      const child = newBullJob('line', {
+        queue,
+        priority: 7,
+        parent: { queue, id: 'total', onFailure: 'wait' },
+      });
+      const operations = [
+        addBullJobs(newBullJob('total', { queue, hasChildren: true }), child),
+        { ...scheduleBullJob('tidy'), queue },
+      ];
+      await api('POST /v1/bullmq/write', { operations });
+      await tab.follow('Queues', 'Schedules');
+      await tab.row('BullMQ job schedulers', /tidy.*bull.*Every 1/).waitFor();
+      await tab.review('schedulers');
+      await tab.confirm('Remove schedule tidy', 'Remove');
+      t.deepEqual(await api('GET /v1/bullmq/schedulers'), { schedulers: [], next: null });
+
+      await tab.follow('Queues');
+      await tab.lookUp('Job ID', 'bull:total');
+      await tab.follow('bull:line');
+      await tab.see('7 (BullMQ: lower runs first)');
+      await tab.follow('bull:total', 'bull');
+      await tab.button('Add job').click();
+      await tab.submit('Add', { 'Payload as JSON': '{' });
+      await tab.see(/payload is not valid JSON/, tab.dialog);
+      await tab.submit('Add', { 'Payload as JSON': '{"to":"ada"}', 'Delay in seconds': '3600' });
+      await tab.follow('scheduled 1');
+      await tab.confirm('Clean scheduled jobs', 'Remove');
+      await tab.see('Removed 1 job');
+      t.like(await api('GET /v1/queues/bull'), { jobs: { scheduled: 0, ready: 1, blocked: 1 } });
+    },
+  );
 }

@@ -45,6 +45,7 @@ export const routeTable: readonly Row[] = [
   [readers, 'GET /v1/jobs/events'],
   [observers, 'GET /v1/queues/:queue'],
   [readers, 'GET /v1/schedules'],
+  [readers, 'GET /v1/bullmq/schedulers'],
   [readers, 'GET /v1/schedules/:id'],
   [readers, 'GET /v1/machines'],
   [readers, 'GET /v1/machines/:machine/queries/:query'],

@@ -169,9 +169,9 @@ const workerCases: readonly InvalidCase[] = [
   ],
   [
     'a large result',
-    post('kept/complete', { token: 1, result: 'x'.repeat(70_000) }),
+    post('kept/complete', { token: 1, result: 'x'.repeat(1_100_000) }),
     '413 tooLarge',
-    /"result" has 70002 bytes; the limit is 65536/,
+    /"result" has 1100002 bytes; the limit is 1048576/,
   ],
   ['an unknown job', post('nobody/complete', { token: 1 }), '404 jobNotFound', /"nobody"/],
   ['reading an unknown job', get('/v1/jobs/nobody'), '404 jobNotFound', /"nobody"/],

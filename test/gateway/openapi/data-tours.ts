@@ -188,6 +188,7 @@ export async function tourQueues(api: CheckedGateway): Promise<void> {
   await api.call('DELETE /v1/queues/{queue}/deduplication/{id}', { path: ['q', 'id'] });
   await api.call('PUT /v1/schedules/{id}', { path, body: { cron: '0 8 * * *', payload: 1 } });
   await api.call('GET /v1/schedules');
+  await api.call('GET /v1/bullmq/schedulers');
   await api.call('PUT /v1/schedules/{id}', { path, body: { everyMs: 1000, payload: 1 } });
   await until('an occurrence', async () => {
     const { fires } = await api.call<{ fires: unknown[] }>('GET /v1/schedules/{id}', { path });

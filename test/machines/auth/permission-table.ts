@@ -103,16 +103,21 @@ export const permissionTable = {
     row('schedules.put', writers, ['queues:manage:app/', 'queues:manage:b/', 'queues:submit:b/'], {
       queue: 'b/q',
     }),
-    row('bullmq.add', writers, ['queues:submit:app/']),
+    row('bullmq.add bullmq.stage bullmq.addStaged', writers, ['queues:submit:app/']),
     row('bullmq.add', writers, ['queues:submit:app/', 'queues:submit:b/'], {
       jobs: [{ queue: 'b/q', parent: { queue: 'app/q', id: 'x' } }],
     }),
     row('bullmq.fetch bullmq.move bullmq.extend bullmq.recover bullmq.advance', writers, [
       'queues:work:app/',
     ]),
-    row('bullmq.remove bullmq.steerMany bullmq.unschedule', writers, ['queues:manage:app/'], {
-      scope: 'job',
-    }),
+    row(
+      'bullmq.remove bullmq.steerMany bullmq.sweep bullmq.unschedule',
+      writers,
+      ['queues:manage:app/'],
+      {
+        scope: 'job',
+      },
+    ),
     row('bullmq.schedule', writers, ['queues:submit:app/', 'queues:manage:app/']),
     row('bullmq.import', writers, ['queues:submit:app/', 'queues:manage:app/'], { records: [] }),
     ...[
@@ -195,7 +200,7 @@ export const permissionTable = {
     ...[
       'bullmq.job bullmq.state bullmq.queue bullmq.priorities bullmq.delayed bullmq.range',
       'bullmq.children bullmq.logs bullmq.metrics bullmq.clients bullmq.key',
-      'bullmq.scheduler bullmq.schedulers',
+      'bullmq.scheduler bullmq.schedulers bullmq.schedulerPage bullmq.jobs',
     ].map(names => row(names, readers, ['queues:read:app/'])),
     row('services.list services.get services.instances', `${readers} server`, ['services:read']),
     row('services.decisions services.volumes services.routes', `${readers} server`, [

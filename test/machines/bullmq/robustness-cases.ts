@@ -43,9 +43,19 @@ const publish = (text: string): Operation => ({
 });
 const getStream = ({ state }: BullmqLog) => (state.states['bullmq'] as BullmqState).stream;
 
-const isForgotten = ({ state }: BullmqLog, cursor: number): boolean => {
+const isForgotten = (
+  { state }: BullmqLog,
+  cursor: number,
+  queue: string | undefined = 'q',
+): boolean => {
   try {
-    changesAfter(state.states, 'bullmq', { cursor, maxBytes: 1 }, { queue: 'q' }, followerContext);
+    changesAfter(
+      state.states,
+      'bullmq',
+      { cursor, maxBytes: 1 },
+      { queue: queue || undefined },
+      followerContext,
+    );
     return false;
   } catch (error) {
     return error instanceof QueryRefused && error.reason === 'forgotten';
@@ -156,7 +166,8 @@ const runtimeCases: readonly Case[] = [
           if (log === logs[0]) log.restart();
           log.do(publish(text));
           assert.equal(getStream(log).events.length, keptCount);
-          assert.ok(isForgotten(log, 0));
+          // The feed of all queues has no archive.
+          assert.deepEqual([isForgotten(log, 0, ''), isForgotten(log, 0)], [true, false]);
         }
         assert.ok(serializeState(logs[0].state) === serializeState(logs[1].state));
       }

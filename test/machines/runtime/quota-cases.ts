@@ -236,9 +236,9 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'large job results are accepted up to 125 % of the memory quota',
+    title: 'at level 13, large job results are accepted up to 125 % of the memory quota',
     run: () => {
-      const log = new QuotaLog();
+      const log = new QuotaLog(13);
       log.do(putKey('big', 'x'.repeat(350_000)), addJob('a'), addJob('b'), claimJobs('claim', 2));
       log.setQuota(400_000);
       log.accepts(log.completion('a', 60_000));
@@ -247,9 +247,9 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title:
-      'a schedule adds no job at the memory quota, and adds the overdue job once a delete frees memory',
+      'at level 13, a schedule adds no job at the memory quota, and adds the overdue job once a delete frees memory',
     run: () => {
-      const log = new QuotaLog().setQuota(100_000);
+      const log = new QuotaLog(13).setQuota(100_000);
       log.do(putKey('big', 'x'.repeat(60_000)), putSchedule('s', 20_000));
       const fire = { op: 'schedules.fire', id: 's', slotsMs: [2000], throughMs: 2000 } as const;
       log.tick([fire]);

@@ -3,8 +3,11 @@ import { administrationCases } from '../../machines/auth/administration-cases.ts
 import { enforcementCases } from '../../machines/auth/enforcement-cases.ts';
 import { passwordCases } from '../../machines/auth/password-cases.ts';
 import { permissionCases } from '../../machines/auth/permission-cases.ts';
+import { backlogCases } from '../../machines/bullmq/backlog-cases.ts';
 import { bullmqCases } from '../../machines/bullmq/bullmq-cases.ts';
 import { checkBullmq } from '../../machines/bullmq/bullmq-check.ts';
+import { mixedCases } from '../../machines/bullmq/mixed-cases.ts';
+import { outcomeCases } from '../../machines/bullmq/outcome-cases.ts';
 import { robustnessCases } from '../../machines/bullmq/robustness-cases.ts';
 import { customCases } from '../../machines/custom/custom-cases.ts';
 import { checkDrafts } from '../../machines/custom/draft-check.ts';
@@ -104,6 +107,11 @@ export const checkers: readonly Checker[] = [
   { name: 'aborted transactions', focus: 'keys', run: () => checkAborts(300) },
   { name: 'restored keys', focus: 'keys', run: () => checkRestores(300) },
   { name: 'large job batches', focus: 'jobs', cases: () => jobsCases },
+  {
+    name: 'BullMQ at its limits',
+    focus: 'bullmq',
+    cases: () => [...outcomeCases, ...mixedCases, ...backlogCases],
+  },
   { name: 'BullMQ rules', focus: 'bullmq', cases: () => [...bullmqCases, ...robustnessCases] },
   {
     name: 'BullMQ model',

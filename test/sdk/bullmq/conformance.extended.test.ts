@@ -334,7 +334,7 @@ both('a call beyond a limit fails alone and names the field and the limit', asyn
   t.regex(messages[1], /data.*1048576 bytes/s);
   t.true(messages[1].length < 500);
   t.regex(messages[2], /slash/);
-  fixture.work(async ({ data }) => data).on('error', () => undefined);
+  fixture.work(async ({ data }) => [data, data]).on('error', () => undefined);
 
   const [small, large] = await queue
     .getJobs(['waiting', 'active', 'completed', 'failed'])
@@ -343,7 +343,7 @@ both('a call beyond a limit fails alone and names the field and the limit', asyn
   await fixture.untilState(small as Job, 'completed');
   t.regex(
     (await fixture.untilState(large as Job, 'failed')).failedReason,
-    /return value.*65536 bytes/s,
+    /return value.*1048576 bytes/s,
   );
 });
 

@@ -78,6 +78,10 @@ export class FaultyEndpoint {
     }
   }
 
+  recover(): void {
+    this.#hasFailed = false;
+  }
+
   get #isDark(): boolean {
     return this.#hasFailed && this.fault === 'half-open';
   }

@@ -37,6 +37,8 @@ export type Step =
       readonly fails: () => Promise<void>;
     };
 
+export type CallStep = Exclude<Step, { readonly type: 'background' }>;
+
 /** Prepares a call while the endpoint still works. */
 export type Row = (context: RowContext) => Promise<Step> | Step;
 
@@ -54,7 +56,7 @@ export type Table<Type, Inherited = unknown> = Readonly<
   Record<Exclude<MethodName<Type>, keyof Inherited | symbol>, Entry>
 >;
 
-export const read = (call: () => Promise<unknown>, expected: unknown): Step => ({
+export const read = (call: () => Promise<unknown>, expected: unknown): CallStep => ({
   type: 'read',
   call,
   expected,
@@ -63,7 +65,7 @@ export const read = (call: () => Promise<unknown>, expected: unknown): Step => (
 export const write = (
   call: () => Promise<unknown>,
   isAppliedOnce: () => Promise<boolean>,
-): Step => ({
+): CallStep => ({
   type: 'write',
   call,
   isAppliedOnce,

@@ -16,11 +16,11 @@ import { aborted } from '../client/streams.ts';
 import { createGate } from '../jobs/queue-fixture.ts';
 import {
   assertEndpointError,
+  type CallStep,
   local,
   type Row,
   type RowContext,
   read,
-  type Step,
   type Table,
   write,
 } from './row.ts';
@@ -56,10 +56,29 @@ async function holdJob(context: RowContext, leaseMs = 600_000) {
 }
 
 type Held = Awaited<ReturnType<typeof holdJob>>;
+
+/** The worker reports the error of a handler's call, and the call waits for the endpoint. */
 const inHandler =
-  (toStep: (held: Held) => Step): Row =>
-  async context =>
-    toStep(await holdJob(context));
+  (toStep: (held: Held) => CallStep): Row =>
+  async context => {
+    const held = await holdJob(context);
+    const step = toStep(held);
+    // A 404 is final if there is no other endpoint: the address is wrong, and no wait would help.
+    if (context.endpoint.fault === '404 HTML') return step;
+    const continues = async () => {
+      const result = await step.call();
+      if (step.type === 'read') assert.deepEqual(result, step.expected);
+      else assert.ok(await step.isAppliedOnce(), 'the write was not applied exactly once');
+    };
+    const recover = async () => {
+      const { endpoint } = context;
+      await until('the call to meet the fault', () => endpoint.faultCount > 0);
+      assertEndpointError(await held.firstError);
+      endpoint.recover();
+    };
+    const fails = async () => void (await Promise.all([continues(), recover()]));
+    return { type: 'background', continues, fails };
+  };
 
 const reportsProgress = (call: (held: Held) => Promise<unknown>): Row =>
   inHandler(held =>

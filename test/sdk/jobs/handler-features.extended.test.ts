@@ -93,10 +93,10 @@ testBackends(
 
 testBackends('an unawaited progress that fails is an error event', async (t, fixture) => {
   const worker = fixture.work(({ data }, { progress }) => {
-    void progress(data === 'large' ? 'x'.repeat(5000) : new Set());
+    void progress(data === 'large' ? 'x'.repeat(1_100_000) : new Set());
   });
   for (const [data, message] of [
-    ['large', /limit is 4096/],
+    ['large', /limit is 1048576/],
     ['set', /Set/],
   ] as const) {
     const failure = new Promise<Error>(resolve => worker.once('error', resolve));

@@ -8,7 +8,7 @@ import { type LeaseLoss, LeaseRenewer } from '../../../src/sdk/jobs/renewal/leas
 
 /* Worker behaviour when the cluster is partly or completely unreachable. */
 
-test("a worker that cannot reach the cluster to renew a job's lease treats the job as lost after 80% of the lease duration", async t => {
+test("a worker that cannot reach the cluster to renew a job's lease reports it as unconfirmed after 80% of the lease duration", async t => {
   const never = new Promise<never>(() => undefined);
   const backend = { settle: () => never, standings: () => never } as unknown as JobBackend;
   const leaseMs = 2500;
@@ -18,7 +18,7 @@ test("a worker that cannot reach the cluster to renew a job's lease treats the j
     t.teardown(() => renewer.close());
     renewer.handle({ type: 'begin', jobs: [{ id: 'job-1', token: 7, leaseMs }] });
   });
-  t.deepEqual(await lost, { token: 7, standing: 'lost' });
+  t.deepEqual(await lost, { token: 7, standing: 'unconfirmed' });
   t.true(performance.now() - beganAt >= 0.8 * leaseMs - 1);
 });
 

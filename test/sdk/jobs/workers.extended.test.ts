@@ -84,7 +84,7 @@ testBackends(
     fixture.work(job => {
       if (job.type === 'hopeless') throw new UnrecoverableError('never');
       if (job.attempt === 1) throw new RetryError('later', { delayMs: 10 });
-      if (job.type === 'huge') return 'x'.repeat(100_000);
+      if (job.type === 'huge') return 'x'.repeat(1_100_000);
       return job.attempt;
     });
     const backoff = { ms: 600_000, maxMs: 600_000 };
@@ -96,7 +96,7 @@ testBackends(
     t.like(unrecoverable, { state: 'dead', attempt: 1, attempts: [{ error: 'never' }] });
     t.like(retried, { state: 'done', result: 2 });
     t.is(huge?.state, 'dead');
-    t.regex(huge?.attempts[1]?.error ?? '', /result" has 100002 bytes/);
+    t.regex(huge?.attempts[1]?.error ?? '', /result" has 1100002 bytes/);
   },
 );
 

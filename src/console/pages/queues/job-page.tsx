@@ -79,21 +79,26 @@ function Summary({ job }: { readonly job: Job }) {
     Result: job.result,
   });
   const parents = job.after.slice(0, pageSize).map(({ id }) => <JobLink key={id} id={id} />);
-  const omittedCount = job.after.length - parents.length;
+  const { bullmq } = job;
+  const omittedCount = Math.max(job.after.length, bullmq?.children ?? 0) - parents.length;
   return (
     <>
       <Panel title="Details">
         <Facts
           items={{
             Type: <Name text={job.type} />,
-            Priority: job.priority,
+            Priority: bullmq?.priority
+              ? `${job.priority} (BullMQ: lower runs first)`
+              : job.priority,
             Attempts: formatAttempts(job),
             Worker: job.worker === null ? undefined : <Name text={job.worker} />,
             Added: <Time at={job.added_at} />,
             Changed: <Time at={job.changed_at} />,
             [timerLabels[job.state] ?? 'Removed in']:
               job.due_in_ms === null ? undefined : formatDuration(job.due_in_ms),
-            'Runs after':
+            Scheduler: bullmq?.scheduler ? <Name text={bullmq.scheduler} /> : undefined,
+            Parent: bullmq?.parent ? <JobLink id={bullmq.parent} /> : undefined,
+            [bullmq?.children ? 'Children' : 'Runs after']:
               parents.length === 0 ? undefined : (
                 <span class="links">
                   {parents} {omittedCount > 0 && `and ${omittedCount} more`}

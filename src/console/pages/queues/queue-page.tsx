@@ -13,6 +13,7 @@ import { Forbidden, Loaded } from '../../ui/states.tsx';
 import { Count, StateBadge, Time } from '../../ui/values.tsx';
 import { BulkActions } from './job-actions.tsx';
 import { JobList } from './job-list.tsx';
+import { AddJobAction, CleanAction } from './queue-actions.tsx';
 
 type RateSample = { readonly atMs: number; readonly rates: Queue['per_second'] };
 
@@ -35,6 +36,7 @@ export function QueuePage({ name }: { readonly name: string }) {
         name={name}
         status={isPaused && <StateBadge state="paused" />}
       >
+        {isPaused !== undefined && <AddJobAction queue={name} />}
         {isPaused !== undefined && (
           <Action
             label={isPaused ? 'Resume queue' : 'Pause queue'}
@@ -99,8 +101,15 @@ function Jobs({ queue: { queue, jobs } }: { readonly queue: Queue }) {
   const chosenState = useLocation().param('state');
   const state = jobStates.find(candidate => candidate === chosenState) ?? firstState;
   if (!useAccess().can('queues:read', queue)) return <Forbidden permission="queues:read" />;
+  const selection = { queue, state, count: jobs[state] };
+  const actions = (
+    <>
+      <BulkActions {...selection} />
+      <CleanAction {...selection} />
+    </>
+  );
   return (
-    <Panel title="Jobs" actions={<BulkActions queue={queue} state={state} count={jobs[state]} />}>
+    <Panel title="Jobs" actions={actions}>
       <nav class="state-tabs" aria-label="Job states">
         {jobStates.map(name => (
           <a

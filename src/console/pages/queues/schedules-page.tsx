@@ -1,7 +1,7 @@
 import { call, encodePath } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatDuration, none } from '../../model/format.ts';
-import type { Schedule } from '../../model/job-types.ts';
+import type { BullmqScheduler, Schedule } from '../../model/job-types.ts';
 import { navigate, useLocation, withQuery } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Action } from '../../ui/action.tsx';
@@ -14,7 +14,12 @@ import { JobLink, QueueLink } from './links.tsx';
 
 type SchedulePage = { readonly schedules: readonly Schedule[]; readonly next: string | null };
 
-const showTiming = ({ cron, timezone, every_ms: everyMs }: Schedule) =>
+type SchedulerPage = {
+  readonly schedulers: readonly BullmqScheduler[];
+  readonly next: string | null;
+};
+
+const showTiming = ({ cron, timezone, every_ms: everyMs }: Schedule | BullmqScheduler) =>
   cron === undefined ? (
     `Every ${formatDuration(everyMs)}`
   ) : (
@@ -28,33 +33,77 @@ function showLastJob({ fires }: Schedule) {
   return id ? <JobLink id={id} /> : none;
 }
 
-const RemoveAction = ({ id, queue }: Schedule) => (
-  <Action
-    label="Remove"
-    subject={`schedule ${id}`}
-    isDestructive
-    needs={['queues:manage', queue]}
-    dialog={{
-      title: 'Remove this schedule?',
-      body: (
-        <p>
-          <Name text={id} /> will add no more jobs. Its existing jobs are kept.
-        </p>
-      ),
-    }}
-    run={() => call('DELETE', encodePath`v1/schedules/${id}`)}
-    done="The schedule was removed."
-  />
-);
+function RemoveAction(props: {
+  readonly id: string;
+  readonly queue: string;
+  readonly consequence: string;
+  readonly run: () => Promise<unknown>;
+}) {
+  const { id, queue, consequence, run } = props;
+  const body = (
+    <p>
+      <Name text={id} /> will add no more jobs. {consequence}
+    </p>
+  );
+  return (
+    <Action
+      label="Remove"
+      subject={`schedule ${id}`}
+      isDestructive
+      needs={['queues:manage', queue]}
+      dialog={{ title: 'Remove this schedule?', body }}
+      run={run}
+      done="The schedule was removed."
+    />
+  );
+}
 
-const columns: Column<Schedule>[] = [
+const sharedColumns: Column<Schedule | BullmqScheduler>[] = [
   { title: 'Schedule', cell: ({ id }) => <Name text={id} /> },
   { title: 'Queue', isOptional: true, cell: QueueLink },
   { title: 'Job type', isOptional: true, cell: ({ type }) => <Name text={type} /> },
   { title: 'Timing', isOptional: true, cell: showTiming },
   { title: 'Next run', cell: schedule => <Time at={schedule.next_at} /> },
+];
+
+const columns: Column<Schedule>[] = [
+  ...sharedColumns,
   { title: 'Last job', isOptional: true, cell: showLastJob },
-  { title: 'Actions', kind: 'actions', cell: RemoveAction },
+  {
+    title: 'Actions',
+    kind: 'actions',
+    cell: ({ id, queue }) => (
+      <RemoveAction
+        id={id}
+        queue={queue}
+        consequence="Its existing jobs are kept."
+        run={() => call('DELETE', encodePath`v1/schedules/${id}`)}
+      />
+    ),
+  },
+];
+
+const schedulerColumns: Column<BullmqScheduler>[] = [
+  ...sharedColumns,
+  {
+    title: 'Next job',
+    isOptional: true,
+    cell: ({ next_job: id }) => (id ? <JobLink id={id} /> : none),
+  },
+  {
+    title: 'Actions',
+    kind: 'actions',
+    cell: ({ id, queue }) => (
+      <RemoveAction
+        id={id}
+        queue={queue}
+        consequence="Its next job is removed too, unless it is due."
+        run={() =>
+          call('POST', 'v1/bullmq/write', { operations: [{ op: 'bullmq.unschedule', queue, id }] })
+        }
+      />
+    ),
+  },
 ];
 
 export function SchedulesPage() {
@@ -81,11 +130,17 @@ function ScheduleList({ queue }: { readonly queue: string | undefined }) {
   const page = useResource<SchedulePage>(
     withQuery('v1/schedules', { queue, start: pages.start, limit: pageSize }),
   );
-  const empty = (
-    <Empty title="No schedules">
-      Create one with <code>gossip-raft schedule</code>.
-    </Empty>
+  const bullPages = usePages<string>();
+  const bullPage = useResource<SchedulerPage>(
+    withQuery('v1/bullmq/schedulers', { queue, start: bullPages.start, limit: pageSize }),
   );
+  const { schedulers = [], next: nextScheduler } = bullPage.data ?? {};
+  const empty =
+    schedulers.length > 0 ? null : (
+      <Empty title="No schedules">
+        Create one with <code>gossip-raft schedule</code>.
+      </Empty>
+    );
   return (
     <>
       <Loaded resource={page}>
@@ -100,6 +155,21 @@ function ScheduleList({ queue }: { readonly queue: string | undefined }) {
         )}
       </Loaded>
       <Pager pages={pages} next={page.data?.next} />
+      {schedulers.length > 0 && (
+        <>
+          <div class="panel-head">
+            <h3>BullMQ job schedulers</h3>
+          </div>
+          <Table
+            label="BullMQ job schedulers"
+            columns={schedulerColumns}
+            rows={schedulers}
+            getKey={scheduler => JSON.stringify([scheduler.queue, scheduler.id])}
+            empty={null}
+          />
+        </>
+      )}
+      <Pager pages={bullPages} next={nextScheduler} />
     </>
   );
 }

@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import type { OperationGroup } from '../operation.ts';
-import { anyJson, flag, integer, text } from './fields.ts';
+import { anyJson, flag, integer, nextName, text, time } from './fields.ts';
 
 const outcomes = z.object({ outcomes: z.array(anyJson).describe('One for each call, in order.') });
 
@@ -21,6 +21,31 @@ export const bullmq: OperationGroup = {
       inputs: { queries: 'Each is linearizable.' },
       responses: { 200: outcomes },
     },
+    'GET /v1/bullmq/schedulers': {
+      id: 'listBullmqSchedulers',
+      summary: "List BullMQ's job schedulers",
+      inputs: {
+        queue: 'Only the schedulers of this queue.',
+        start: 'The `next` of the previous page.',
+      },
+      responses: {
+        200: z.object({
+          schedulers: z.array(
+            z.object({
+              id: text,
+              queue: text,
+              type: text.describe('The name of its jobs.'),
+              every_ms: integer.optional(),
+              cron: text.optional(),
+              timezone: text.optional(),
+              next_at: time.describe('The time of its newest job.'),
+              next_job: text.nullable(),
+            }),
+          ),
+          next: nextName,
+        }),
+      },
+    },
     'POST /v1/bullmq/events': {
       id: 'pollBullmqEvents',
       summary: 'Wait for the events of a BullMQ queue',
@@ -28,7 +53,8 @@ export const bullmq: OperationGroup = {
         queue: 'The queue name.',
         after: 'The cursor after which to start.',
         waitMs: 'How long to wait for an event.',
-        names: 'Selects events by name, and leaves out their details.',
+        names:
+          'Selects events by name, and leaves out their details. With `waiting`, an event about one job goes to only one such request.',
       },
       responses: {
         200: z.object({

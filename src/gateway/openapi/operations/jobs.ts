@@ -54,7 +54,17 @@ const job = named(
   z.object({
     ...retryPolicyFields,
     ...summaryFields,
-    after: z.array(parent),
+    after: z.array(parent).describe('The first 1,000 jobs that it waits for.'),
+    bullmq: z
+      .object({
+        id: text,
+        priority: integer.describe('If not 0, it is also the `priority`, and lower runs first.'),
+        parent: text.nullable().describe('The job that waits for this one.'),
+        children: integer,
+        scheduler: text.nullable(),
+      })
+      .optional()
+      .describe('Set if BullMQ has added or changed the job.'),
     trace,
     token: integer.nullable().describe('The token of the current claim.'),
     attempts: z.array(attempt).describe('The most recent attempts that have ended.'),

@@ -4,6 +4,7 @@ import type { CleanInput } from '../../../api/jobs/removal.ts';
 import type { ScheduleBody } from '../../../api/jobs/schedule-body.ts';
 import type { ScheduleInput } from '../../../api/jobs/schedule-fields.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
+import type { PatientOptions } from '../../session/patience.ts';
 
 /** A job without its payload, result and attempts, as `GET /v1/jobs` lists it. */
 export type JobSummary = ReturnType<typeof toJobSummary>;
@@ -53,7 +54,12 @@ export type AdminBackend = {
   applyToAll(request: BulkRequest): Promise<number>;
   releaseDeduplication(queue: string, id: string): Promise<boolean>;
   /** Returns the number of lines ever written to the log. */
-  appendLog(id: string, token: number, lines: readonly string[]): Promise<number>;
+  appendLog(
+    id: string,
+    token: number,
+    lines: readonly string[],
+    options?: PatientOptions,
+  ): Promise<number>;
   readLog(id: string): Promise<JobLogBody>;
   putSchedule(id: string, schedule: ScheduleInput): Promise<void>;
   getSchedule(id: string): Promise<ScheduleBody>;

@@ -28,6 +28,7 @@ import type { AdminBackend } from './admin-backend.ts';
 type Calls = {
   execute<Op extends Operation['op']>(
     operation: Operation & { readonly op: Op },
+    timeoutMs?: number,
   ): Promise<ResultFor<Op>>;
   query<Name extends QueryName>(name: Name, fields: QueryFields<Name>): Promise<QueryResult<Name>>;
 };
@@ -69,8 +70,8 @@ export const createGrpcAdmin = ({ execute, query }: Calls): AdminBackend => ({
   async releaseDeduplication(queue, id) {
     return (await execute({ op: 'jobs.releaseDeduplication', queue, id })).wasHeld;
   },
-  async appendLog(id, token, lines) {
-    return requireLogged(id, await execute(toLogOperation(id, token, lines)));
+  async appendLog(id, token, lines, options) {
+    return requireLogged(id, await execute(toLogOperation(id, token, lines), options?.timeoutMs));
   },
   readLog: async id => toLogBody(id, await query('jobs.logs', { id })),
   async putSchedule(id, schedule) {

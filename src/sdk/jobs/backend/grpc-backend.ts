@@ -81,7 +81,8 @@ const timeoutMarginMs = 100;
 /** Job backend that connects directly to the leader over gRPC. */
 export class GrpcBackend implements JobBackend {
   readonly admin: AdminBackend = createGrpcAdmin({
-    execute: operation => this.#execute<Operation['op']>(operation) as never,
+    execute: (operation, timeoutMs) =>
+      this.#execute<Operation['op']>(operation, timeoutMs) as never,
     query: (name, fields) => this.#query(name, fields),
   });
   readonly #client: ClusterClient;
@@ -310,12 +311,16 @@ export class GrpcBackend implements JobBackend {
 
   async #execute<Op extends Operation['op']>(
     operation: Operation & { readonly op: Op },
+    timeoutMs?: number,
   ): Promise<ResultFor<Op>> {
-    return requireAnswer(operation.op, await this.#transact(singleOperation(operation)));
+    return requireAnswer(operation.op, await this.#transact(singleOperation(operation), timeoutMs));
   }
 
-  async #transact(transaction: Transaction): Promise<TransactionResult> {
-    const send = (sent: Transaction) => this.#client.transact(sent, { timeoutMs: this.#timeoutMs });
+  async #transact(
+    transaction: Transaction,
+    timeoutMs = this.#timeoutMs,
+  ): Promise<TransactionResult> {
+    const send = (sent: Transaction) => this.#client.transact(sent, { timeoutMs });
     return (await sendWithOptionalNotes(transaction, send)).result;
   }
 

@@ -30,10 +30,10 @@ export function createHttpAdmin(calls: HttpCalls): AdminBackend {
       const route = { method: 'DELETE', path, expects: 'released' } as const;
       return (await calls.write<{ readonly released: boolean }>(route)).released;
     },
-    async appendLog(id, token, lines) {
+    async appendLog(id, token, lines, options) {
       const path = `${jobPath(id)}/logs`;
       const route = { method: 'POST', path, body: { token, lines }, expects: 'leader' } as const;
-      return (await calls.write<{ readonly total: number }>(route)).total;
+      return (await calls.write<{ readonly total: number }>(route, options)).total;
     },
     readLog: id => get(`${jobPath(id)}/logs`, 'lines'),
     putSchedule: (id, body) =>

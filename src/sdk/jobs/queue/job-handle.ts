@@ -6,7 +6,13 @@ import type { AddedJob, JobBackend } from '../backend/backend.ts';
 import { unsupportedJobMembers } from '../bullmq/advice.ts';
 import { type BullMqState, bullMqStateOf } from '../bullmq/states.ts';
 import { rejectMembers } from '../bullmq/unsupported.ts';
-import { describeFailure, readDependencies, readFinishedJob, readJob } from './job-reads.ts';
+import {
+  describeFailure,
+  readDependencies,
+  readFinishedJob,
+  readJob,
+  toChildrenValues,
+} from './job-reads.ts';
 
 /* Not a private field, because `toQueuedJob` puts these methods on a plain object. */
 const backendKey = Symbol('backend');
@@ -71,9 +77,7 @@ export abstract class JobHandle<Result = unknown> {
 
   /** Returns the results of the `done` jobs that this job depends on, by job ID. */
   async getChildrenValues<Value = unknown>(): Promise<Record<string, Value>> {
-    const all = await readDependencies<Value>(getBackend(this), this.id);
-    const done = all.filter(({ state }) => state === 'done');
-    return Object.fromEntries(done.map(({ id, result = null }) => [id, result as Value]));
+    return toChildrenValues(await readDependencies(getBackend(this), this.id));
   }
 
   /** Removes the job. Rejects if a worker holds it or an unfinished job depends on it. */

@@ -14,6 +14,7 @@ const restartDelayMaxMs = 60_000;
 
 type RenewalListener = {
   readonly onLost: (leaseLoss: LeaseLoss) => void;
+  readonly onRenewed?: (token: number) => void;
   /** Called when renewal moves to the worker's own event loop. */
   readonly onThreadFailure: (error: Error) => void;
 };
@@ -112,12 +113,13 @@ export class LeaseRenewerHandle {
       this.#markStarted();
       if (this.#fallbackRenewer !== undefined) this.#switchRenewer(undefined);
     } else if ('standing' in message) {
-      this.#jobs.delete(message.token);
+      if (message.standing !== 'unconfirmed') this.#jobs.delete(message.token);
       this.#listener.onLost(message);
     } else {
       for (const token of message.tokens) {
         const job = this.#jobs.get(token);
         if (job !== undefined) this.#jobs.set(token, { ...job, renewedAtMs: message.atMs });
+        this.#listener.onRenewed?.(token);
       }
     }
   }

@@ -17,9 +17,11 @@ export type LeaseRenewals = { readonly tokens: readonly number[]; readonly atMs:
 export type RenewerCommand =
   | { readonly type: 'begin'; readonly jobs: readonly HeldJob[] }
   | { readonly type: 'end'; readonly tokens: readonly number[] };
-/** Notifies the worker that it no longer holds a job. */
+/** Notifies the worker that it no longer holds a job, or cannot be sure that it does. */
 export type LeaseLoss = { readonly token: number } & (
   | { readonly standing: Exclude<HoldState, 'held'> }
+  /** The lease may have ended, because no renewal has succeeded in time. Renewals go on. */
+  | { readonly standing: 'unconfirmed' }
   /** A transaction has completed the job under this token. */
   | { readonly standing: 'completed'; readonly result: unknown }
 );
@@ -121,7 +123,12 @@ export class LeaseRenewer {
 
   #expireOverdueLeases(): void {
     const nowMs = processNowMs();
-    for (const job of this.#jobs.values()) if (job.lostAtMs <= nowMs) this.#reportLost(job, 'lost');
+    for (const job of this.#jobs.values()) {
+      if (job.lostAtMs > nowMs) continue;
+      // The lease pauses while the cluster is down, so a later renewal may still succeed.
+      job.lostAtMs = Number.POSITIVE_INFINITY;
+      this.#onLost({ token: job.token, standing: 'unconfirmed' });
+    }
   }
 
   async #renew(jobs: readonly TrackedLease[]): Promise<void> {

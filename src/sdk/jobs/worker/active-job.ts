@@ -1,12 +1,15 @@
 import { describeAssignableField } from '../assignable-field.ts';
+import type { Dependency } from '../backend/admin-backend.ts';
 import type { DeliveredJob, JobBackend } from '../backend/backend.ts';
 import type { Job } from '../job.ts';
 import { JobHandle } from '../queue/job-handle.ts';
+import { toChildrenValues } from '../queue/job-reads.ts';
 
 /** The worker's side of one attempt. */
 export type AttemptLink<Result> = {
   readonly progress: (value: unknown) => Promise<void>;
   readonly log: (line: string) => Promise<number>;
+  readonly dependencies: () => Promise<readonly Dependency[]>;
   /** Set once the handler has returned or thrown. */
   outcome: { readonly result: Result } | { readonly error: Error } | undefined;
 };
@@ -55,7 +58,7 @@ export class ActiveJob<Data = unknown, Result = unknown, Type extends string = s
     this.#link = link;
   }
 
-  /** Reports progress: any JSON value of up to 4 KiB. Awaiting it is optional. */
+  /** Reports progress: any JSON value of up to 1 MiB. Awaiting it is optional. */
   updateProgress(value: unknown): Promise<void> {
     this.progress = value;
     return this.#link.progress(value);
@@ -64,6 +67,11 @@ export class ActiveJob<Data = unknown, Result = unknown, Type extends string = s
   /** Appends a line to the job's log, like `log` in the handler's second argument. */
   log(line: string): Promise<number> {
     return this.#link.log(line);
+  }
+
+  /** Like the call of any other job, but it waits out an outage. */
+  override async getChildrenValues<Value = unknown>(): Promise<Record<string, Value>> {
+    return toChildrenValues(await this.#link.dependencies());
   }
 
   /** BullMQ's name for `type`. */

@@ -82,6 +82,14 @@ export function refusedPostponementOutcome(refusal: Error, delayMs: number): Fai
   return { error: refusal, request: { action: 'fail', error: message, retry: true, delayMs } };
 }
 
+const finalErrors = new WeakSet<Error>();
+
+/** Makes an error fail its job without a retry, like an `UnrecoverableError`, but keeps its class. */
+export function markAsFinal(error: Error): Error {
+  finalErrors.add(error);
+  return error;
+}
+
 export function outcomeFromError(thrownValue: unknown): FailedOutcome {
   try {
     const error = isError(thrownValue) ? thrownValue : undefined;
@@ -93,7 +101,9 @@ export function outcomeFromError(thrownValue: unknown): FailedOutcome {
       request: {
         action: 'fail',
         error: message,
-        retry: !(thrownValue instanceof UnrecoverableError),
+        retry: !(
+          thrownValue instanceof UnrecoverableError || finalErrors.has(thrownValue as Error)
+        ),
         delayMs: thrownValue instanceof RetryError ? clampDelay(thrownValue.delayMs) : undefined,
       },
     };

@@ -1,11 +1,20 @@
 import { type EventEmitter, once } from 'node:events';
-import { setTimeout as wait } from 'node:timers/promises';
+import { RequestProblem } from '../../../api/core/problem.ts';
 import { isUnsupported } from '../../../api/jobs/job-notes.ts';
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
 import { assertArgument } from '../../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../../common/errors/cluster-error.ts';
-import { Backoff } from '../../../common/platform/backoff.ts';
+import { computeBackoffMs } from '../../../common/platform/backoff.ts';
 import { isError } from '../../is-error.ts';
+import {
+  createPatientOptions,
+  isOutOfRoom,
+  type PatientOptions,
+  patientBackoff,
+  repeatWhile,
+} from '../../session/patience.ts';
+import { isTransient } from '../../session/retry.ts';
+import { sleep } from '../../session/signals.ts';
 import { runInTrace } from '../../trace-context.ts';
 import { jsonValueSchema } from '../argument-schemas.ts';
 import type { DeliveredJob, JobBackend, SettleResult } from '../backend/backend.ts';
@@ -18,6 +27,7 @@ import { awaitHandler } from './await-handler.ts';
 import {
   type FailedOutcome,
   type HandlerOutcome,
+  markAsFinal,
   outcomeFromResult,
   outcomeFromThrow,
   refusedPostponementOutcome,
@@ -40,8 +50,10 @@ export type ClaimedJob = {
   run(onHandlerEnded: () => void): Promise<void>;
   /** Returns the job to its queue without counting the attempt. */
   release(): Promise<void>;
-  /** Called when the worker no longer holds the job. */
+  /** Called when the worker no longer holds the job, or cannot be sure that it does. */
   endLease(leaseLoss: LeaseLoss): void;
+  /** Called when the cluster has renewed the lease. */
+  confirmLease(): void;
 };
 
 /** The parts of a worker that its attempts share. */
@@ -70,12 +82,19 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   readonly #context: AttemptContext<Data, Result, Type>;
   /** Created by the first log line. */
   #logWriter: LogWriter | undefined;
+  #progressCount = 0;
+  /** Whether an abort would stop the job: its handler has not started, or is using its signal. */
+  #isStoppable = true;
+  /** `stopped` means that the attempt was aborted while the lease was unconfirmed. */
+  #lease: 'confirmed' | 'unconfirmed' | 'stopped' = 'confirmed';
   readonly #completion: TransactionalCompletion;
 
   constructor(context: AttemptContext<Data, Result, Type>, body: DeliveredJob) {
     this.#context = context;
     this.body = body;
-    this.#completion = new TransactionalCompletion(context.backend, body);
+    this.#completion = new TransactionalCompletion(context.backend, body, call =>
+      this.#persist(() => call(this.#createWriteOptions()), false),
+    );
   }
 
   async run(onHandlerEnded: () => void): Promise<void> {
@@ -89,16 +108,19 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
         return sent;
       },
       log: line => this.#getLogWriter().write(line),
+      dependencies: () => this.#persist(() => readDependencies(backend, this.body.id)),
       outcome: undefined,
     };
     const job = new ActiveJob<Data, Result, Type>(backend, this.body, link);
     this.isHandling = true;
+    this.#isStoppable = false;
     reporter.notify(() => worker.emit('active', job));
     const limits = { timeoutMs: this.body.timeout_ms, abortGraceMs };
     const outcome = await awaitHandler(() => this.#callHandler(job, link), this.controller, limits);
     if (outcome !== undefined && ('result' in outcome || 'error' in outcome))
       link.outcome = outcome;
     this.isHandling = false;
+    this.#isStoppable = false;
     onHandlerEnded();
     // A reader of the finished job should find its whole log.
     if (this.#logWriter !== undefined && !signal.aborted) {
@@ -108,6 +130,7 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     const reason = signal.reason as JobEnded;
     if (reason.reason === 'closed' && this.#completion.committed === undefined)
       await this.#settleInterrupted();
+    if (this.#lease === 'stopped' && outcome !== undefined) this.#releaseAfterOutage();
     if (outcome === undefined && !worker.emit('stuck', job, reason)) {
       reporter.warn(
         `the handler of job ${this.body.id} ignored its abort signal (${reason.reason}) and may still ` +
@@ -120,7 +143,44 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   endLease(leaseLoss: LeaseLoss): void {
     if (leaseLoss.standing === 'completed') this.#completion.committed ??= leaseLoss;
     if (this.#completion.committed !== undefined) return;
-    this.controller.abort(new JobEnded(leaseLoss.standing === 'cancelled' ? 'cancelled' : 'lost'));
+    if (leaseLoss.standing !== 'unconfirmed')
+      this.controller.abort(
+        new JobEnded(leaseLoss.standing === 'cancelled' ? 'cancelled' : 'lost'),
+      );
+    else if (this.#lease === 'confirmed') this.#lease = 'unconfirmed';
+    this.#stopIfUnconfirmed();
+  }
+
+  confirmLease(): void {
+    if (this.#lease === 'unconfirmed') this.#lease = 'confirmed';
+  }
+
+  /**
+   * Another worker may get the job during a partition, so a handler that can stop must do so. Any other
+   * handler runs to its end anyway, and the token decides whether its outcome counts.
+   */
+  #stopIfUnconfirmed(): void {
+    if (this.#lease !== 'unconfirmed' || !this.#isStoppable || this.controller.signal.aborted)
+      return;
+    this.#lease = 'stopped';
+    this.controller.abort(new JobEnded('lost'));
+  }
+
+  #useSignal(): AbortSignal {
+    this.#isStoppable = this.isHandling;
+    this.#stopIfUnconfirmed();
+    return this.controller.signal;
+  }
+
+  /** Returns the job once the cluster is back, so that the outage costs it no attempt. */
+  #releaseAfterOutage(): void {
+    const { batcher, closed } = this.#context;
+    const { id, token, max_attempts: maxAttempts } = this.body;
+    // A release would let an at-most-once job run again.
+    if (maxAttempts < 2) return;
+    const release = () => batcher.submit({ action: 'release', id, token });
+    // After any other failure, the lease expires.
+    repeatWhile(release, isTransient, closed).catch(() => undefined);
   }
 
   async release(): Promise<void> {
@@ -129,14 +189,21 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
 
   async #callHandler(
     job: ActiveJob<Data, Result, Type>,
-    { progress, log }: AttemptLink<Result>,
+    { progress, log, dependencies }: AttemptLink<Result>,
   ): Promise<HandlerOutcome<Result>> {
-    const { worker, handler, passesSignal, backend, reporter } = this.#context;
-    const { signal } = this.controller;
-    const dependencies = <Value>() => readDependencies<Value>(backend, this.body.id);
+    const { worker, handler, passesSignal, reporter } = this.#context;
     const complete = this.#completion.createFunction(error => reporter.reportError(error));
-    const context = { signal, progress, log, dependencies, complete };
-    const args = passesSignal ? [job, context, signal] : [job, context];
+    const useSignal = (): AbortSignal => this.#useSignal();
+    const context = {
+      get signal() {
+        return useSignal();
+      },
+      progress,
+      log,
+      dependencies,
+      complete,
+    };
+    const args = passesSignal ? [job, context, context.signal] : [job, context];
     try {
       const result = await runInTrace(this.body.trace, () => Reflect.apply(handler, worker, args));
       // The worker's own report must not overtake a transaction that the handler did not await.
@@ -152,20 +219,53 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     assertArgument('progress', 'value', jsonValueSchema, progress);
     const { worker, batcher, reporter, closed } = this.#context;
     const { id, token } = this.body;
+    this.#progressCount += 1;
+    const count = this.#progressCount;
+    // A repeated report must not replace a newer one.
+    const isOutdated = (): boolean => count < this.#progressCount || !this.isHandling;
+    let isRepeated = false;
     try {
-      const result = await batcher.submit({ action: 'heartbeat', id, token, progress });
-      if (result.accepted) reporter.notify(() => worker.emit('progress', job, progress));
+      const result = await this.#persist(async () => {
+        if (isRepeated && isOutdated()) return undefined;
+        isRepeated = true;
+        return await batcher.submit({ action: 'heartbeat', id, token, progress });
+      });
+      if (result?.accepted) reporter.notify(() => worker.emit('progress', job, progress));
     } catch (error) {
       // Closing the worker cancels the request, which is not an error.
-      if (!closed.aborted) throw error;
+      if (closed.aborted) return;
+      throw isUnstorable(error) ? markAsFinal(error) : error;
     }
+  }
+
+  /**
+   * Repeats a call of the handler through an outage or while storage is full, until the attempt
+   * ends. An error would fail the job.
+   */
+  #persist<Value>(call: () => Promise<Value>, isRepeatable = true): Promise<Value> {
+    const { reporter, closed } = this.#context;
+    const shouldRepeat = (error: unknown): boolean => {
+      const isPassing = isTransient(error)
+        ? isRepeatable || error.outcome === 'rejected'
+        : isOutOfRoom(error) && this.isHandling;
+      if (!isPassing || closed.aborted) return false;
+      reporter.reportError(error);
+      return true;
+    };
+    return repeatWhile(call, shouldRepeat, this.controller.signal);
+  }
+
+  #createWriteOptions(): PatientOptions {
+    const { reporter } = this.#context;
+    return createPatientOptions(this.controller.signal, error => reporter.reportError(error));
   }
 
   #getLogWriter(): LogWriter {
     const { backend, reporter } = this.#context;
     const { id, token } = this.body;
     this.#logWriter ??= new LogWriter(
-      lines => backend.admin.appendLog(id, token, lines),
+      lines =>
+        this.#persist(() => backend.admin.appendLog(id, token, lines, this.#createWriteOptions())),
       error => reporter.reportError(error),
     );
     return this.#logWriter;
@@ -218,11 +318,11 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
   }
 
   async #sendUntilAnswered(request: SettleRequest): Promise<SettleResult | Error | undefined> {
-    const backoff = new Backoff();
-    while (!this.controller.signal.aborted) {
+    const { signal } = this.controller;
+    for (let retries = 0; !signal.aborted; retries += 1) {
       const response = await this.#trySend(request);
       if (response !== undefined) return response;
-      await wait(backoff.nextMs());
+      await sleep(computeBackoffMs(retries, patientBackoff), signal);
     }
     return undefined;
   }
@@ -235,7 +335,8 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
       const isInvalid =
         !(error instanceof ClusterError) ||
         clusterErrors[error.code].status === 400 ||
-        (request.action === 'postpone' && isUnsupported(error));
+        (request.action === 'postpone' && isUnsupported(error)) ||
+        (request.action === 'complete' && error.code === 'level');
       if (isInvalid) return error as Error;
       this.#context.reporter.reportError(error);
       return undefined;
@@ -253,6 +354,11 @@ export class JobAttempt<Data, Result, Type extends string> implements ClaimedJob
     else await this.release();
   }
 }
+
+/** Whether a value exceeds its limit, which is lower below feature level 14. */
+const isUnstorable = (error: unknown): error is Error =>
+  (error instanceof RequestProblem && error.code === 'tooLarge') ||
+  (error instanceof ClusterError && error.code === 'level');
 
 /** Returns the failure to report in place of an outcome that the cluster has refused. */
 function toFallbackOutcome<Result>(outcome: HandlerOutcome<Result>, refusal: Error): FailedOutcome {

@@ -52,6 +52,7 @@ export class JobPool {
     });
     this.#renewer = new LeaseRenewerHandle(backend, {
       onLost: leaseLoss => this.#jobs.get(leaseLoss.token)?.endLease(leaseLoss),
+      onRenewed: token => this.#jobs.get(token)?.confirmLease(),
       onThreadFailure: onError,
     });
   }

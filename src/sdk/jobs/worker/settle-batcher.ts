@@ -1,4 +1,5 @@
 import type { SettleRequest } from '../../../api/jobs/settle-request.ts';
+import { mebibyte } from '../../../common/types.ts';
 import { jobsPerClaimMax } from '../../../machines/jobs/limits.ts';
 import { isTransient } from '../../session/retry.ts';
 import type {
@@ -15,13 +16,30 @@ type PendingSettle = {
   readonly reject: (error: unknown) => void;
 };
 
+/** A batch takes no further reports beyond this length, so that it fits into a request. */
+const batchMaxLength = mebibyte;
+
+function measureOutput(request: SettleRequest): number {
+  if (request.action === 'fail') return request.error.length + (request.stack?.length ?? 0);
+  const { result, progress } = request as {
+    readonly result?: unknown;
+    readonly progress?: unknown;
+  };
+  try {
+    return JSON.stringify(result ?? progress)?.length ?? 0;
+  } catch {
+    // The backend reports the error to the caller.
+    return 0;
+  }
+}
+
 /**
  * Batches a worker's job reports (complete, fail, heartbeat and others) from one event-loop iteration
  * into one backend call, which also carries the worker's next claim.
  */
 export class SettleBatcher {
   readonly #backend: JobBackend;
-  #pendingRequests: PendingSettle[] = [];
+  readonly #pendingRequests: PendingSettle[] = [];
 
   constructor(backend: JobBackend) {
     this.#backend = backend;
@@ -29,7 +47,7 @@ export class SettleBatcher {
 
   /** Claims jobs. Queued requests are sent at once, in the same call. */
   claim(request: ClaimOptions, options: ClaimWaitOptions): Promise<readonly DeliveredJob[]> {
-    const batch = this.#pendingRequests.splice(0, jobsPerClaimMax);
+    const batch = this.#takeBatch();
     if (batch.length === 0) return this.#backend.claim(request, options);
     const reports = batch.map(pending => pending.request);
     const { results, jobs } = this.#backend.settleAndClaim(reports, request, options);
@@ -46,13 +64,19 @@ export class SettleBatcher {
   }
 
   #flush(): void {
-    const pendingRequests = this.#pendingRequests;
-    this.#pendingRequests = [];
-    for (let batchStart = 0; batchStart < pendingRequests.length; batchStart += jobsPerClaimMax) {
-      this.#sendBatch(pendingRequests.slice(batchStart, batchStart + jobsPerClaimMax)).catch(
-        () => undefined,
-      );
+    while (this.#pendingRequests.length > 0)
+      this.#sendBatch(this.#takeBatch()).catch(() => undefined);
+  }
+
+  #takeBatch(): readonly PendingSettle[] {
+    let count = 0;
+    let length = 0;
+    for (const { request } of this.#pendingRequests) {
+      if (count === jobsPerClaimMax || length >= batchMaxLength) break;
+      count += 1;
+      length += measureOutput(request);
     }
+    return this.#pendingRequests.splice(0, count);
   }
 
   async #sendBatch(

@@ -20,6 +20,14 @@ export function takesSignalArgument(handler: Callable): boolean {
   return !third.includes('=') || /signal|abort/i.test(third);
 }
 
+/** Whether a handler may read a third argument. If its source does not rule that out, it may. */
+export function mayReadThirdArgument(handler: Callable): boolean {
+  const source = Function.prototype.toString.call(handler);
+  if (/\barguments\b|\[native code\]/.test(source)) return true;
+  const parameters = listParameters(source);
+  return parameters.length > 2 || parameters.some(parameter => parameter.trim().startsWith('...'));
+}
+
 /** Returns the text of each parameter in a function's source, without comments and strings. */
 function listParameters(source: string): string[] {
   if (bareParameterPattern.test(source)) return [];

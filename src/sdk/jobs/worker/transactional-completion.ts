@@ -1,12 +1,14 @@
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import type { TxnOperation } from '../../client/operations.ts';
 import {
+  checkFencedWriteOptions,
   checkTransactionRequest,
   type FencedWriteOptions,
   runTransaction,
   type TxnRequest,
   type TxnResult,
 } from '../../client/transaction.ts';
+import type { PatientOptions } from '../../session/patience.ts';
 import type { DeliveredJob, JobBackend } from '../backend/backend.ts';
 import { toStoredResult } from './handler-outcome.ts';
 
@@ -26,15 +28,20 @@ function resemblesTransaction(result: unknown): boolean {
   return Array.isArray(success) && success.some(item => typeof Object(item).op === 'string');
 }
 
+/** Repeats a call while the cluster cannot take it. */
+type Persist = <Value>(call: (options: PatientOptions) => Promise<Value>) => Promise<Value>;
+
 /** Tracks whether a transaction has completed the job of one attempt. */
 export class TransactionalCompletion {
   /** Set once such a transaction is known to have committed. */
   committed: { readonly result: unknown } | undefined;
   readonly #backend: JobBackend;
   readonly #job: DeliveredJob;
+  readonly #persist: Persist;
   readonly #pendingCalls = new Set<Promise<unknown>>();
 
-  constructor(backend: JobBackend, job: DeliveredJob) {
+  constructor(backend: JobBackend, job: DeliveredJob, persist: Persist) {
+    this.#persist = persist;
     this.#backend = backend;
     this.#job = job;
   }
@@ -76,7 +83,10 @@ export class TransactionalCompletion {
     const completion = { op: 'completeJob', id, token, result: toStoredResult(result) } as const;
     // It comes last, so that the handler's operations keep their positions.
     const success = [...(request.success ?? []), completion];
-    const response = await runTransaction(this.#backend.session, { ...request, success }, options);
+    const run = (patience?: PatientOptions) =>
+      runTransaction(this.#backend.session, { ...request, success }, options, patience);
+    checkFencedWriteOptions(options, 'transaction: options');
+    const response = await (options.timeoutMs === undefined ? this.#persist(run) : run());
     if (!response.succeeded) return response;
     this.committed = { result };
     return { ...response, results: response.results.slice(0, -1) };

@@ -8,7 +8,7 @@ import type { CompleteJob } from './transactional-completion.ts';
 export type HandlerContext = {
   /** Aborts with a JobEnded if the job is cancelled, lost or timed out, or the worker closes. */
   readonly signal: AbortSignal;
-  /** Reports progress: any JSON value of up to 4 KiB. Awaiting it is optional. */
+  /** Reports progress: any JSON value of up to 1 MiB. Awaiting it is optional. */
   readonly progress: (value: unknown) => Promise<void>;
 };
 

@@ -22,7 +22,7 @@ import { EventLoopMonitor } from './event-loop-monitor.ts';
 import { JobAttempt } from './job-attempt.ts';
 import { JobPool } from './job-pool.ts';
 import { SettleBatcher } from './settle-batcher.ts';
-import { takesSignalArgument } from './signal-parameter.ts';
+import { mayReadThirdArgument, takesSignalArgument } from './signal-parameter.ts';
 import { validateWorkerOptions } from './worker-options.ts';
 import { WorkerReporter } from './worker-reporter.ts';
 import type { Processor, WorkerEvents, WorkerOptions } from './worker-types.ts';
@@ -94,7 +94,7 @@ export class Worker<
     const context = {
       ...shared,
       handler,
-      passesSignal: takesSignalArgument(handler),
+      passesSignal: mayReadThirdArgument(handler) && takesSignalArgument(handler),
       abortGraceMs,
     };
     this.#claimLoop = new ClaimLoop({

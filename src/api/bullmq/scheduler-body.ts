@@ -1,0 +1,21 @@
+import type { QueryResult } from '../../machines/runtime/registry.ts';
+import { formatDate } from '../jobs/job-body.ts';
+
+type Scheduler = QueryResult<'bullmq.schedulerPage'>['schedulers'][number];
+
+const toTimingBody = ({ everyMs, pattern = '', timezone, clientTimezone }: Scheduler['timing']) =>
+  everyMs === undefined
+    ? { cron: pattern, timezone: timezone ?? clientTimezone ?? 'UTC' }
+    : { every_ms: everyMs };
+
+export const toSchedulerBody = ({ id, queue, name, timing, nextAtMs, job }: Scheduler) => ({
+  id,
+  queue,
+  type: name,
+  ...toTimingBody(timing),
+  next_at: formatDate(nextAtMs),
+  next_job: job ?? null,
+});
+
+/** An item of `GET /v1/bullmq/schedulers`. */
+export type SchedulerBody = ReturnType<typeof toSchedulerBody>;

@@ -1,0 +1,51 @@
+import { featureLevels } from '../../common/feature-levels.ts';
+import type { JobRecord } from '../../machines/jobs/job.ts';
+import { jobMemoryBytes, measureOutput } from '../../machines/jobs/memory.ts';
+import type { ClaimAllowance } from '../../machines/jobs/quota-rules.ts';
+import { getBullmqData, listLinks } from './bullmq-data.ts';
+import { getJobsData, getQueueSettings, isFinished, listJobs } from './jobs-data.ts';
+import type { ModelDraft } from './model-draft.ts';
+
+const sum = (jobs: readonly JobRecord[], measure: (job: JobRecord) => number): number =>
+  jobs.reduce((total, job) => total + measure(job), 0);
+
+/**
+ * Returns the jobs of a queue that the memory quota lets workers claim. Simulated quotas are
+ * tiny, so claims stop at twice the quota and outcomes at three times.
+ */
+export function getAllowance(
+  draft: ModelDraft,
+  queue: string,
+  nextJob: JobRecord | undefined,
+): ClaimAllowance {
+  const { usage, level = 0 } = draft.at;
+  if (usage === undefined || level < featureLevels.outcomeRoom)
+    return { count: Number.POSITIVE_INFINITY };
+  const { usedBytes, quotaBytes } = usage;
+  const jobs = listJobs(draft).filter(job => job.queue === queue);
+  const finished = jobs.filter(isFinished);
+  const outputBytes = sum(finished, measureOutput);
+  const keepsAll = jobs.some(({ bull }) => bull) && !getQueueSettings(draft, queue).keep;
+  const queueCount = new Set(listJobs(draft).map(job => job.queue)).size;
+  const links = nextJob?.bull?.spec.parent === undefined ? [] : getBullmqData(draft).links;
+  const linkBytes = links.reduce((total, { value = '' }) => total + value.length, 0);
+  const largestCount = (3 * quotaBytes - usedBytes) / (quotaBytes / 8);
+  const isSmall =
+    linkBytes + (keepsAll ? sum(finished, jobMemoryBytes) : outputBytes) <=
+    quotaBytes / 4 / Math.max(4, queueCount);
+  const counts = [
+    (2 * quotaBytes - usedBytes) / (1024 + outputBytes / (finished.length || 1)),
+    ...(isSmall ? [1, largestCount] : []),
+  ];
+  const claimedCount = jobs.filter(({ state }) => state === 'claimed').length;
+  const count = Math.max(0, Math.floor(Math.max(...counts)) - claimedCount);
+  if (count + claimedCount > 0 || largestCount < 1 || getJobsData(draft).groupRules.has(queue))
+    return { count };
+  const [onlyJob] =
+    nextJob !== undefined && listLinks(draft, nextJob.number).length > 0
+      ? [nextJob]
+      : jobs
+          .filter(({ state, flow }) => state === 'ready' && flow?.parents.length)
+          .sort((a, b) => a.number - b.number);
+  return onlyJob === undefined ? { count } : { count: 1, onlyJob };
+}
