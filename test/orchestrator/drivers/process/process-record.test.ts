@@ -64,5 +64,6 @@ test('ServiceProcess does not report a running service as exited when the agent 
     for (const file of files) closeSync(file);
     process.kill(${pid}, 'SIGKILL');
     console.log((await ended).message);`;
-  t.is(runWithUlimit('-n 100', script), 'runs\nexit code unknown\n');
+  // The module loader opens over 100 files at once.
+  t.is(runWithUlimit('-n 500', script), 'runs\nexit code unknown\n');
 });
