@@ -367,3 +367,6 @@ export const scheduler = (id: string) => ({
   templateOptions: '{}',
   job: bullJob('schedulers'),
 });
+
+/** The scenes that the cluster drops after minutes, so a long run must build them again. */
+export const expiringScenes: ReadonlySet<keyof typeof scenes> = new Set(['stagedFlow'] as const);

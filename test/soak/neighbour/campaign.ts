@@ -3,7 +3,14 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
-import { createFacts, type Facts, job, type SceneName, scenes } from '../../requests/scenes.ts';
+import {
+  createFacts,
+  expiringScenes,
+  type Facts,
+  job,
+  type SceneName,
+  scenes,
+} from '../../requests/scenes.ts';
 import { type NamedLoad, sentLoads } from '../../requests/table.ts';
 import { times } from '../../requests/times.ts';
 import { prepare } from './careless-client.ts';
@@ -126,6 +133,7 @@ async function runRow(
 ): Promise<string[]> {
   const problems: string[] = [];
   let unreadMs = holdMs.large;
+  if (expiringScenes.has(row.scene)) await scenes[row.scene](cluster, facts);
   for (const phase of values.phase as PhaseName[]) {
     const earlierDeaths = await cluster.settle();
     const before = await cluster.readStatus();
