@@ -12,6 +12,17 @@ import {
   startFrom,
 } from './stored-data.ts';
 
+/** The recorded results that were wrong, by release. Exactly these must differ, in this way. */
+const corrections: Readonly<Record<string, readonly string[]>> = {
+  // 0.5.0 shows every BullMQ priority as 500.
+  '0.5.0': [
+    'GET /v1/jobs .body.jobs.23.priority: expected 500, got 9',
+    'GET /v1/jobs .body.jobs.24.priority: expected 500, got 2',
+    'GET /v1/jobs .body.jobs.55.priority: expected 500, got 9',
+    'GET /v1/jobs .body.jobs.56.priority: expected 500, got 2',
+  ],
+};
+
 async function compareResponses(cluster: TestCluster, release: ReleaseFiles, source: Source) {
   await startFrom(cluster, release, source);
   const actual = await probeRelease(cluster, release);
@@ -25,7 +36,10 @@ for (const release of listRecordedReleases()) {
     `a server started on data from release ${release.version} gives the same HTTP responses, metric names and SQLite rows as that release`,
     async t => {
       const cluster = await createCluster(t, release);
-      t.deepEqual(await compareResponses(cluster, release, 'data-directory'), []);
+      t.deepEqual(
+        await compareResponses(cluster, release, 'data-directory'),
+        corrections[release.version] ?? [],
+      );
 
       const metrics = new Set(await listMetrics(cluster));
       const missingMetrics = release.readLines('metrics.txt').filter(line => !metrics.has(line));
@@ -42,7 +56,10 @@ for (const release of listRecordedReleases()) {
     `a cluster restored from a backup of release ${release.version} gives the same responses as that release`,
     async t => {
       const cluster = await createCluster(t, release);
-      t.deepEqual(await compareResponses(cluster, release, 'backup'), []);
+      t.deepEqual(
+        await compareResponses(cluster, release, 'backup'),
+        corrections[release.version] ?? [],
+      );
     },
   );
 }
