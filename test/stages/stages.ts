@@ -53,6 +53,7 @@ const exclusive = [
   'e2e/many-watches.',
   'e2e/partition.',
   'e2e/replication-tree.',
+  'e2e/retry-records.',
   'e2e/rolling-',
   'e2e/security-rollout.',
   'e2e/service-faults.',
