@@ -185,7 +185,7 @@ export class BaseBackend extends EventEmitter {
     return this.#track(repeatWhile(send, waitsForRoom, signal));
   }
 
-  /** Whether so many reads are under way that a further one belongs to a listing. */
+  /** Whether enough reads are in flight to treat the next one as part of a listing. */
   protected get isListing(): boolean {
     return this.#readCount >= ordinaryReadsMax;
   }

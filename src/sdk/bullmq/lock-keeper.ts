@@ -9,7 +9,7 @@ type Lock = { readonly id: string; readonly token: string };
 export class LockKeeper {
   readonly #periodMs: number;
   readonly #renew: (locks: readonly Lock[]) => Promise<unknown>;
-  /** Whether each report was already under way at the previous renewal time. */
+  /** Maps each pending report to whether it began before the last renewal timer fired. */
   readonly #reports = new Map<Lock, boolean>();
   /** For each renewal in flight, the jobs that were reported meanwhile. */
   readonly #renewals = new Set<Set<string>>();
