@@ -15,6 +15,13 @@ const folder = 'src/transport/generated';
 const digestPath = join(folder, '.digest');
 const protoFiles = ['server.proto', 'client.proto', 'exercise.proto'];
 
+try {
+  require.resolve('protobufjs');
+} catch {
+  process.stderr.write('cannot build: the dependencies are not installed; run "npm ci" first\n');
+  process.exit(1);
+}
+
 if (!existsSync(digestPath) || readFileSync(digestPath, 'utf8') !== computeDigest()) {
   // Parse first, so that a syntax error leaves the previous output in place.
   const schema = parseSchema();

@@ -86,9 +86,11 @@ export class ClusterDirectory {
     return this.configuration.security.tls;
   }
 
-  /** Hashes the settings that need a restart. Servers reload members and credentials. */
+  /** Hashes the settings that need a restart. Servers reload members, credentials and the allow list. */
   hashStartupSettings() {
     const document = { ...this.#readDocument(), nodes: undefined, security: this.isSecured };
+    document.num_nodes = undefined;
+    if (document.workloads) document.workloads.allow = undefined;
     const text = JSON.stringify([document, this.#read('.env')]);
     return createHash('sha256').update(text).digest('hex');
   }

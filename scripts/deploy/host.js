@@ -2,7 +2,7 @@
  * The deployment steps that run on a server's machine. Each step can be repeated. This file is sent
  * with every request, so it may import only built-in modules.
  */
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import fs from 'node:fs';
 import http from 'node:http';
@@ -12,6 +12,7 @@ import { homedir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
 
 const account = 'gossip-raft';
 const unit = 'gossip-raft.service';
@@ -22,6 +23,7 @@ const stopTimeoutMs = 60_000;
 const probeTimeoutMs = 5000;
 const pollMs = 200;
 const logLines = '15';
+const commandPath = '/usr/local/bin/gossip-raft';
 
 /** Runs one step. Prints its result as the last line of stdout, or its error on stderr. */
 export async function serve(request) {
@@ -86,6 +88,8 @@ class Installation {
       isLeader: status.leader === name,
       hasRelease: fs.existsSync(this.#path('releases', release)),
       hasSystemd: this.#supervisor instanceof SystemdUnit,
+      // A process keeps the groups that it started with, so access to Docker needs a restart.
+      hasNewGroups: isRunning && this.#state.groups !== this.#listGroups(),
     };
   }
 
@@ -126,6 +130,25 @@ class Installation {
     this.#saveState({ dataRoot });
     for (const [file, text] of Object.entries(files))
       replaceFile(this.#path(file), text, 0o600, user);
+    return { warnings: this.#installCommand() };
+  }
+
+  /** Returns a warning if the command cannot be put on the PATH. */
+  #installCommand() {
+    const path = this.#path('bin/gossip-raft');
+    const configuration = quote(this.#path('cluster-configuration.json'));
+    const script = `#!/bin/sh
+if [ -z "\${GOSSIP_RAFT_CONFIG:-}" ] && [ -r ${configuration} ]; then export GOSSIP_RAFT_CONFIG=${configuration}; fi
+exec ${quote(process.execPath)} ${quote(this.#path('current/dist/main.js'))} "$@"
+`;
+    replaceFile(path, script, 0o755);
+    if (!this.#isSystem || readIfPresent(commandPath) === script) return [];
+    try {
+      fs.symlinkSync(path, commandPath);
+      return [];
+    } catch ({ code }) {
+      return [`cannot create ${commandPath} (${code}); the command is ${path}`];
+    }
   }
 
   async start({ launch }) {
@@ -136,7 +159,7 @@ class Installation {
     const kept = [release, this.#state.launch?.release];
     fs.rmSync(this.#path('current'), { force: true });
     fs.symlinkSync(join('releases', release), this.#path('current'));
-    this.#saveState({ launch });
+    this.#saveState({ launch, groups: this.#listGroups() });
     const args = [
       ...nodeFlags,
       ...[this.#path('current/dist/main.js'), 'server', this.#state.name],
@@ -165,6 +188,39 @@ class Installation {
     throw new Error(`${problem}. Its last output:\n${this.#supervisor.readLog()}`);
   }
 
+  /** Counts the healthy replicas of each service. */
+  countServices({ release }) {
+    return this.#withProbe(release, probe => probe.countHealthy());
+  }
+
+  /** Waits for this server's agent, and for the replicas that `countServices` has found. */
+  awaitServices({ release, before = {}, timeoutMs }) {
+    const deadline = performance.now() + timeoutMs;
+    return this.#withProbe(release, async probe => {
+      for (;;) {
+        const { pending, warnings } = await probe
+          .check(before)
+          .catch(({ message }) => ({ pending: [message] }));
+        if (pending.length === 0) return { warnings };
+        if (performance.now() > deadline) {
+          const problems = [...pending, ...(warnings ?? [])].join('; ');
+          throw new Error(`the services are not back after ${timeoutMs / 1000} s: ${problems}`);
+        }
+        await sleep(pollMs);
+      }
+    });
+  }
+
+  /** Does nothing for a release before 0.6.0, which has no probe. */
+  async #withProbe(release, use) {
+    const path = this.#path('releases', release, 'dist/src/cli/run/restart-probe.js');
+    if (!fs.existsSync(path)) return undefined;
+    const { RestartProbe } = await import(pathToFileURL(path));
+    const { name, launch } = this.#state;
+    const probe = new RestartProbe(this.#path('cluster-configuration.json'), name, launch.bind);
+    return use(probe).finally(() => probe.close());
+  }
+
   stop() {
     return this.#supervisor.stop();
   }
@@ -176,6 +232,10 @@ class Installation {
   #lookUpUser() {
     if (!this.#isSystem) return undefined;
     return { uid: Number(run('id', ['-u', account])), gid: Number(run('id', ['-g', account])) };
+  }
+
+  #listGroups() {
+    return this.#isSystem ? run('id', ['-G', account]) : undefined;
   }
 
   #saveState(changes) {
@@ -203,7 +263,7 @@ class SystemdUnit {
 [Unit]
 Description=Gossip-Raft server
 Wants=network-online.target
-After=network-online.target
+After=network-online.target docker.service
 StartLimitIntervalSec=0
 
 [Service]
@@ -215,7 +275,7 @@ Restart=on-failure
 # Until Node.js has loaded the server, SIGHUP ends it, which systemd counts as a clean exit.
 RestartForceExitStatus=SIGHUP
 RestartSec=2
-# Only the server gets SIGTERM. It stops its agent, and leaves some services for the next one.
+# Only the server gets SIGTERM. Its agent keeps serving the services' traffic through a restart.
 KillMode=process
 TimeoutStopSec=${stopTimeoutMs / 1000}
 LimitNOFILE=65536
@@ -238,6 +298,14 @@ WantedBy=multi-user.target
     return run('journalctl', ['--unit', unit, '--lines', logLines, '--output', 'cat']);
   }
 }
+
+/** Starts the server and prints its PID. The `uid` option of `spawn` would drop groups such as `docker`. */
+const launcher = `
+  const { args, user, account } = JSON.parse(process.argv[1]);
+  if (user) { process.initgroups(account, user.gid); process.setgid(user.gid); process.setuid(user.uid); }
+  const child = child_process.spawn(process.execPath, args, { detached: true, stdio: ['ignore', 2, 2] });
+  child.unref();
+  process.stdout.write(String(child.pid));`;
 
 class BackgroundProcess {
   #prefix;
@@ -263,18 +331,14 @@ class BackgroundProcess {
     return commandLine?.includes(join(this.#prefix, 'current/dist/main.js')) === true;
   }
 
-  async start(args, user) {
+  start(args, user) {
     const log = fs.openSync(this.#logPath, 'w', 0o600);
-    const child = spawn(process.execPath, args, {
-      ...user,
+    const pid = run(process.execPath, ['-e', launcher, JSON.stringify({ args, user, account })], {
       cwd: this.#prefix,
       env: { PATH: process.env.PATH },
-      detached: true,
-      stdio: ['ignore', log, log],
+      stdio: ['ignore', 'pipe', log],
     });
-    await once(child, 'spawn');
-    child.unref();
-    replaceFile(this.#pidPath, `${child.pid}\n`, 0o644);
+    replaceFile(this.#pidPath, `${pid}\n`, 0o644);
   }
 
   async stop() {
@@ -327,6 +391,8 @@ async function assertCanListen(host, port) {
 
 const run = (program, args, options) =>
   execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', ...options }).trim();
+
+export const quote = word => `'${word.replaceAll("'", `'\\''`)}'`;
 
 function readIfPresent(path) {
   try {

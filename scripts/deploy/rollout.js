@@ -66,17 +66,41 @@ function planSteps(servers, release, cluster, options) {
     title: `${isRunning ? 'restart' : 'start'} the ${hasSystemd ? 'systemd unit' : 'process'}`,
     run: () => target.call('start', { launch: describeLaunch(target) }),
   });
+  const timeoutMs = options.timeout * 1000;
   // Full fault tolerance means that every voter is back, so the next restart keeps the quorum.
   const survives = Math.floor((servers.length - 1) / 2);
   const awaitHealth = ({ target }) => ({
     target,
     title: 'wait for health',
-    run: () => target.call('health', { survives, timeoutMs: options.timeout * 1000 }),
+    run: () => target.call('health', { survives, timeoutMs }),
   });
+  const hasServices = cluster.configuration?.workloads !== undefined;
+  const awaitServices = ({ target }, getBefore = () => undefined) => ({
+    target,
+    title: 'wait for the agent and the services',
+    run: () =>
+      target.call('awaitServices', { release: release.id, before: getBefore(), timeoutMs }),
+  });
+  const checkServices = selected =>
+    hasServices ? selected.map(server => awaitServices(server)) : [];
+  const restart = server => {
+    if (!hasServices) return [start(server), awaitHealth(server)];
+    let before;
+    const count = async () => {
+      before = await server.target.call('countServices', { release: release.id });
+    };
+    return [
+      { target: server.target, title: 'count the healthy replicas', run: count },
+      ...[start(server), awaitHealth(server), awaitServices(server, () => before)],
+    ];
+  };
   // Restarting the leader last causes a single leader change.
   const outdated = servers
     .filter(({ isRunning }) => isRunning)
-    .filter(({ target, launch }) => !isDeepStrictEqual(launch, describeLaunch(target)))
+    .filter(
+      ({ target, launch, hasNewGroups }) =>
+        hasNewGroups || !isDeepStrictEqual(launch, describeLaunch(target)),
+    )
     .sort((a, b) => a.isLeader - b.isLeader);
   const stopped = servers.filter(({ isRunning }) => !isRunning);
   return [
@@ -84,7 +108,8 @@ function planSteps(servers, release, cluster, options) {
     ...servers.map(configure),
     ...stopped.map(start),
     ...[...new Set([...stopped, ...servers])].map(awaitHealth),
-    ...outdated.flatMap(server => [start(server), awaitHealth(server)]),
+    ...checkServices(servers.filter(server => !outdated.includes(server))),
+    ...outdated.flatMap(restart),
   ];
 }
 
@@ -92,7 +117,8 @@ async function runSteps(steps, { dryRun }) {
   for (const [index, { target, title, run }] of steps.entries()) {
     print(`${target.label}: ${title}`);
     try {
-      if (!dryRun) await run();
+      const { warnings = [] } = (dryRun ? undefined : await run()) ?? {};
+      for (const warning of warnings) print(`${target.label}: warning: ${warning}`);
     } catch (cause) {
       const progress = `Stopped after ${index} of ${steps.length} steps.`;
       const advice = 'Fix the cause and run the same command again to finish.';

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
+import { quote } from './host.js';
 
 const hostModule = readFileSync(new URL('./host.js', import.meta.url)).toString('base64');
 /**
@@ -126,8 +127,6 @@ function parseHostArgument(argument) {
       'set ports with --port or --ssh-config',
   );
 }
-
-const quote = word => `'${word.replaceAll("'", `'\\''`)}'`;
 
 function createSshCommand(destination, sshConfig, isUnprivileged) {
   const orFail = message => `|| { echo "${message}" >&2; exit 1; }`;

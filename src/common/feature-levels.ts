@@ -92,6 +92,14 @@ export const featureLevels = {
   mixedJobApis: 14,
   /** Smaller memory estimates, events kept per queue, paged cleaning and flows of any request size. */
   largeBacklogs: 14,
+  /** Placement keeps replicas apart, and the cluster spreads them again. */
+  spreadReplicas: 14,
+  /** A release records its images. */
+  pinnedImages: 14,
+  /** An agent keeps its instances assigned while its server restarts. */
+  agentStandBy: 14,
+  /** A stable instance's failure count is cleared, so that health does not take it for a crash loop. */
+  serviceHealth: 14,
 } satisfies Record<string, number>;
 
 /** The highest feature level that this version supports. */

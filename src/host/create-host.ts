@@ -46,7 +46,7 @@ import { createRetention, type RetentionOptions } from './retention/create-reten
 import type { JournalRetention } from './retention/journal-retention.ts';
 import { NodeLease } from './services/node-lease.ts';
 import { NodeMonitor } from './services/node-monitor.ts';
-import { watchUpdates } from './services/update-conditions.ts';
+import { watchServices } from './services/service-conditions.ts';
 import { SkewMonitor } from './time/skew-monitor.ts';
 import { Timekeeper } from './time/timekeeper.ts';
 
@@ -180,7 +180,7 @@ function createTasks(
 ) {
   const { archive, observer, listener } = options;
   watchRetryTables(context);
-  watchUpdates(context);
+  watchServices(context);
   const leaseManager = new LeaseManager(context);
   const expiryTicker = new ExpiryTicker(context, options.limits);
   const dispatcher = new JobDispatcher(context);

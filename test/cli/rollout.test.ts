@@ -27,6 +27,7 @@ const update = (state: Update['state'], failed = 0): Update => ({
     state,
     started_at: '',
     failure: null,
+    kept: [],
   },
   services: [{ name: 'web', state, replicas: 2, updated: 0, failed }],
 });

@@ -44,6 +44,18 @@ export const fencingMutants: readonly Mutant[] = [
     inFile(agent, 'task.mayOverlap = mayOverlap;', 'task.mayOverlap ||= mayOverlap;'),
   ),
   fleetMutant(
+    'an agent resumes under the epoch of a leave that may be in flight',
+    inFile(agent, '    this.#registeredEpoch = Number.POSITIVE_INFINITY;\n', ''),
+  ),
+  serviceMutant(
+    'an agent that stands by delays the replacement of a fenced instance',
+    inFile(fencing, ' || fleet.instances().some(needsServer)', ''),
+  ),
+  serviceMutant(
+    'a node whose agent stands by gets new instances',
+    inFile(fencing, '{ ...node.standing, drivers: [] }', '{ ...node.standing }'),
+  ),
+  fleetMutant(
     'an agent reports its node as empty while exempt instances run',
     inFile(agent, 'this.isBusy || !this.#isRegistered', '!this.#isRegistered'),
   ),

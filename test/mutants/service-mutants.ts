@@ -17,6 +17,7 @@ const unit = 'machines/services/unit.ts';
 const fleet = 'machines/services/fleet.ts';
 const placement = 'machines/services/placement.ts';
 const balance = 'machines/services/rebalance.ts';
+const spread = 'machines/services/spread.ts';
 const lease = 'host/services/node-lease.ts';
 const agent = 'orchestrator/agent/agent.ts';
 const watchdog = 'orchestrator/watchdog/watchdog.ts';
@@ -34,6 +35,38 @@ export const serviceMutants: readonly Mutant[] = [
   serviceMutant(
     'a deploy restarts instances that still run',
     inFile(restartExited, "state === 'stopped' ||", "state !== 'failed' ||"),
+  ),
+  serviceMutant(
+    'replicas are spread below the feature level',
+    inFile(placement, 'featureLevel >= featureLevels.spreadReplicas && ', ''),
+  ),
+  serviceMutant(
+    'an update counts the instance that it replaces',
+    inFile(placement, ' - leavingCount;', ';'),
+  ),
+  serviceMutant(
+    'spreading stops a replica before its replacement runs',
+    inFile(spread, ".unit.order !== 'startFirst'", '.unit.order === undefined'),
+  ),
+  serviceMutant(
+    'spreading undoes a requested move',
+    inFile(spread, ' && !vacatedNodes.has(node)', ''),
+  ),
+  serviceMutant(
+    'rebalancing takes the last replica off a node',
+    inFile(balance, 'if (crowdedUnits.has(unitKey(instance))) continue;', ''),
+  ),
+  serviceMutant(
+    'a restart resolves the tag of its image again',
+    inFile(deploying, 'inheritPins(fleet, name, plan);', ''),
+  ),
+  serviceMutant(
+    'a rollback resolves the tag of its image again',
+    inFile(deploying, "if (kind === 'update') unpinFailedUnits", 'unpinFailedUnits'),
+  ),
+  serviceMutant(
+    'a second agent adds a moved tag to the pin',
+    inFile('machines/services/images/rules.ts', 'pin && isAlternative &&', 'pin &&'),
   ),
   ...discoveryMutants,
   ...fencingMutants,

@@ -100,6 +100,8 @@ export const queryRows: QueryRows = {
   'services.plan': load('services', largeDeployment),
   'services.routes': load('services', {}),
   'services.update': load('services', shop),
+  'services.health': load('services', {}),
+  'services.images': load('services', { deployment: shop.name }),
   'services.volumes': load('services', {}),
   'services.volumeCopies': load('services', page),
   'services.checksSpecLevel': load('services', {}, constant),

@@ -59,6 +59,7 @@ const exclusive = [
   'e2e/service-faults.',
   'e2e/service-outage.',
   'e2e/service-proxy.',
+  'e2e/service-restarts.',
   'e2e/services.',
   'e2e/ttl-leader-changes.',
   'e2e/volumes.',

@@ -1,8 +1,10 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { ServiceState } from '../../common/service-states.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import type { ServiceNode } from '../../machines/services/node.ts';
 import type { Policy } from '../../machines/services/state.ts';
+import type { ImageBody } from './image-body.ts';
 import type { UpdateBody } from './update-body.ts';
 import type { toVolumesBody } from './volume-body.ts';
 
@@ -134,11 +136,16 @@ export type DecisionBody = ReturnType<typeof toDecisionBody>;
 /** An item of `GET /v1/deployments`. */
 export type DeploymentSummaryBody = Omit<ReturnType<typeof toDeploymentBody>, 'services'> & {
   readonly services: readonly string[];
+  /** Null while the leader runs a release before 0.6.0. */
+  readonly state: ServiceState | null;
 };
 
 /** The response of `GET /v1/deployments/{name}`. */
-export type DeploymentDetailsBody = ReturnType<typeof toDeploymentBody> &
+export type DeploymentDetailsBody = Omit<ReturnType<typeof toDeploymentBody>, 'services'> &
   ReturnType<typeof toVolumesBody> & {
+    readonly services: (ReturnType<typeof toDeploymentBody>['services'][number] & {
+      readonly image: ImageBody | null;
+    })[];
     readonly published: ReturnType<typeof toPublishedPorts>;
     readonly update: UpdateBody | null;
     readonly decisions: readonly DecisionBody[];

@@ -1,8 +1,7 @@
-import type { ClusterClient } from '../../client/cluster-client.ts';
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 
+type Deployment = NonNullable<QueryResult<'services.get'>['found']>;
 type UpdateStatus = QueryResult<'services.update'>['found'];
 type UnitStatus = NonNullable<UpdateStatus>['units'][number];
 
@@ -20,19 +19,11 @@ const rollbackStateNames = {
   paused: 'rollback_paused',
 } as const;
 
-/** Returns the status of a deployment's last update. A server before 0.5.0 has none to report. */
-export async function readUpdate(
-  client: Pick<ClusterClient, 'query'>,
-  name: string,
-  readOptions: Parameters<ClusterClient['query']>[2],
-  timeoutMs: number,
-): Promise<UpdateStatus> {
-  try {
-    return (await client.query('services.update', { name }, readOptions, timeoutMs)).answer.found;
-  } catch (error) {
-    if (error instanceof ClusterError && error.code === 'notUnderstood') return undefined;
-    throw error;
-  }
+/** Lists the services that differ from those of the rollback target. */
+export function listChangedServices({ plan, before }: Deployment): readonly string[] {
+  const previousVersions = new Set(before?.units.map(({ version }) => version));
+  const changed = plan.units.filter(({ version }) => before && !previousVersions.has(version));
+  return changed.flatMap(({ unit }) => unit.services);
 }
 
 const getState = ({ kind, state }: UnitStatus): UpdateState =>
@@ -44,12 +35,19 @@ const getRank = (unit: UnitStatus): number =>
     ? updateStates.indexOf('updating') + 0.5
     : updateStates.indexOf(getState(unit));
 
-/** Describes the last update. Null if the last change replaced no instances. */
-export function toUpdateBody(status: UpdateStatus) {
+/**
+ * Describes the last update. Null if the last change replaced no instances. `changedServices` is the
+ * result of `listChangedServices`.
+ */
+export function toUpdateBody(status: UpdateStatus, changedServices: readonly string[] = []) {
   const ranked = status?.units.toSorted((a, b) => getRank(a) - getRank(b)) ?? [];
   const [worstUnit] = ranked;
   if (status === undefined || worstUnit === undefined) return null;
   const failure = ranked.find(unit => unit.failure !== undefined)?.failure;
+  // A rollback that a failure has caused has no failed step of its own, unless it has failed too.
+  const isAutomaticRollback = ranked.some(
+    unit => unit.kind === 'rollback' && unit.failure !== undefined && unit.failed === 0,
+  );
   return {
     kind: worstUnit.kind,
     state: getState(worstUnit),
@@ -63,6 +61,7 @@ export function toUpdateBody(status: UpdateStatus) {
             node: failure.node ?? null,
             message: decodeUtf8(failure.message),
           },
+    kept: isAutomaticRollback ? changedServices : [],
     services: status.units.flatMap(unit => {
       const { replicas, passed: updated, failed } = unit;
       return unit.services.map(name => ({

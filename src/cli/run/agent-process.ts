@@ -1,11 +1,30 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { createHash } from 'node:crypto';
+import { closeSync, mkdirSync, openSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
+import type { ConditionReport } from '../../common/conditions/condition.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { withAllowListOf } from '../../config/restart-settings.ts';
+import { defaultWorkloads } from '../../config/workloads-settings.ts';
 import { mainPath } from '../../launcher/node-command.ts';
+import {
+  type AgentSettings,
+  agentLogName,
+  askAgent,
+  type ChannelToAgent,
+  connectToAgent,
+  type DriverProblem,
+  openIpcChannel,
+} from '../../orchestrator/daemon/control.ts';
+import { killAgent } from '../../orchestrator/daemon/state-files.ts';
+import { rotateLogIfFull } from '../../orchestrator/logs/log-files.ts';
+import { LogReader } from '../../orchestrator/logs/log-reader.ts';
+import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 
 const restartDelayMs = 1000;
+const attachTimeoutMs = 5000;
 const livenessCheckIntervalMs = 2000;
 /**
  * Number of consecutive liveness checks without a heartbeat after which the agent is killed.
@@ -20,32 +39,51 @@ const startupChecksMax = 30;
  * agent that crashes at startup would be restarted forever.
  */
 const stopAttemptsMax = 3;
+/** This many agents in a row that end before their first heartbeat are a condition. */
+const failedStartsMax = 3;
+/** Variables that a shell or systemd changes with every start. */
+const volatileVariables = /^(_|OLDPWD|SHLVL|INVOCATION_ID|JOURNAL_STREAM|SYSTEMD_EXEC_PID)$/;
 
-export type AgentSettings = LoadedConfiguration & {
-  /** The process that runs this server as part of a local cluster, if there is one. */
-  readonly launcherPid: number | undefined;
-};
+export const getAgentDirectory = (name: string, { dataRoot }: LoadedConfiguration): string =>
+  join(resolveOutputRoot(dataRoot, name), 'services', name);
 
-/** Supervises the agent: a child process that runs a server's services and can outlive it. */
+/**
+ * Supervises the agent: a process that runs a server's services and outlives it. An agent that an
+ * earlier server has left is kept if a new one would be the same. Otherwise a new one takes over.
+ */
 export class AgentProcess {
   readonly #serverName: string;
+  readonly #directory: string;
+  readonly #log: LogReader;
+  readonly #identifyHistory: () => unknown;
+  /** Identifies the code, the settings and the privileges that a new agent would have. */
+  readonly #launchId: string;
+  readonly #supervision: Promise<void>;
   #settings: AgentSettings;
-  #child: ChildProcess;
-  #isReady = false;
-  #restartTimer: NodeJS.Timeout | undefined;
-  #isStopped = false;
+  #channel: ChannelToAgent | undefined;
+  #sentState = '';
+  #driverProblems: readonly DriverProblem[] = [];
+  #failedStarts = 0;
+  #stopRequest: { readonly stopsAll: boolean } | undefined;
 
   /**
    * @param configuration The configuration the server started with. Rereading an edited file could
    * point a restarted agent at another directory, where it would not find the running instances.
+   * @param identifyHistory Its result changes with a restore, after which the log positions that an
+   * agent has seen no longer hold.
    */
-  constructor(node: string, configuration: LoadedConfiguration) {
+  constructor(node: string, configuration: LoadedConfiguration, identifyHistory: () => unknown) {
     this.#serverName = node;
+    this.#directory = getAgentDirectory(node, configuration);
+    this.#identifyHistory = identifyHistory;
     this.#settings = {
       ...configuration,
       launcherPid: process.connected ? process.ppid : undefined,
     };
-    this.#child = this.#start();
+    this.#launchId = identifyLaunch(this.#settings);
+    this.#log = new LogReader(join(this.#directory, agentLogName));
+    this.#log.skipToEnd();
+    this.#supervision = this.#supervise();
   }
 
   /** Gives this agent and its successors an edited allow list. Returns whether the list changed. */
@@ -54,67 +92,139 @@ export class AgentProcess {
     const updated = withAllowListOf(workloads, edited);
     if (isDeepStrictEqual(updated, workloads)) return false;
     this.#settings = { ...this.#settings, workloads: updated };
-    this.#child.send?.(this.#settings, () => undefined);
+    this.#sendState().catch(() => undefined);
     return true;
   }
 
-  #start(): ChildProcess {
-    const child = spawn(process.execPath, [mainPath, 'agent', this.#serverName], {
-      // The IPC channel closes when this process exits for any reason, which notifies the agent.
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      detached: true,
-    });
-    this.#child = child;
-    this.#isReady = false;
-    // The send fails if the child has exited, and `send` is undefined if the spawn failed.
-    child.send?.(this.#settings, () => undefined);
-    child.once('exit', () => this.#scheduleRestart());
-    child.once('error', () => this.#scheduleRestart());
-    this.#monitorHeartbeats(child);
-    return child;
-  }
-
-  /** Kills the agent if it hangs. Its replacement adopts the running instances. */
-  #monitorHeartbeats(child: ChildProcess): void {
-    let missedChecks = missedChecksMax - startupChecksMax;
-    child.on('message', () => {
-      this.#isReady = true;
-      missedChecks = 0;
-    });
-    const timer = setInterval(() => {
-      missedChecks += 1;
-      if (missedChecks > missedChecksMax) child.kill('SIGKILL');
-    }, livenessCheckIntervalMs);
-    child.once('exit', () => clearInterval(timer));
-  }
-
-  #scheduleRestart(): void {
-    if (this.#isStopped || this.#restartTimer !== undefined) return;
-    this.#restartTimer = setTimeout(() => {
-      this.#restartTimer = undefined;
-      this.#start();
-    }, restartDelayMs);
+  listConditions(): ConditionReport[] {
+    const server = this.#serverName;
+    if (this.#failedStarts >= failedStartsMax)
+      return [{ code: 'agentDown', cause: `the agent of ${server} does not start` }];
+    return this.#driverProblems.map(({ driver, problem }) => ({
+      code: 'driverUnusable',
+      cause: `${server} cannot use the ${driver} driver`,
+      remedy: `${problem.replace(/^./, letter => letter.toUpperCase())}.`,
+    }));
   }
 
   /**
-   * Stops the agent and its fenced instances, or with `stopsAll` every instance. A crashed agent is
-   * restarted so that it can stop them.
+   * Stops the agent's fenced instances, or with `stopsAll` every instance. The agent stays if it has
+   * traffic to serve. A crashed agent is restarted so that it can stop the instances.
    */
-  async stop({ stopsAll }: { readonly stopsAll: boolean }): Promise<void> {
-    this.#isStopped = true;
-    clearTimeout(this.#restartTimer);
-    for (let attempt = 0; attempt < stopAttemptsMax; attempt += 1) {
-      const child = hasExited(this.#child) ? this.#start() : this.#child;
-      const exitPromise = once(child, 'exit').catch(() => undefined);
-      // Wait for the first heartbeat: an earlier signal would kill the agent without cleanup.
-      const firstHeartbeat = once(child, 'message').catch(() => undefined);
-      if (!this.#isReady) await Promise.race([firstHeartbeat, exitPromise]);
-      child.kill(stopsAll ? 'SIGINT' : 'SIGTERM');
-      await exitPromise;
-      if (child.exitCode === 0) return;
+  async stop(request: { readonly stopsAll: boolean }): Promise<void> {
+    this.#stopRequest = request;
+    await this.#sendState();
+    await this.#channel?.send({ type: 'stop', ...request });
+    await this.#supervision;
+  }
+
+  async #supervise(): Promise<void> {
+    for (let stopAttempts = 0; stopAttempts < stopAttemptsMax; ) {
+      const hasStopped = await this.#follow((await this.#attach()) ?? (await this.#spawn()));
+      this.#copyLog();
+      if (this.#stopRequest === undefined) await wait(restartDelayMs);
+      else if (hasStopped) return;
+      else stopAttempts += 1;
     }
+  }
+
+  async #attach(): Promise<Session | undefined> {
+    const channel = await connectToAgent(this.#directory);
+    if (channel === undefined) return undefined;
+    const response = await askAgent(channel, { type: 'attach', ...this.#state }, attachTimeoutMs);
+    if (response?.type === 'heartbeat')
+      return { channel, hasStarted: true, kill: () => killAgent(this.#directory) };
+    channel.close();
+    return undefined;
+  }
+
+  async #spawn(): Promise<Session> {
+    const output = this.#openLog();
+    const child: ChildProcess = spawn(process.execPath, [mainPath, 'agent', this.#serverName], {
+      // The IPC channel closes when this process exits for any reason, which notifies the agent.
+      stdio: ['ignore', output, output, 'ipc'],
+      detached: true,
+    });
+    if (output !== 'inherit') closeSync(output);
+    const channel: ChannelToAgent = openIpcChannel(child);
+    const { fingerprint } = this.#state;
+    await channel.send({ type: 'start', settings: this.#settings, fingerprint });
+    return { channel, hasStarted: false, kill: () => child.kill('SIGKILL') };
+  }
+
+  /** The agent outlives this server, and must not keep its output open or lose its own. */
+  #openLog(): number | 'inherit' {
+    try {
+      mkdirSync(this.#directory, { recursive: true, mode: 0o700 });
+      return openSync(join(this.#directory, agentLogName), 'a', 0o600);
+    } catch {
+      return 'inherit';
+    }
+  }
+
+  #copyLog(): void {
+    try {
+      for (const { text } of this.#log.readNew()) process.stderr.write(`${text}\n`);
+      rotateLogIfFull(join(this.#directory, agentLogName));
+    } catch {
+      // The next heartbeat tries again.
+    }
+  }
+
+  /** Follows an agent until it disconnects, and kills it if it hangs. Returns whether it has stopped. */
+  async #follow({ channel, hasStarted, kill }: Session): Promise<boolean> {
+    this.#channel = channel;
+    this.#sentState = '';
+    if (this.#stopRequest) await channel.send({ type: 'stop', ...this.#stopRequest });
+    let missedChecks = hasStarted ? 0 : missedChecksMax - startupChecksMax;
+    const timer = setInterval(() => {
+      missedChecks += 1;
+      if (missedChecks > missedChecksMax) kill();
+    }, livenessCheckIntervalMs);
+    let hasStopped = false;
+    let hasResponded = hasStarted;
+    for (let message = await channel.receive(); message; message = await channel.receive()) {
+      missedChecks = 0;
+      hasResponded = true;
+      this.#failedStarts = 0;
+      hasStopped ||= message.type === 'stopped';
+      if (message.type === 'heartbeat') this.#driverProblems = message.driverProblems;
+      this.#copyLog();
+      await this.#sendState();
+    }
+    clearInterval(timer);
+    this.#channel = undefined;
+    if (!hasResponded) this.#failedStarts += 1;
+    return hasStopped;
+  }
+
+  get #state() {
+    const fingerprint = JSON.stringify([this.#launchId, this.#identifyHistory()]);
+    return { fingerprint, allow: (this.#settings.workloads ?? defaultWorkloads).allow };
+  }
+
+  /** Sends the state if it has changed. A new cluster gets its ID only after the agent has started. */
+  async #sendState(): Promise<void> {
+    const state = this.#state;
+    if (JSON.stringify(state) === this.#sentState) return;
+    this.#sentState = JSON.stringify(state);
+    await this.#channel?.send({ type: 'update', ...state });
   }
 }
 
-const hasExited = ({ pid, exitCode, signalCode }: ChildProcess): boolean =>
-  pid === undefined || exitCode !== null || signalCode !== null;
+type Session = {
+  readonly channel: ChannelToAgent;
+  readonly hasStarted: boolean;
+  readonly kill: () => void;
+};
+
+function identifyLaunch({ workloads, ...settings }: AgentSettings): string {
+  const files = [process.execPath, mainPath].map(path => {
+    const { ino, ctimeMs } = statSync(path, { throwIfNoEntry: false }) ?? {};
+    return [path, ino, ctimeMs];
+  });
+  const variables = Object.entries(process.env).filter(([name]) => !volatileVariables.test(name));
+  const user = [process.getuid?.(), process.getgroups?.()];
+  const launch = [files, variables, user, settings, { ...workloads, allow: undefined }];
+  return createHash('sha256').update(JSON.stringify(launch)).digest('hex');
+}

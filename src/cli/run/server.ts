@@ -106,10 +106,13 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   if (faults !== undefined)
     server.say('warn', `fault injection is enabled: ${describeFaults(faults)}`);
   const apis: { stop(): Promise<void> }[] = [];
+  const { host, conditions } = getServerContext(server);
+  const identifyHistory = () => [host.view().cluster.clusterId, host.view().identity.directoryId];
   const agent =
-    configuration.workloads && new AgentProcess(nodeId, { ...localConfiguration, nodes, dataRoot });
+    configuration.workloads &&
+    new AgentProcess(nodeId, { ...localConfiguration, nodes, dataRoot }, identifyHistory);
   const stop = async (): Promise<void> => {
-    // Stop the agent first, while this server can still replicate its final reports.
+    // The agent comes first, while this server can still replicate the exits of its fenced instances.
     await agent?.stop({ stopsAll: isFinalStop });
     await Promise.all(apis.map(api => api.stop()));
     await server.stop();
@@ -123,7 +126,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   );
   const updateAllowList = (edited: LoadedConfiguration) => agent?.updateAllowList(edited) === true;
   const reloader = new ConfigReloader(configuration, { ...server, updateAllowList }, ownHost);
-  getServerContext(server).conditions.addSource(() => reloader.listConditions());
+  conditions.addSource(() => [...reloader.listConditions(), ...(agent?.listConditions() ?? [])]);
   onClusterShutdown(() => {
     isFinalStop = true;
     server.silence();

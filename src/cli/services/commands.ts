@@ -40,13 +40,15 @@ function addInspectCommands(service: Command): void {
     .option('-f, --follow', 'keep streaming new output')
     .option(
       '-n, --tail <lines>',
-      'number of recent lines per instance',
+      'number of recent lines per instance (default: 100, or 10000 with --since)',
       integerParser(0, 10_000),
-      100,
     )
+    .option('-t, --timestamps', 'start each line with its time, service and instance')
+    .option('--since <time>', 'show lines from this time on, such as 10m or 2027-01-31T14:00')
+    .option('--until <time>', 'show lines up to this time')
     .addOption(configOption())
     .action(async (name: string, serviceName: string | undefined, options) =>
-      (await import('./services.ts')).showLogs(name, serviceName, options),
+      (await import('./logs.ts')).showLogs(name, serviceName, options),
     );
 }
 
@@ -89,6 +91,7 @@ function addRolloutCommands(service: Command): void {
     .description('restart the instances of a deployment or service one at a time')
     .argument('<deployment>', 'deployment name')
     .argument('[service]', 'service name (default: all services)')
+    .option('--update-images', 'use the images that the tags name now, as a new release')
     .addOption(configOption())
     .action(async (name: string, serviceName: string | undefined, options) =>
       (await import('./services.ts')).restartServices(name, serviceName, options),

@@ -7,10 +7,15 @@ import type { Logs } from './service-backend.ts';
 
 /** Reads the logs of a deployment through the HTTP API. */
 export async function readGatewayLogs(gateway: Gateway, request: LogRequest): Promise<Logs> {
-  const { deployment, service, instance, follows: follow } = request;
+  const { deployment, service, instance, timestamps, follows: follow } = request;
+  const [since, until] = [request.sinceMs, request.untilMs].map(ms =>
+    ms === undefined ? undefined : new Date(ms).toISOString(),
+  );
   const path = urlPath`/v1/deployments/${deployment}/logs`;
   const open = (tail: number) =>
-    gateway.openText(withQuery(path, { service, instance, tail, follow }));
+    gateway.openText(
+      withQuery(path, { service, instance, tail, follow, timestamps, since, until }),
+    );
   let unreachable = '';
   let response = await open(request.tail).catch((error: unknown): undefined => {
     if (!(error instanceof RequestProblem && error.code === 'deploymentNotFound')) throw error;

@@ -133,8 +133,9 @@ export class GatewayServices implements ServiceBackend {
     );
   }
 
-  restart(name: string, service: string | undefined): Promise<void> {
-    return this.#change('POST', `${deploymentPath(name)}/restart`, { service });
+  restart(name: string, service: string | undefined, updatesImages: boolean): Promise<void> {
+    const body = { service, updateImages: updatesImages || undefined };
+    return this.#change('POST', `${deploymentPath(name)}/restart`, body);
   }
 
   rollBack(name: string): Promise<void> {

@@ -1,11 +1,8 @@
 import { type CopyBody, toCopyBody } from '../../api/services/copy-body.ts';
 import {
   getAvailability,
-  toDecisionBody,
-  toDeploymentBody,
   toListedInstance,
   toNodeBody,
-  toPublishedPorts,
 } from '../../api/services/deployment-body.ts';
 import { listEmptyMoveWarnings } from '../../api/services/move-warnings.ts';
 import {
@@ -14,9 +11,8 @@ import {
   getDeploymentRules,
 } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { readDeploymentDetails } from '../../api/services/read-deployments.ts';
 import { submitDeployment } from '../../api/services/submit-deployment.ts';
-import { readUpdate, toUpdateBody } from '../../api/services/update-body.ts';
-import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
@@ -39,8 +35,6 @@ import type {
 } from './service-backend.ts';
 import { getUserName } from './user-name.ts';
 
-/** Number of recent placement decisions that `service show` prints. */
-const shownDecisionsMax = 20;
 const volumesPerPage = 1000;
 
 /** Deployments and nodes, reached through the servers' gRPC ports. */
@@ -91,24 +85,9 @@ export class GrpcServices implements ServiceBackend {
   }
 
   async getDeployment(name: string): ReturnType<ServiceBackend['getDeployment']> {
-    const client = this.#client;
-    const historyQuery = { deployment: name, instance: undefined, limit: shownDecisionsMax };
-    const [{ found, instances }, { nodes }, { decisions }, volumes, update] = await Promise.all([
-      runQuery(client, 'services.get', { name }),
-      runQuery(client, 'services.nodes', {}),
-      runQuery(client, 'services.decisions', historyQuery),
-      readVolumes(client, name, { consistency: 'lease' }, commandTimeoutMs),
-      readUpdate(client, name, { consistency: 'lease' }, commandTimeoutMs),
-    ]);
-    if (found === undefined) return undefined;
-    const body = {
-      ...toDeploymentBody(found, instances),
-      published: toPublishedPorts(found, nodes),
-      ...toVolumesBody(volumes),
-      update: toUpdateBody(update),
-      decisions: decisions.map(toDecisionBody),
-    };
-    return { body, instances: instances.map(toListedInstance) };
+    const readOptions = { consistency: 'lease' } as const;
+    const details = await readDeploymentDetails(this.#client, name, readOptions, commandTimeoutMs);
+    return details && { body: details.body, instances: details.instances.map(toListedInstance) };
   }
 
   async readLogs(request: LogRequest): Promise<Logs> {
@@ -131,8 +110,9 @@ export class GrpcServices implements ServiceBackend {
     return warnings;
   }
 
-  async restart(name: string, service: string | undefined): Promise<void> {
-    await runOperation(this.#client, { op: 'services.restart', name, service, by: getUserName() });
+  async restart(name: string, service: string | undefined, updatesImages: boolean): Promise<void> {
+    const op = updatesImages ? 'services.updateImages' : 'services.restart';
+    await runOperation(this.#client, { op, name, service, by: getUserName() });
   }
 
   async rollBack(name: string): Promise<void> {

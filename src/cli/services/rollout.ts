@@ -1,3 +1,4 @@
+import { hasCompleted } from '../../common/service-states.ts';
 import type { DeploymentDetails } from './service-backend.ts';
 import { describeUpdate } from './update-lines.ts';
 
@@ -132,10 +133,6 @@ export class Rollout {
     return restarts - (this.#initialRestarts.get(id) ?? restarts);
   }
 }
-
-/** Every driver reports a successful exit like this, after the service's name in a larger unit. */
-const hasCompleted = ({ state, message }: Instance): boolean =>
-  state === 'stopped' && /^(\S+: )?exit code 0\b/.test(message);
 
 export const countReady = ({ instances }: Service): number =>
   instances.filter(entry => !entry.outdated && (entry.state === 'healthy' || hasCompleted(entry)))

@@ -4,6 +4,7 @@ import type {
   toListedInstance,
   toNodeBody,
 } from '../../api/services/deployment-body.ts';
+import type { ImageBody } from '../../api/services/image-body.ts';
 import type { DeploymentRequest } from '../../api/services/parse-deployment.ts';
 import type { PlacedService } from '../../api/services/placed-services.ts';
 import type { UpdateBody } from '../../api/services/update-body.ts';
@@ -17,8 +18,12 @@ import type { DeploymentBody } from '../../sdk/client/transport.ts';
 export type ListedInstance = ReturnType<typeof toListedInstance>;
 export type DecisionBody = ReturnType<typeof toDecisionBody>;
 /** The body of `GET /v1/deployments/{name}`. */
-export type DeploymentDetails = DeploymentBody &
+export type DeploymentDetails = Omit<DeploymentBody, 'services'> &
   ReturnType<typeof toVolumesBody> & {
+    readonly services: readonly (DeploymentBody['services'][number] & {
+      /** Undefined from a gateway before 0.6.0. */
+      readonly image?: ImageBody | null;
+    })[];
     /** Undefined from a gateway before 0.5.0. */
     readonly update?: UpdateBody | null;
     readonly decisions: readonly DecisionBody[];
@@ -70,7 +75,7 @@ export type ServiceBackend = {
   scale(name: string, service: string, replicas: number): Promise<void>;
   /** Returns warnings. */
   move(instance: string, to: string | undefined, emptyVolumes: boolean): Promise<readonly string[]>;
-  restart(name: string, service: string | undefined): Promise<void>;
+  restart(name: string, service: string | undefined, updatesImages: boolean): Promise<void>;
   rollBack(name: string): Promise<void>;
   /** Returns whether the deployment existed. */
   remove(name: string, deletesVolumes: boolean): Promise<boolean>;

@@ -1,10 +1,7 @@
-import { createInterface } from 'node:readline';
-import { Readable } from 'node:stream';
-import { pipeline } from 'node:stream/promises';
 import { formatAddress } from '../../common/addresses.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { toEventMessage } from '../../common/events/messages.ts';
+import { describeInstanceState } from '../../common/service-states.ts';
 import { describeVolume } from '../../machines/services/volumes/volume.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
 import type { ClientOptions } from '../support/access.ts';
@@ -21,7 +18,13 @@ import { withServices } from './with-services.ts';
 
 function toInstanceColumns({ id, service, node, state, message }: ListedInstance): string[] {
   const [summary] = message.split(/\r?\n/);
-  return [service, id, node ?? '-', state, ...(summary ? [summary] : [])];
+  return [
+    service,
+    id,
+    node ?? '-',
+    describeInstanceState({ state, message }),
+    ...(summary ? [summary] : []),
+  ];
 }
 
 export const listServices = (options: ClientOptions): Promise<void> =>
@@ -34,41 +37,6 @@ export const listServices = (options: ClientOptions): Promise<void> =>
       );
   });
 
-type LogOptions = ClientOptions & {
-  readonly instance?: string;
-  readonly follow?: boolean;
-  readonly tail: number;
-};
-
-/** `gossip-raft service logs DEPLOYMENT`: prints the instance logs from all servers. */
-export const showLogs = (
-  deployment: string,
-  service: string | undefined,
-  { instance, follow: follows = false, tail, ...options }: LogOptions,
-): Promise<void> =>
-  withServices(options, async backend => {
-    const logSelector = { deployment, service, instance, tail, follows };
-    const { text, isFound, unreachable } = await backend.readLogs(logSelector);
-    if (unreachable !== '') {
-      process.stderr.write(`logs may be incomplete: no response from ${unreachable}\n`);
-    }
-    if (!isFound) {
-      const filters = Object.entries({ service, instance }).flatMap(([kind, name]) =>
-        name === undefined ? [] : `, ${kind} "${name}"`,
-      );
-      throw new StartupError(`no logs found for deployment "${deployment}"${filters.join('')}`);
-    }
-    if (options.json === true || process.stdout.isTTY) {
-      for await (const line of createInterface({ input: Readable.from(text) }))
-        printResult(options, { line }, line);
-      return;
-    }
-    // The reader may close the pipe early, as in `service logs shop | head`.
-    await pipeline(text, process.stdout, { end: false }).catch(error => {
-      if (error instanceof ClusterError) throw error;
-    });
-  });
-
 /** `gossip-raft service show`: prints the instances, ports, volumes and recent decisions. */
 export const showService = (name: string, options: ClientOptions): Promise<void> =>
   withServices(options, async backend => {
@@ -77,8 +45,9 @@ export const showService = (name: string, options: ClientOptions): Promise<void>
     const { body, instances } = deployment;
     printResult(options, body, [
       formatRow(`${name}, by ${body.by} at ${body.changed_at}`),
-      ...formatUpdate(body.update),
+      ...formatUpdate(name, body.update),
       ...instances.flatMap(formatInstance),
+      ...body.services.flatMap(formatImage),
       ...body.published.map(({ host, port, service, message }) =>
         formatRow(service, formatAddress({ host, port }), message),
       ),
@@ -96,6 +65,9 @@ function formatInstance(instance: ListedInstance): readonly string[] {
     ...output.map(line => `  ${line}`),
   ];
 }
+
+const formatImage = ({ name, image }: DeploymentDetails['services'][number]): readonly string[] =>
+  image ? [formatRow(name, `image ${image.name}`, image.digest ?? image.id ?? 'not pinned')] : [];
 
 function formatVolume(volume: DeploymentDetails['volumes'][number]): string {
   const { kind, name, services, replica, node, message } = volume;
@@ -139,10 +111,10 @@ export const moveService = (
 export const restartServices = (
   name: string,
   service: string | undefined,
-  options: ClientOptions & WaitOptions,
+  options: ClientOptions & WaitOptions & { readonly updateImages?: boolean },
 ): Promise<void> =>
   withServices(options, async backend => {
-    await backend.restart(name, service);
+    await backend.restart(name, service, options.updateImages === true);
     printResult(options, { name, service: service ?? null }, `restarting ${service ?? name}`);
     await waitIfRequested(backend, { name, service }, options);
   });

@@ -26,8 +26,20 @@ export const describeUpdate = ({ kind, state, failure }: UpdateBody): string =>
     ? failedRestart
     : ((failure === null ? undefined : headingsAfterFailure[state]) ?? headings[state]);
 
+/** Says which services an automatic rollback has left on the new release. A gateway before 0.6.0 names none. */
+export function describeKept(deployment: string, { kept = [] }: Partial<UpdateBody>): string[] {
+  if (kept.length === 0) return [];
+  const subject = `${kept.join(', ')} ${kept.length === 1 ? 'keeps' : 'keep'}`;
+  return [
+    `${subject} the new release; to undo all of it, run "gossip-raft service rollback ${deployment}"`,
+  ];
+}
+
 /** Describes an update: its state, the progress of each service, and why it failed. */
-export function formatUpdate(update: UpdateBody | null | undefined): readonly string[] {
+export function formatUpdate(
+  deployment: string,
+  update: UpdateBody | null | undefined,
+): readonly string[] {
   if (update === null || update === undefined) return [];
   const { services, failure } = update;
   const [cause = '', ...output] = failure?.message.split(/\r?\n/) ?? [];
@@ -43,6 +55,7 @@ export function formatUpdate(update: UpdateBody | null | undefined): readonly st
       ? []
       : [formatRow(failure.service, `${failure.instance} failed on ${failure.node}`, cause)]),
     ...output.map(line => `  ${formatRow(line)}`),
+    ...describeKept(deployment, update),
   ];
   return [describeUpdate(update), ...details.map(line => `  ${line}`)];
 }

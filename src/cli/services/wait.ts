@@ -2,6 +2,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { describeInstanceState } from '../../common/service-states.ts';
 import { msPerSecond } from '../../common/units.ts';
 import { formatRow, printNotice } from '../support/print.ts';
 import {
@@ -13,6 +14,7 @@ import {
   stableMs,
 } from './rollout.ts';
 import type { ServiceBackend } from './service-backend.ts';
+import { describeKept } from './update-lines.ts';
 import { defaultWaitSeconds } from './wait-options.ts';
 
 export type WaitOptions = { readonly wait?: boolean; readonly waitTimeout?: number };
@@ -52,7 +54,9 @@ export async function waitIfRequested(
     const outcome = typeof state === 'string' ? undefined : rollout.judge(state, performance.now());
     const isVerifying = outcome?.type === 'verifying';
     progress.show(state, isVerifying);
-    if (outcome?.type === 'failed') throw await toFailureError(backend, name, outcome);
+    const update = typeof state === 'string' ? undefined : state.update;
+    if (outcome?.type === 'failed')
+      throw await toFailureError(backend, name, outcome, describeKept(name, update ?? {}));
     if (outcome?.type === 'succeeded') return reportSuccess(name, outcome.tolerated);
     const isOverdue = performance.now() >= deadlineMs + (isVerifying ? stableMs : 0);
     if (isOverdue) throw await toTimeoutError(backend, name, seconds, state);
@@ -93,7 +97,13 @@ const formatState = ({ services, update }: RolloutState): string[] => [
     instances
       .filter(({ outdated }) => !outdated)
       .map(({ id, node, state, message }) =>
-        formatRow(name, id, node ?? '-', state, message.split('\n')[0] ?? ''),
+        formatRow(
+          name,
+          id,
+          node ?? '-',
+          describeInstanceState({ state, message }),
+          message.split('\n')[0] ?? '',
+        ),
       ),
   ),
   ...(update?.services ?? []).map(({ name, state, updated, replicas }) =>
@@ -111,9 +121,10 @@ async function toFailureError(
   backend: Backend,
   name: string,
   { summary, culprit }: { readonly summary: string; readonly culprit: Culprit | undefined },
+  notes: readonly string[],
 ): Promise<StartupError> {
   const details = culprit === undefined ? [] : await describeCulprit(backend, name, culprit);
-  return new StartupError([`${name}: ${summary}`, ...details].join('\n'));
+  return new StartupError([`${name}: ${summary}`, ...details, ...notes].join('\n'));
 }
 
 async function toTimeoutError(

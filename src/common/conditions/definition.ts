@@ -10,6 +10,7 @@ export const checkNames = [
   'limits',
   'certificates',
   'backups',
+  'services',
   'configuration',
 ] as const;
 export type CheckName = (typeof checkNames)[number];

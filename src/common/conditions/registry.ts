@@ -8,9 +8,9 @@ import { memberConditions } from './member.ts';
 import { repairConditions } from './repair.ts';
 import { retentionConditions } from './retention.ts';
 import { retryConditions } from './retry.ts';
+import { serviceConditions } from './service.ts';
 import { stateConditions } from './state.ts';
 import { timeConditions } from './time.ts';
-import { updateConditions } from './update.ts';
 
 const definitions = {
   ...clusterConditions,
@@ -24,7 +24,7 @@ const definitions = {
   ...retryConditions,
   ...limitConditions,
   ...credentialConditions,
-  ...updateConditions,
+  ...serviceConditions,
 };
 
 /** Identifies a kind of condition. Codes are public: they appear in findings and metrics. */

@@ -11,10 +11,10 @@ export const Badge = (props: { readonly tone: Tone; readonly children: Component
 );
 
 const statesByTone: Readonly<Record<Tone, readonly string[]>> = {
-  good: ['done', 'healthy', 'open', 'put', 'live', 'used'],
-  warn: ['failed', 'paused', 'pending', 'unhealthy', 'draining', 'cordoned', 'overdue'],
-  bad: ['dead', 'lost', 'delete', 'stopped'],
-  accent: ['claimed', 'busy', 'starting', 'running', 'moving', 'deleting'],
+  good: ['done', 'healthy', 'open', 'put', 'live', 'used', 'completed'],
+  warn: ['failed', 'paused', 'pending', 'unhealthy', 'draining', 'cordoned', 'overdue', 'degraded'],
+  bad: ['dead', 'lost', 'delete', 'stopped', 'crashing', 'unplaced'],
+  accent: ['claimed', 'busy', 'starting', 'running', 'moving', 'deleting', 'updating'],
   neutral: [],
 };
 

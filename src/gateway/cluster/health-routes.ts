@@ -1,7 +1,8 @@
 import { addConditions, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import { processSlices } from '../../common/platform/slice-queue.ts';
+import { readServiceHealth } from '../http/metrics/service-metrics.ts';
 import { type Route, route } from '../http/route.ts';
-import { assertReady } from './readiness.ts';
+import { assertReady, withoutServices } from './readiness.ts';
 import { shareReport, statusRunsMax } from './shared-report.ts';
 
 /** Liveness probe, readiness probe and Prometheus metrics. */
@@ -40,6 +41,10 @@ const scrape = shareReport(1, async ({ client, metrics, conditions }) => {
     conditions.list(),
   );
   await processSlices.run('metrics', metrics.observeCluster(view));
+  await processSlices.run(
+    'metrics',
+    metrics.services.observe(await readServiceHealth(client, view)),
+  );
   return Buffer.from(await metrics.text());
 });
 
@@ -56,7 +61,10 @@ const reportReadiness = shareReport(
       ({ id, isNonVoter }) => isNonVoter !== true || id === ownServer,
     );
     assertReady(view, ownServer);
-    const { health, reason, survives, leader } = addConditions(view, conditions.list());
+    const { health, reason, survives, leader } = addConditions(
+      withoutServices(view),
+      conditions.list(),
+    );
     return { status: 'ready', health, reason, survives, leader };
   },
 );

@@ -1,5 +1,6 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import type { ClusterView } from '../../client/cluster/cluster-view.ts';
+import { addConditions, type ClusterView } from '../../client/cluster/cluster-view.ts';
+import { assessHealth } from '../../client/cluster/health.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 
 /**
@@ -24,4 +25,15 @@ export function assertReady(view: ClusterView, ownServer: string | undefined): v
     const hint = `If its old directory is lost, run "gossip-raft member replace ${ownServer}".`;
     throw new RequestProblem('notMember', detail, hint);
   }
+}
+
+/**
+ * Leaves out the conditions of services. A failing application says nothing about a server, and its
+ * name must not appear on a public route.
+ */
+export function withoutServices(view: ClusterView): ClusterView {
+  const { conditions = [], members, leader } = view;
+  const others = conditions.filter(({ check }) => check !== 'services');
+  if (others.length === conditions.length) return view;
+  return addConditions({ ...view, ...assessHealth(members, leader), conditions: [] }, others);
 }

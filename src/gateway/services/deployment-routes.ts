@@ -2,14 +2,7 @@ import { z } from 'zod';
 import { booleanParam, pageLimitParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
-import {
-  type DeploymentDetailsBody,
-  type DeploymentSummaryBody,
-  toDecisionBody,
-  toDeploymentBody,
-  toListedInstance,
-  toPublishedPorts,
-} from '../../api/services/deployment-body.ts';
+import { toListedInstance } from '../../api/services/deployment-body.ts';
 import {
   deploymentName,
   instanceName,
@@ -18,9 +11,11 @@ import {
 } from '../../api/services/deployment-fields.ts';
 import { listEmptyMoveWarnings } from '../../api/services/move-warnings.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import {
+  readDeploymentDetails,
+  readDeploymentSummaries,
+} from '../../api/services/read-deployments.ts';
 import { submitDeployment } from '../../api/services/submit-deployment.ts';
-import { readUpdate, toUpdateBody } from '../../api/services/update-body.ts';
-import { readVolumes, toVolumesBody } from '../../api/services/volume-body.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
 import { requireTimeLeftMs } from '../http/request-state.ts';
@@ -35,7 +30,6 @@ const deploymentsPath = '/v1/deployments';
 const deploymentPath = `${deploymentsPath}/:name`;
 const deploymentParamsSchema = z.strictObject({ name: deploymentName });
 const readOptionsSchema = z.strictObject(readOptionFields).superRefine(checkReadOptions);
-const decisionsLimit = 20;
 const retryHint = 'Check GET /v1/deployments/{name}. The request is safe to retry.';
 const checkFirstHint = 'Check GET /v1/deployments/{name} before retrying.';
 
@@ -85,17 +79,10 @@ const listDeploymentsRoute = route({
     })
     .superRefine(checkReadOptions),
   async handle(ctx, { client }, { query: { start, limit, ...readOptions }, deadlineMs }) {
-    const args = { start, limit };
-    const { answer, view } = await client.query('services.list', args, readOptions, deadlineMs);
+    const page = { start, limit };
+    const { body, view } = await readDeploymentSummaries(client, page, readOptions, deadlineMs);
     setReadHeaders(ctx, view);
-    const deployments = answer.deployments.map(deployment => toDeploymentBody(deployment, []));
-    const deploymentSummaries = deployments.map(
-      ({ services, ...deployment }): DeploymentSummaryBody => ({
-        ...deployment,
-        services: services.map(({ name }) => name),
-      }),
-    );
-    ctx.body = { deployments: deploymentSummaries, next: answer.next ?? null };
+    ctx.body = body;
   },
 });
 
@@ -106,26 +93,10 @@ const getDeploymentRoute = route({
   params: deploymentParamsSchema,
   query: readOptionsSchema,
   async handle(ctx, { client }, { params: { name }, query, deadlineMs }) {
-    const args = { deployment: name, instance: undefined, limit: decisionsLimit };
-    const [{ answer, view }, nodesRead, decisionsRead, volumes, update] = await Promise.all([
-      client.query('services.get', { name }, query, deadlineMs),
-      client.query('services.nodes', {}, query, deadlineMs),
-      client.query('services.decisions', args, query, deadlineMs),
-      readVolumes(client, name, query, deadlineMs),
-      readUpdate(client, name, query, deadlineMs),
-    ]);
-    const { found, instances } = answer;
-    if (found === undefined) throw deploymentNotFound(name);
-    setReadHeaders(ctx, view);
-    const publishedPorts = toPublishedPorts(found, nodesRead.answer.nodes);
-    const decisions = decisionsRead.answer.decisions.map(toDecisionBody);
-    ctx.body = {
-      ...toDeploymentBody(found, instances),
-      published: publishedPorts,
-      ...toVolumesBody(volumes),
-      update: toUpdateBody(update),
-      decisions,
-    } satisfies DeploymentDetailsBody;
+    const details = await readDeploymentDetails(client, name, query, deadlineMs);
+    if (details === undefined) throw deploymentNotFound(name);
+    setReadHeaders(ctx, details.view);
+    ctx.body = details.body;
   },
 });
 
@@ -201,15 +172,22 @@ const restartRoute = route({
   permission: 'services:deploy',
   params: deploymentParamsSchema,
   query: authorQuery,
-  body: optionalJsonBody(z.strictObject({ service: serviceName.optional() }), '{"service":"web"}'),
+  body: optionalJsonBody(
+    z.strictObject({
+      service: serviceName.optional(),
+      updateImages: z.boolean({ error: 'expected true or false' }).default(false),
+    }),
+    '{"service":"web"}',
+  ),
   isWrite: true,
   retryHint: checkFirstHint,
   async handle(
     ctx,
     context,
-    { params: { name }, query: { by = ctx.ip }, body: { service }, ...options },
+    { params: { name }, query: { by = ctx.ip }, body: { service, updateImages }, ...options },
   ) {
-    const operation = { op: 'services.restart', name, service, by } as const;
+    const op = updateImages ? 'services.updateImages' : 'services.restart';
+    const operation = { op, name, service, by } as const;
     const { leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { name, leader };
   },

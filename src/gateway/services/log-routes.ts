@@ -2,6 +2,12 @@ import { z } from 'zod';
 import { booleanParam, integerParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { deploymentName, instanceName, serviceName } from '../../api/services/deployment-fields.ts';
+import {
+  checkPeriod,
+  getDefaultTail,
+  logTimeSchema,
+  tailMaxLines,
+} from '../../api/services/log-period.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { type Route, route } from '../http/route.ts';
 import { pingIntervalMs, streamHeaders } from '../http/sse.ts';
@@ -14,20 +20,34 @@ export const serviceLogRoutes: readonly Route[] = [
     path: '/v1/deployments/:name/logs',
     permission: 'services:read',
     params: z.strictObject({ name: deploymentName }),
-    query: z.strictObject({
-      service: serviceName.optional(),
-      instance: instanceName.optional(),
-      tail: integerParam({ min: 0, max: 10_000 }).default(100),
-      follow: booleanParam().default(false),
-    }),
+    query: z
+      .strictObject({
+        service: serviceName.optional(),
+        instance: instanceName.optional(),
+        tail: integerParam({ min: 0, max: tailMaxLines }).optional(),
+        follow: booleanParam().default(false),
+        timestamps: booleanParam().default(false),
+        since: logTimeSchema.optional(),
+        until: logTimeSchema.optional(),
+      })
+      .superRefine((query, context) => {
+        const message = checkPeriod(query);
+        if (message !== undefined) context.addIssue({ code: 'custom', path: ['until'], message });
+      }),
     async handle(ctx, { client, streams }, { params: { name }, query }) {
-      const { follow, ...filter } = query;
+      const {
+        follow,
+        since: sinceMs,
+        until: untilMs,
+        tail = getDefaultTail(sinceMs),
+        ...filter
+      } = query;
       if (follow) {
         streams.admit(ctx);
         // A service may log nothing for hours. TCP keep-alive detects a dead client instead.
         ctx.req.socket.setTimeout(0).setKeepAlive(true, pingIntervalMs);
       }
-      const request = { deployment: name, ...filter, follows: follow };
+      const request = { deployment: name, ...filter, tail, sinceMs, untilMs, follows: follow };
       const { text, count, silent, failures } = await readLogs(client, request);
       const unreachableNames = silent.join(', ');
       const reason = failures.join(', ');

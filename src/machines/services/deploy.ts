@@ -18,6 +18,12 @@ import { needs } from '../contract/permission.ts';
 import { refused, remedy, remedyWithReserve, unlimitedQuota } from '../contract/when-full.ts';
 import { requireIndependent } from './dependencies.ts';
 import type { Fleet } from './fleet.ts';
+import {
+  inheritPins,
+  keepImageUpdates,
+  listPlannedUnits,
+  unpinFailedUnits,
+} from './images/rules.ts';
 import { isTerminating, messageMaxBytes } from './instance.ts';
 import { resetFailures } from './lifecycle.ts';
 import { getPortsLevel, requirePortsAvailable } from './published-ports.ts';
@@ -102,9 +108,7 @@ export function applyDeployment(
   requirePortsAvailable(fleet, name, units, featureLevel);
   for (const { driver } of units) requireDriver(fleet, driver);
   // Also reuse versions from the previous plan: on a rollback, its instances may still be running.
-  const existingUnits = [existingDeployment?.plan, existingDeployment?.before].flatMap(
-    plan => plan?.units ?? [],
-  );
+  const existingUnits = listPlannedUnits(existingDeployment);
   const plan: Plan = {
     source,
     units: units.map(unit => {
@@ -121,11 +125,18 @@ export function applyDeployment(
     fleet.setDeployment(name, { name, plan, before, by: requester, changedAtMs: fleet.at.wallMs });
     recoverVolumes(fleet, name);
   }
+  if (kind === 'update') unpinFailedUnits(fleet, name);
   const hasResumed = beginUpdates(fleet, existingDeployment, kind);
   const hasRestarted = kind === 'update' && restartExited(fleet, name);
   if (!isNewPlan && !hasResumed && !hasRestarted) return false;
   resetFailures(fleet, ({ deployment }) => deployment === name);
   return true;
+}
+
+/** Applies a deployed file. See `applyDeployment`. */
+export function applyFile(fleet: Fleet, spec: DeploymentSpec, featureLevel: number): boolean {
+  const units = keepImageUpdates(fleet, spec.name, spec.units);
+  return applyDeployment(fleet, { ...spec, units }, featureLevel);
 }
 
 /** Aborts if every agent has reported its drivers and none supports this one. */
@@ -178,9 +189,7 @@ export const deploy = stepwiseOperation({
       states,
     ),
   *apply(draft, input) {
-    const isChanged = yield* changeFleet(draft, fleet =>
-      applyDeployment(fleet, input, draft.level),
-    );
+    const isChanged = yield* changeFleet(draft, fleet => applyFile(fleet, input, draft.level));
     return { isChanged, placed: listPlacements(draft, input.name) };
   },
   text: ({ name, units, by: requestedBy }) =>
@@ -212,7 +221,7 @@ export const removeDeployment = stepwiseOperation({
   text: ({ name, by: requestedBy }) => `UNDEPLOY ${quoteToken(name)} BY ${quoteToken(requestedBy)}`,
 });
 
-function requireDeployment(fleet: Fleet, name: string): Deployment {
+export function requireDeployment(fleet: Fleet, name: string): Deployment {
   const existingDeployment = fleet.deployment(name);
   if (existingDeployment === undefined) throw new Aborted('deploymentNotFound');
   return existingDeployment;
@@ -257,6 +266,7 @@ function changeUnits(
       changedAtMs,
       plan: updatedPlan,
     });
+    inheritPins(fleet, name, plan);
     if (replicas === undefined) beginUpdates(fleet, deployment, 'restart');
     resetFailures(fleet, instance => instance.deployment === name);
   });

@@ -4,10 +4,11 @@ import { createRowCounter, type Steps } from '../../common/steps.ts';
 import { Aborted } from '../contract/draft.ts';
 import { type QueryContext, QueryRefused, stepwiseQuery } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
-import { applyDeployment, deploymentSpecFields } from './deploy.ts';
+import { applyFile, deploymentSpecFields } from './deploy.ts';
 import { Fleet } from './fleet.ts';
 import { type Instance, type InstanceState, instanceCodec, isTerminating } from './instance.ts';
 import { markHealthy } from './lifecycle.ts';
+import { replicaKey } from './placement.ts';
 import { reconcile } from './reconcile.ts';
 import { decisionCodec, type ServicesState } from './state.ts';
 import { estimatePlacement } from './update.ts';
@@ -44,10 +45,10 @@ export const dryRunQuery = stepwiseQuery({
       state,
       { nowMs, wallMs, term: 0 },
       nextToken,
-      featureLevels.updatePolicies,
+      featureLevels.spreadReplicas,
     );
     try {
-      const isChanged = applyDeployment(fleet, spec, featureLevels.udpAndPrivilegedPorts);
+      const isChanged = applyFile(fleet, spec, featureLevels.udpAndPrivilegedPorts);
       // No time passes in a dry run, so a monitor period would never end.
       fleet.setUpdate(spec.name, undefined);
       const instancesBefore = listInstances(fleet, spec.name);
@@ -66,8 +67,6 @@ export const dryRunQuery = stepwiseQuery({
 
 const listInstances = (fleet: Fleet, name: string): readonly Instance[] =>
   fleet.instances().filter(({ deployment }) => deployment === name);
-
-const replicaKey = ({ unit, replica }: Instance): string => `${unit}/${replica}`;
 
 const startingStates: readonly InstanceState[] = ['starting', 'running'];
 

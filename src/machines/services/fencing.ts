@@ -1,6 +1,7 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import { type FleetView, getDesiredUnit, listInstances } from './fleet-view.ts';
 import { encodeMessage, type Instance, mayBeRunning } from './instance.ts';
+import type { ServiceNode } from './node.ts';
 import type { Plan } from './state.ts';
 import type { Unit } from './unit.ts';
 import { getTraits, qualifyName } from './unit-traits.ts';
@@ -17,7 +18,8 @@ import { getWording } from './wording.ts';
 type Exemption = 'volume' | 'replicas' | 'optOut';
 
 const servingStates: readonly Instance['state'][] = ['healthy', 'unhealthy'];
-const wantedStates: readonly Instance['state'][] = [...servingStates, 'starting', 'running'];
+const startedStates: readonly Instance['state'][] = [...servingStates, 'running'];
+const wantedStates: readonly Instance['state'][] = [...startedStates, 'starting'];
 
 /** Whether the agent lets the instance run without a lease. */
 export function outlivesLease(fleet: FleetView, instance: Instance): boolean {
@@ -81,6 +83,22 @@ export function staysOnLostNode(fleet: FleetView, instance: Instance): boolean {
   return (
     fleet.scoreCandidates(desiredUnit, replica, other => other !== node).bestNode === undefined
   );
+}
+
+/**
+ * Returns a node with a new grace period and without drivers, so that it keeps its instances and gets
+ * no others. An agent without its server starts and stops nothing, so the result is undefined if the
+ * cluster waits for that. A later loss never weakens fencing: the agent's lease is not extended.
+ */
+export function extendGrace(fleet: FleetView, name: string): ServiceNode | undefined {
+  const node = fleet.node(name);
+  const needsServer = (instance: Instance): boolean =>
+    instance.node === name &&
+    mayBeRunning(instance) &&
+    !(startedStates.includes(instance.state) && outlivesLease(fleet, instance));
+  if (node === undefined || node.isLost || fleet.instances().some(needsServer)) return undefined;
+  const standing = node.standing && { ...node.standing, drivers: [] };
+  return { ...node, standing, renewedAtMs: fleet.at.nowMs };
 }
 
 /** Calls `evict` for each instance on a lost node that no longer has a reason to stay there. */

@@ -1,5 +1,6 @@
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { ApplyPoint } from '../contract/draft.ts';
+import type { DeploymentImages } from './images/pin.ts';
 import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
 import type { PlacementResult } from './placement.ts';
@@ -23,6 +24,7 @@ export type DesiredUnit = {
 export type FleetView = {
   readonly volumes: VolumeTable;
   progress: PersistentMap<DeploymentProgress>;
+  images: PersistentMap<DeploymentImages>;
   /** The cluster's feature level. */
   readonly level: number;
   readonly at: Pick<ApplyPoint, 'nowMs' | 'wallMs'>;

@@ -12,6 +12,7 @@ import {
   type PlacementRestriction,
   type PlacementResult,
   scoreNodes,
+  spreadsReplicas,
   unitKey,
 } from './placement.ts';
 import { getRestriction } from './scheduling-rules.ts';
@@ -47,6 +48,7 @@ export type PlacementHints = {
 export class Fleet implements FleetView {
   readonly volumes: VolumeTable;
   progress: ServicesState['progress'];
+  images: ServicesState['images'];
   readonly at: Pick<ApplyPoint, 'nowMs' | 'wallMs' | 'term'>;
   readonly level: number;
   readonly #nextToken: () => number;
@@ -76,6 +78,7 @@ export class Fleet implements FleetView {
     this.#state = state;
     this.volumes = new VolumeTable(state);
     this.progress = state.progress;
+    this.images = state.images;
     this.#nextToken = nextToken;
   }
 
@@ -85,6 +88,7 @@ export class Fleet implements FleetView {
       ...this.#state,
       ...this.volumes.state,
       progress: this.progress,
+      images: this.images,
       changes: this.#state.changes + Number(this.volumes.hasChanged),
       nextDueMs: earliestDueMs(this.instances()),
     };
@@ -379,7 +383,8 @@ export class Fleet implements FleetView {
     const usageByNode = this.#getUsage();
     const getUsage = (node: string): NodeUsage => usageByNode.get(node) ?? emptyUsage();
     const wording = getWording(this.level);
-    const request = { ...desiredUnit, ...restriction, replica, isCandidate, wording };
+    const spreads = spreadsReplicas(this.level, this.policy.weights);
+    const request = { ...desiredUnit, ...restriction, replica, isCandidate, wording, spreads };
     return scoreNodes(this.nodes(), getUsage, request, this.policy.weights);
   }
 

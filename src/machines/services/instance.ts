@@ -94,7 +94,7 @@ export const instanceCodec = fields({
   replaces: optional(serviceNameCodec),
   /**
    * The node of the replaced instance, if that instance is stopped before this one starts.
-   * `message` gives the reason for the replacement.
+   * `message` gives the reason for the replacement. For a placed instance, see `recordDeliberateMove`.
    */
   comesFrom: optional(nodeNameCodec),
   /** Consecutive failures of this instance or of its attempted replacements. */

@@ -14,6 +14,8 @@ import { needs } from '../contract/permission.ts';
 import { accessOperations } from './access-operations.ts';
 import { allowListCodec } from './allow-lists.ts';
 import { deploymentOperations } from './deploy.ts';
+import { imageOperations } from './images/operations.ts';
+import { deploymentImagesCodec } from './images/pin.ts';
 import { type Instance, instanceCodec } from './instance.ts';
 import { servicesMemoryBytes } from './memory.ts';
 import { nodeCodec, type ServiceNode } from './node.ts';
@@ -60,6 +62,7 @@ export const services = machine(servicesSlot, {
     ...volumeOperations,
     ...inventoryOperations,
     ...accessOperations,
+    ...imageOperations,
   },
   conditions: {},
   queries: serviceQueries,
@@ -92,6 +95,8 @@ export const services = machine(servicesSlot, {
     updates: persistedMap(updateCodec, ({ deployment }) => deployment),
     storedCopies: persistedMap(storedCopyCodec, getCopyKey),
     allowLists: persistedMap(allowListCodec, ({ node }) => node),
+    // This section is empty below feature level 14.
+    images: persistedMap(deploymentImagesCodec, ({ deployment }) => deployment),
     nextDueMs: derived(({ instances }: ServicesState) =>
       earliestDueMs(Array.from(instances.entries(), ([, value]) => value)),
     ),

@@ -1,6 +1,7 @@
 import { TreeWeigher } from '../../common/collections/btree-weight.ts';
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import type { PublishedAllowList } from './allow-lists.ts';
+import type { DeploymentImages } from './images/pin.ts';
 import type { Instance } from './instance.ts';
 import type { Decision, Deployment, Plan, ServicesState } from './state.ts';
 import type { Unit } from './unit.ts';
@@ -22,6 +23,7 @@ export const servicesMemoryBytes = (state: ServicesState): number =>
   state.updates.weigh(updateWeigher) +
   state.storedCopies.weigh(copyWeigher) +
   state.allowLists.weigh(allowListWeigher) +
+  state.images.weigh(imagesWeigher) +
   state.nodes.size * bytesPerNode +
   state.leaders.size * listItemBytes;
 
@@ -48,6 +50,14 @@ const instanceWeigher = new TreeWeigher<Instance>(
 
 const allowListWeigher = new TreeWeigher<PublishedAllowList>(
   ({ allow }) => recordOverheadBytes + (allow?.length ?? 0),
+);
+
+const imagesWeigher = new TreeWeigher<DeploymentImages>(({ pins }) =>
+  sumBytes(
+    pins,
+    ({ digest = '', ids }) =>
+      recordOverheadBytes + stringBytes(digest) + sumBytes(ids, stringBytes),
+  ),
 );
 
 const decisionWeigher = new TreeWeigher<Decision>(

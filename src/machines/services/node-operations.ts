@@ -17,7 +17,8 @@ import { noResultBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
 import { remedy } from '../contract/when-full.ts';
 import { requester } from './deploy.ts';
-import { releaseFromLostNodes, trackUnreachable } from './fencing.ts';
+import { forgetOldFailures } from './failures.ts';
+import { extendGrace, releaseFromLostNodes, trackUnreachable } from './fencing.ts';
 import type { Fleet } from './fleet.ts';
 import { getDesiredUnit } from './fleet-view.ts';
 import { addressesCodec, type Instance, mayBeRunning, messageMaxBytes } from './instance.ts';
@@ -35,6 +36,7 @@ import { explainRejection } from './placement.ts';
 import { rebalance } from './rebalance.ts';
 import { replaceInstance } from './reconcile.ts';
 import { observeReport } from './scheduling-rules.ts';
+import { recordDeliberateMove, spreadReplicas } from './spread.ts';
 import { policyChangeCodec, policyCodec, servicesSlot } from './state.ts';
 import { nodeNameCodec, serviceNameCodec } from './unit.ts';
 import { changeFleet, estimateFleetChange } from './update.ts';
@@ -85,6 +87,7 @@ const moveInstance = stepwiseOperation({
         const placement = fleet.scoreNodes(desiredUnit, instance.replica, hints);
         throw new Aborted(`nowhereToGo ${explainRejection(placement)}`);
       }
+      recordDeliberateMove(fleet, instance);
     });
     return {};
   },
@@ -161,19 +164,24 @@ const renewNodeLeases = stepwiseOperation({
   resultBytes: noResultBytes,
   cost: estimateFleetChange,
   *apply(draft, { nodes, leader, isFirst: restartsGracePeriod }) {
-    yield* changeFleet(draft, fleet => {
-      fleet.setLeader(leader);
-      for (const heartbeat of nodes) recordHeartbeat(fleet, heartbeat);
-      const memberNames = new Set(nodes.map(({ name }) => name));
-      for (const node of fleet.nodes())
-        checkNodeLiveness(fleet, node, {
-          restartsGracePeriod,
-          isMember: memberNames.has(node.name),
-        });
-      releaseFromLostNodes(fleet, (instance, reason) => evictInstance(fleet, instance, reason));
-      trackUnreachable(fleet);
-      rebalance(fleet);
-    });
+    yield* changeFleet(
+      draft,
+      fleet => {
+        fleet.setLeader(leader);
+        for (const heartbeat of nodes) recordHeartbeat(fleet, heartbeat);
+        const memberNames = new Set(nodes.map(({ name }) => name));
+        for (const node of fleet.nodes())
+          checkNodeLiveness(fleet, node, {
+            restartsGracePeriod,
+            isMember: memberNames.has(node.name),
+          });
+        releaseFromLostNodes(fleet, (instance, reason) => evictInstance(fleet, instance, reason));
+        trackUnreachable(fleet);
+        forgetOldFailures(fleet);
+        rebalance(fleet);
+      },
+      spreadFleet,
+    );
     return {};
   },
   text: ({ nodes }) => {
@@ -183,6 +191,11 @@ const renewNodeLeases = stepwiseOperation({
     return `HEARD ${loadLabels.join(' ')}`;
   },
 });
+
+const spreadFleet = (fleet: Fleet): Steps<void> =>
+  spreadReplicas(fleet, fleet.policy, ({ instance, desiredUnit, to }) =>
+    replaceInstance(fleet, desiredUnit, instance, getWording(fleet.level).spread, { only: to }),
+  );
 
 type NodeHeartbeat = Pick<ServiceNode, 'name' | 'incarnation' | 'sequence' | 'standing'>;
 
@@ -334,6 +347,27 @@ const deregisterAgent = stepwiseOperation({
   text: ({ node }) => `AGENT ${quoteToken(node)} LEAVES`,
 });
 
+/** An agent says that it still serves its instances, while its server restarts. */
+const standBy = stepwiseOperation({
+  code: 17,
+  since: featureLevels.agentStandBy,
+  input: { node: nodeNameCodec },
+  output: {},
+  permission: needs.server,
+  proposedBy: 'client',
+  isAudited: false,
+  whenFull: remedy,
+  resultBytes: noResultBytes,
+  cost: estimateFleetChange,
+  apply: (draft, { node: name }) =>
+    changeFleet(draft, fleet => {
+      const node = extendGrace(fleet, name);
+      if (node !== undefined) fleet.setNode(node);
+      return {};
+    }),
+  text: ({ node }) => `AGENT ${quoteToken(node)} STANDS BY`,
+});
+
 /** Returns a copy with the defined properties of `change` applied. */
 const mergeDefined = <Base extends object>(
   base: Base,
@@ -400,4 +434,5 @@ export const nodeOperations = {
   configure: configurePlacement,
   begin: registerAgent,
   leave: deregisterAgent,
+  standBy,
 };

@@ -2,13 +2,14 @@ import { type ByteString, truncateUtf8 } from '../../common/codec/byte-string.ts
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { murmur3 } from '../../common/codec/murmur3.ts';
+import { featureLevels } from '../../common/feature-levels.ts';
 import { encodeMessage, type Instance, isTerminating } from './instance.ts';
 import type { ServiceNode } from './node.ts';
 import { type Constraint, nodeNameCodec, type Unit } from './unit.ts';
 import { originalWording, type Wording } from './wording.ts';
 
 export const weightCodec = count({ max: 1000 });
-/** The weights of the placement score. The node with the lowest score wins. */
+/** The weights of the placement score. The lowest score wins, after the rule of `spreadsReplicas`. */
 export const weightsCodec = fields({
   /** Penalty per load level (1 to 10). */
   level: weightCodec,
@@ -42,11 +43,19 @@ export type NodeUsage = {
   recent: number;
   cpuMille: number;
   memoryMib: number;
+  /** Instance counts by `unitKey`, and by `replicaKey`. */
   readonly units: Map<string, number>;
 };
 
 export const unitKey = ({ deployment, unit }: Pick<Instance, 'deployment' | 'unit'>): string =>
   `${deployment}/${unit}`;
+
+export const replicaKey = (instance: Pick<Instance, 'deployment' | 'unit' | 'replica'>): string =>
+  `${unitKey(instance)}/${instance.replica}`;
+
+/** Whether a node with fewer replicas of the unit wins, whatever its score. */
+export const spreadsReplicas = (featureLevel: number, { same }: Weights): boolean =>
+  featureLevel >= featureLevels.spreadReplicas && same > 0;
 
 /** Adds an instance to its node's usage, or subtracts it. */
 export function adjustUsage(
@@ -60,8 +69,8 @@ export function adjustUsage(
   // A terminating instance still reserves resources, but no longer counts towards the score.
   if (isTerminating(instance)) return;
   if (instance.epoch > (nodeStatus?.shownEpoch ?? 0)) usage.recent += sign;
-  const key = unitKey(instance);
-  usage.units.set(key, (usage.units.get(key) ?? 0) + sign);
+  for (const key of [unitKey(instance), replicaKey(instance)])
+    usage.units.set(key, (usage.units.get(key) ?? 0) + sign);
 }
 
 export const emptyUsage = (): NodeUsage => ({
@@ -87,6 +96,8 @@ export type PlacementRequest = PlacementRestriction & {
   /** Whether the placement hints allow the node. */
   readonly isCandidate: (node: string) => boolean;
   readonly wording: Wording;
+  /** The result of `spreadsReplicas`. */
+  readonly spreads: boolean;
 };
 export type PlacementResult = {
   readonly scores: readonly NodeScore[];
@@ -166,6 +177,16 @@ function scoreAllowedNodes(
   };
 }
 
+type Candidate = {
+  readonly node: string;
+  readonly crowding: number;
+  readonly score: number;
+  readonly tieBreaker: number;
+};
+
+const compareCandidates = (a: Candidate, b: Candidate): number =>
+  a.crowding - b.crowding || a.score - b.score || a.tieBreaker - b.tieBreaker;
+
 function pickNode(
   nodes: readonly ServiceNode[],
   getUsage: (node: string) => NodeUsage,
@@ -174,9 +195,7 @@ function pickNode(
 ): PlacementResult {
   const latestHeartbeatMs = Math.max(...nodes.map(({ renewedAtMs }) => renewedAtMs));
   const nodeScores: NodeScore[] = [];
-  let bestCandidate:
-    | { readonly node: string; readonly score: number; readonly tieBreaker: number }
-    | undefined;
+  let bestCandidate: Candidate | undefined;
   for (const node of nodes) {
     const usage = getUsage(node.name);
     const isCandidate = request.isCandidate(node.name);
@@ -192,16 +211,15 @@ function pickNode(
       });
       continue;
     }
-    const { score, why: reason } = scoreNode(node, usage, request, weights);
+    const { score, sameCount, why: reason } = scoreNode(node, usage, request, weights);
     nodeScores.push({ node: node.name, score, why: reason });
     const [tieBreaker] = murmur3(
       `${request.deployment}/${request.unit.name}/${request.replica}/${node.name}`,
     );
-    const isBetter =
-      bestCandidate === undefined ||
-      score < bestCandidate.score ||
-      (score === bestCandidate.score && tieBreaker < bestCandidate.tieBreaker);
-    if (isBetter) bestCandidate = { node: node.name, score, tieBreaker };
+    const crowding = request.spreads ? sameCount : 0;
+    const candidate = { node: node.name, crowding, score, tieBreaker };
+    if (bestCandidate === undefined || compareCandidates(candidate, bestCandidate) < 0)
+      bestCandidate = candidate;
   }
   return { scores: nodeScores, bestNode: bestCandidate?.node };
 }
@@ -209,14 +227,17 @@ function pickNode(
 function scoreNode(
   { standing: nodeStatus }: ServiceNode,
   usage: NodeUsage,
-  { deployment, unit, wording }: PlacementRequest,
+  { deployment, unit, replica, spreads, wording }: PlacementRequest,
   weights: Weights,
-): { readonly score: number; readonly why: string } {
+): { readonly score: number; readonly sameCount: number; readonly why: string } {
   const loadLevel = nodeStatus?.level ?? 0;
-  const sameUnitCount = usage.units.get(unitKey({ deployment, unit: unit.name })) ?? 0;
+  const subject = { deployment, unit: unit.name, replica };
+  // The instance that this one replaces is about to leave. Counting it would crowd another node.
+  const leavingCount = spreads ? (usage.units.get(replicaKey(subject)) ?? 0) : 0;
+  const sameCount = (usage.units.get(unitKey(subject)) ?? 0) - leavingCount;
   const score =
-    weights.level * loadLevel + weights.recent * usage.recent + weights.same * sameUnitCount;
-  return { score, why: wording.score(loadLevel, usage.recent, sameUnitCount) };
+    weights.level * loadLevel + weights.recent * usage.recent + weights.same * sameCount;
+  return { score, sameCount, why: wording.score(loadLevel, usage.recent, sameCount) };
 }
 
 /** Returns why the unit cannot run on the node, or undefined if it can. */

@@ -6,6 +6,8 @@ import { needs } from '../contract/permission.ts';
 import { dryRunQuery } from './dry-run.ts';
 import { outlivesLease } from './fencing.ts';
 import { Fleet } from './fleet.ts';
+import { healthQuery } from './health.ts';
+import { imagesQuery } from './images/operations.ts';
 import { instanceCodec, mayBeRunning } from './instance.ts';
 import { networksQuery } from './networks.ts';
 import { nodeCodec, nodeStatusCodec } from './node.ts';
@@ -175,6 +177,8 @@ export const serviceQueries = {
   duties: assignmentsQuery,
   volumes: volumesQuery,
   update: updateQuery,
+  health: healthQuery,
+  images: imagesQuery,
   ...inventoryQueries,
   routes: routesQuery,
   networks: networksQuery,

@@ -2,7 +2,9 @@ import type { Fleet } from './fleet.ts';
 import { type DesiredUnit, getDesiredUnit } from './fleet-view.ts';
 import { type Instance, mayBeRunning } from './instance.ts';
 import type { ServiceNode } from './node.ts';
+import { unitKey } from './placement.ts';
 import { replaceInstance } from './reconcile.ts';
+import { listUnitsThatWouldCrowd, recordDeliberateMove } from './spread.ts';
 import { isPinned } from './volumes/pinning.ts';
 import { getWording } from './wording.ts';
 
@@ -43,6 +45,7 @@ export function rebalance(fleet: Fleet): void {
   replaceInstance(fleet, moveCandidate.desired, moveCandidate.instance, reason, {
     only: leastLoadedNode.name,
   });
+  recordDeliberateMove(fleet, moveCandidate.instance);
   const move = { from: mostLoadedNode.name, to: leastLoadedNode.name, atMs: nowMs };
   fleet.setBalance({ unevenSinceMs: undefined, last: move });
 }
@@ -80,8 +83,13 @@ function chooseInstanceToMove(
     fleet.policy.balancing.levels
   )
     return undefined;
+  const crowdedUnits = listUnitsThatWouldCrowd(fleet, fleet.policy, {
+    from: mostLoadedNode.name,
+    to: leastLoadedNode.name,
+  });
   let bestCandidate: { instance: Instance; desired: DesiredUnit; score: number } | undefined;
   for (const instance of candidates) {
+    if (crowdedUnits.has(unitKey(instance))) continue;
     const desiredUnit = getDesiredUnit(fleet, instance);
     if (desiredUnit === undefined || !isMovable(fleet, instance, desiredUnit)) continue;
     const { scores } = fleet.scoreNodes(desiredUnit, instance.replica, {

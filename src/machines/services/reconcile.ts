@@ -1,4 +1,5 @@
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { groupBy } from '../../common/collections/group-by.ts';
 import { createRowCounter, type RowCounter, type Steps } from '../../common/steps.ts';
 import { desiredUnitKey, type Fleet, type PlacementHints } from './fleet.ts';
 import { type DesiredUnit, getDesiredUnit } from './fleet-view.ts';
@@ -332,14 +333,4 @@ function retireReplica(fleet: Fleet, { unit }: DesiredUnit, instance: Instance):
 export function stopInstance(fleet: Fleet, instance: Instance): void {
   if (!mayBeRunning(instance)) fleet.remove(instance);
   else if (instance.state !== 'stopping') fleet.set({ ...instance, state: 'stopping', dueAtMs: 0 });
-}
-
-function groupBy<Item, Key>(items: readonly Item[], getKey: (item: Item) => Key) {
-  const groups = new Map<Key, Item[]>();
-  for (const item of items) {
-    const group = groups.get(getKey(item));
-    if (group === undefined) groups.set(getKey(item), [item]);
-    else group.push(item);
-  }
-  return groups;
 }

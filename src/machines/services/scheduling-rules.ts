@@ -78,5 +78,6 @@ export function forgetDeployment(fleet: FleetView, deployment: string, level: nu
   if (level >= featureLevels.keptVolumes) keepVolumes(fleet, deployment);
   else fleet.volumes.removeDeployment(deployment);
   fleet.progress = fleet.progress.without(deployment);
+  fleet.images = fleet.images.without(deployment);
   fleet.setUpdate(deployment, undefined);
 }

@@ -13,6 +13,7 @@ import { loadLevelMax } from '../../common/types.ts';
 import { dayMs } from '../../common/units.ts';
 import type { Slot } from '../contract/draft.ts';
 import type { PublishedAllowList } from './allow-lists.ts';
+import type { DeploymentImages } from './images/pin.ts';
 import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
 import { scores, weightCodec, weightsCodec } from './placement.ts';
@@ -171,6 +172,8 @@ export type ServicesState = VolumeState & {
   readonly nodes: PersistentMap<ServiceNode>;
   /** The allow list of each node, from feature level 11 on. */
   readonly allowLists: PersistentMap<PublishedAllowList>;
+  /** The pinned images of each deployment, from feature level 14 on. */
+  readonly images: PersistentMap<DeploymentImages>;
   /** Recent placement decisions, keyed by `toSortableKey`. */
   readonly decisions: PersistentMap<Decision>;
   /** Total number of decisions ever made. */
@@ -195,6 +198,7 @@ export const servicesSlot: Slot<ServicesState, 'services'> = {
     instances: PersistentMap.empty(),
     nodes: PersistentMap.empty(),
     allowLists: PersistentMap.empty(),
+    images: PersistentMap.empty(),
     decisions: PersistentMap.empty(),
     decided: 0,
     leaders: PersistentMap.empty(),

@@ -30,6 +30,8 @@ export type UnitTraits = {
   readonly hasHealthCheck: boolean;
   readonly services: readonly {
     readonly name: string;
+    /** For display. Empty for a process. */
+    readonly image: string;
     /** Its dependencies within the unit. */
     readonly after: readonly string[];
     readonly hasData: boolean;
@@ -76,6 +78,7 @@ function readTraits(unit: Unit): UnitTraits {
   const spec = parseContent(unit);
   const services = asObjects(spec['services']).map(service => ({
     name: asName(service['name']),
+    image: asName(service['image']),
     after: asObjects(service['after']).map(dependency => asName(dependency['service'])),
     volumes: asObjects(service['mounts']).flatMap(mount => readMount(mount, spec, unit)),
   }));
@@ -92,8 +95,9 @@ function readTraits(unit: Unit): UnitTraits {
       condition: conditions.find(known => known === condition) ?? 'started',
     })),
     hasHealthCheck: asObjects(spec['services']).some(service => 'health' in service),
-    services: services.map(({ name, after, volumes }) => ({
+    services: services.map(({ name, image, after, volumes }) => ({
       name,
+      image,
       after,
       hasData: volumes.some(({ isReader }) => !isReader),
     })),

@@ -8,10 +8,11 @@ import { reconcile } from './reconcile.ts';
 import { servicesSlot } from './state.ts';
 import { adoptExistingVolumes } from './volumes/adoption.ts';
 
-/** Applies a change to the services state, then reconciles the instances. */
+/** Applies a change to the services state, reconciles the instances, and then runs `finish`. */
 export function* changeFleet<Result>(
   draft: Draft,
   change: (fleet: Fleet) => Result,
+  finish?: (fleet: Fleet) => Steps<void>,
 ): Steps<Result> {
   const state = draft.get(servicesSlot);
   const fleet = new Fleet(state, draft.at, () => draft.nextToken(), draft.level);
@@ -20,6 +21,7 @@ export function* changeFleet<Result>(
   const result = change(fleet);
   releaseFromLostNodes(fleet, (instance, reason) => evictInstance(fleet, instance, reason));
   yield* reconcile(fleet);
+  if (finish !== undefined) yield* finish(fleet);
   draft.set(servicesSlot, fleet.finish());
   return result;
 }

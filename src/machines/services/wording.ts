@@ -9,11 +9,14 @@ type Load = { readonly node: string; readonly level: number };
 
 const previousInstanceWait = 'waiting for the previous instance of its services to stop';
 
+/** Whether a pending instance's message says that it waits for another service. */
+export const isDependencyWait = (message: string): boolean =>
+  /^waiting for .+ to (?:start|become healthy|complete)\b/.test(message);
+
 /** Says what ended the wait that a pending instance's message describes. */
 function describeEndOfWait(message: string): string {
   if (message === previousInstanceWait) return 'previous instance stopped';
-  if (/^waiting for .+ to (?:start|become healthy|complete)\b/.test(message))
-    return 'dependency ready';
+  if (isDependencyWait(message)) return 'dependency ready';
   return message.startsWith('waiting for ') ? 'data available' : 'server available';
 }
 
@@ -30,6 +33,7 @@ const plainWording = {
   moved: (by: string) => `moved by ${by}`,
   rebalanced: (from: Load, to: Load) =>
     `rebalancing: load ${from.level} on ${from.node}, ${to.level} on ${to.node}`,
+  spread: 'spreading the replicas',
   replacementFailed: (cause: string) => `replacement failed: ${cause}`,
   score: (level: number, recentCount: number, sameCount: number) =>
     `load ${level}, ${recentCount} recently placed, ${sameCount} of this service`,
@@ -58,6 +62,7 @@ export const originalWording: Wording = {
   givenUp: node => `${node} gives it up`,
   moved: by => `${by} moves it`,
   rebalanced: (from, to) => `${from.node} has load ${from.level}, ${to.node} ${to.level}`,
+  spread: plainWording.spread,
   replacementFailed: cause => `migration failed: ${cause}`,
   score: (level, recentCount, sameCount) =>
     `load ${level}, ${recentCount} new, ${sameCount} of the same`,

@@ -17,6 +17,8 @@ export type AgentOptions = AgentStateStore & {
   readonly after: (delayMs: number, run: () => void) => () => void;
 };
 
+type Wait = (ms: number) => Promise<unknown>;
+
 const pollIntervalMs = 500;
 /** How long a newly started instance takes to show up in the measured CPU and memory load. */
 const loadVisibleAfterMs = 2000;
@@ -27,6 +29,7 @@ const loadVisibleAfterMs = 2000;
 const shutdownPhaseMaxMs = 15_000;
 const closePollMs = 50;
 const registerTimeoutMs = 5000;
+const releaseTimeoutMs = 5000;
 const finalReportTimeoutMs = 1000;
 /**
  * The minimum remaining node lease needed to start an instance. With less, the instance might come
@@ -59,6 +62,8 @@ export class Agent {
    * in flight.
    */
   #registeredEpoch = Number.POSITIVE_INFINITY;
+  /** Counts the attempts to register. Only the result of the last one is used. */
+  #registrationCount = 0;
   #assignments: readonly Assignment[] = [];
   #state: AgentState;
   readonly #hasRebooted: boolean;
@@ -136,11 +141,14 @@ export class Agent {
   }
 
   #register(): void {
+    this.#registrationCount += 1;
+    const attempt = this.#registrationCount;
+    const isLast = (): boolean => attempt === this.#registrationCount;
     this.#options.backend.register().then(
       epoch => {
-        this.#registeredEpoch = epoch;
+        if (isLast()) this.#registeredEpoch = epoch;
       },
-      () => this.#scheduleTimer(pollIntervalMs, () => this.#register()),
+      () => this.#scheduleTimer(pollIntervalMs, () => isLast() && this.#register()),
     );
   }
 
@@ -189,9 +197,9 @@ export class Agent {
 
   /**
    * Stops the instances and notifies the cluster, so they can be placed elsewhere immediately. Those
-   * that outlive the lease are left for the next agent, unless `stopsAll` is set.
+   * that outlive the lease keep running, unless `stopsAll` is set. Nothing starts until `resume`.
    */
-  async close(wait: (ms: number) => Promise<unknown>, { stopsAll = false } = {}): Promise<void> {
+  async standBy(wait: Wait, { stopsAll = false } = {}): Promise<void> {
     this.#isClosing = true;
     this.#sparesOnClose = !stopsAll;
     const listStopping = (): Task[] =>
@@ -199,10 +207,7 @@ export class Agent {
     // This query carries the agent's closing status, which stops further placements on this node.
     this.#options.backend.getAssignments().catch(() => undefined);
     for (const task of listStopping()) task.giveUp('stop');
-    const waitUntil = async (ms: number, isDone: () => boolean): Promise<void> => {
-      const deadlineMs = this.#options.now() + ms;
-      while (!isDone() && this.#options.now() < deadlineMs) await wait(closePollMs);
-    };
+    const waitUntil = (ms: number, isDone: () => boolean) => this.#waitUntil(wait, ms, isDone);
     // Also wait for slow drivers that have not yet listed their instances.
     await waitUntil(shutdownPhaseMaxMs, () => this.hasAdoptedAll && listStopping().length === 0);
     // Kill instances that are still running, or they would run alongside their replacements.
@@ -220,7 +225,35 @@ export class Agent {
     }
     // Wait only briefly, because the entire cluster may be shutting down.
     await waitUntil(finalReportTimeoutMs, () => isLeaveSettled && this.#reportsInFlight.size === 0);
+  }
+
+  /** Continues under a restarted server. It must not be called while `standBy` is in progress. */
+  resume(): void {
+    this.#isClosing = false;
+    this.#sparesOnClose = false;
+    // A `leave` with the old epoch may still be in flight. The cluster would take the instances that
+    // start under that epoch for stopped, and run them a second time.
+    this.#registeredEpoch = Number.POSITIVE_INFINITY;
+    this.#register();
+  }
+
+  /**
+   * Stops the agent and its monitoring, so that another agent can adopt the instances while this
+   * process lives on. Returns false if a driver is still at work; the process must then exit.
+   */
+  async release(wait: Wait): Promise<boolean> {
     this.stop();
+    if (!this.hasAdoptedAll) return false;
+    for (const task of this.#tasks.values()) task.release();
+    const isIdle = (): boolean =>
+      [...this.#tasks.values()].every(task => task.state !== 'starting');
+    await this.#waitUntil(wait, releaseTimeoutMs, isIdle);
+    return isIdle();
+  }
+
+  async #waitUntil(wait: Wait, timeoutMs: number, isDone: () => boolean): Promise<void> {
+    const deadlineMs = this.#options.now() + timeoutMs;
+    while (!isDone() && this.#options.now() < deadlineMs) await wait(closePollMs);
   }
 
   /** Stops the agent but leaves its instances running for the next agent to adopt. */
@@ -258,7 +291,7 @@ export class Agent {
     const isRegistered = this.#isRegistered;
     const response = await this.#options.backend.getAssignments().catch(() => undefined);
     this.#isPolling = false;
-    if (response === undefined || this.#isStopped || !isRegistered) return;
+    if (response === undefined || this.#isStopped || !isRegistered || !this.#isRegistered) return;
     const deadlineMs = sentAtMs + response.leaseMs;
     if (deadlineMs > this.#state.leaseEndsAtMs) this.#saveState({ leaseEndsAtMs: deadlineMs });
     this.#assignments = response.duties;
@@ -329,7 +362,7 @@ export class Agent {
     { instance, driver: name = '' }: Assignment,
     { content, mayOverlap }: NonNullable<Assignment['run']>,
   ): void {
-    const { id, epoch, deployment, unit, replica } = instance;
+    const { id, epoch, deployment, unit, replica, version } = instance;
     const driver = this.#options.drivers.get(name);
     const hasLiveTask = [...this.#tasks.values()].some(
       other => other.instance === id && other.isAlive,
@@ -347,6 +380,7 @@ export class Agent {
       deployment,
       unit,
       replica,
+      version,
       content: decodeUtf8(content),
     };
     task.start(driver, instanceSpec).catch(() => undefined);

@@ -88,6 +88,12 @@ export class Task implements RunId {
     this[method]();
   }
 
+  /** Leaves a started instance to the next agent. One that is still starting is stopped. */
+  release(): void {
+    if (this.state === 'starting') this.giveUp('kill');
+    else this.#runningInstance?.release?.();
+  }
+
   #abort(): void {
     this.#abortController.abort(new Error('instance stopped before starting'));
   }

@@ -47,6 +47,10 @@ export class ClusterAgentBackend implements AgentBackend, VolumeBackend {
     return (await this.#readLocally('services.storedCopies', { node: this.#nodeName })).copies;
   }
 
+  async listImages(deployment: string): Promise<QueryResult<'services.images'>['images']> {
+    return (await this.#readLocally('services.images', { deployment })).images;
+  }
+
   async #readLocally<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,

@@ -8,16 +8,17 @@ import { loadAgentState, readJson } from './state-files.ts';
  * agent needs this copy to serve the instances that are still running.
  */
 export class SavedTable<Table> {
-  /** The previous agent's last table, if that agent left instances running. */
+  /** The previous agent's last table, if that agent left instances running or has handed over. */
   readonly inherited: Table | undefined;
   readonly #path: string;
   #savedText = '';
 
-  constructor(folder: string, fileName: string) {
+  constructor(folder: string, fileName: string, hasPredecessor = false) {
     this.#path = join(folder, fileName);
     const { boot, savedState } = loadAgentState(folder);
     const hasInstances = savedState?.boot === boot && savedState.overlapping.length > 0;
-    this.inherited = hasInstances ? (readJson(this.#path) as Table | undefined) : undefined;
+    this.inherited =
+      hasInstances || hasPredecessor ? (readJson(this.#path) as Table | undefined) : undefined;
   }
 
   save(table: Table): void {

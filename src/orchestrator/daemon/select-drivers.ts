@@ -9,6 +9,7 @@ import { KubernetesDriver } from '../drivers/kubernetes/kubernetes-driver.ts';
 import { MockDriver } from '../drivers/mock-driver.ts';
 import { ProcessDriver } from '../drivers/process/process-driver.ts';
 import type { Driver } from '../spec/driver.ts';
+import type { DriverProblem } from './control.ts';
 
 type DriverName = NonNullable<Workloads['drivers']>[number];
 
@@ -59,6 +60,10 @@ export function getEnabledDrivers({ drivers, allow }: Workloads): readonly Drive
   return [...(enablesProcessDriver ? (['process'] as const) : []), ...containerDrivers];
 }
 
+/** Whether the allow list gives a driver something to run. */
+export const hasWork = (driver: string, { commands, images }: Workloads['allow']): boolean =>
+  driver === 'mock' || (driver === 'process' ? commands : images).length > 0;
+
 export async function hasDeployment(client: ClusterClient, name: string): Promise<boolean> {
   const leaseReadOptions = { consistency: 'lease' } as const;
   const { answer } = await client.query('services.get', { name }, leaseReadOptions, queryTimeoutMs);
@@ -99,6 +104,14 @@ export class DriverMonitor {
     return this.#drivers.flatMap(([driver]) => {
       const note = this.#noteByDriver.get(driver);
       return note === undefined ? [] : { driver, note };
+    });
+  }
+
+  /** The enabled drivers that are unusable although the allow list gives them something to run. */
+  listProblems(allow: Workloads['allow']): DriverProblem[] {
+    return this.#drivers.flatMap(([driver]) => {
+      const problem = this.#problemByDriver.get(driver);
+      return problem !== undefined && hasWork(driver, allow) ? { driver, problem } : [];
     });
   }
 

@@ -1,9 +1,10 @@
+import type { Server } from 'node:net';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { canonicalHost, resolveLocalhost } from '../../common/addresses.ts';
 import { unprivilegedPortMin } from '../../common/network.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
-import type { NodeStatus } from '../../machines/services/node.ts';
+import type { AgentEndpoint, NodeStatus } from '../../machines/services/node.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import type { Discovery } from '../discovery/discovery.ts';
 import type { AgentSecurity } from '../proxy/agent-guard.ts';
@@ -11,13 +12,22 @@ import { AgentServer, type AgentServerOptions } from '../proxy/agent-server.ts';
 import type { ProxyTarget } from '../proxy/dial.ts';
 import type { Route } from '../proxy/port-forwarders.ts';
 import { PublishedPorts } from '../proxy/published-ports.ts';
+import type { Predecessor } from './handover.ts';
 import { SavedTable } from './saved-table.ts';
 import { TableFollower } from './table-follower.ts';
 
-type ServiceProxy = {
+export type ServiceProxy = {
   status(): Pick<NodeStatus, 'door' | 'listensOn'>;
   /** Reloads the routing table until its version (a count of changes) reaches `changes`. */
   wake(changes: number): void;
+  /** Whether it has what it needs to take the traffic over from its predecessor. */
+  isReady(): boolean;
+  /** Accepts connections on all inherited sockets, and lets the predecessor drain. */
+  takeOver(): Promise<void>;
+  /** Keeps serving with the current routes. Returns the listening sockets by key. */
+  release(): ReadonlyMap<string, Server>;
+  /** After `release`, stops listening. Open connections continue. */
+  drain(): void;
   close(): Promise<void>;
 };
 
@@ -30,15 +40,17 @@ type ProxyOptions = Pick<
   readonly discovery: Discovery;
   /** The agent's directory. */
   readonly directory: string;
+  readonly predecessor: Predecessor | undefined;
 };
 
 const authCheckTimeoutMs = 5000;
+const agentKeyPrefix = 'agent ';
 
 /** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
 export async function startProxy(
   node: string,
   { nodes, workloads, localServer }: LoadedConfiguration,
-  { client, credentials, discovery, directory, ...options }: ProxyOptions,
+  { client, credentials, discovery, directory, predecessor, ...options }: ProxyOptions,
 ): Promise<ServiceProxy> {
   const listAllowedHosts = (): string[] =>
     ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
@@ -51,33 +63,50 @@ export async function startProxy(
       listAllowedHosts().includes(canonicalHost(host)) &&
       !serverPorts.has(port) &&
       (port >= unprivilegedPortMin || workloads?.allow.lowPorts === true),
+    key => predecessor?.takeSocket(key),
   );
+  const hasPredecessor = predecessor !== undefined;
+  // A restarted server publishes its agent's endpoint only after a moment, so the last one is kept.
+  const agentsByNode = new Map<string, AgentEndpoint>();
   const followers = [
     new TableFollower(client, node, {
       name: 'services.routes' as const,
       input: {},
       startsCurrent: false,
-      saved: new SavedTable<QueryResult<'services.routes'>>(directory, '.routes.json'),
-      apply: table => ports.setRoutes(toProxyRoutes(table, node, credentials)),
+      saved: new SavedTable<QueryResult<'services.routes'>>(
+        directory,
+        '.routes.json',
+        hasPredecessor,
+      ),
+      apply: ({ routes, doors: agents }) => {
+        for (const agent of agents) agentsByNode.set(agent.node, agent.door);
+        ports.setRoutes(toProxyRoutes(routes, agentsByNode, node, credentials));
+      },
     }),
     new TableFollower(client, node, {
       name: 'services.networks' as const,
       input: { node },
       startsCurrent: true,
-      saved: new SavedTable<QueryResult<'services.networks'>>(directory, '.networks.json'),
+      saved: new SavedTable<QueryResult<'services.networks'>>(
+        directory,
+        '.networks.json',
+        hasPredecessor,
+      ),
       apply: table => discovery.update(table),
     }),
   ];
   const { host: configuredHost = 'localhost' } = nodes[node] ?? {};
   const host = resolveLocalhost(configuredHost);
   const bindHost = resolveLocalhost(bindAddress?.host ?? host);
-  const security = createAgentSecurity(client, credentials);
+  const port = workloads?.agentPort;
+  const agentKey = `${agentKeyPrefix}${JSON.stringify([host, bindHost, port])}`;
   const server = await AgentServer.start({
     ...options,
     host,
     bindHost,
-    security,
-    port: workloads?.agentPort,
+    security: createAgentSecurity(client, credentials),
+    port,
+    inherited: await inheritAgentSocket(predecessor, agentKey),
     findTunnel: (target, protocol) => discovery.findTunnel(target, protocol),
   }).catch((error: Error) => {
     process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
@@ -88,6 +117,25 @@ export async function startProxy(
     wake: changes => {
       for (const follower of followers) follower.wake(changes);
     },
+    isReady: () =>
+      followers.every(({ hasTable }) => hasTable) && discovery.isReady && server?.isReady !== false,
+    takeOver: async () => {
+      server?.takeOver();
+      await predecessor?.drain();
+    },
+    release: () => {
+      for (const follower of followers) follower.close();
+      discovery.release();
+      return new Map([
+        ...ports.listeners,
+        ...(server ? [[agentKey, server.listener] as const] : []),
+      ]);
+    },
+    drain: () => {
+      ports.close();
+      server?.drain();
+      discovery.drain();
+    },
     close: async () => {
       for (const follower of followers) follower.close();
       ports.close();
@@ -97,12 +145,24 @@ export async function startProxy(
   };
 }
 
+/** Returns the predecessor's socket for other agents. One with other settings must free its port. */
+async function inheritAgentSocket(
+  predecessor: Predecessor | undefined,
+  key: string,
+): Promise<AgentServerOptions['inherited']> {
+  const fd = predecessor?.takeSocket(key);
+  const endpoint = predecessor?.endpoint;
+  if (fd !== undefined && endpoint !== undefined) return { fd, endpoint };
+  await predecessor?.drain(other => other.startsWith(agentKeyPrefix));
+  return undefined;
+}
+
 function toProxyRoutes(
-  { routes, doors: agents }: QueryResult<'services.routes'>,
+  routes: QueryResult<'services.routes'>['routes'],
+  agentsByNode: ReadonlyMap<string, AgentEndpoint>,
   localNode: string,
   credentials: CredentialStore,
 ): Route<ProxyTarget>[] {
-  const agentsByNode = new Map(agents.map(({ node, door: agent }) => [node, agent]));
   return routes.map(({ published: { host, port, protocol }, targets }) => ({
     place: { host, port },
     protocol,

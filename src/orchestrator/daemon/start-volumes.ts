@@ -4,14 +4,16 @@ import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import type { ResourceOwner } from '../drivers/container/container-labels.ts';
 import { DockerDriver } from '../drivers/container/docker-driver.ts';
+import { withPinnedImages } from '../drivers/container/pinned-images.ts';
 import type { AgentServerOptions } from '../proxy/agent-server.ts';
 import type { Driver } from '../spec/driver.ts';
 import { createClaimStore } from '../volumes/claim-store.ts';
 import { createEngineCopyStore } from '../volumes/engine-copy-store.ts';
 import { EngineVolumes } from '../volumes/engine-volumes.ts';
 import { downloadTransfer, serveTransfer, type TransferId } from '../volumes/transfer.ts';
-import { type InventoryBackend, VolumeInventory } from '../volumes/volume-inventory.ts';
+import { VolumeInventory } from '../volumes/volume-inventory.ts';
 import { type VolumeBackend, VolumeManager } from '../volumes/volume-manager.ts';
+import type { ClusterAgentBackend } from './cluster-backend.ts';
 import { getEnabledDrivers } from './select-drivers.ts';
 
 type VolumeOptions = {
@@ -19,11 +21,11 @@ type VolumeOptions = {
   readonly workloads: Workloads;
   readonly client: ClusterClient;
   readonly credentials: CredentialStore;
-  readonly backend: InventoryBackend;
+  readonly backend: ClusterAgentBackend;
 };
 
 type VolumeService<Name> = Required<Pick<AgentServerOptions, 'serveVolume'>> & {
-  /** The drivers, which now start each instance on its current volumes. */
+  /** The drivers, which now start each instance on its current volumes and its pinned images. */
   readonly drivers: ReadonlyMap<Name, Driver>;
   wake(): void;
   close(): void;
@@ -57,23 +59,33 @@ export function startVolumes<Name>(
     },
   });
   const manager = new VolumeManager({ node, backend, store, wait });
-  const inventories = getEnabledDrivers(workloads).flatMap(driver => {
-    if (driver !== 'docker' && driver !== 'kubernetes') return [];
-    const copyStore =
-      driver === 'docker' ? createEngineCopyStore(owner, getEngine) : createClaimStore(owner);
-    return new VolumeInventory({ node, driver, backend, store: copyStore });
-  });
+  const copyStores = {
+    docker: createEngineCopyStore(owner, getEngine),
+    kubernetes: createClaimStore(owner),
+  };
+  const inventories = new Map(
+    Object.entries(copyStores).map(([driver, copyStore]) => [
+      driver,
+      new VolumeInventory({ node, driver, backend, store: copyStore }),
+    ]),
+  );
   const wake = (): void => {
-    for (const task of [manager, ...inventories]) task.poll().catch(() => undefined);
+    // An edit of the allow list can enable a driver.
+    const enabled = getEnabledDrivers(workloads).flatMap(driver => inventories.get(driver) ?? []);
+    for (const task of [manager, ...enabled]) task.poll().catch(() => undefined);
   };
   const timer = setInterval(wake, pollIntervalMs).unref();
+  // The image is chosen first, because it can declare volumes.
+  const wrap = (driver: Driver): Driver =>
+    driver === docker
+      ? withPinnedImages(manager.wrapDriver(driver, true), {
+          allow: workloads.allow,
+          getEngine,
+          backend,
+        })
+      : manager.wrapDriver(driver, false);
   return {
-    drivers: new Map(
-      Array.from(drivers, ([name, driver]) => [
-        name,
-        manager.wrapDriver(driver, driver === docker),
-      ]),
-    ),
+    drivers: new Map(Array.from(drivers, ([name, driver]) => [name, wrap(driver)])),
     serveVolume: (request, response) =>
       serveTransfer(request, response, async (id, signal) =>
         store.read(await findSourceVolume(backend, node, id, signal), signal),

@@ -2,12 +2,12 @@ import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { tryLock } from '../../common/platform/flock.ts';
+import { type FileLock, tryLock } from '../../common/platform/flock.ts';
 import { nanosecondsPerMs } from '../../common/units.ts';
 import type { AgentState, AgentStateStore } from '../agent/agent-state.ts';
 import { overwriteInPlace } from '../drivers/overwrite.ts';
 import { readStartTime } from '../drivers/process/process-record.ts';
-import { readBootId } from '../drivers/process/process-table.ts';
+import { readBootId, sendSignal } from '../drivers/process/process-table.ts';
 
 /* Files in which an agent persists state for its successor. */
 
@@ -17,32 +17,56 @@ const lockTimeoutMs = 2000;
 /** Machine-wide monotonic time in milliseconds, which is comparable between processes. */
 export const monotonicNowMs = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;
 
-type AgentProcess = { readonly pid: number; readonly startedAt: string | undefined };
+/** Each keeps its memory for as long as one of its connections lasts, so the oldest is ended. */
+const drainingAgentsMax = 4;
 
-/** Makes this process the server's only agent, killing an agent left over from a crashed server. */
-export async function replacePreviousAgent(folder: string): Promise<void> {
-  const path = join(folder, 'agent.json');
-  const writePidFile = (agentProcess: AgentProcess): void =>
-    overwriteInPlace(path, JSON.stringify(agentProcess));
-  const { pid = 0, startedAt } = (readJson(path) ?? {}) as Partial<AgentProcess>;
-  // Check that the file is writable first. If this agent killed its predecessor and then failed, no
-  // agent would remain to stop the running services.
-  writePidFile({ pid, startedAt });
-  const isPredecessorAlive = (): boolean =>
-    startedAt !== undefined && readStartTime(pid) === startedAt;
-  if (isPredecessorAlive()) process.kill(pid, 'SIGKILL');
-  while (isPredecessorAlive()) await wait(10);
-  await lockUntilExit(folder);
-  writePidFile({ pid: process.pid, startedAt: readStartTime(process.pid) });
+type ProcessId = { readonly pid: number; readonly startedAt: string | undefined };
+/** The content of `agent.json`. `draining` lists earlier agents, newest first. */
+type AgentRecord = ProcessId & { readonly draining: readonly ProcessId[] };
+
+function readAgentRecord(folder: string): AgentRecord {
+  const record = (readJson(join(folder, 'agent.json')) ?? {}) as Partial<AgentRecord>;
+  return { pid: record.pid ?? 0, startedAt: record.startedAt, draining: record.draining ?? [] };
+}
+
+const isAlive = ({ pid, startedAt }: ProcessId): boolean =>
+  startedAt !== undefined && readStartTime(pid) === startedAt;
+
+function kill(agent: ProcessId): void {
+  if (isAlive(agent)) sendSignal(agent.pid, 'SIGKILL');
 }
 
 /**
- * Locks the agent's directory until this process exits. The lock also detects an agent in another
- * PID namespace, which cannot be found by its PID.
+ * Makes this process the only agent that manages the server's instances. The previous agent is killed
+ * unless `release` returns true, which means that it has given up the instances and the directory.
  */
-async function lockUntilExit(folder: string): Promise<void> {
+export async function replacePreviousAgent(
+  folder: string,
+  release: () => Promise<boolean> = async () => false,
+): Promise<FileLock> {
+  const writeRecord = (record: AgentRecord): void =>
+    overwriteInPlace(join(folder, 'agent.json'), JSON.stringify(record));
+  const { draining: earlier, ...previous } = readAgentRecord(folder);
+  // Check that the file is writable first. If this agent killed its predecessor and then failed, no
+  // agent would remain to stop the running services.
+  writeRecord({ ...previous, draining: earlier });
+  if (!(await release())) {
+    kill(previous);
+    while (isAlive(previous)) await wait(10);
+  }
+  const lock = await lockFolder(folder);
+  const draining = [previous, ...earlier].filter(isAlive);
+  for (const oldest of draining.splice(drainingAgentsMax)) kill(oldest);
+  writeRecord({ pid: process.pid, startedAt: readStartTime(process.pid), draining });
+  return lock;
+}
+
+/** The lock also detects an agent in another PID namespace, which cannot be found by its PID. */
+async function lockFolder(folder: string): Promise<FileLock> {
   const deadlineMs = performance.now() + lockTimeoutMs;
-  while (tryLock(folder, 'exclusive') === undefined) {
+  for (;;) {
+    const lock = tryLock(folder, 'exclusive');
+    if (lock !== undefined) return lock;
     if (performance.now() > deadlineMs) {
       throw new StartupError(
         `${folder} is in use by another agent, probably in another container; stop that agent`,
@@ -53,10 +77,13 @@ async function lockUntilExit(folder: string): Promise<void> {
 }
 
 /** Whether the agent that last started in this directory still exists. It may be paused. */
-export function isAgentAlive(folder: string): boolean {
-  const { pid = 0, startedAt } = (readJson(join(folder, 'agent.json')) ??
-    {}) as Partial<AgentProcess>;
-  return startedAt !== undefined && readStartTime(pid) === startedAt;
+export const isAgentAlive = (folder: string): boolean => isAlive(readAgentRecord(folder));
+
+export const killAgent = (folder: string): void => kill(readAgentRecord(folder));
+
+/** Ends the earlier agents, with the connections that they still forward. */
+export function killDrainingAgents(folder: string): void {
+  for (const agent of readAgentRecord(folder).draining) kill(agent);
 }
 
 export function loadAgentState(folder: string): AgentStateStore {

@@ -29,6 +29,8 @@ export class TableFollower<Name extends TableName> {
   readonly #nodeName: string;
   readonly #table: Table<Name>;
   #isPolling = false;
+  #isClosed = false;
+  #hasTable = false;
   /** The latest routing table version (a count of changes) announced through `wake`. */
   #announcedVersion = 0;
   #appliedVersion = -1;
@@ -49,12 +51,18 @@ export class TableFollower<Name extends TableName> {
     this.#poll();
   }
 
+  /** Whether a table has been applied. */
+  get hasTable(): boolean {
+    return this.#hasTable;
+  }
+
   close(): void {
+    this.#isClosed = true;
     clearInterval(this.#timer);
   }
 
   #poll(): void {
-    if (this.#isPolling) return;
+    if (this.#isPolling || this.#isClosed) return;
     this.#isPolling = true;
     this.#refresh()
       .then(() => {
@@ -71,17 +79,23 @@ export class TableFollower<Name extends TableName> {
   async #refresh(): Promise<void> {
     const { startsCurrent, saved } = this.#table;
     if ((startsCurrent || saved.inherited !== undefined) && this.#highestSeenIndex === 0) {
-      if (saved.inherited !== undefined) this.#table.apply(saved.inherited);
+      if (saved.inherited !== undefined) this.#apply(saved.inherited);
       // Ask for a table that the leader knows even if it runs an older release.
       const options = { consistency: 'lease' } as const;
       const { view } = await this.#client.query('services.routes', {}, options, fallbackTimeoutMs);
       this.#highestSeenIndex = view.appliedIndex;
     }
     const { answer, view } = await this.#query();
+    if (this.#isClosed) return;
     this.#highestSeenIndex = Math.max(this.#highestSeenIndex, view.appliedIndex);
     this.#appliedVersion = (answer as QueryResult<TableName>).changes;
     saved.save(answer);
-    this.#table.apply(answer);
+    this.#apply(answer);
+  }
+
+  #apply(table: QueryResult<Name>): void {
+    this.#table.apply(table);
+    this.#hasTable = true;
   }
 
   /** Queries the local server, or any other if it is down, so that the proxy keeps working. */

@@ -51,6 +51,7 @@ export class Discovery implements NetworkProvider {
   /** Describes the local instances when the containers were last listed. */
   #loadedInstances: string | undefined;
   #isClosed = false;
+  #isReleased = false;
 
   constructor(
     owner: ResourceOwner,
@@ -64,7 +65,7 @@ export class Discovery implements NetworkProvider {
 
   attach(engine: ContainerEngine): void {
     const local = new LocalContainers(engine, this.#owner, () => this.#sendRoutes());
-    this.#release();
+    this.#closeLinks();
     this.#attached = { engine, local };
     this.#loadedInstances = undefined;
   }
@@ -104,24 +105,48 @@ export class Discovery implements NetworkProvider {
     const local = this.#attached?.local;
     // An incomplete list would close the ports of the other node's relays.
     if (local?.isLoaded !== true) return undefined;
-    if (target === announcementsTarget) return async () => local.subscribe();
+    if (target === announcementsTarget)
+      return this.#isReleased ? undefined : async () => local.subscribe();
     const [id = '', port] = target.split(':');
     const endpoint = local.findEndpoint(id, Number(port), protocol);
     return endpoint && (() => (protocol === 'udp' ? openDatagramStream : openSocket)(endpoint));
   }
 
-  /** Removes the relays and networks that no container uses. */
-  async close(): Promise<void> {
+  /** Whether other agents can reach every local container through `findTunnel`. */
+  get isReady(): boolean {
+    return this.#snapshot?.topologies.length === 0 || this.#attached?.local.isLoaded === true;
+  }
+
+  /** Leaves the relays and networks to the next agent. Tunnels still open with the last routes. */
+  release(): void {
+    this.#stopFollowing();
+    this.#isReleased = true;
+    for (const { network } of this.#deployments.values())
+      for (const { link } of network.relays.values()) link?.release();
+  }
+
+  /** After `release`, ends everything but the open tunnels. */
+  drain(): void {
+    this.#attached?.local.endSubscriptions();
+    this.#closeLinks();
+  }
+
+  #stopFollowing(): void {
     this.#isClosed = true;
     this.#snapshot = undefined;
     clearInterval(this.#timer);
     for (const remote of this.#remotes.values()) remote.close();
-    const removals = Array.from(this.#deployments.values(), ({ task }) => task.run());
-    await Promise.race([Promise.allSettled(removals), wait(closeTimeoutMs, 0, { ref: false })]);
-    this.#release();
   }
 
-  #release(): void {
+  /** Removes the relays and networks that no container uses. */
+  async close(): Promise<void> {
+    this.#stopFollowing();
+    const removals = Array.from(this.#deployments.values(), ({ task }) => task.run());
+    await Promise.race([Promise.allSettled(removals), wait(closeTimeoutMs, 0, { ref: false })]);
+    this.#closeLinks();
+  }
+
+  #closeLinks(): void {
     for (const { network } of this.#deployments.values()) {
       for (const relay of network.relays.values()) relay.close();
     }
@@ -138,7 +163,7 @@ export class Discovery implements NetworkProvider {
     const context = { engine: this.#attached.engine, owner: this.#owner, deployment };
     const network = new DeploymentNetwork({ ...context, dialRemote: this.#dialRemote });
     const reconcile = async (): Promise<void> => {
-      if (this.#deployments.get(deployment)?.network !== network) return;
+      if (this.#isReleased || this.#deployments.get(deployment)?.network !== network) return;
       const topology = this.#findTopology(deployment);
       if (topology !== undefined)
         await network.update(restrictNetworks(topology, this.#allow.externalNetworks ?? []));

@@ -36,7 +36,7 @@ export class LocalContainers {
   readonly #engine: ContainerEngine;
   readonly #owner: ResourceOwner;
   readonly #onChange: () => void;
-  readonly #subscribers = new Set<() => void>();
+  readonly #subscribers = new Map<Duplex, () => void>();
   readonly #warnings = new ThrottledWarnings();
   #containers: ReadonlyMap<string, LocalContainer> | undefined;
   #isRootless: boolean | undefined;
@@ -108,12 +108,16 @@ export class LocalContainers {
       stream.push(`${JSON.stringify(this.all.map(container => this.#announce(container)))}\n`);
     };
     const timer = setInterval(send, announceIntervalMs).unref();
-    this.#subscribers.add(send);
+    this.#subscribers.set(stream, send);
     send();
     return stream.once('close', () => {
       clearInterval(timer);
-      this.#subscribers.delete(send);
+      this.#subscribers.delete(stream);
     });
+  }
+
+  endSubscriptions(): void {
+    for (const stream of this.#subscribers.keys()) stream.destroy();
   }
 
   #announce({ id, instance, epoch, service, ports }: LocalContainer): Announcement {
@@ -129,7 +133,7 @@ export class LocalContainers {
   }
 
   #publish(): void {
-    for (const send of this.#subscribers) send();
+    for (const send of this.#subscribers.values()) send();
     this.#onChange();
   }
 

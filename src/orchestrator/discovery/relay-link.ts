@@ -1,6 +1,5 @@
-import { once } from 'node:events';
-import { chmodSync, closeSync, openSync, rmSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
+import { listenInFolder } from '../../common/platform/unix-socket.ts';
 import { pipeSockets } from '../proxy/pipe-sockets.ts';
 import type { Protocol } from '../proxy/port-forwarders.ts';
 import { type RelayRequest, type RelayRoute, readLine, relaySocketName } from './relay-protocol.ts';
@@ -11,14 +10,13 @@ export type DialRemote = (node: string, address: string, protocol: Protocol) => 
 /** The agent's end of one relay's socket. It sends routing tables and opens tunnels. */
 export class RelayLink {
   readonly #server: Server;
-  readonly #folderFd: number;
   readonly #dialRemote: DialRemote;
+  #isReleased = false;
   #routes: readonly RelayRoute[] | undefined;
   #control: { readonly socket: Socket; sentLine: string; unconfirmed: number } | undefined;
 
-  private constructor(folder: string, dialRemote: DialRemote) {
+  private constructor(dialRemote: DialRemote) {
     this.#dialRemote = dialRemote;
-    this.#folderFd = openSync(folder, 'r');
     this.#server = createServer({ allowHalfOpen: true }, socket => {
       socket.on('error', () => undefined);
       this.#serve(socket).catch(() => socket.destroy());
@@ -26,19 +24,9 @@ export class RelayLink {
   }
 
   static async listen(folder: string, dialRemote: DialRemote): Promise<RelayLink> {
-    const link = new RelayLink(folder, dialRemote);
-    // A socket's path may have only 107 bytes, which a data directory can exceed.
-    const path = `/proc/self/fd/${link.#folderFd}/${relaySocketName}`;
-    try {
-      rmSync(path, { force: true });
-      await once(link.#server.listen(path), 'listening');
-      // The relay runs as another user. The agent's private directory keeps everyone else out.
-      chmodSync(path, 0o666);
-    } catch (error) {
-      link.close();
-      throw error;
-    }
-    link.#server.on('error', () => undefined);
+    const link = new RelayLink(dialRemote);
+    // The relay runs as another user. The agent's private directory keeps everyone else out.
+    await listenInFolder(link.#server, { folder, name: relaySocketName, mode: 0o666 });
     return link;
   }
 
@@ -56,11 +44,16 @@ export class RelayLink {
     this.#sendRoutes();
   }
 
-  /** Must be called only once. */
+  /** Sends the relay to the next agent for its routes. Tunnels open until that agent takes the socket. */
+  release(): void {
+    this.#isReleased = true;
+    this.#control?.socket.destroy();
+  }
+
+  /** Open tunnels are unaffected. */
   close(): void {
     this.#control?.socket.destroy();
     this.#server.close();
-    closeSync(this.#folderFd);
   }
 
   #sendRoutes(): void {
@@ -74,6 +67,7 @@ export class RelayLink {
 
   async #serve(socket: Socket): Promise<void> {
     const request = JSON.parse(await readLine(socket)) as RelayRequest;
+    if (request.type === 'routes' && this.#isReleased) return void socket.destroy();
     if (request.type === 'routes') return this.#acceptControl(socket);
     const { address, protocol } = request;
     // A relay may reach only its own service, or it would bridge networks and deployments.

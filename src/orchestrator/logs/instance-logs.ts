@@ -5,7 +5,8 @@ import { mebibyte } from '../../common/types.ts';
 import type { Driver, InstanceSpec } from '../spec/driver.ts';
 import { unitSpecSchema } from '../spec/unit-spec.ts';
 import { discardedPrefix, discardPath, removeInBackground } from './discard.ts';
-import { instanceLogPath, listRotatedPaths } from './log-files.ts';
+import { instanceLogPath, listLogFiles } from './log-files.ts';
+import { markLog } from './log-times.ts';
 
 /* Maps log files to deployments and services, even after the cluster has removed the instance. */
 
@@ -49,6 +50,7 @@ export class InstanceLogs {
       listRunning: () => driver.listRunning(),
       start: async (spec, signal) => {
         this.#writeRecord(spec);
+        markLog(this.logPath(spec.instance), { startsRun: true });
         return driver.start(spec, signal);
       },
     };
@@ -61,6 +63,11 @@ export class InstanceLogs {
       .filter(entry => service === undefined || entry.services.includes(service))
       .filter(entry => instance === undefined || entry.instance === instance)
       .map(entry => entry.instance);
+  }
+
+  /** Returns the names of the instance's services. */
+  listServices(instance: string): readonly string[] {
+    return this.#records.get(instance)?.services ?? [];
   }
 
   logPath(instance: string): string {
@@ -90,8 +97,7 @@ export class InstanceLogs {
   /** Deletes everything in the instance's directory except its log files. */
   #keepOnlyLogs(instance: string): void {
     const instanceDir = join(this.#folder, instance);
-    const logFile = this.logPath(instance);
-    const logNames = [logFile, ...listRotatedPaths(logFile)].map(path => basename(path));
+    const logNames = listLogFiles(this.logPath(instance)).map(path => basename(path));
     const names = existsSync(instanceDir) ? readdirSync(instanceDir) : [];
     for (const name of names) if (!logNames.includes(name)) this.#discard(join(instanceDir, name));
   }
@@ -116,8 +122,7 @@ export class InstanceLogs {
   }
 
   #statLogs(instance: string): { readonly sizeBytes: number; readonly writtenAtMs: number } {
-    const path = this.logPath(instance);
-    const files = [this.#recordPath(instance), path, ...listRotatedPaths(path)];
+    const files = [this.#recordPath(instance), ...listLogFiles(this.logPath(instance))];
     const stats = files.flatMap(file => statSync(file, { throwIfNoEntry: false }) ?? []);
     return {
       sizeBytes: stats.reduce((sum, { size }) => sum + size, 0),

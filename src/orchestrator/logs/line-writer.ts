@@ -1,7 +1,8 @@
-import { appendFileSync, mkdirSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { StringDecoder } from 'node:string_decoder';
 import { rotateLogIfFull } from './log-files.ts';
+import { getTimesPath, markLog } from './log-times.ts';
 
 /** Longer lines are split, so that output without line breaks cannot fill the agent's memory. */
 const lineMaxLength = 64 * 1024;
@@ -32,9 +33,12 @@ export function appendLines(path: string, lines: readonly string[], service?: st
   const prefix = service === undefined ? '' : `${service} | `;
   try {
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    // Date what an earlier release has written.
+    if (!existsSync(getTimesPath(path))) markLog(path);
     appendFileSync(path, lines.map(line => `${prefix}${line}\n`).join(''), { mode: 0o600 });
   } catch {
     // Drop the output if the disk is full. Other services depend on the agent staying up.
   }
+  markLog(path);
   rotateLogIfFull(path);
 }

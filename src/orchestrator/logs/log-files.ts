@@ -12,6 +12,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { mebibyte } from '../../common/types.ts';
+import { copyMarks, getTimesPath, markLog, parseMarks, readMarks } from './log-times.ts';
 
 /* Rotation and reading of service log files. */
 
@@ -21,6 +22,8 @@ const rotatedMaxBytes = 4 * mebibyte;
 const logFilesMax = 5;
 const tailBytes = 8 * 1024;
 const tailLines = 20;
+/** More than one line of a file of times. */
+const markMaxBytes = 64;
 
 /**
  * Rotates a full log by copying and truncating it, because the service keeps the file open. Lines
@@ -28,11 +31,13 @@ const tailLines = 20;
  */
 export function rotateLogIfFull(path: string): void {
   try {
-    const { size = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {};
-    if (size < rotateAtBytes) return;
+    const size = getSize(path);
+    if (size + getSize(getTimesPath(path)) < rotateAtBytes) return;
     // If the copy fails, for example on a full disk, keep the log until it exceeds
     // `rotatedMaxBytes`.
-    if (tryArchiveTail(path) || size > rotatedMaxBytes) truncateSync(path);
+    if (!tryArchiveTail(path) && size <= rotatedMaxBytes) return;
+    truncateSync(path);
+    rmSync(getTimesPath(path), { force: true });
   } catch {
     // The file was removed externally.
   }
@@ -42,17 +47,45 @@ export function rotateLogIfFull(path: string): void {
 function tryArchiveTail(path: string): boolean {
   const tempPath = `${path}.new`;
   try {
-    writeFileSync(tempPath, readFileTail(path, rotatedMaxBytes), { mode: 0o600 });
+    const start = Math.max(0, getSize(path) - rotatedMaxBytes);
+    writeFileSync(
+      tempPath,
+      readFileRange(path, () => start, rotatedMaxBytes),
+      { mode: 0o600 },
+    );
+    copyMarks(path, tempPath, start);
   } catch {
-    rmSync(tempPath, { force: true });
+    for (const file of [tempPath, getTimesPath(tempPath)]) rmSync(file, { force: true });
     return false;
   }
   for (let index = logFilesMax - 1; index > 1; index -= 1) {
-    if (existsSync(`${path}.${index - 1}`)) renameSync(`${path}.${index - 1}`, `${path}.${index}`);
+    if (existsSync(`${path}.${index - 1}`)) renameLog(`${path}.${index - 1}`, `${path}.${index}`);
   }
-  renameSync(tempPath, `${path}.1`);
+  renameLog(tempPath, `${path}.1`);
   return true;
 }
+
+function renameLog(from: string, to: string): void {
+  // The logs of releases before 0.6.0 have no times.
+  if (existsSync(getTimesPath(from))) renameSync(getTimesPath(from), getTimesPath(to));
+  else rmSync(getTimesPath(to), { force: true });
+  renameSync(from, to);
+}
+
+/** Records the time of what a process has written since the last call, and rotates a full log. */
+export function maintainLog(path: string): void {
+  try {
+    const lastMark = parseMarks(readFileTail(getTimesPath(path), markMaxBytes).toString()).at(-1);
+    if (getSize(path) !== (lastMark?.offset ?? 0)) markLog(path);
+  } catch {
+    // The agent is out of file descriptors. The next call tries again.
+  }
+  rotateLogIfFull(path);
+}
+
+/** Returns the file's size, or 0 if it does not exist. */
+export const getSize = (path: string): number =>
+  statSync(path, { throwIfNoEntry: false })?.size ?? 0;
 
 /** Returns the path of an instance's current log file. */
 export const instanceLogPath = (folder: string, instance: string): string =>
@@ -61,9 +94,16 @@ export const instanceLogPath = (folder: string, instance: string): string =>
 export const listRotatedPaths = (path: string): string[] =>
   Array.from({ length: logFilesMax - 1 }, (_, index) => `${path}.${index + 1}`);
 
-/** Returns the last lines of a log, for use in exit messages. */
+/** Returns the paths of all files of a log. */
+export const listLogFiles = (path: string): string[] =>
+  [path, ...listRotatedPaths(path)].flatMap(file => [file, getTimesPath(file)]);
+
+const findRunStart = (path: string): number =>
+  readMarks(path).findLast(({ startsRun }) => startsRun)?.offset ?? 0;
+
+/** Returns the last lines of the latest run, for use in exit messages. */
 export const readLastLines = (path: string): string =>
-  readFileTail(path, tailBytes)
+  readFileRange(path, ({ size }) => Math.max(findRunStart(path), size - tailBytes), tailBytes)
     .toString()
     // The tail may begin in the middle of a character.
     .replace(/^\uFFFD+/, '')

@@ -1,6 +1,7 @@
 import { statSync } from 'node:fs';
 import { mebibyte } from '../../common/types.ts';
-import { listRotatedPaths, readFileRange, readFileTail } from './log-files.ts';
+import { getLastWriteMs, getSize, listRotatedPaths, readFileRange } from './log-files.ts';
+import { getTimesPath, type Mark, parseMarks, readMarks } from './log-times.ts';
 
 const readMaxBytes = mebibyte;
 const fileMaxBytes = 4 * mebibyte;
@@ -8,10 +9,23 @@ const fileMaxBytes = 4 * mebibyte;
 const lineMaxBytes = 64 * 1024;
 const newlineByte = 10;
 
+export type TimedLine = { readonly text: string; readonly atMs: number };
+/** Unix times in milliseconds. Both ends are included. */
+export type Period = {
+  readonly sinceMs?: number | undefined;
+  readonly untilMs?: number | undefined;
+};
+
+export const isInPeriod = ({ atMs }: TimedLine, { sinceMs = 0, untilMs = atMs }: Period): boolean =>
+  sinceMs <= atMs && atMs <= untilMs;
+
 /** Reads an instance's log line by line, following it across rotations. */
 export class LogReader {
   readonly #path: string;
   #position = 0;
+  /** The marks that are not behind `#position`, and how far their file has been read. */
+  #marks: readonly Mark[] = [];
+  #marksPosition = 0;
   /** Inode of the newest rotated file. A change means that the current file was truncated. */
   #rotatedInode: number | undefined;
   /** Bytes of a line whose newline has not been read yet. */
@@ -26,52 +40,76 @@ export class LogReader {
     return `${this.#path}.1`;
   }
 
-  /** Returns the last `count` lines, including rotated files. `readNew` continues after them. */
-  tail(count: number): string[] {
-    const { size = 0 } = statSync(this.#path, { throwIfNoEntry: false }) ?? {};
-    const start = Math.max(0, size - fileMaxBytes);
-    const tailBytes = readFileRange(this.#path, () => start, size - start);
-    this.#position = start + tailBytes.length;
-    let lines = this.#splitLines(tailBytes);
+  skipToEnd(): void {
+    this.#position = getSize(this.#path);
+  }
+
+  /** Returns the last `count` lines of a period, including rotated files. `readNew` continues after them. */
+  tail(count: number, period: Period = {}): TimedLine[] {
+    this.#position = Math.max(0, getSize(this.#path) - fileMaxBytes);
+    let lines = this.#readCurrent(fileMaxBytes).filter(line => isInPeriod(line, period));
     for (const path of listRotatedPaths(this.#path)) {
-      if (lines.length >= count) break;
-      const rotatedText = readFileTail(path, fileMaxBytes).toString();
-      if (rotatedText !== '') lines = [...rotatedText.replace(/\n$/, '').split('\n'), ...lines];
+      if (lines.length >= count || getLastWriteMs(path) < (period.sinceMs ?? 0)) break;
+      const reader = new LogReader(path);
+      const rotatedLines = [...reader.#readCurrent(fileMaxBytes), ...reader.partialLine()];
+      lines = [...rotatedLines.filter(line => isInPeriod(line, period)), ...lines];
     }
     return count === 0 ? [] : lines.slice(-count);
   }
 
   /** Returns the lines written since the previous read. */
-  readNew(): string[] {
+  readNew(): TimedLine[] {
     const rotatedInode = getInode(this.#rotatedPath);
-    let missedLines: string[] = [];
+    let missedLines: TimedLine[] = [];
     if (rotatedInode !== this.#rotatedInode) {
-      missedLines = this.#splitLines(
-        readFileRange(this.#rotatedPath, () => this.#position, fileMaxBytes),
-      );
+      this.#marks = readMarks(this.#rotatedPath);
+      missedLines = this.#readLines(this.#rotatedPath, fileMaxBytes);
       this.#rotatedInode = rotatedInode;
       this.#position = 0;
+      this.#marks = [];
+      this.#marksPosition = 0;
     }
-    const bytes = readFileRange(this.#path, () => this.#position, readMaxBytes);
-    this.#position += bytes.length;
-    return [...missedLines, ...this.#splitLines(bytes)];
+    return [...missedLines, ...this.#readCurrent(readMaxBytes)];
   }
 
   /** Returns the final line if it has no trailing newline. */
-  partialLine(): string[] {
-    return this.#partialLine.length === 0 ? [] : [this.#partialLine.toString()];
+  partialLine(): TimedLine[] {
+    const atMs = Math.floor(getLastWriteMs(this.#path));
+    return this.#partialLine.length === 0 ? [] : [{ text: this.#partialLine.toString(), atMs }];
   }
 
-  #splitLines(bytes: Buffer): string[] {
+  #readCurrent(maxBytes: number): TimedLine[] {
+    const bytes = readFileRange(getTimesPath(this.#path), () => this.#marksPosition, fileMaxBytes);
+    this.#marksPosition += bytes.lastIndexOf(newlineByte) + 1;
+    const marks = [...this.#marks, ...parseMarks(bytes.toString('latin1'))];
+    this.#marks = marks.filter(({ offset }) => offset > this.#position);
+    return this.#readLines(this.#path, maxBytes);
+  }
+
+  /** A line has the time of the first mark after it, or else that of the file's last write. */
+  #readLines(path: string, maxBytes: number): TimedLine[] {
+    const bytes = readFileRange(path, () => this.#position, maxBytes);
+    if (bytes.length === 0) return [];
     const buffer = Buffer.concat([this.#partialLine, bytes]);
+    this.#position += bytes.length;
     const isLineTooLong = buffer.length - buffer.lastIndexOf(newlineByte) > lineMaxBytes;
     const completeEnd = isLineTooLong
       ? completeUtf8Length(buffer)
       : buffer.lastIndexOf(newlineByte) + 1;
     this.#partialLine = buffer.subarray(completeEnd);
-    return completeEnd === 0
-      ? []
-      : buffer.toString('utf8', 0, completeEnd).replace(/\n$/, '').split('\n');
+    const bufferOffset = this.#position - buffer.length;
+    const lastWriteMs = Math.floor(getLastWriteMs(path));
+    const lines: TimedLine[] = [];
+    let markIndex = 0;
+    for (let start = 0; start < completeEnd; ) {
+      const newline = buffer.indexOf(newlineByte, start);
+      const end = newline === -1 ? completeEnd : newline;
+      while ((this.#marks[markIndex]?.offset ?? Infinity) <= bufferOffset + end) markIndex += 1;
+      const atMs = this.#marks[markIndex]?.atMs ?? lastWriteMs;
+      lines.push({ text: buffer.toString('utf8', start, end), atMs });
+      start = end + 1;
+    }
+    return lines;
   }
 }
 

@@ -1,9 +1,14 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { InstanceLogs, LogSelector } from './instance-logs.ts';
-import { LogReader } from './log-reader.ts';
+import { isInPeriod, LogReader, type Period, type TimedLine } from './log-reader.ts';
 
-/** One line of an instance's log. */
-export type LogLine = { readonly instance: string; readonly line: string };
+/** One line of an instance's log. Agents before release 0.6.0 send neither `service` nor `atMs`. */
+export type LogLine = {
+  readonly instance: string;
+  readonly line: string;
+  readonly service?: string | undefined;
+  readonly atMs?: number;
+};
 
 const pollIntervalMs = 250;
 
@@ -14,13 +19,22 @@ const pollIntervalMs = 250;
 export async function* streamLogs(
   logs: InstanceLogs,
   selector: LogSelector,
-  { tail, follows: shouldFollow }: { readonly tail: number; readonly follows: boolean },
+  {
+    tail,
+    follows: shouldFollow,
+    ...period
+  }: Period & { readonly tail: number; readonly follows: boolean },
 ): AsyncGenerator<string> {
+  const toJsonLines = (instance: string, lines: readonly TimedLine[]): string =>
+    lines
+      .filter(line => isInPeriod(line, period))
+      .map(line => `${JSON.stringify(toLogLine(instance, logs.listServices(instance), line))}\n`)
+      .join('');
   const readers = new Map<string, LogReader>();
   for (const instance of logs.find(selector)) {
     const reader = new LogReader(logs.logPath(instance));
     readers.set(instance, reader);
-    const lines = reader.tail(tail);
+    const lines = reader.tail(tail, period);
     yield toJsonLines(instance, shouldFollow ? lines : [...lines, ...reader.partialLine()]);
   }
   while (shouldFollow) {
@@ -35,5 +49,12 @@ export async function* streamLogs(
   }
 }
 
-const toJsonLines = (instance: string, lines: readonly string[]): string =>
-  lines.map(line => `${JSON.stringify({ instance, line } satisfies LogLine)}\n`).join('');
+function toLogLine(
+  instance: string,
+  services: readonly string[],
+  { text: line, atMs }: TimedLine,
+): LogLine {
+  // The containers of a unit label their lines. Its processes share one file, and cannot be told apart.
+  const service = services.find(name => services.length > 1 && line.startsWith(`${name} | `));
+  return { instance, line, service: service ?? services.join(), atMs };
+}

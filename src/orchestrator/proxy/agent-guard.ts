@@ -40,7 +40,7 @@ export class AgentGuard {
    * The agent's own bearer token. It is published in the node's status, so every client that may
    * list nodes can read it.
    */
-  readonly sharedToken = randomBytes(18).toString('base64url');
+  readonly sharedToken: string;
   readonly #security: AgentSecurity;
   readonly #recheckIntervalMs: number;
   readonly #acceptor: TlsAcceptor;
@@ -53,7 +53,12 @@ export class AgentGuard {
   readonly #timer: NodeJS.Timeout;
   readonly #unsubscribe: () => void;
 
-  constructor(security: AgentSecurity, admit: (socket: Socket) => void) {
+  constructor(
+    security: AgentSecurity,
+    admit: (socket: Socket) => void,
+    sharedToken = randomBytes(18).toString('base64url'),
+  ) {
+    this.sharedToken = sharedToken;
     this.#security = security;
     this.#recheckIntervalMs = security.recheckMs ?? defaultRecheckMs;
     this.#acceptor = new TlsAcceptor(security.credentials, {
@@ -72,6 +77,11 @@ export class AgentGuard {
         if (this.#sharedTokenSockets.has(socket)) socket.destroy();
       }
     });
+  }
+
+  /** Whether it can decide about tunnels. */
+  get isReady(): boolean {
+    return this.#security.credentials.current.mode === 'off' || this.#revokedSerials !== undefined;
   }
 
   accept(socket: Socket): void {

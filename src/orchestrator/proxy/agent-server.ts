@@ -1,5 +1,10 @@
 import { once } from 'node:events';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import {
+  createServer,
+  type Server as HttpServer,
+  type IncomingMessage,
+  type ServerResponse,
+} from 'node:http';
 import {
   type AddressInfo,
   createServer as createListener,
@@ -24,6 +29,8 @@ export type AgentServerOptions = {
   readonly bindHost?: string;
   /** The first port to try. Defaults to any free port. */
   readonly port?: number | undefined;
+  /** The previous agent's socket and endpoint. That agent accepts connections until `takeOver`. */
+  readonly inherited?: { readonly fd: number; readonly endpoint: AgentEndpoint } | undefined;
   readonly security: AgentSecurity;
   readonly logs: InstanceLogs;
   /** Responds to another server's request for a volume. */
@@ -38,6 +45,13 @@ export type AgentServerOptions = {
 
 /** Connects to the far end of a tunnel. */
 export type OpenTunnel = () => Promise<Duplex>;
+
+type Parts = {
+  readonly listener: Server;
+  readonly server: HttpServer;
+  readonly guard: AgentGuard;
+  readonly fd: number | undefined;
+};
 
 const connectionsMax = 10_000;
 /** How many ports to try, so that several servers on one machine can share a configuration. */
@@ -54,18 +68,28 @@ export const execProtocol = 'gossip-raft-exec';
  */
 export class AgentServer {
   readonly endpoint: AgentEndpoint;
-  readonly #close: () => void;
+  readonly listener: Server;
+  readonly #server: HttpServer;
+  readonly #guard: AgentGuard;
+  #inheritedFd: number | undefined;
 
-  private constructor(endpoint: AgentEndpoint, close: () => void) {
+  private constructor(endpoint: AgentEndpoint, { listener, server, guard, fd }: Parts) {
     this.endpoint = endpoint;
-    this.#close = close;
+    this.listener = listener;
+    this.#server = server;
+    this.#guard = guard;
+    this.#inheritedFd = fd;
   }
 
   /** Rejects if the server cannot listen on `host`. */
   static async start(options: AgentServerOptions): Promise<AgentServer> {
-    const { host, bindHost = host, security, logs } = options;
+    const { host, bindHost = host, security, logs, inherited } = options;
     const server = createServer();
-    const guard = new AgentGuard(security, socket => server.emit('connection', socket));
+    const guard = new AgentGuard(
+      security,
+      socket => server.emit('connection', socket),
+      inherited?.endpoint.token,
+    );
     const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
       if (request.url?.startsWith('/volumes/'))
         return respondWithVolume(request, response, guard, options);
@@ -94,20 +118,35 @@ export class AgentServer {
       guard.accept(socket),
     );
     listener.maxConnections = connectionsMax;
-    const close = (): void => {
-      for (const resource of [listener, guard, server]) resource.close();
-    };
+    const parts = { listener, server, guard, fd: inherited?.fd };
+    if (inherited !== undefined) return new AgentServer(inherited.endpoint, parts);
     await listen(listener, bindHost, options.port ?? 0).catch(error => {
-      close();
+      for (const resource of [guard, server]) resource.close();
       throw error;
     });
     const { port } = listener.address() as AddressInfo;
     const address = encodeAddress({ host, port });
-    return new AgentServer({ address, token: guard.sharedToken }, close);
+    return new AgentServer({ address, token: guard.sharedToken }, parts);
+  }
+
+  get isReady(): boolean {
+    return this.#guard.isReady;
+  }
+
+  /** Starts to accept connections on the inherited socket, if there is one. */
+  takeOver(): void {
+    if (this.#inheritedFd !== undefined) this.listener.listen({ fd: this.#inheritedFd });
+    this.#inheritedFd = undefined;
+  }
+
+  /** Ends everything but the open tunnels. The guard still closes those of a revoked certificate. */
+  drain(): void {
+    this.listener.close();
+    this.#server.closeAllConnections();
   }
 
   close(): void {
-    this.#close();
+    for (const resource of [this.listener, this.#guard, this.#server]) resource.close();
   }
 }
 
@@ -191,6 +230,8 @@ async function serveLogs(
   const lines = streamLogs(logs, selector, {
     tail: Number(getParam('tail') ?? 0),
     follows: shouldFollow,
+    sinceMs: Number(getParam('sinceMs') ?? 0),
+    untilMs: Number(getParam('untilMs') ?? Number.POSITIVE_INFINITY),
   });
   await pipeline(Readable.from(lines), response);
 }

@@ -6,16 +6,20 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import type { LogSelector } from '../logs/instance-logs.ts';
+import type { Period } from '../logs/log-reader.ts';
 import type { LogLine } from '../logs/stream-logs.ts';
 import { buildAgentRequestOptions, type RemoteAgent } from './agent-request.ts';
 import { instanceCountHeader } from './agent-server.ts';
 
-export type LogRequest = LogSelector & {
-  /** Number of most recent lines to return for each instance. */
-  readonly tail: number;
-  /** Whether to keep streaming new lines. */
-  readonly follows: boolean;
-};
+export type LogRequest = LogSelector &
+  Period & {
+    /** Whether each line starts with its time, service and instance. */
+    readonly timestamps?: boolean | undefined;
+    /** Number of most recent lines to return for each instance. */
+    readonly tail: number;
+    /** Whether to keep streaming new lines. */
+    readonly follows: boolean;
+  };
 export type ServiceLogs = {
   /** The log lines, prefixed with the instance ID if there are several instances. */
   readonly text: Readable;
@@ -56,12 +60,7 @@ export async function readLogs(client: ClusterClient, options: LogRequest): Prom
   const outputStream = new PassThrough();
   const disconnectController = new AbortController();
   outputStream.once('close', () => disconnectController.abort());
-  const copyResponse = createCopier(
-    outputStream,
-    count,
-    disconnectController.signal,
-    options.follows,
-  );
+  const copyResponse = createCopier(outputStream, count, disconnectController.signal, options);
   const followAgent = async ({ node, answer }: (typeof agentResponses)[number]): Promise<void> => {
     await copyResponse(answer);
     while (options.follows && !disconnectController.signal.aborted) {
@@ -113,8 +112,9 @@ async function openAgentLogs(
   agent: RemoteAgent,
   options: LogRequest,
 ): Promise<IncomingMessage> {
-  const { deployment, service, instance, tail, follows: shouldFollow } = options;
-  const params = { deployment, service, instance, tail, follow: shouldFollow ? 1 : undefined };
+  const { deployment, service, instance, tail, sinceMs, untilMs } = options;
+  const follow = options.follows ? 1 : undefined;
+  const params = { deployment, service, instance, tail, sinceMs, untilMs, follow };
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(params)) {
     if (value !== undefined) search.set(name, String(value));
@@ -147,17 +147,18 @@ function createCopier(
   outputStream: PassThrough,
   count: number,
   signal: AbortSignal,
-  shouldFollow: boolean,
+  { follows: shouldFollow, timestamps }: LogRequest,
 ) {
   const seenInstances = new Set<string>();
   return async (response: IncomingMessage | undefined): Promise<void> => {
     if (response === undefined || signal.aborted) return;
     try {
       for await (const line of readLines(addAbortSignal(signal, response), shouldFollow)) {
-        const { instance, line: content } = JSON.parse(line) as LogLine;
-        seenInstances.add(instance);
-        const needsPrefix = Math.max(count, seenInstances.size) > 1;
-        const formattedLine = `${needsPrefix ? `${instance} | ` : ''}${content}\n`;
+        const entry = JSON.parse(line) as LogLine;
+        seenInstances.add(entry.instance);
+        const needsPrefix = timestamps || Math.max(count, seenInstances.size) > 1;
+        const prefix = timestamps ? describeOrigin(entry) : entry.instance;
+        const formattedLine = `${needsPrefix ? `${prefix} | ` : ''}${entry.line}\n`;
         if (!outputStream.write(formattedLine)) await once(outputStream, 'drain', { signal });
       }
     } catch (error) {
@@ -165,6 +166,9 @@ function createCopier(
     }
   };
 }
+
+const describeOrigin = ({ atMs, service = '-', instance }: LogLine): string =>
+  `${atMs === undefined ? '-' : new Date(atMs).toISOString()} ${service} ${instance}`;
 
 /**
  * Writes an agent timeout to the log stream. Ignores other errors, which mean that the reader or

@@ -1,4 +1,4 @@
-import type { Socket } from 'node:net';
+import type { Server, Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import type { Endpoint } from '../../common/addresses.ts';
 import { TcpForwarder } from './tcp-forwarder.ts';
@@ -21,6 +21,9 @@ export type Dialer<Target> = {
   readonly udp: (target: Target) => Promise<Duplex>;
 };
 
+/** Returns the descriptor of a listening socket that the previous agent has handed over, once. */
+export type TakeSocket = (key: string) => number | undefined;
+
 const bindRetryMs = 200;
 
 /** Listens on the ports of a routing table. A port that is in use is bound once it becomes free. */
@@ -30,9 +33,11 @@ export class PortForwarders<Target extends { readonly address: string }> {
     string,
     { readonly port: number; readonly forwarder: TcpForwarder<Target> | UdpForwarder<Target> }
   >();
+  readonly #takeSocket: TakeSocket | undefined;
   readonly #retryTimer: NodeJS.Timeout;
 
-  constructor(dialer: Dialer<Target>) {
+  constructor(dialer: Dialer<Target>, takeSocket?: TakeSocket) {
+    this.#takeSocket = takeSocket;
     this.#dialer = dialer;
     this.#retryTimer = setInterval(() => this.#listen(), bindRetryMs);
   }
@@ -40,6 +45,15 @@ export class PortForwarders<Target extends { readonly address: string }> {
   get listensOn(): number[] {
     const entries = [...this.#entries.values()].filter(({ forwarder }) => forwarder.isListening);
     return entries.map(({ port }) => port);
+  }
+
+  /** The listening TCP sockets, by the key that `TakeSocket` gets. */
+  get listeners(): (readonly [string, Server])[] {
+    return [...this.#entries].flatMap(([key, { forwarder }]) =>
+      forwarder instanceof TcpForwarder && forwarder.listener
+        ? [[key, forwarder.listener] as const]
+        : [],
+    );
   }
 
   /** Replaces the routing table. Established TCP connections are unaffected. */
@@ -68,7 +82,8 @@ export class PortForwarders<Target extends { readonly address: string }> {
   }
 
   #listen(): void {
-    for (const { forwarder } of this.#entries.values()) forwarder.listen();
+    for (const [key, { forwarder }] of this.#entries)
+      forwarder.listen(() => this.#takeSocket?.(key));
   }
 }
 

@@ -1,7 +1,7 @@
 import type { Endpoint } from '../../common/addresses.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import { dial, dialUdp, type ProxyTarget } from './dial.ts';
-import { PortForwarders, type Route } from './port-forwarders.ts';
+import { PortForwarders, type Route, type TakeSocket } from './port-forwarders.ts';
 import { ThrottledWarnings } from './throttled-warnings.ts';
 
 /**
@@ -11,7 +11,7 @@ import { ThrottledWarnings } from './throttled-warnings.ts';
 export class PublishedPorts extends PortForwarders<ProxyTarget> {
   readonly #mayListen: (endpoint: Endpoint) => boolean;
 
-  constructor(mayListen: (endpoint: Endpoint) => boolean) {
+  constructor(mayListen: (endpoint: Endpoint) => boolean, takeSocket?: TakeSocket) {
     const warnings = new ThrottledWarnings();
     // An operator must fix certificate problems. Other failures are normal while instances move.
     const warnAndThrow = ({ agent }: ProxyTarget, error: unknown): never => {
@@ -20,10 +20,13 @@ export class PublishedPorts extends PortForwarders<ProxyTarget> {
         warnings.warn(`a published port cannot reach ${agent?.node}`, reason);
       throw error;
     };
-    super({
-      tcp: target => dial(target).catch(error => warnAndThrow(target, error)),
-      udp: target => dialUdp(target).catch(error => warnAndThrow(target, error)),
-    });
+    super(
+      {
+        tcp: target => dial(target).catch(error => warnAndThrow(target, error)),
+        udp: target => dialUdp(target).catch(error => warnAndThrow(target, error)),
+      },
+      takeSocket,
+    );
     this.#mayListen = mayListen;
   }
 

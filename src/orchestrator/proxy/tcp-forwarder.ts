@@ -24,8 +24,12 @@ export class TcpForwarder<Target extends { readonly address: string }> {
     return this.#server?.listening === true;
   }
 
-  /** Tries to bind the port, unless it is already bound. */
-  listen(): void {
+  get listener(): Server | undefined {
+    return this.isListening ? this.#server : undefined;
+  }
+
+  /** Tries to bind the port, unless it is already bound. `takeSocket` may supply a bound socket. */
+  listen(takeSocket?: () => number | undefined): void {
     if (this.#server !== undefined) return;
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, socket => {
       socket.on('error', () => undefined);
@@ -40,7 +44,8 @@ export class TcpForwarder<Target extends { readonly address: string }> {
     server.once('listening', () => {
       if (this.#server !== server) server.close();
     });
-    this.#server = server.listen(this.#listenAddress);
+    const fd = takeSocket?.();
+    this.#server = server.listen(fd === undefined ? this.#listenAddress : { fd });
   }
 
   /** Sets the targets for new connections. Existing connections are unaffected. */

@@ -14,6 +14,10 @@ export type InstanceSpec = RunId & {
   readonly replica: number;
   /** The specification of the instance's services, as JSON. Only the driver parses it. */
   readonly content: string;
+  /** The version of the unit's specification. Without it, no image is pinned. */
+  readonly version?: number;
+  /** By service, the ID of the image to run. Defaults to the image that its name refers to. */
+  readonly imageIds?: ReadonlyMap<string, string>;
   /** For each volume in `content`, the copy to mount. Defaults to the replica's first copy. */
   readonly volumeCopies?: ReadonlyMap<string, string>;
 };
@@ -56,6 +60,11 @@ export type RunningInstance = {
   /** Requests a graceful stop, and kills the instance after its grace period. */
   stop(): void;
   kill(): void;
+  /**
+   * Stops monitoring the instance and copying its output, because another agent adopts it. `ended` then
+   * stays pending. Absent if no other agent can adopt it.
+   */
+  release?(): void;
   /** Returns '' if healthy, undefined if not yet known, or else the reason for the failure. */
   check(): Promise<string | undefined>;
   /** Starts a command beside one of the services. Absent if the driver runs no commands. */
@@ -79,3 +88,6 @@ export type Driver = {
    */
   start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance>;
 };
+
+/** What the monitor of a released instance waits for. */
+export const waitForever = (): Promise<never> => new Promise(() => undefined);

@@ -117,6 +117,8 @@ export const unitSpecSchema = z.strictObject({
   /** These two are read by the state machine. Changing them replaces no instance. */
   updateConfig: updatePolicySchema.optional(),
   rollbackConfig: updatePolicySchema.optional(),
+  /** Set by the state machine, to make an update of the images a new release. */
+  imageSet: z.number().int().optional(),
   /** The restart policy is not `always`. The Kubernetes driver then uses a Job. */
   runsOnce: z.boolean().optional(),
   networks: stringListSchema.default([]),

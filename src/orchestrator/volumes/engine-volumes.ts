@@ -42,7 +42,7 @@ export class EngineVolumes implements VolumeStore {
   }
 
   async listImageVolumes(
-    { content }: InstanceSpec,
+    { content, imageIds }: InstanceSpec,
     signal: AbortSignal,
   ): Promise<readonly ImageVolume[]> {
     const { allow, getEngine } = this.#options;
@@ -52,7 +52,7 @@ export class EngineVolumes implements VolumeStore {
     assertAllowed({ driver: 'docker', spec }, allow);
     const volumesByService = await Promise.all(
       spec.services.map(async service => {
-        const { Config } = await ensureImage(service, { engine, allow, signal });
+        const { Config } = await ensureImage(service, { engine, allow, signal, imageIds });
         const paths = new Set(Object.keys(Config?.Volumes ?? {}).map(normalizePath));
         for (const path of listMountPoints(service)) paths.delete(normalizePath(path));
         return [...paths].map(path => ({ service: service.name, path }));

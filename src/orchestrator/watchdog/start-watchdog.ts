@@ -49,6 +49,11 @@ export class WatchdogLauncher {
     if (this.#child?.pid !== undefined) sendSignal(-this.#child.pid, 'SIGKILL');
   }
 
+  /** Leaves the watchdog running until that of the next agent replaces it. */
+  release(): void {
+    this.#isClosed = true;
+  }
+
   #launch(): void {
     if (this.#child !== undefined || this.#isClosed) return;
     const env = {

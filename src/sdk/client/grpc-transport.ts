@@ -14,12 +14,11 @@ import { sendWithOptionalNotes } from '../../api/jobs/job-notes.ts';
 import { listSchema, readKeyPage } from '../../api/kv/key-page.ts';
 import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
-import { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
 import { deploymentName, replicas, serviceName } from '../../api/services/deployment-fields.ts';
 import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
 import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { readDeploymentDetails } from '../../api/services/read-deployments.ts';
 import { submitDeployment } from '../../api/services/submit-deployment.ts';
-import { readUpdate, toUpdateBody } from '../../api/services/update-body.ts';
 import { requireAnswer } from '../../api/transaction-result.ts';
 import { parseTransaction } from '../../api/txn/parse.ts';
 import { toTransactionBody } from '../../api/txn/response.ts';
@@ -169,17 +168,14 @@ export class GrpcTransport implements Transport {
   }
 
   async getDeployment(name: string, attempt: Attempt): Promise<DeploymentBody | undefined> {
-    const [{ found, instances }, { nodes }, update] = await Promise.all([
-      this.#query('services.get', { name: parse(deploymentName, name) }, attempt),
-      this.#query('services.nodes', {}, attempt),
-      readUpdate(this.#cluster, name, { consistency: 'lease' }, attempt.timeoutMs),
-    ]);
-    if (found === undefined) return undefined;
-    return {
-      ...toDeploymentBody(found, instances),
-      published: toPublishedPorts(found, nodes),
-      update: toUpdateBody(update),
-    };
+    const options = { consistency: 'lease' } as const;
+    const details = await readDeploymentDetails(
+      this.#cluster,
+      parse(deploymentName, name),
+      options,
+      attempt.timeoutMs,
+    );
+    return details?.body;
   }
 
   async listDeployments(start: string | undefined, attempt: Attempt): Promise<DeploymentPageBody> {
@@ -270,7 +266,8 @@ function toOperation(name: string, change: DeploymentChange): Operation {
     }
     case 'restart': {
       const { service } = validateInput(z.object({ service: serviceName.optional() }), change);
-      return { op: 'services.restart', name, service, by };
+      const op = change.updateImages ? 'services.updateImages' : 'services.restart';
+      return { op, name, service, by };
     }
     case 'rollback':
       return { op: 'services.rollBack', name, by };

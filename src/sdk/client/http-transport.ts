@@ -96,7 +96,10 @@ function encodeChange(name: string, change: DeploymentChange): Omit<GatewayReque
       return { method: 'PATCH', path, body: JSON.stringify({ services }) };
     }
     case 'restart': {
-      const body = JSON.stringify({ service: change.service });
+      const body = JSON.stringify({
+        service: change.service,
+        updateImages: change.updateImages || undefined,
+      });
       return { method: 'POST', path: `${path}/restart`, body };
     }
     case 'rollback':

@@ -59,6 +59,8 @@ export type Deployment = {
 export type RestartOptions = WriteOptions & {
   /** The service to restart. Defaults to all services of the deployment. */
   readonly service?: string | undefined;
+  /** Use the images that the tags name now, as a new release. By default, the images stay the same. */
+  readonly updateImages?: boolean | undefined;
 };
 
 export type RemoveOptions = WriteOptions & {
@@ -68,7 +70,11 @@ export type RemoveOptions = WriteOptions & {
 
 const checkRemove = object({ volumes: optional(boolean), ...writeFields });
 const checkDeploy = object({ name: optional(nonEmptyText), ...writeFields });
-const checkRestart = object({ service: optional(nonEmptyText), ...writeFields });
+const checkRestart = object({
+  service: optional(nonEmptyText),
+  updateImages: optional(boolean),
+  ...writeFields,
+});
 const checkReplicas = integer(0);
 
 /** Deployments of the orchestrator. A change resolves once it is committed, before it is rolled out. */
@@ -132,7 +138,8 @@ export class Services {
   /** Replaces the instances of a deployment, or of one of its services. */
   async restart(name: string, options: RestartOptions = {}): Promise<void> {
     checkRestart(options, 'services.restart: options');
-    await this.#change(name, { type: 'restart', service: options.service }, options);
+    const { service, updateImages } = options;
+    await this.#change(name, { type: 'restart', service, updateImages }, options);
   }
 
   /** Restores a deployment's previous release. If it has had only one, undoes the last scale. */

@@ -119,7 +119,11 @@ export type DeployBody = {
 };
 export type DeploymentChange =
   | { readonly type: 'scale'; readonly service: string; readonly replicas: number }
-  | { readonly type: 'restart'; readonly service: string | undefined }
+  | {
+      readonly type: 'restart';
+      readonly service: string | undefined;
+      readonly updateImages?: boolean | undefined;
+    }
   | { readonly type: 'rollback' }
   | { readonly type: 'remove'; readonly volumes?: boolean | undefined };
 export type DeploymentBody = ReturnType<typeof toDeploymentBody> & {

@@ -61,6 +61,7 @@ function listStartedUnits(
     case 'services.rollBack':
       return selectUnits(deployments.get(operation.name)?.before, undefined);
     case 'services.restart':
+    case 'services.updateImages':
       return selectUnits(deployments.get(operation.name)?.plan, operation.service);
     case 'services.scale':
       return selectUnits(deployments.get(operation.name)?.plan, operation.service)?.filter(

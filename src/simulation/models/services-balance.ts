@@ -1,4 +1,11 @@
+import { runToEnd } from '../../common/steps.ts';
 import type { Instance } from '../../machines/services/instance.ts';
+import { unitKey } from '../../machines/services/placement.ts';
+import {
+  listUnitsThatWouldCrowd,
+  recordDeliberateMove,
+  spreadReplicas,
+} from '../../machines/services/spread.ts';
 import { isPinned } from '../../machines/services/volumes/pinning.ts';
 import { type DesiredUnit, isInactive, type ServicesDraft } from './services-data.ts';
 import { startReplacement } from './services-reconcile.ts';
@@ -40,7 +47,10 @@ export function rebalance(services: ServicesDraft): void {
   );
   if (2 * Math.ceil((maxLoadLevel - 1) / sourceInstances.length) - loadLevelGap >= minLevelGap)
     return;
+  const move = { from: sourceNode, to: targetNode };
+  const crowdedUnits = listUnitsThatWouldCrowd(services.view, services.policy, move);
   const [bestCandidate] = sourceInstances
+    .filter(instance => !crowdedUnits.has(unitKey(instance)))
     .flatMap(instance => {
       const desiredUnit = services.findDesired(instance);
       if (desiredUnit === undefined || !isMovable(services, instance, desiredUnit)) return [];
@@ -63,11 +73,18 @@ export function rebalance(services: ServicesDraft): void {
     node => node === targetNode,
     '',
   );
-  services.balance = {
-    unevenSinceMs: undefined,
-    last: { from: sourceNode, to: targetNode, atMs: nowMs },
-  };
+  recordDeliberateMove(services.view, bestCandidate.one);
+  services.balance = { unevenSinceMs: undefined, last: { ...move, atMs: nowMs } };
 }
+
+/** Moves replicas apart. */
+export const spread = (services: ServicesDraft): void =>
+  runToEnd(
+    spreadReplicas(services.view, services.policy, ({ instance, desiredUnit, to }) => {
+      const desired = { ...desiredUnit, deploymentName: desiredUnit.deployment };
+      startReplacement(services, desired, instance, node => node === to, '');
+    }),
+  );
 
 const isMovable = (
   services: ServicesDraft,

@@ -1,6 +1,7 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { type FleetView, getDesiredUnit } from '../../machines/services/fleet-view.ts';
+import type { DeploymentImages } from '../../machines/services/images/pin.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { generateInstanceName } from '../../machines/services/instance-names.ts';
 import type { ServiceNode } from '../../machines/services/node.ts';
@@ -10,7 +11,9 @@ import {
   isExplainedBy,
   type PlacementRestriction,
   type PlacementResult,
+  replicaKey,
   scoreNodes,
+  spreadsReplicas,
   unitKey,
   waitForPreviousInstance,
 } from '../../machines/services/placement.ts';
@@ -29,6 +32,7 @@ import type { ModelDraft } from './model-draft.ts';
 
 export type ServicesData = VolumeState & {
   readonly progress: PersistentMap<DeploymentProgress>;
+  readonly images: PersistentMap<DeploymentImages>;
   readonly deployments: ReadonlyMap<string, Deployment>;
   readonly updates: ReadonlyMap<string, Update>;
   readonly instances: ReadonlyMap<string, Instance>;
@@ -76,6 +80,7 @@ export class ServicesDraft {
     this.view = {
       volumes: new VolumeTable(data),
       progress: data.progress,
+      images: data.images,
       level: draft.at.level ?? 0,
       at: draft.at,
       nextToken: () => draft.nextToken(),
@@ -117,6 +122,7 @@ export class ServicesDraft {
       balance,
       ...this.view.volumes.state,
       progress: this.view.progress,
+      images: this.view.images,
       instances: this.#instances,
       updates: this.#updates,
     });
@@ -205,14 +211,16 @@ export class ServicesDraft {
         usage.memoryMib += instance.needs.memoryMib;
         if (isLeaving(instance)) continue;
         if (instance.epoch > reportedEpoch) usage.recent += 1;
-        usage.units.set(unitKey(instance), (usage.units.get(unitKey(instance)) ?? 0) + 1);
+        for (const key of [unitKey(instance), replicaKey(instance)])
+          usage.units.set(key, (usage.units.get(key) ?? 0) + 1);
       }
       return usage;
     };
+    const spreads = spreadsReplicas(this.view.level, this.policy.weights);
     return scoreNodes(
       nodes,
       countUsage,
-      { ...restriction, deployment, unit, replica, isCandidate, wording: this.wording },
+      { ...restriction, deployment, unit, replica, isCandidate, spreads, wording: this.wording },
       this.policy.weights,
     );
   }

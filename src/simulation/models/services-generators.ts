@@ -131,6 +131,8 @@ function randomReport(random: Random, instance: Instance): OperationOf<'services
 function randomAgentOperation(random: Random, { draft }: GeneratorContext): Operation {
   const node = random.pick(nodeNames);
   if (random.chance(0.5)) return { op: 'services.begin', node };
+  if ((draft.at.level ?? 0) >= featureLevels.agentStandBy && random.chance(0.5))
+    return { op: 'services.standBy', node };
   const { agentEpoch = 0 } = new ServicesDraft(draft).nodes.get(node) ?? {};
   return { op: 'services.leave', node, epoch: agentEpoch + (random.chance(0.3) ? 1 : 0) };
 }
@@ -174,6 +176,8 @@ export function randomUserOperation(random: Random, context: GeneratorContext): 
       tracksVolumes(context.draft) && random.chance(0.1) ? 'services.moveEmpty' : 'services.move';
     return { op, deployment, instance: instance.id, to: targetNode, by: author };
   }
+  if (randomFraction < 0.63 && (context.draft.at.level ?? 0) >= featureLevels.pinnedImages)
+    return { op: 'services.updateImages', name, service: undefined, by: author };
   const weights = { level: undefined, recent: random.below(20), same: undefined };
   const balancing = { levels: random.pick([0, 3]), afterMs: ttlMs, quietMs: 2 * ttlMs };
   const [fenceMs, graceMs] = random.pick<readonly [number, number]>(fenceAndGracePairsMs);

@@ -5,7 +5,8 @@ import { runToEnd } from '../../common/steps.ts';
 import { Aborted } from '../../machines/contract/draft.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { requireIndependent } from '../../machines/services/dependencies.ts';
-import { releaseFromLostNodes } from '../../machines/services/fencing.ts';
+import { extendGrace, releaseFromLostNodes } from '../../machines/services/fencing.ts';
+import { keepImageUpdates, planImageUpdate } from '../../machines/services/images/rules.ts';
 import { createNode } from '../../machines/services/node.ts';
 import { explainRejection } from '../../machines/services/placement.ts';
 import { restartExited } from '../../machines/services/restart-exited.ts';
@@ -14,6 +15,7 @@ import {
   observeReport,
   reconcileWithVolumes,
 } from '../../machines/services/scheduling-rules.ts';
+import { recordDeliberateMove } from '../../machines/services/spread.ts';
 import { defaultPolicy, initialBalance, type Plan } from '../../machines/services/state.ts';
 import { type Unit, unitCodec } from '../../machines/services/unit.ts';
 import { beginUpdates } from '../../machines/services/updates/begin.ts';
@@ -26,6 +28,7 @@ import { createVolumeState } from '../../machines/services/volumes/volume-table.
 import type { MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft } from './model-draft.ts';
 import { accessOperations } from './services-access.ts';
+import { spread } from './services-balance.ts';
 import { isInactive, isLeaving, type ServicesData, ServicesDraft } from './services-data.ts';
 import { nodeNames, randomServiceOperation } from './services-generators.ts';
 import {
@@ -46,6 +49,7 @@ type OperationOf<Name extends Operation['op']> = Extract<Operation, { readonly o
 function updateAndReconcile<Result>(
   draft: ModelDraft,
   change: (services: ServicesDraft) => Result,
+  finish?: (services: ServicesDraft) => void,
 ): Result {
   const fleet = new ServicesDraft(draft);
   if ((draft.at.level ?? 0) >= featureLevels.volumes && !fleet.view.volumes.isEnabled)
@@ -58,6 +62,7 @@ function updateAndReconcile<Result>(
         yield reconcile(fleet);
       }),
     );
+    finish?.(fleet);
     fleet.commit();
     return result;
   } catch (error) {
@@ -204,12 +209,18 @@ export const servicesModel: MachineModel<'services'> = {
     nodes: new Map(),
     ...createVolumeState(),
     progress: PersistentMap.empty(),
+    images: PersistentMap.empty(),
     policy: defaultPolicy,
     balance: initialBalance,
   }),
   operations: {
     'services.deploy': (draft, desired) => {
-      const isChanged = updateAndReconcile(draft, services => deploy(services, desired));
+      const isChanged = updateAndReconcile(draft, services =>
+        deploy(services, {
+          ...desired,
+          units: keepImageUpdates(services.view, desired.name, desired.units),
+        }),
+      );
       return { isChanged, placed: listPlacements(draft, desired.name) };
     },
     'services.remove': (draft, { name }) => {
@@ -271,6 +282,7 @@ export const servicesModel: MachineModel<'services'> = {
           services.wording.moved(author),
         );
         draft.require(hasStarted, `nowhereToGo ${reasons}`);
+        recordDeliberateMove(services.view, target);
         return undefined;
       });
       return {};
@@ -292,7 +304,7 @@ export const servicesModel: MachineModel<'services'> = {
       return {};
     },
     'services.renew': (draft, renewal) => {
-      updateAndReconcile(draft, services => renewNodes(services, renewal));
+      updateAndReconcile(draft, services => renewNodes(services, renewal), spread);
       return {};
     },
     'services.begin': (draft, { node: name }) => {
@@ -313,6 +325,23 @@ export const servicesModel: MachineModel<'services'> = {
         services.nodes.set(name, { ...node, isLost: true });
         loseNode(services, name);
         return { isCurrent: true };
+      }),
+    'services.standBy': (draft, { node: name }) =>
+      updateAndReconcile(draft, services => {
+        const node = extendGrace(services.view, name);
+        if (node !== undefined) services.nodes.set(name, node);
+        return {};
+      }),
+    // The pins decide nothing that an operation returns.
+    'services.pinImages': draft => updateAndReconcile(draft, () => ({})),
+    'services.updateImages': (draft, { name, service, by }) =>
+      updateAndReconcile(draft, services => {
+        const existing = services.deployments.get(name);
+        if (existing === undefined) throw new Aborted('deploymentNotFound');
+        const units = planImageUpdate(services.view, existing, service);
+        if (service !== undefined) requireIndependent(services.view, name, service, undefined);
+        deploy(services, { name, units, source: existing.plan.source, by });
+        return {};
       }),
     'services.report': applyReport,
     ...modelVolumeOperations(updateAndReconcile),

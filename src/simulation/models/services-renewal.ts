@@ -1,5 +1,6 @@
 import { featureLevels } from '../../common/feature-levels.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
+import { forgetOldFailures } from '../../machines/services/failures.ts';
 import { releaseFromLostNodes, trackUnreachable } from '../../machines/services/fencing.ts';
 import { createNode, type ServiceNode } from '../../machines/services/node.ts';
 import { rebalance } from './services-balance.ts';
@@ -28,6 +29,7 @@ export function renewNodes(
   expireNodes(services, isFirst);
   releaseFromLostNodes(services.view, (instance, reason) => reschedule(services, instance, reason));
   trackUnreachable(services.view);
+  forgetOldFailures(services.view);
   rebalance(services);
 }
 

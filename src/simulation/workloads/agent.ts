@@ -49,6 +49,8 @@ export class SimulatedAgent {
   #generation = 0;
   #deferredTasks: (() => void)[] | undefined;
   #isStable = false;
+  /** Set from the start of a graceful stop until the agent resumes or ends. */
+  #isStopping = false;
 
   constructor(
     index: number,
@@ -188,6 +190,7 @@ export class SimulatedAgent {
   #killAgent(): void {
     this.#agent?.stop();
     this.#agent = undefined;
+    this.#isStopping = false;
     this.#generation += 1;
     this.#deferredTasks = undefined;
     this.#pendingOperations = [];
@@ -226,21 +229,36 @@ export class SimulatedAgent {
     });
   }
 
-  /** Shuts the agent down gracefully, so that its fenced instances are rescheduled immediately. */
+  /** Stops the fenced instances gracefully. The agent is then replaced, or resumes as after a restart. */
   async #close(downtimeMs: number): Promise<void> {
-    if (this.#agent === undefined || this.#deferredTasks !== undefined) return;
+    if (this.#agent === undefined || this.#deferredTasks !== undefined || this.#isStopping) return;
+    this.#isStopping = true;
     this.#recordEvent('agent shut down');
     const { clock } = this.#server;
     const runIfAlive = this.#createRunner(this.#generation);
     // This promise never resolves if the agent crashes during shutdown.
-    await this.#agent.close(
+    const agent = this.#agent;
+    await agent.standBy(
       ms =>
         new Promise(resolve =>
           this.#schedule(clock.trueDuration(ms), () => runIfAlive(() => resolve(undefined))),
         ),
     );
-    this.#killAgent();
-    this.#schedule(downtimeMs, () => this.#startAgent());
+    if (agent !== this.#agent) return;
+    if (this.#random.chance(0.5)) {
+      this.#killAgent();
+      this.#schedule(downtimeMs, () => this.#startAgent());
+      return;
+    }
+    this.#recordEvent('agent stood by');
+    const operation = { op: 'services.standBy', node: this.#server.id } as const;
+    this.#submit(runIfAlive, operation).catch(() => undefined);
+    this.#schedule(downtimeMs, () =>
+      runIfAlive(() => {
+        this.#isStopping = false;
+        agent.resume();
+      }),
+    );
   }
 
   #recordEvent(event: string): void {

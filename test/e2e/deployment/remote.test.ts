@@ -1,7 +1,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,25 +10,13 @@ import { isIsolated } from '../../fixtures/namespaces.ts';
 import { Podman } from '../../fixtures/podman.ts';
 import { until } from '../../fixtures/until.ts';
 import { SshHosts } from './ssh-hosts.ts';
-import { createAdminClient, createDirectory, rerunIsolated, run } from './support.ts';
-
-/** Copies the build and inserts a statement that runs whenever a server starts. */
-function createRelease(statement: string): string {
-  const root = createDirectory();
-  for (const path of ['package.json', 'package-lock.json', 'LICENSE', 'proto', 'dist']) {
-    cpSync(path, join(root, path), {
-      recursive: true,
-      filter: source => !['dist/test', 'dist/code-cache'].includes(source),
-    });
-  }
-  symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
-  const hook = `\nif (process.argv[2] === 'server') ${statement};\n`;
-  writeFileSync(
-    join(root, 'dist/main.js'),
-    readFileSync('dist/main.js', 'utf8').replace('\n', hook),
-  );
-  return root;
-}
+import {
+  createAdminClient,
+  createDirectory,
+  createRelease,
+  rerunIsolated,
+  run,
+} from './support.ts';
 
 if (isIsolated) {
   const podman = new Podman();

@@ -15,7 +15,7 @@ const hostFiles = {
     'admin:*:1000:1000::/tmp:/bin/sh',
     'guest:*:1001:1000::/tmp:/bin/sh\n',
   ].join('\n'),
-  'etc/group': 'root:x:0:\nusers:x:1000:\n',
+  'etc/group': 'root:x:0:\ndocker:x:900:\nusers:x:1000:\n',
   'etc/sudoers': 'Defaults !fqdn\nadmin ALL=(ALL) NOPASSWD: ALL\n',
   'etc/pam.d/other': ['auth', 'account', 'session']
     .map(type => `${type} required pam_permit.so\n`)
@@ -24,11 +24,18 @@ const hostFiles = {
     'HostKey /keys/host',
     'AuthorizedKeysFile /etc/ssh/authorized_keys',
     'KexAlgorithms curve25519-sha256',
-    'SetEnv PATH=/node:/usr/bin\n',
+    'SetEnv PATH=/node:/usr/local/bin:/usr/bin\n',
   ].join('\n'),
   'etc/systemd/system/sysinit.target': `${earlyUnit}Wants=${bootUnits.join(' ')}\n`,
   'etc/systemd/system/multi-user.target': `${earlyUnit}Wants=sshd.service\n`,
   'etc/systemd/system/sshd.service': `[Service]\nRuntimeDirectory=sshd\nExecStart=${sshd}\n`,
+  'etc/docker/daemon.json': JSON.stringify({
+    // The second socket is for the tests. The first is for the server, and needs the group `docker`.
+    hosts: ['unix:///var/run/docker.sock', 'unix:///engine/docker.sock'],
+    'data-root': '/engine/root',
+    'storage-driver': 'overlay2',
+    'exec-opts': ['native.cgroupdriver=cgroupfs'],
+  }),
   'run/sshd/.keep': '',
 };
 
@@ -37,15 +44,17 @@ const hostFiles = {
  * a read-only /usr with this machine. Use them only inside a private network namespace, which acts
  * as their router and has no route to anywhere else.
  *
- * Host 0 runs systemd. Host 2 is behind NAT, and cannot reach its own public address.
+ * With `hasDocker`, each host also runs its own Docker Engine. Host 0 runs systemd. Host 2 is behind NAT, and cannot reach its own public address.
  */
 export class SshHosts {
   readonly #directory = createDirectory();
   readonly #podman: Podman;
+  readonly #hasDocker: boolean;
   readonly sshConfig = join(this.#directory, 'ssh_config');
   readonly addresses = ['10.77.0.2', '10.77.1.2', '10.77.9.9'] as const;
 
-  constructor(podman: Podman) {
+  constructor(podman: Podman, { hasDocker = false } = {}) {
+    this.#hasDocker = hasDocker;
     this.#podman = podman;
   }
 
@@ -62,6 +71,33 @@ export class SshHosts {
       iptables -t nat -A OUTPUT ${translate}`;
     await run('sh', '-ec', script);
     for (const index of this.addresses.keys()) await this.#awaitSsh(index);
+    if (this.#hasDocker)
+      await Promise.all(this.addresses.map((_, index) => this.#startDocker(index)));
+  }
+
+  /** Runs the Docker CLI against the engine of a host. */
+  docker(index: number, ...command: readonly string[]): Promise<string> {
+    const socket = join(this.#directory, `engine${index}`, 'docker.sock');
+    const flags = [`--config=${join(this.#directory, 'client')}`, `--host=unix://${socket}`];
+    return run('env', 'DOCKER_BUILDKIT=0', 'docker', ...flags, ...command);
+  }
+
+  async #startDocker(index: number): Promise<void> {
+    await this.#podman.run(
+      'exec',
+      '--detach',
+      `host${index}`,
+      'sh',
+      '-c',
+      'exec dockerd 2> /engine/log',
+    );
+    await until(
+      `Docker on host ${index}`,
+      () => this.docker(index, 'info').catch(() => undefined),
+      60_000,
+    ).catch(async error => {
+      throw new Error(`${error.message}\n${await this.exec(index, 'tail /engine/log')}`);
+    });
   }
 
   /** Runs a shell command on a host as root. */
@@ -120,6 +156,14 @@ export class SshHosts {
     for (const unit of bootUnits) {
       symlinkSync(`/lib/systemd/system/${unit}`, join(root, 'etc/systemd/system', unit));
     }
+    const engine = join(this.#directory, `engine${index}`);
+    for (const directory of [engine, join(root, 'var')]) mkdirSync(directory);
+    symlinkSync('/run', join(root, 'var/run'));
+    const dockerFlags = [
+      '--privileged',
+      `--volume=${engine}:/engine`,
+      '--volume=/etc/alternatives:/etc/alternatives:ro',
+    ];
     const hasSystemd = index === 0;
     // The unit path keeps systemd from starting the services installed on this machine.
     const systemdFlags = ['--systemd=always', '--env=SYSTEMD_UNIT_PATH=/etc/systemd/system'];
@@ -128,6 +172,7 @@ export class SshHosts {
       ...['--volume=/usr:/usr:ro', `--volume=${process.execPath}:/node/node:ro`],
       ...[`--volume=${this.#directory}/host:/keys/host:ro`, '--stop-signal=KILL'],
       ...['--cap-add=SYS_CHROOT,AUDIT_WRITE', ...(hasSystemd ? systemdFlags : [])],
+      ...['--tmpfs=/usr/local/bin:notmpcopyup,mode=755', ...(this.#hasDocker ? dockerFlags : [])],
       ...['--rootfs', root],
       ...(hasSystemd ? ['/lib/systemd/systemd', '--unit=multi-user.target'] : sshd.split(' ')),
     );

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 import { checkIsolation, testIsolated } from '../../fixtures/namespaces.ts';
 import { testUnless } from '../../fixtures/prerequisites.ts';
@@ -52,4 +52,22 @@ export function createAdminClient(directory: string) {
         () => false,
       ),
   };
+}
+
+/** Copies the build and inserts a statement that runs whenever a server starts. */
+export function createRelease(statement: string): string {
+  const root = createDirectory();
+  for (const path of ['package.json', 'package-lock.json', 'LICENSE', 'proto', 'dist']) {
+    cpSync(path, join(root, path), {
+      recursive: true,
+      filter: source => !['dist/test', 'dist/code-cache'].includes(source),
+    });
+  }
+  symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
+  const hook = `\nif (process.argv[2] === 'server') ${statement};\n`;
+  writeFileSync(
+    join(root, 'dist/main.js'),
+    readFileSync('dist/main.js', 'utf8').replace('\n', hook),
+  );
+  return root;
 }

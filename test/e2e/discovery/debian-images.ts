@@ -64,7 +64,7 @@ const shopImages: ImageSet = { programs, files, instructionsByImage };
 /** Packs the programs and their libraries, and returns a function that loads the images. */
 export async function packImages(
   images = shopImages,
-): Promise<(engine: TestEngine) => Promise<void>> {
+): Promise<(engine: Pick<TestEngine, 'run'>) => Promise<void>> {
   const root = createDirectory();
   const createParent = (path: string): string => {
     mkdirSync(dirname(join(root, path)), { recursive: true });

@@ -208,9 +208,6 @@ export class EngineHosts {
     this.#client?.close();
     for (const { server, holder, engine } of this.hosts) {
       server?.kill('SIGKILL');
-      // The agent outlives its server and shares its output.
-      server?.stdout?.destroy();
-      server?.stderr?.destroy();
       holder.kill('SIGKILL');
       await engine.stop();
     }

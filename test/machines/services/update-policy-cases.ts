@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { formatUpdate } from '../../../src/cli/services/update-lines.ts';
-import { listUpdateConditions } from '../../../src/host/services/update-conditions.ts';
+import { listUpdateConditions } from '../../../src/host/services/service-conditions.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { release, UpdateHarness } from './update-harness.ts';
 import { volumeMount } from './volume-harness.ts';
@@ -80,7 +80,7 @@ export const updatePolicyCases: readonly Case[] = [
       assert.equal(log.summary, `${allOld}, b stopping`);
       log.finish();
       assert.equal(log.summary, allOld);
-      assert.deepEqual(formatUpdate(log.update), [
+      assert.deepEqual(formatUpdate('shop', log.update), [
         'update failed and is paused: deploy a fix, deploy the same file to try again, or roll back',
         '  web\tpaused\t0 of 3 done, 1 failed',
         `  web\t${id} failed on ${node}\texit code 3`,

@@ -36,11 +36,13 @@ import { retryCases } from '../../machines/runtime/retry-cases.ts';
 import { checkRuntime } from '../../machines/runtime/runtime-check.ts';
 import { checkUnreadable } from '../../machines/runtime/unreadable-check.ts';
 import { fencingCases } from '../../machines/services/fencing-cases.ts';
+import { imageCases } from '../../machines/services/image-cases.ts';
 import { keptVolumeCases } from '../../machines/services/kept-volume-cases.ts';
 import { checkRebalancing, unevenLoads } from '../../machines/services/rebalance-check.ts';
 import { redeployCases } from '../../machines/services/redeploy-cases.ts';
 import { rollbackCases } from '../../machines/services/rollback-cases.ts';
 import { checkServices } from '../../machines/services/services-check.ts';
+import { spreadCases } from '../../machines/services/spread-cases.ts';
 import { updateCases } from '../../machines/services/update-cases.ts';
 import { updatePolicyCases } from '../../machines/services/update-policy-cases.ts';
 import { volumeCases } from '../../machines/services/volume-cases.ts';
@@ -134,6 +136,8 @@ export const checkers: readonly Checker[] = [
     ...{ name: 'kept data', focus: 'services' },
     cases: () => [...keptVolumeCases, ...inventoryCases, ...seedCases, ...digestCases],
   },
+  { name: 'spreading', focus: 'services', cases: () => spreadCases },
+  { name: 'pinned images', focus: 'services', cases: () => imageCases },
   { name: 'repeated deploys', focus: 'services', cases: () => redeployCases },
   { name: 'service updates', focus: 'services', cases: () => updateCases },
   { name: 'update policies', focus: 'services', cases: () => updatePolicyCases },

@@ -84,7 +84,7 @@ export const agentCases: readonly Case[] = [
       await agent.start();
       harness.register(10);
       await harness.advance(1000);
-      await agent.close(async ms => harness.advance(ms));
+      await agent.standBy(async ms => harness.advance(ms));
       assert.deepEqual(harness.ended, ['one-7']);
       assert.deepEqual(harness.left, [10]);
       assert.equal(agent.isOpen, false);
@@ -99,7 +99,7 @@ export const agentCases: readonly Case[] = [
       await agent.start();
       harness.register(10);
       await harness.advance(1000);
-      const closed = agent.close(async ms => harness.advance(ms));
+      const closed = agent.standBy(async ms => harness.advance(ms));
       await harness.advance(3000);
       assert.deepEqual(harness.ended, []);
       harness.isDriverDown = false;

@@ -54,16 +54,41 @@ export const outageCases: readonly Case[] = [
     title: 'a closing agent leaves exempt instances running, and does not report its node as empty',
     run: async () => {
       const { harness, agent } = await startAgent();
-      await agent.close(ms => harness.advance(ms));
+      await agent.standBy(ms => harness.advance(ms));
       assert.deepEqual([harness.ended, harness.left], [['one-8'], []]);
       assert.equal(harness.reports.at(-1)?.is, 'givenUp');
+    },
+  },
+  {
+    title: 'an agent that resumes starts nothing under the epoch with which it has left',
+    run: async () => {
+      const { harness, agent } = await startAgent();
+      await agent.standBy(ms => harness.advance(ms), { stopsAll: true });
+      agent.resume();
+      harness.assign(instance(12, 'starting'));
+      await harness.advance(1000);
+      assert.deepEqual(harness.started, []);
+      harness.register(11);
+      await harness.advance(1000);
+      assert.deepEqual(harness.started, [12]);
+    },
+  },
+  {
+    title: 'a released agent neither stops nor reports the instances that its successor adopts',
+    run: async () => {
+      const { harness, agent } = await startAgent();
+      assert.equal(await agent.release(ms => harness.advance(ms)), true);
+      harness.reports.length = 0;
+      harness.assign();
+      await expireLease(harness);
+      assert.deepEqual([harness.ended, harness.reports], [[], []]);
     },
   },
   {
     title: 'an agent that has no successor stops exempt instances too',
     run: async () => {
       const { harness, agent } = await startAgent();
-      await agent.close(ms => harness.advance(ms), { stopsAll: true });
+      await agent.standBy(ms => harness.advance(ms), { stopsAll: true });
       assert.deepEqual([harness.ended, harness.left], [['one-7', 'one-8'], [10]]);
     },
   },

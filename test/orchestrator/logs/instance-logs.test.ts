@@ -13,11 +13,11 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { sweepLogs } from '../../../src/cli/run/agent.ts';
+import { sweepLogs } from '../../../src/cli/run/start-agent.ts';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { mebibyte } from '../../../src/common/types.ts';
 import { InstanceLogs } from '../../../src/orchestrator/logs/instance-logs.ts';
-import { rotateLogIfFull } from '../../../src/orchestrator/logs/log-files.ts';
+import { maintainLog, rotateLogIfFull } from '../../../src/orchestrator/logs/log-files.ts';
 import { LogReader } from '../../../src/orchestrator/logs/log-reader.ts';
 import type { Driver, RunningInstance } from '../../../src/orchestrator/spec/driver.ts';
 
@@ -45,6 +45,8 @@ function write(logs: InstanceLogs, instance: string, text: string): string {
   return path;
 }
 
+const texts = (lines: readonly { text: string }[]): string[] => lines.map(({ text }) => text);
+
 const toSpec = (instance: string, service: string) => ({
   ...{ instance, epoch: 1, deployment: 'shop', unit: service, replica: 0 },
   content: JSON.stringify({ services: [{ name: service }] }),
@@ -54,23 +56,23 @@ test('the log reader neither skips nor repeats lines across a rotation', t => {
   const path = join(createTempDir(t), 'output.log');
   appendFileSync(path, 'one\ntwo\nthr');
   const reader = new LogReader(path);
-  t.deepEqual(reader.tail(1), ['two']);
-  t.deepEqual(reader.partialLine(), ['thr']);
+  t.deepEqual(texts(reader.tail(1)), ['two']);
+  t.deepEqual(texts(reader.partialLine()), ['thr']);
   appendFileSync(path, 'ee\nhalf a ü'.slice(0, -1));
-  t.deepEqual(reader.readNew(), ['three']);
+  t.deepEqual(texts(reader.readNew()), ['three']);
   const [first = 0, second = 0] = Buffer.from('ü');
   appendFileSync(path, Buffer.from([first]));
-  t.deepEqual(reader.readNew(), []);
+  t.deepEqual(texts(reader.readNew()), []);
   appendFileSync(path, Buffer.concat([Buffer.from([second]), Buffer.from('\n')]));
   const filler = `${'x'.repeat(1023)}\n`.repeat(2048);
   appendFileSync(path, filler);
   rotateLogIfFull(path);
   appendFileSync(path, 'next\n');
-  const lines = [...reader.readNew(), ...reader.readNew()];
+  const lines = [...texts(reader.readNew()), ...texts(reader.readNew())];
   t.is(lines[0], 'half a ü');
   t.is(lines.at(-1), 'next');
   t.is(lines.length, 2048 + 2);
-  t.deepEqual(new LogReader(path).tail(2), ['x'.repeat(1023), 'next']);
+  t.deepEqual(texts(new LogReader(path).tail(2)), ['x'.repeat(1023), 'next']);
 });
 
 test('log rotation keeps the tail of an oversized log, and keeps older files on a full disk', t => {
@@ -131,7 +133,7 @@ test('log cleanup deletes logs older than a week unless the instance still exist
     await driver.start(toSpec(name, 'web'), signal);
   const longAgo = (Date.now() - 8 * dayMs) / 1000;
   for (const path of paths.slice(0, 2)) {
-    utimesSync(path, longAgo, longAgo);
+    for (const file of [path, `${path}.times`]) utimesSync(file, longAgo, longAgo);
     utimesSync(`${dirname(path)}.output.json`, longAgo, longAgo);
   }
   logs.sweep(new Set(['running-1']));
@@ -159,8 +161,27 @@ test('the log reader splits an overlong line at a character boundary', t => {
     const bytes = Buffer.from(`${line}\n`);
     const reader = new LogReader(path);
     appendFileSync(path, bytes.subarray(0, -1 - missingBytes));
-    const first = reader.readNew();
+    const first = texts(reader.readNew());
     appendFileSync(path, bytes.subarray(-1 - missingBytes));
-    t.true([...first, ...reader.readNew()].join('') === line);
+    t.true([...first, ...texts(reader.readNew())].join('') === line);
   }
+});
+
+test('lines keep their times through a rotation, and a period selects them before the tail does', t => {
+  const path = join(createTempDir(t), 'output.log');
+  const writeAt = (seconds: number, text: string): void => {
+    appendFileSync(path, text);
+    utimesSync(path, seconds, seconds);
+    maintainLog(path);
+  };
+  writeAt(10, 'one\ntw');
+  writeAt(20, 'o\n');
+  writeAt(30, `${'x'.repeat(1023)}\n`.repeat(2048));
+  writeAt(40, 'three\n');
+  t.true(existsSync(`${path}.1`));
+  t.deepEqual(new LogReader(path).tail(5, { untilMs: 20_000 }), [
+    { text: 'one', atMs: 10_000 },
+    { text: 'two', atMs: 20_000 },
+  ]);
+  t.deepEqual(new LogReader(path).tail(5, { sinceMs: 31_000 }), [{ text: 'three', atMs: 40_000 }]);
 });

@@ -24,6 +24,7 @@ const checks: Readonly<Record<CheckName, Check>> = {
   limits: reportedOnly,
   certificates: checkCertificates,
   backups: reportedOnly,
+  services: reportedOnly,
   configuration: checkConfiguration,
 };
 

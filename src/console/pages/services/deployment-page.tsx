@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import { describeInstanceState, hasCompleted } from '../../../common/service-states.ts';
 import { encodePath, parseJson } from '../../api/http.ts';
 import type { FeedEvent } from '../../api/use-feed.ts';
 import { useResource } from '../../api/use-resource.ts';
@@ -13,6 +14,15 @@ import { Count, Name, StateBadge, Time } from '../../ui/values.tsx';
 import { DeploymentActions, MoveAction, ScaleAction } from './deployment-actions.tsx';
 import { PlacementTable } from './placements.tsx';
 import { UpdatePanel } from './update-panel.tsx';
+
+/** As `docker images` shows it. */
+const shortIdLength = 12;
+const logPeriods = {
+  '': 'Last 100 lines',
+  '10m': 'Last 10 minutes',
+  '1h': 'Last hour',
+  '1d': 'Last day',
+};
 
 type Props = { readonly deployment: Deployment };
 
@@ -42,16 +52,22 @@ export function DeploymentPage({ name }: { readonly name: string }) {
 }
 
 function ServicePanel({ deployment, service }: Props & { readonly service: Service }) {
-  const { name, replicas, instances } = service;
+  const { name, replicas, instances, image } = service;
   const pages = usePages<number>();
   const start = pages.start ?? 0;
   const healthyCount = instances.filter(({ state }) => state === 'healthy').length;
+  const completedCount = instances.filter(hasCompleted).length;
+  const progress =
+    completedCount > 0
+      ? `${completedCount} of ${replicas} completed`
+      : `${healthyCount} of ${replicas} healthy`;
+  const imageId = image?.id ? ` (${image.id.replace('sha256:', '').slice(0, shortIdLength)})` : '';
   const ports = deployment.published
     .filter(port => port.service === name)
     .map(({ host, port, message }) => `published at ${host}:${port}${message && ` (${message})`}`);
   const columns: Column<Instance>[] = [
     { title: 'Instance', cell: ({ id }) => <Name text={id} /> },
-    { title: 'State', cell: ({ state }) => <StateBadge state={state} /> },
+    { title: 'State', cell: instance => <StateBadge state={describeInstanceState(instance)} /> },
     { title: 'Node', cell: ({ node }) => node ?? none },
     {
       title: 'Addresses',
@@ -87,7 +103,7 @@ function ServicePanel({ deployment, service }: Props & { readonly service: Servi
   return (
     <Panel
       title={name}
-      note={[`${healthyCount} of ${replicas} healthy`, ...ports].join(', ')}
+      note={[progress, ...(image ? [`image ${image.name}${imageId}`] : []), ...ports].join(', ')}
       actions={<ScaleAction deployment={deployment} service={service} />}
     >
       <Table
@@ -106,28 +122,44 @@ const renderLogLine = ({ data }: FeedEvent) => <bdi>{parseJson<{ line: string }>
 
 function Logs({ deployment: { name, services } }: Props) {
   const [service, setService] = useState('');
+  const [since, setSince] = useState('');
   const started = services
     .filter(candidate => service === '' || candidate.name === service)
     .flatMap(({ instances }) => instances)
     .filter(({ state }) => state !== 'pending' && state !== 'starting');
   const path = withQuery(encodePath`v1/deployments/${name}/logs`, {
     service: service || undefined,
+    since: since || undefined,
+    timestamps: true,
     follow: true,
   });
   // A stream covers the instances that existed when it opened. The fragment, which is not sent,
   // makes the feed reconnect when they change.
   const fragment = started.map(({ id, node }) => `${id}@${node}`).join();
   const filter = (
-    <select
-      aria-label="Service"
-      value={service}
-      onChange={event => setService(event.currentTarget.value)}
-    >
-      <option value="">All services</option>
-      {services.map(candidate => (
-        <option key={candidate.name}>{candidate.name}</option>
-      ))}
-    </select>
+    <>
+      <select
+        aria-label="Period"
+        value={since}
+        onChange={event => setSince(event.currentTarget.value)}
+      >
+        {Object.entries(logPeriods).map(([value, label]) => (
+          <option key={value} value={value}>
+            {label}
+          </option>
+        ))}
+      </select>
+      <select
+        aria-label="Service"
+        value={service}
+        onChange={event => setService(event.currentTarget.value)}
+      >
+        <option value="">All services</option>
+        {services.map(candidate => (
+          <option key={candidate.name}>{candidate.name}</option>
+        ))}
+      </select>
+    </>
   );
   return (
     <FeedPanel

@@ -5,7 +5,7 @@ import { useAccess } from '../../state/session.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
-import { Name, Time } from '../../ui/values.tsx';
+import { Name, StateBadge, Time } from '../../ui/values.tsx';
 import { DeploymentPage } from './deployment-page.tsx';
 
 type DeploymentList = {
@@ -18,6 +18,7 @@ const columns: Column<DeploymentSummary>[] = [
     title: 'Deployment',
     cell: ({ name }) => <Name text={name} href={linkTo('/services', { name })} />,
   },
+  { title: 'State', cell: ({ state }) => <StateBadge state={state ?? 'unknown'} /> },
   { title: 'Services', kind: 'text', cell: ({ services }) => <Name text={services.join(', ')} /> },
   { title: 'Changed by', isOptional: true, cell: ({ by }) => <Name text={by} /> },
   { title: 'Changed', kind: 'number', cell: deployment => <Time at={deployment.changed_at} /> },

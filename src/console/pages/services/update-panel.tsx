@@ -16,9 +16,12 @@ const columns: Column<Update['services'][number]>[] = [
 /** Shows an update that is in progress or has had a failure. */
 export function UpdatePanel({ update }: Pick<Deployment, 'update'>) {
   if (update === null) return null;
-  const { state, failure, services } = update;
+  const { state, failure, services, kept } = update;
   if (failure === null && (state === 'completed' || state === 'rolled_back')) return null;
-  const note = failure && `${failure.instance} failed: ${failure.message.split('\n')[0]}`;
+  const keptNote =
+    kept.length === 0 ? '' : `. Still on the new release until you roll back: ${kept.join(', ')}`;
+  const note =
+    failure && `${failure.instance} failed: ${failure.message.split('\n')[0]}${keptNote}`;
   return (
     <Panel title="Update" note={note ?? 'Instances are being replaced'}>
       <Table

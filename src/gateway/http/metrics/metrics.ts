@@ -20,6 +20,7 @@ import { LatencyMetrics } from './latency-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
 import { registerProcessMetrics } from './metric-types.ts';
 import { RequestMetrics } from './request-metrics.ts';
+import { ServiceMetrics } from './service-metrics.ts';
 
 const healthValues: Readonly<Record<Health, number>> = { GREEN: 2, YELLOW: 1, RED: 0 };
 
@@ -52,6 +53,7 @@ export class GatewayMetrics {
   /** The metrics that have a `server` label. */
   readonly #perServerMetrics: (Gauge | Counter)[] = [];
   readonly #jobMetrics: JobMetrics;
+  readonly services: ServiceMetrics;
   readonly #conditionMetrics = new ConditionMetrics(this.#registry);
   readonly #backupMetrics = new BackupMetrics(this.#registry);
   readonly #diskMetrics = new DiskMetrics(this.#registry);
@@ -108,6 +110,7 @@ export class GatewayMetrics {
       ['server', 'machine', 'figure'],
     );
     this.#jobMetrics = new JobMetrics(this.#registry);
+    this.services = new ServiceMetrics(this.#registry);
     this.#idempotencyGauges = {
       keys: gauge('server_idempotency_keys', 'Idempotency keys retained', ['server']),
       bytes: gauge('server_idempotency_bytes', 'Size of the idempotency records', ['server']),

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { updateStates } from '../../../api/services/update-body.ts';
+import { serviceStates } from '../../../common/service-states.ts';
 import { instanceStates } from '../../../machines/services/instance.ts';
 import { copyStates } from '../../../machines/services/volumes/inventory.ts';
 import { flag, integer, named, text, texts, time } from './fields.ts';
@@ -46,7 +47,11 @@ export const decision = named(
 const deploymentFields = { name: text, can_roll_back: flag, by: text, changed_at: time };
 export const deploymentSummary = named(
   'DeploymentSummary',
-  z.object({ ...deploymentFields, services: texts }),
+  z.object({
+    ...deploymentFields,
+    services: texts,
+    state: z.enum(serviceStates).nullable().describe('The worst state of its services.'),
+  }),
 );
 
 const publishedPort = z.object({
@@ -101,6 +106,7 @@ const update = z.object({
     .object({ service: text, instance: text, node: text.nullable(), message: text })
     .nullable()
     .describe('The last new instance that failed. `message` has the cause and the last output.'),
+  kept: texts.describe('After an automatic rollback, the services that keep the new release.'),
   services: z.array(
     z.object({
       name: text,
@@ -110,6 +116,12 @@ const update = z.object({
       failed: integer,
     }),
   ),
+});
+
+const image = z.object({
+  name: text,
+  id: text.nullable().describe('The image that this version runs. Null until it is pinned.'),
+  digest: text.nullable().describe('Its reference in a registry, if it has one.'),
 });
 
 export const deployment = named(
@@ -122,6 +134,7 @@ export const deployment = named(
         replicas: integer,
         version: integer.describe('Changes whenever its instances have to be replaced.'),
         instances: z.array(instance),
+        image: image.nullable().describe('Null for a process.'),
       }),
     ),
     published: z.array(publishedPort),

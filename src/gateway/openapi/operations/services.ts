@@ -94,6 +94,7 @@ export const services: OperationGroup = {
     'POST /v1/deployments/{name}/restart': {
       id: 'restartDeployment',
       summary: 'Replace all instances, or those of one service',
+      inputs: { updateImages: 'Use the images that the tags name now, as a new release.' },
       responses: { 200: changed },
       errors: ['deploymentNotFound'],
     },
@@ -116,7 +117,13 @@ export const services: OperationGroup = {
     'GET /v1/deployments/{name}/logs': {
       id: 'getDeploymentLogs',
       summary: 'Get or follow service logs',
-      inputs: { tail: 'The number of earlier lines.', follow: 'Keep sending new lines.' },
+      inputs: {
+        tail: 'The number of earlier lines per instance. Defaults to 100, or 10,000 with `since`.',
+        follow: 'Keep sending new lines.',
+        timestamps: 'Start each line with its time, service and instance.',
+        since: 'A time such as `2027-01-31T14:00:00Z`, or a duration before now such as `10m`.',
+        until: 'The end of the period, in the same form.',
+      },
       responses: {
         200: {
           description: 'Text, or events with `Accept: text/event-stream`.',

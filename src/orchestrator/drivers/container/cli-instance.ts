@@ -1,10 +1,11 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type {
-  ExecSpec,
-  ExitResult,
-  RunId,
-  RunningCommand,
-  RunningInstance,
+import {
+  type ExecSpec,
+  type ExitResult,
+  type RunId,
+  type RunningCommand,
+  type RunningInstance,
+  waitForever,
 } from '../../spec/driver.ts';
 import { spawnCommand } from '../spawn-command.ts';
 
@@ -21,6 +22,8 @@ export type InstanceCommands = {
   readonly toExecCommand: (spec: ExecSpec) => readonly string[];
   /** Removes the instance's remaining resources. */
   readonly remove: () => Promise<unknown>;
+  /** Stops copying the instance's output. */
+  readonly release?: () => void;
 };
 
 /**
@@ -34,6 +37,7 @@ export class CliInstance implements RunId, RunningInstance {
   readonly #commands: InstanceCommands;
   #healthProblem: string | undefined;
   #hasExited = false;
+  #isReleased = false;
 
   constructor(
     { instance, epoch }: RunId,
@@ -63,8 +67,13 @@ export class CliInstance implements RunId, RunningInstance {
     this.#kill().catch(() => undefined);
   }
 
+  release(): void {
+    this.#isReleased = true;
+    this.#commands.release?.();
+  }
+
   async #kill(): Promise<void> {
-    while (!this.#hasExited) {
+    while (!this.#hasExited && !this.#isReleased) {
       await this.#commands.kill().catch(() => undefined);
       await Promise.race([this.ended, wait(pollIntervalMs)]);
     }
@@ -72,6 +81,7 @@ export class CliInstance implements RunId, RunningInstance {
 
   async #waitForExit(): Promise<ExitResult> {
     for (;;) {
+      if (this.#isReleased) return waitForever();
       // A failed status command does not mean that the instance has exited.
       const result = await this.#commands.poll().catch(() => undefined);
       if (result !== undefined && 'end' in result) {

@@ -11,7 +11,7 @@ import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { formatUdpAddress } from '../../../machines/services/instance.ts';
 import { appendLines } from '../../logs/line-writer.ts';
-import { instanceLogPath, readLastLines, rotateLogIfFull } from '../../logs/log-files.ts';
+import { instanceLogPath, maintainLog, readLastLines } from '../../logs/log-files.ts';
 import { isSeed } from '../../spec/container-settings.ts';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { assertAllowed } from '../../spec/requirements.ts';
@@ -245,7 +245,7 @@ async function pollProject(
   appendFileSync(logFile, logs, { mode: 0o600 });
   const { service, state } = exitedStatus;
   const message = `${service.name}: ${describeUnexpectedExit(service, state?.ExitCode)}\n${readLastLines(logFile)}`;
-  rotateLogIfFull(logFile);
+  maintainLog(logFile);
   return { end: { isSuccess: state?.ExitCode === 0, message: message.trimEnd() } };
 }
 

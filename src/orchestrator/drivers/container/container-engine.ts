@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs';
+import { accessSync, constants, existsSync } from 'node:fs';
+import { userInfo } from 'node:os';
 import type Docker from 'dockerode';
 
 /** Socket idle timeout for engine requests. Log streams that time out are reopened. */
@@ -39,6 +40,35 @@ export const listAllEngineSockets = (environment: NodeJS.ProcessEnv): readonly s
   ...listEngineSockets(environment),
   ...listEngineSockets({ ...environment, DOCKER_HOST: '' }),
 ];
+
+/** Says how to get access, if one of the sockets exists but this user may not open it. */
+export function describeDeniedSocket(sockets: readonly string[]): string | undefined {
+  const path = sockets.find(isDenied);
+  if (path === undefined) return undefined;
+  const user = getUserName();
+  const remedy = path.endsWith('docker.sock')
+    ? `run "usermod -aG docker ${user}"`
+    : `give ${user} write access to it`;
+  // `node list` shows only the first 100 bytes.
+  return `access to ${path} is denied: ${remedy} and restart the server. That lets ${user} act as root`;
+}
+
+function isDenied(path: string): boolean {
+  try {
+    accessSync(path, constants.W_OK);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EACCES';
+  }
+}
+
+function getUserName(): string {
+  try {
+    return userInfo().username;
+  } catch {
+    return 'USER';
+  }
+}
 
 /** Returns the first engine that responds. */
 export async function findEngine(sockets: readonly string[]): Promise<ContainerEngine | undefined> {

@@ -94,6 +94,7 @@ export function buildCheckedRequest(
     hasHealthCommand: isPodman,
     hasDefaultCapabilities: allow.defaultCapabilities === true,
   });
+  request.Image = spec.imageIds?.get(service.name) ?? service.image;
   if (isPodman) assertPlainMountPaths(request);
   return resources.addNetworking(service, request);
 }

@@ -56,6 +56,10 @@ export class ContainerUnit implements RunId, RunningInstance {
     for (const container of this.#mainContainers) container.kill().catch(() => undefined);
   }
 
+  release(): void {
+    for (const container of this.#mainContainers) container.release();
+  }
+
   async check(): Promise<string | undefined> {
     const results = await Promise.all(this.#mainContainers.map(container => container.check()));
     const failedIndex = results.findIndex(result => result !== undefined && result !== '');

@@ -2,7 +2,12 @@ import { existsSync, rmSync } from 'node:fs';
 import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
 import { overwriteInPlace } from '../overwrite.ts';
 import { ComposeDriver } from './compose-driver.ts';
-import { type ContainerEngine, findEngine, listEngineSockets } from './container-engine.ts';
+import {
+  type ContainerEngine,
+  describeDeniedSocket,
+  findEngine,
+  listEngineSockets,
+} from './container-engine.ts';
 import { type ContainerOptions, EngineDriver } from './engine-driver.ts';
 import {
   composeBackendName,
@@ -94,15 +99,19 @@ export class DockerDriver implements Driver {
         () => new EngineDriver(engine, this.#options),
         engine,
       );
+    const denial = describeDeniedSocket(sockets);
     const message = `no container engine responds at ${sockets.join(', ') || 'DOCKER_HOST'}`;
     if (recordedBackend !== undefined && recordedBackend !== composeBackendName) {
-      return `${message}, which may still run services; start it, or remove ${this.#backendMarkerPath}`;
+      return (
+        denial ??
+        `${message}, which may still run services; start it, or remove ${this.#backendMarkerPath}`
+      );
     }
     const driver = new ComposeDriver(this.#options);
     const problem = await driver.checkAvailability();
     return problem === undefined
       ? this.#useBackend(composeBackendName, () => driver)
-      : `${message}; ${problem}`;
+      : (denial ?? `${message}; ${problem}`);
   }
 
   #useBackend(name: string, createDriver: () => Driver, engine?: ContainerEngine): Backend {

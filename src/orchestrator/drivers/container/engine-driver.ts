@@ -91,7 +91,11 @@ export class EngineDriver implements Driver {
     for (const service of unit.services) buildCheckedRequest(service, context, engine);
     const orderedServices = await Promise.all(
       sortByDependencies(unit.services).map(async service =>
-        applyImageSettings(service, await ensureImage(service, { engine, allow, signal }), engine),
+        applyImageSettings(
+          service,
+          await ensureImage(service, { engine, allow, signal, imageIds: spec.imageIds }),
+          engine,
+        ),
       ),
     );
     const startedContainers: ServiceContainer[] = [];

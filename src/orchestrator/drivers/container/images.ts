@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { HealthConfig, ImageInspectInfo } from 'dockerode';
 import { nanosecondsPerMs } from '../../../common/units.ts';
+import type { InstanceSpec } from '../../spec/driver.ts';
 import type { AllowList } from '../../spec/requirements.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { type ContainerEngine, getEngineMessage, isNotFoundError } from './container-engine.ts';
@@ -15,7 +16,8 @@ export type Image = ImageInspectInfo & {
     readonly Healthcheck?: HealthConfig | undefined;
   };
 };
-type ImageContext = {
+export type ImageContext = {
+  readonly imageIds?: InstanceSpec['imageIds'];
   readonly engine: ContainerEngine;
   readonly allow: AllowList;
   readonly signal: AbortSignal;
@@ -27,13 +29,13 @@ const pullsInFlight = new Map<string, Promise<void>>();
 
 /** Returns the service's image, after pulling it if its pull policy says so. */
 export async function ensureImage(
-  { image = '', platform, pullPolicy = 'missing' }: ServiceSpec,
-  { engine, allow, signal }: ImageContext,
+  { name: service, image = '', platform, pullPolicy = 'missing' }: ServiceSpec,
+  { engine, allow, signal, imageIds }: ImageContext,
 ): Promise<Image> {
+  const pinnedId = imageIds?.get(service);
+  if (pinnedId !== undefined) return inspectImage(engine, pinnedId);
   if (pullPolicy !== 'always') {
-    const localImage = await inspectImage(engine, image).catch(error => {
-      if (!isNotFoundError(error)) throw error;
-    });
+    const localImage = await findImage(engine, image);
     if (localImage !== undefined && matchesPlatform(localImage, platform)) return localImage;
   }
   if (pullPolicy === 'never' || allow.pull !== true) {
@@ -74,6 +76,12 @@ export async function applyImageSettings(
 
 const inspectImage = ({ api }: ContainerEngine, name: string): Promise<Image> =>
   api.getImage(name).inspect();
+
+/** Returns undefined if the engine has no image of that name or ID. */
+export const findImage = (engine: ContainerEngine, name: string): Promise<Image | undefined> =>
+  inspectImage(engine, name).catch((error): undefined => {
+    if (!isNotFoundError(error)) throw error;
+  });
 
 function matchesPlatform({ Os, Architecture }: Image, platform: string | undefined): boolean {
   const aliases: Readonly<Record<string, string>> = { x86_64: 'amd64', aarch64: 'arm64' };

@@ -1,9 +1,15 @@
+import { addAbortSignal, type Readable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Container, ContainerInspectInfo } from 'dockerode';
 import { msPerSecond } from '../../../common/units.ts';
 import { formatUdpAddress } from '../../../machines/services/instance.ts';
 import { appendLines } from '../../logs/line-writer.ts';
-import type { ExecSpec, RunningCommand, RunningInstance } from '../../spec/driver.ts';
+import {
+  type ExecSpec,
+  type RunningCommand,
+  type RunningInstance,
+  waitForever,
+} from '../../spec/driver.ts';
 import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import { createDefaultHealth, ServiceHealth } from '../service-health.ts';
 import { connectionHoldMs } from '../tcp-check.ts';
@@ -40,6 +46,7 @@ export class ServiceContainer {
   readonly #health: ServiceHealth;
   readonly #options: MonitorOptions;
   readonly #logDecoder: LogFrameDecoder;
+  readonly #released = new AbortController();
   #logsCopiedUntilMs: number;
   #exit: { readonly code: number | undefined } | undefined;
 
@@ -72,6 +79,10 @@ export class ServiceContainer {
     return execInContainer(this.#options.engine, this.#container, spec);
   }
 
+  release(): void {
+    this.#released.abort();
+  }
+
   async stop(): Promise<void> {
     const { stopSignal, stopGraceMs } = this.service;
     const graceEndsAtMs = performance.now() + stopGraceMs;
@@ -85,7 +96,7 @@ export class ServiceContainer {
    * Sends SIGKILL until the container exits: it may still be starting, or the engine may be down.
    */
   async kill(): Promise<void> {
-    while (this.#exit === undefined) {
+    while (this.#exit === undefined && !this.#released.signal.aborted) {
       await this.#trySignal('SIGKILL');
       await Promise.race([this.ended, wait(retryDelayMs)]);
     }
@@ -112,6 +123,7 @@ export class ServiceContainer {
     for (;;) {
       await this.#copyOutput().catch(() => undefined);
       const state = await this.#inspectState();
+      if (this.#released.signal.aborted) return waitForever();
       if (state === undefined || exitedStates.includes(state.Status)) {
         this.#writeLines(this.#logDecoder.flush());
         this.#exit = { code: state?.ExitCode };
@@ -136,7 +148,8 @@ export class ServiceContainer {
     const sinceSeconds = this.#logsCopiedUntilMs / msPerSecond;
     const options = { follow: true, stdout: true, stderr: true, since: sinceSeconds } as const;
     this.#logDecoder.restart();
-    for await (const chunk of await this.#container.logs(options)) {
+    const output = (await this.#container.logs(options)) as Readable;
+    for await (const chunk of addAbortSignal(this.#released.signal, output)) {
       // The clock is rounded down, so the output may be stamped within the next millisecond.
       this.#logsCopiedUntilMs = Date.now() + 1;
       this.#writeLines(this.#logDecoder.push(chunk as Buffer));

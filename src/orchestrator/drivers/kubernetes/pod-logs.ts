@@ -18,6 +18,7 @@ export class PodLogs {
   readonly #logFile: string;
   readonly #containers: ReturnType<typeof listContainers>;
   readonly #followers: ReadonlyMap<string, Follower>;
+  #isReleased = false;
 
   /** @param copiedUntilMs Output up to this Unix time is already in the log. */
   constructor(workload: KubernetesObject, logFile: string, copiedUntilMs: number) {
@@ -31,6 +32,7 @@ export class PodLogs {
 
   /** Follows every container that has started, and resumes streams that have broken. */
   follow(pod: KubernetesObject): void {
+    if (this.#isReleased) return;
     for (const { name, state, lastState } of listContainerStatuses(pod)) {
       const follower = this.#followers.get(name);
       const hasRestarted = lastState.terminated !== undefined && state.running !== undefined;
@@ -52,6 +54,12 @@ export class PodLogs {
     const timeout = wait(drainTimeoutMs, undefined, { ref: false });
     await Promise.race([Promise.all(commands.map(({ closed }) => closed)), timeout]);
     for (const { child } of commands) child.kill();
+  }
+
+  /** Stops following for good. */
+  release(): void {
+    this.#isReleased = true;
+    for (const { command } of this.#followers.values()) command?.child.kill();
   }
 
   #startCommand(follower: Follower, container: string, args: string[], hasExited: boolean): void {

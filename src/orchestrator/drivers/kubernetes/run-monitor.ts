@@ -70,6 +70,7 @@ export class RunMonitor {
       stop: () => stopRun(labels),
       kill: () => killRun(labels),
       remove: async () => undefined,
+      release: () => this.#logs.release(),
       toExecCommand: spec => this.#toExecCommand(spec),
     });
   }

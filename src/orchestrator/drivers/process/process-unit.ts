@@ -1,5 +1,5 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { readLastLines, rotateLogIfFull } from '../../logs/log-files.ts';
+import { maintainLog, readLastLines } from '../../logs/log-files.ts';
 import type {
   ExecSpec,
   ExitResult,
@@ -11,7 +11,8 @@ import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import type { ServiceProcess } from './service-process.ts';
 
 const dependencyPollMs = 100;
-const rotateIntervalMs = 250;
+/** A process writes to its log itself, so this is also the precision of the lines' times. */
+const logIntervalMs = 250;
 type StartService = (service: ServiceSpec) => Promise<ServiceProcess>;
 /** Returns a command with the path of its program. Throws if the program is not allowed. */
 export type ResolveCommand = (command: readonly string[]) => readonly string[];
@@ -28,6 +29,7 @@ export class ProcessUnit implements RunId, RunningInstance {
   readonly #processes: ServiceProcess[] = [];
   #startupPromise: Promise<void> = Promise.resolve();
   #isStopping = false;
+  readonly #logTimer = setInterval(() => maintainLog(this.#logFile), logIntervalMs);
   #resolveExit: (end: ExitResult) => void = () => undefined;
 
   constructor(
@@ -96,6 +98,13 @@ export class ProcessUnit implements RunId, RunningInstance {
     this.#endProcesses(process => process.kill());
   }
 
+  release(): void {
+    // This starts no further service. The next agent kills an instance that is only partly started.
+    this.#isStopping = true;
+    clearInterval(this.#logTimer);
+    for (const process of this.#processes) process.release();
+  }
+
   #endProcesses(endProcess: (process: ServiceProcess) => void): void {
     this.#isStopping = true;
     // Services that never started will not report an exit, so end the instance explicitly.
@@ -146,14 +155,14 @@ export class ProcessUnit implements RunId, RunningInstance {
   }
 
   async #waitForExit(firstExit: Promise<ExitResult>): Promise<ExitResult> {
-    const rotateTimer = setInterval(() => rotateLogIfFull(this.#logFile), rotateIntervalMs);
     const { isSuccess, message } = await firstExit;
     // The services of an instance run together, so stop the others when one exits.
     if (!this.#isStopping) for (const process of this.#processes) process.stop();
     this.#isStopping = true;
     await this.#startupPromise;
     await Promise.all(this.#processes.map(({ ended }) => ended));
-    clearInterval(rotateTimer);
+    clearInterval(this.#logTimer);
+    maintainLog(this.#logFile);
     return { isSuccess, message: `${message}\n${readLastLines(this.#logFile)}`.trimEnd() };
   }
 }

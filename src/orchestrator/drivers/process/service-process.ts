@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { ExitResult, RunningCommand } from '../../spec/driver.ts';
+import { type ExitResult, type RunningCommand, waitForever } from '../../spec/driver.ts';
 import { createDefaultHealth, ServiceHealth } from '../service-health.ts';
 import { spawnCommand } from '../spawn-command.ts';
 import { measureGroupMemoryMib } from './group-memory.ts';
@@ -30,6 +30,7 @@ export class ServiceProcess {
   readonly ended: Promise<ExitResult>;
   readonly #health: ServiceHealth;
   #hasExited = false;
+  #isReleased = false;
   /** The exit message, if the process was killed for exceeding its memory limit. */
   #killReason: string | undefined;
 
@@ -55,7 +56,12 @@ export class ServiceProcess {
     this.#signal('SIGKILL');
   }
 
+  release(): void {
+    this.#isReleased = true;
+  }
+
   #signal(signal: NodeJS.Signals): void {
+    if (this.#isReleased) return;
     try {
       signalGroup(this.record, signal);
     } catch {
@@ -84,8 +90,9 @@ export class ServiceProcess {
     exitPromise: Promise<ExitStatus> | undefined,
   ): Promise<ExitResult> {
     // An adopted process emits no exit event, so poll for its exit.
-    if (exitPromise === undefined) await waitWhile(() => isAlive(this.record));
+    if (exitPromise === undefined) await waitWhile(() => !this.#isReleased && isAlive(this.record));
     const [code, signal] = (await exitPromise) ?? [null, null];
+    if (this.#isReleased) return waitForever();
     this.#hasExited = true;
     // Report the exit, which allows a replacement to start, only after all descendants are gone.
     await waitWhile(() => signalGroup(this.record, 'SIGKILL'));
@@ -105,7 +112,7 @@ export class ServiceProcess {
   /** Kills the process group if it exceeds its memory limit. */
   async #watchMemory(): Promise<void> {
     const { pid, memoryMib } = this.record;
-    while (memoryMib > 0 && !this.#hasExited) {
+    while (memoryMib > 0 && !this.#hasExited && !this.#isReleased) {
       const startedAtMs = now();
       const usedMib = Math.ceil(await measureGroupMemoryMib(pid, memoryMib).catch(() => 0));
       if (usedMib > memoryMib) {

@@ -1,0 +1,60 @@
+import type { ConditionReport } from '../../common/conditions/condition.ts';
+import { runToEnd } from '../../common/steps.ts';
+import { assessUnits } from '../../machines/services/health.ts';
+import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
+import type { HostContext } from '../core/host-context.ts';
+
+/** Per code. Each service still has its metrics. */
+const namedServicesMax = 20;
+/** Assessing visits every instance, and every status request lists the conditions. */
+const assessIntervalMs = 1000;
+
+const problems = {
+  crashing: { code: 'serviceCrashing', phrase: 'keeps failing, and has' },
+  unplaced: { code: 'serviceUnplaced', phrase: 'cannot be placed, and has' },
+  degraded: { code: 'serviceDegraded', phrase: 'has' },
+} as const;
+
+/** Reports unhealthy services and paused updates while this server leads. */
+export function watchServices({ conditions, host, applyLoop }: HostContext): void {
+  let last = { atMs: Number.NEGATIVE_INFINITY, reports: [] as readonly ConditionReport[] };
+  conditions.addSource(() => {
+    if (host.view().role !== 'leader') return [];
+    const state = applyLoop.state.states[servicesSlot.name] as ServicesState;
+    if (host.now() - last.atMs >= assessIntervalMs) {
+      const reports = listServiceConditions(state, applyLoop.state.clock.wallMs);
+      last = { atMs: host.now(), reports };
+    }
+    return [...last.reports, ...listUpdateConditions(state)];
+  });
+}
+
+/** A cause has no message of an instance, because callers that may not read services see it too. */
+export function listServiceConditions(state: ServicesState, wallMs: number): ConditionReport[] {
+  const units = runToEnd(assessUnits(state, wallMs));
+  return Object.entries(problems).flatMap(([problem, { code, phrase }]) => {
+    const affected = units.filter(unit => unit.state === problem);
+    // A service that is down comes first.
+    affected.sort((a, b) => Number(a.ready > 0) - Number(b.ready > 0));
+    const { length: omitted } = affected.splice(namedServicesMax);
+    const reports = affected.map(
+      ({ deployment, service, ready, replicas }): ConditionReport => ({
+        code,
+        servers: [],
+        severity: ready === 0 ? 'error' : 'warning',
+        cause: `the service ${deployment}/${service} ${phrase} ${ready} of ${replicas} replicas healthy`,
+      }),
+    );
+    const rest = { code, servers: [], cause: `${omitted} more services are ${problem}` };
+    return omitted === 0 ? reports : [...reports, rest];
+  });
+}
+
+/** Names no deployment, because `/readyz` is public. */
+export function listUpdateConditions({ updates }: ServicesState): ConditionReport[] {
+  const { length } = updates
+    .values()
+    .filter(({ units }) => units.some(({ state }) => state === 'paused'));
+  const cause = `${length} ${length === 1 ? 'deployment has' : 'deployments have'} a paused update`;
+  return length === 0 ? [] : [{ code: 'updatePaused', cause, servers: [] }];
+}

@@ -1,0 +1,305 @@
+import { once } from 'node:events';
+import { readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { get } from 'node:http';
+import { join, resolve } from 'node:path';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import test from 'ava';
+import { isIsolated } from '../../fixtures/namespaces.ts';
+import { Podman } from '../../fixtures/podman.ts';
+import { extractRelease, missingRelease } from '../../fixtures/release-build.ts';
+import { until } from '../../fixtures/until.ts';
+import { packImages, requiredPrograms } from '../discovery/debian-images.ts';
+import { SshHosts } from './ssh-hosts.ts';
+import {
+  createAdminClient,
+  createDirectory,
+  createRelease,
+  rerunIsolated,
+  run,
+} from './support.ts';
+
+/* Maintains a cluster with deploy_remote.sh while containers on its three Docker hosts serve requests. */
+
+const timeoutMs = 180_000;
+const indexes = [0, 1, 2];
+const shop = {
+  name: 'shop',
+  services: {
+    db: {
+      image: 'localhost/redis',
+      command: 'redis-server --appendonly yes --protected-mode no',
+      ...{ volumes: ['data:/data'], restart: 'always' },
+    },
+    web: {
+      ...{ image: 'localhost/notes', environment: { DB_HOST: 'db' }, restart: 'always' },
+      ...{ ports: ['0.0.0.0:8080:80'], depends_on: ['db'], deploy: { replicas: 3 } },
+    },
+  },
+  volumes: { data: {} },
+};
+
+type Instance = { id: string; service: string; node: string; state: string; epoch: number };
+
+async function buildPreviousRelease(): Promise<string> {
+  const root = createDirectory();
+  const files = ['package.json', 'package-lock.json', 'LICENSE', 'tsconfig.json'];
+  extractRelease('0.5.0', [...files, 'proto', 'scripts', 'src'], root);
+  symlinkSync(resolve('node_modules'), join(root, 'node_modules'));
+  const build =
+    'node scripts/generate-proto.js && node_modules/.bin/tsc --noCheck && node scripts/bundle.js';
+  await run('sh', '-c', `cd "$0" && ${build}`, root);
+  return root;
+}
+
+if (isIsolated) {
+  const podman = new Podman();
+  const hosts = new SshHosts(podman, { hasDocker: true });
+  const directory = join(createDirectory(), 'cluster');
+  const configPath = join(directory, 'cluster-configuration.json');
+  const client = createAdminClient(directory);
+  const targets = ['admin@10.77.0.2', 'root@10.77.1.2', `root@10.77.2.2=${hosts.addresses[2]}`];
+  const deploy = (from: string) =>
+    run(
+      'scripts/deploy_remote.sh',
+      ...['--ssh-config', hosts.sshConfig, '--dir', directory],
+      ...['--from', from, '--timeout', '180', ...targets],
+    );
+  const access = ['--config', configPath, '--token-file', join(directory, 'admin.token')];
+  const cli = (...args: string[]) => run(process.execPath, 'dist/main.js', ...args, ...access);
+  const onAll = (command: string) => Promise.all(indexes.map(index => hosts.exec(index, command)));
+  const listPids = (role: string) => onAll(`pgrep -u gossip-raft -f 'main.js ${role}' || true`);
+  const readJson = async <Body>(path: string) =>
+    (await client.request(`https://${hosts.addresses[1]}:8081${path}`)).json() as Promise<Body>;
+  const listInstances = async (name = 'shop') =>
+    (await readJson<{ instances: Instance[] }>(`/v1/instances?deployment=${name}`)).instances;
+
+  const editConfiguration = (
+    edit: (configuration: ReturnType<typeof JSON.parse>) => void,
+  ): void => {
+    const configuration = JSON.parse(readFileSync(configPath, 'utf8'));
+    edit(configuration);
+    writeFileSync(configPath, JSON.stringify(configuration));
+  };
+  const deployFile = (project: object) => {
+    writeFileSync(join(directory, 'app.yaml'), JSON.stringify(project));
+    return cli('deploy', join(directory, 'app.yaml'), '--wait');
+  };
+  const waitUntilSpread = () =>
+    until(
+      'three healthy replicas on three servers',
+      async () => {
+        const instances = await listInstances().catch(() => []);
+        const nodes = new Set(
+          instances.flatMap(({ service, node }) => (service === 'web' ? node : [])),
+        );
+        const areHealthy =
+          instances.length === 4 && instances.every(({ state }) => state === 'healthy');
+        return areHealthy && nodes.size === 3 && instances;
+      },
+      timeoutMs,
+    );
+  const requestNotes = async (index: number, note = ''): Promise<string> => {
+    const url = `http://${hosts.addresses[index % 3]}:8080/cgi-bin/notes?${note}`;
+    const [response] = await once(
+      get(url, { agent: false, signal: AbortSignal.timeout(20_000) }),
+      'response',
+    );
+    const body = await text(response);
+    if (response.statusCode !== 200 || body === '') throw new Error(`HTTP ${response.statusCode}`);
+    return body;
+  };
+  /** Stores a note through each host in turn while `action` runs. */
+  const underLoad = async (label: string, action: () => Promise<unknown>) => {
+    const result = { stored: [] as string[], errors: [] as string[], isRunning: true };
+    const loops = indexes.map(async index => {
+      for (let count = 0; result.isRunning; count += 1) {
+        const note = `${label}-${index}-${count}`;
+        await requestNotes(index, note).then(
+          () => result.stored.push(note),
+          error => result.errors.push(`${new Date().toISOString()} ${note}: ${error.message}`),
+        );
+        await sleep(200);
+      }
+    });
+    await action().finally(() => {
+      result.isRunning = false;
+    });
+    await Promise.all(loops);
+    const notes = new Set((await requestNotes(0)).split('\n'));
+    return { ...result, lost: result.stored.filter(note => !notes.has(note)) };
+  };
+  const execIn = async ({ id, node }: Instance, command: string): Promise<string> => {
+    const index = Number(node.slice(1));
+    const container = await hosts.docker(
+      index,
+      'ps',
+      '-q',
+      `--filter=label=gossip-raft.instance=${id}`,
+    );
+    return hosts.docker(index, 'exec', container, 'sh', '-c', command);
+  };
+
+  test.before(async t => {
+    t.timeout(timeoutMs);
+    await podman.open();
+    const [loadImages] = await Promise.all([packImages(), hosts.start()]);
+    await Promise.all(
+      indexes.map(index => loadImages({ run: (...args) => hosts.docker(index, ...args) })),
+    );
+    const nodes = hosts.addresses.map((address, index) => `n${index}=${address}:7051`);
+    await run(process.execPath, 'dist/main.js', 'init', '--dir', directory, ...nodes);
+    const allow = { images: ['localhost/redis', 'localhost/notes'], addresses: ['0.0.0.0'] };
+    // The hosts share one machine, whose load must not depose the leader.
+    editConfiguration(file =>
+      Object.assign(file, { timing: 'wan', workloads: { agentPort: 7052, allow } }),
+    );
+  });
+  test.after.always(async () => {
+    for (const index of indexes)
+      await hosts.exec(index, 'docker ps -aq | xargs -r docker rm -f').catch(() => '');
+    await podman.run('rm', '--all', '--force').finally(() => podman.stop());
+  });
+
+  test.serial('the upgrade from 0.5.0 keeps the database running and loses no write', async t => {
+    t.timeout(3 * timeoutMs);
+    // Release 0.5.0 gives its background process no further groups.
+    await onAll('chmod 666 /var/run/docker.sock');
+    await deploy(await buildPreviousRelease());
+    await until(
+      'the first deploy',
+      () =>
+        deployFile(shop).then(
+          () => true,
+          () => false,
+        ),
+      timeoutMs,
+    );
+    const findDatabase = async () =>
+      (await listInstances()).find(({ service }) => service === 'db')?.epoch;
+    const epoch = await findDatabase();
+    const { stored, errors, lost } = await underLoad('old', () =>
+      deploy('.').then(waitUntilSpread),
+    );
+    t.log(
+      `${errors.length} of ${stored.length + errors.length} requests failed`,
+      errors.slice(0, 50),
+    );
+    t.deepEqual(lost, []);
+    t.is(await findDatabase(), epoch);
+  });
+
+  test.serial(
+    'an allow-list edit, a rolling restart and a rolling upgrade fail no request and keep a connection',
+    async t => {
+      t.timeout(3 * timeoutMs);
+      const instances = await waitUntilSpread();
+      const database = instances.find(({ service }) => service === 'db');
+      const web = instances.find(
+        ({ service, node }) => service === 'web' && node !== database?.node,
+      );
+      if (web === undefined) throw new Error('no replica is on another host');
+      const held = execIn(web, 'redis-cli -h db blpop finished 0').catch(error => error.message);
+      const [servers, agents] = [await listPids('server'), await listPids('agent')];
+      const { stored, errors, lost } = await underLoad('new', async () => {
+        editConfiguration(({ workloads }) => workloads.allow.images.push('localhost/live'));
+        await deploy('.');
+        t.deepEqual(await listPids('server'), servers);
+        await hosts.exec(0, 'systemctl stop gossip-raft; sleep 15; systemctl start gossip-raft');
+        await deploy('.');
+        t.deepEqual(await listPids('agent'), agents);
+        editConfiguration(file => Object.assign(file, { allowedHosts: ['raft.example.com'] }));
+        t.is((await deploy('.')).match(/: restart the/g)?.length, 3);
+        await deploy(createRelease("console.log('next release')"));
+      });
+      t.log(`${errors.length} of ${stored.length + errors.length} requests failed`);
+      t.deepEqual([errors, lost], [[], []]);
+      t.deepEqual(await waitUntilSpread(), instances);
+      await execIn(web, 'redis-cli -h db rpush finished yes');
+      t.is(await held, 'finished\nyes');
+    },
+  );
+
+  test.serial(
+    'a restart, a move and a rollback keep the image of a tag that has moved',
+    async t => {
+      t.timeout(3 * timeoutMs);
+      const tag = (image: string) =>
+        Promise.all(indexes.map(index => hosts.docker(index, 'tag', image, 'localhost/live')));
+      const release = (label: string) => ({
+        name: 'live',
+        services: {
+          app: {
+            ...{ image: 'localhost/live', restart: 'always', labels: { label } },
+            deploy: { replicas: 3, update_config: { monitor: '1s', failure_action: 'rollback' } },
+          },
+        },
+      });
+      const listCommands = async () =>
+        (
+          await Promise.all(
+            indexes.map(index =>
+              hosts.docker(index, 'ps', '--filter=label=label', '--format={{.Command}}'),
+            ),
+          )
+        ).join();
+      await tag('localhost/notes');
+      await deployFile(release('one'));
+      t.regex(await cli('service', 'show', 'live'), /^app\timage localhost\/live\tsha256:\w{64}$/m);
+      // This image exits at once, because it has no configuration.
+      await tag('localhost/nginx');
+      await t.throwsAsync(deployFile(release('two')), { message: /failed and was rolled back/ });
+      await cli('service', 'restart', 'live', '--wait');
+      t.is((await listCommands()).match(/httpd/g)?.length, 3);
+      await tag('localhost/redis');
+      await cli('service', 'restart', 'live', '--update-images', '--wait');
+      t.is((await listCommands()).match(/redis-server/g)?.length, 3);
+      await cli('service', 'remove', 'live', '--volumes');
+    },
+  );
+
+  test.serial(
+    'a server that may not open the Docker socket says how to grant access, and a deploy applies the grant',
+    async t => {
+      t.timeout(timeoutMs);
+      const remedy =
+        /n1 cannot use the docker driver.*Access to \S+ is denied: run "usermod -aG docker gossip-raft"/is;
+      await hosts.exec(1, 'chmod 660 /var/run/docker.sock');
+      const runDoctor = () => cli('doctor').catch(error => error.stdout);
+      await until('the condition', async () => remedy.test(await runDoctor()), timeoutMs);
+      await hosts.exec(1, '/usr/sbin/usermod -aG docker gossip-raft');
+      const current = createRelease("console.log('next release')");
+      t.deepEqual((await deploy(current)).match(/^n\d.*(: restart the|warning)/gm), [
+        'n1 (root@10.77.1.2): restart the',
+      ]);
+      t.notRegex(await runDoctor(), remedy);
+    },
+  );
+
+  test.serial('each host has the gossip-raft command, which finds the configuration', async t => {
+    const token = readFileSync(join(directory, 'admin.token'), 'utf8').trim();
+    t.regex(
+      await hosts.exec(1, `GOSSIP_RAFT_TOKEN=${token} gossip-raft service list`),
+      /^shop\tdb\t/m,
+    );
+  });
+} else {
+  const programs = [
+    'podman',
+    'dockerd',
+    'containerd',
+    'runc',
+    'iptables',
+    'ssh',
+    'sshd',
+    'sudo',
+    'systemctl',
+    'pgrep',
+  ];
+  await rerunIsolated(
+    'deploy_remote.sh maintains three Docker hosts without interrupting their services',
+    'remote-services.test.ts',
+    [...programs, ...requiredPrograms],
+    missingRelease('0.5.0'),
+  );
+}
