@@ -75,25 +75,10 @@ function planSteps(servers, release, cluster, options) {
     run: () => target.call('health', { survives, timeoutMs }),
   });
   const hasServices = cluster.configuration?.workloads !== undefined;
-  const awaitServices = ({ target }, getBefore = () => undefined) => ({
-    target,
-    title: 'wait for the agent and the services',
-    run: () =>
-      target.call('awaitServices', { release: release.id, before: getBefore(), timeoutMs }),
-  });
-  const checkServices = selected =>
-    hasServices ? selected.map(server => awaitServices(server)) : [];
-  const restart = server => {
-    if (!hasServices) return [start(server), awaitHealth(server)];
-    let before;
-    const count = async () => {
-      before = await server.target.call('countServices', { release: release.id });
-    };
-    return [
-      { target: server.target, title: 'count the healthy replicas', run: count },
-      ...[start(server), awaitHealth(server), awaitServices(server, () => before)],
-    ];
-  };
+  const withServices = (server, steps) =>
+    hasServices
+      ? withServiceChecks(server.target, steps, { release: release.id, timeoutMs })
+      : steps;
   // Restarting the leader last causes a single leader change.
   const outdated = servers
     .filter(({ isRunning }) => isRunning)
@@ -108,8 +93,24 @@ function planSteps(servers, release, cluster, options) {
     ...servers.map(configure),
     ...stopped.map(start),
     ...[...new Set([...stopped, ...servers])].map(awaitHealth),
-    ...checkServices(servers.filter(server => !outdated.includes(server))),
-    ...outdated.flatMap(restart),
+    ...servers
+      .filter(server => !outdated.includes(server))
+      .flatMap(server => withServices(server, [])),
+    ...outdated.flatMap(server => withServices(server, [start(server), awaitHealth(server)])),
+  ];
+}
+
+/** Adds a wait for the server's agent, and for the replicas that were healthy before `steps`. */
+function withServiceChecks(target, steps, request) {
+  let before;
+  const count = async () => {
+    before = await target.call('countServices', request);
+  };
+  const wait = () => target.call('awaitServices', { ...request, before });
+  return [
+    ...(steps.length === 0 ? [] : [{ target, title: 'count the healthy replicas', run: count }]),
+    ...steps,
+    { target, title: 'wait for the agent and the services', run: wait },
   ];
 }
 

@@ -484,6 +484,46 @@ groups:
         annotations:
           summary: No admin has a valid token{{ with $labels.server }} ({{ . }}){{ end }}
           description: Run "gossip-raft token recover SERVER" on the machine of a server.
+      - alert: GossipRaftServiceDegraded
+        expr: max by (job, server) (gossip_raft_condition{code="serviceDegraded"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A service has fewer healthy replicas than wanted{{ with $labels.server }} ({{ . }}){{ end }}
+          description: '"gossip-raft service show" gives the cause, and "gossip-raft service logs" the output.'
+      - alert: GossipRaftServiceCrashing
+        expr: max by (job, server) (gossip_raft_condition{code="serviceCrashing"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: An instance of a service has failed three times in a row{{ with $labels.server }} ({{ . }}){{ end }}
+          description: '"gossip-raft service show" gives its exit code and last output. Deploy a fix, or roll back. The condition ends once it has been healthy for a minute.'
+      - alert: GossipRaftServiceUnplaced
+        expr: max by (job, server) (gossip_raft_condition{code="serviceUnplaced"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: No server can run an instance of a service{{ with $labels.server }} ({{ . }}){{ end }}
+          description: '"gossip-raft service show" gives the reason for each server. Start or uncordon a server, or relax the constraints and reservations.'
+      - alert: GossipRaftDriverUnusable
+        expr: max by (job, server) (gossip_raft_condition{code="driverUnusable"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: A server cannot use a driver that its configuration enables{{ with $labels.server }} ({{ . }}){{ end }}
+          description: '"gossip-raft doctor" gives the reason. Start the engine, or grant access to it.'
+      - alert: GossipRaftAgentDown
+        expr: max by (job, server) (gossip_raft_condition{code="agentDown"}) == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The agent of a server has failed to start three times in a row{{ with $labels.server }} ({{ . }}){{ end }}
+          description: The server's stderr has the agent's error.
       - alert: GossipRaftConfigurationInvalid
         expr: max by (job, server) (gossip_raft_condition{code="configurationInvalid"}) == 1
         for: 5m

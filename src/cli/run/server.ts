@@ -106,11 +106,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   if (faults !== undefined)
     server.say('warn', `fault injection is enabled: ${describeFaults(faults)}`);
   const apis: { stop(): Promise<void> }[] = [];
-  const { host, conditions } = getServerContext(server);
-  const identifyHistory = () => [host.view().cluster.clusterId, host.view().identity.directoryId];
-  const agent =
-    configuration.workloads &&
-    new AgentProcess(nodeId, { ...localConfiguration, nodes, dataRoot }, identifyHistory);
+  const agent = superviseAgent(server, nodeId, { ...localConfiguration, nodes, dataRoot });
   const stop = async (): Promise<void> => {
     // The agent comes first, while this server can still replicate the exits of its fenced instances.
     await agent?.stop({ stopsAll: isFinalStop });
@@ -126,7 +122,7 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
   );
   const updateAllowList = (edited: LoadedConfiguration) => agent?.updateAllowList(edited) === true;
   const reloader = new ConfigReloader(configuration, { ...server, updateAllowList }, ownHost);
-  conditions.addSource(() => [...reloader.listConditions(), ...(agent?.listConditions() ?? [])]);
+  getServerContext(server).conditions.addSource(() => reloader.listConditions());
   onClusterShutdown(() => {
     isFinalStop = true;
     server.silence();
@@ -137,6 +133,20 @@ export async function serveRaftServer(options: ServeOptions): Promise<void> {
     return stop();
   });
   notifyParent('listening');
+}
+
+/** Returns undefined if the server runs no services. */
+function superviseAgent(
+  server: RunningServer,
+  name: string,
+  configuration: LoadedConfiguration,
+): AgentProcess | undefined {
+  if (configuration.workloads === undefined) return undefined;
+  const { host, conditions } = getServerContext(server);
+  const identifyHistory = () => [host.view().cluster.clusterId, host.view().identity.directoryId];
+  const agent = new AgentProcess(name, configuration, identifyHistory);
+  conditions.addSource(() => agent.listConditions());
+  return agent;
 }
 
 /** Starts the requested APIs and adds each to `apis`. The code of the others is not loaded. */

@@ -16,7 +16,7 @@ import {
   getEnabledDrivers,
   hasDeployment,
 } from '../../orchestrator/daemon/select-drivers.ts';
-import { startProxy } from '../../orchestrator/daemon/start-proxy.ts';
+import { type ServiceProxy, startProxy } from '../../orchestrator/daemon/start-proxy.ts';
 import { startVolumes } from '../../orchestrator/daemon/start-volumes.ts';
 import {
   loadAgentState,
@@ -41,14 +41,54 @@ const takeOverPollMs = 50;
 
 export type RunningAgent = Awaited<ReturnType<typeof startAgent>>;
 
-/** Starts the components of an agent, and takes the instances and the traffic over from the last one. */
+/** Starts an agent, which takes the instances and the traffic over from the last one. */
 export async function startAgent(
   node: string,
   configuration: LoadedConfiguration,
   directory: string,
 ) {
-  const workloads = requireWorkloads(configuration);
+  const { allow } = requireWorkloads(configuration);
   const { lock, predecessor } = await takeOverDirectory(directory);
+  const components = await startComponents(node, configuration, directory, predecessor);
+  const { agent, proxy, client, backend, watchdog, allowList, driverMonitor } = components;
+  return {
+    agent,
+    proxy,
+    listDriverProblems: () => driverMonitor.listProblems(allow),
+    setAllowList(edited: Workloads['allow']): void {
+      allowList.replace(edited);
+      driverMonitor.probeAll();
+    },
+    /** Tells the cluster that the instances are still served. */
+    reportStandBy: () => backend.submit({ op: 'services.standBy', node }),
+    /** Leaves everything but the traffic to the next agent. Returns the listening sockets. */
+    async release(): Promise<ReturnType<ServiceProxy['release']>> {
+      await components.takenOver;
+      components.stopManaging();
+      watchdog.release();
+      if (!(await agent.release(wait))) throw new Error('an instance is still starting');
+      const listeners = proxy.release();
+      lock.release();
+      return listeners;
+    },
+    /** Call it after `Agent.standBy`. */
+    async close(): Promise<void> {
+      components.stopManaging();
+      agent.stop();
+      if (!agent.isBusy) watchdog.close();
+      await proxy.close();
+      client.close();
+    },
+  };
+}
+
+async function startComponents(
+  node: string,
+  configuration: LoadedConfiguration,
+  directory: string,
+  predecessor: Predecessor | undefined,
+) {
+  const workloads = requireWorkloads(configuration);
   let hasTakenOver = predecessor === undefined;
   const loadSampler = new LoadSampler(process.env['LOAD_LEVEL_FILE']);
   const { client, credentials } = connectAsServer(node, configuration);
@@ -98,49 +138,25 @@ export async function startAgent(
   const sweepTimer = setInterval(sweep, logCleanupIntervalMs);
   const watch = wakeOnChanges(client, [proxy, agent, volumes]);
   const gateway = await openDeploymentGateway(node, client, configuration, credentials);
-  const takeOver = async (): Promise<void> => {
-    const deadlineMs = performance.now() + takeOverTimeoutMs;
-    const isReady = (): boolean => hasTakenOver || (agent.hasAdoptedAll && proxy.isReady());
-    while (!isReady() && performance.now() < deadlineMs) await wait(takeOverPollMs);
-    await proxy.takeOver();
+  const takenOver = takeOverTraffic(
+    proxy,
+    () => hasTakenOver || (agent.hasAdoptedAll && proxy.isReady()),
+  ).then(() => {
     hasTakenOver = true;
-  };
-  const takenOver = takeOver();
+  });
   const stopManaging = (): void => {
     for (const component of [gateway, allowList, exec, volumes, watch]) component?.close();
+    for (const component of [driverMonitor, loadSampler]) component.stop();
     clearInterval(sweepTimer);
-    driverMonitor.stop();
-    loadSampler.stop();
   };
-  return {
-    agent,
-    proxy,
-    listDriverProblems: () => driverMonitor.listProblems(workloads.allow),
-    setAllowList(allow: Workloads['allow']): void {
-      allowList.replace(allow);
-      driverMonitor.probeAll();
-    },
-    /** Tells the cluster that the instances are still served. */
-    reportStandBy: () => backend.submit({ op: 'services.standBy', node }),
-    /** Leaves everything but the traffic to the next agent. Returns the listening sockets. */
-    async release(): Promise<ReturnType<typeof proxy.release>> {
-      await takenOver;
-      stopManaging();
-      watchdog.release();
-      if (!(await agent.release(wait))) throw new Error('an instance is still starting');
-      const listeners = proxy.release();
-      lock.release();
-      return listeners;
-    },
-    /** Call it after `Agent.standBy`. */
-    async close(): Promise<void> {
-      stopManaging();
-      agent.stop();
-      if (!agent.isBusy) watchdog.close();
-      await proxy.close();
-      client.close();
-    },
-  };
+  const parts = { agent, proxy, client, backend, watchdog, allowList, driverMonitor };
+  return { ...parts, takenOver, stopManaging };
+}
+
+async function takeOverTraffic(proxy: ServiceProxy, isReady: () => boolean): Promise<void> {
+  const deadlineMs = performance.now() + takeOverTimeoutMs;
+  while (!isReady() && performance.now() < deadlineMs) await wait(takeOverPollMs);
+  await proxy.takeOver();
 }
 
 async function takeOverDirectory(directory: string) {

@@ -54,9 +54,7 @@ export async function waitIfRequested(
     const outcome = typeof state === 'string' ? undefined : rollout.judge(state, performance.now());
     const isVerifying = outcome?.type === 'verifying';
     progress.show(state, isVerifying);
-    const update = typeof state === 'string' ? undefined : state.update;
-    if (outcome?.type === 'failed')
-      throw await toFailureError(backend, name, outcome, describeKept(name, update ?? {}));
+    if (outcome?.type === 'failed') throw await toFailureError(backend, name, outcome, state);
     if (outcome?.type === 'succeeded') return reportSuccess(name, outcome.tolerated);
     const isOverdue = performance.now() >= deadlineMs + (isVerifying ? stableMs : 0);
     if (isOverdue) throw await toTimeoutError(backend, name, seconds, state);
@@ -121,8 +119,9 @@ async function toFailureError(
   backend: Backend,
   name: string,
   { summary, culprit }: { readonly summary: string; readonly culprit: Culprit | undefined },
-  notes: readonly string[],
+  state: RolloutState | string,
 ): Promise<StartupError> {
+  const notes = typeof state === 'string' ? [] : describeKept(name, state.update ?? {});
   const details = culprit === undefined ? [] : await describeCulprit(backend, name, culprit);
   return new StartupError([`${name}: ${summary}`, ...details, ...notes].join('\n'));
 }

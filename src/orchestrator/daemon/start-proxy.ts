@@ -1,6 +1,6 @@
 import type { Server } from 'node:net';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { canonicalHost, resolveLocalhost } from '../../common/addresses.ts';
+import { canonicalHost, type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
 import { unprivilegedPortMin } from '../../common/network.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
@@ -49,55 +49,23 @@ const agentKeyPrefix = 'agent ';
 /** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
 export async function startProxy(
   node: string,
-  { nodes, workloads, localServer }: LoadedConfiguration,
+  configuration: LoadedConfiguration,
   { client, credentials, discovery, directory, predecessor, ...options }: ProxyOptions,
 ): Promise<ServiceProxy> {
-  const listAllowedHosts = (): string[] =>
-    ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
-  // Never bind a server's port, even if it is free: that server may be restarting.
-  const serverPorts = new Set(Object.values(nodes).map(({ port }) => port));
-  const bindAddress = localServer?.bind;
-  if (bindAddress?.port !== undefined) serverPorts.add(bindAddress.port);
-  const ports = new PublishedPorts(
-    ({ host, port }) =>
-      listAllowedHosts().includes(canonicalHost(host)) &&
-      !serverPorts.has(port) &&
-      (port >= unprivilegedPortMin || workloads?.allow.lowPorts === true),
-    key => predecessor?.takeSocket(key),
+  const { nodes, workloads, localServer } = configuration;
+  const ports = new PublishedPorts(createPortFilter(configuration), key =>
+    predecessor?.takeSocket(key),
   );
-  const hasPredecessor = predecessor !== undefined;
-  // A restarted server publishes its agent's endpoint only after a moment, so the last one is kept.
-  const agentsByNode = new Map<string, AgentEndpoint>();
-  const followers = [
-    new TableFollower(client, node, {
-      name: 'services.routes' as const,
-      input: {},
-      startsCurrent: false,
-      saved: new SavedTable<QueryResult<'services.routes'>>(
-        directory,
-        '.routes.json',
-        hasPredecessor,
-      ),
-      apply: ({ routes, doors: agents }) => {
-        for (const agent of agents) agentsByNode.set(agent.node, agent.door);
-        ports.setRoutes(toProxyRoutes(routes, agentsByNode, node, credentials));
-      },
-    }),
-    new TableFollower(client, node, {
-      name: 'services.networks' as const,
-      input: { node },
-      startsCurrent: true,
-      saved: new SavedTable<QueryResult<'services.networks'>>(
-        directory,
-        '.networks.json',
-        hasPredecessor,
-      ),
-      apply: table => discovery.update(table),
-    }),
-  ];
+  const followers = followTables(node, ports, {
+    client,
+    credentials,
+    discovery,
+    directory,
+    predecessor,
+  });
   const { host: configuredHost = 'localhost' } = nodes[node] ?? {};
   const host = resolveLocalhost(configuredHost);
-  const bindHost = resolveLocalhost(bindAddress?.host ?? host);
+  const bindHost = resolveLocalhost(localServer?.bind.host ?? host);
   const port = workloads?.agentPort;
   const agentKey = `${agentKeyPrefix}${JSON.stringify([host, bindHost, port])}`;
   const server = await AgentServer.start({
@@ -143,6 +111,63 @@ export async function startProxy(
       await discovery.close();
     },
   };
+}
+
+/** Returns a function that says whether a port may be published. It follows edits of the allow list. */
+function createPortFilter({ nodes, workloads, localServer }: LoadedConfiguration) {
+  // Never bind a server's port, even if it is free: that server may be restarting.
+  const serverPorts = new Set(
+    [...Object.values(nodes), localServer?.bind].map(address => address?.port),
+  );
+  return ({ host, port }: Endpoint): boolean =>
+    ['127.0.0.1', ...(workloads?.allow.addresses ?? [])]
+      .map(canonicalHost)
+      .includes(canonicalHost(host)) &&
+    !serverPorts.has(port) &&
+    (port >= unprivilegedPortMin || workloads?.allow.lowPorts === true);
+}
+
+function followTables(
+  node: string,
+  ports: PublishedPorts,
+  {
+    client,
+    credentials,
+    discovery,
+    directory,
+    predecessor,
+  }: Omit<ProxyOptions, keyof AgentServerOptions>,
+) {
+  const hasPredecessor = predecessor !== undefined;
+  // A restarted server publishes its agent's endpoint only after a moment, so the last one is kept.
+  const agentsByNode = new Map<string, AgentEndpoint>();
+  return [
+    new TableFollower(client, node, {
+      name: 'services.routes' as const,
+      input: {},
+      startsCurrent: false,
+      saved: new SavedTable<QueryResult<'services.routes'>>(
+        directory,
+        '.routes.json',
+        hasPredecessor,
+      ),
+      apply: ({ routes, doors: agents }) => {
+        for (const agent of agents) agentsByNode.set(agent.node, agent.door);
+        ports.setRoutes(toProxyRoutes(routes, agentsByNode, node, credentials));
+      },
+    }),
+    new TableFollower(client, node, {
+      name: 'services.networks' as const,
+      input: { node },
+      startsCurrent: true,
+      saved: new SavedTable<QueryResult<'services.networks'>>(
+        directory,
+        '.networks.json',
+        hasPredecessor,
+      ),
+      apply: table => discovery.update(table),
+    }),
+  ];
 }
 
 /** Returns the predecessor's socket for other agents. One with other settings must free its port. */

@@ -156,9 +156,8 @@ function createCopier(
       for await (const line of readLines(addAbortSignal(signal, response), shouldFollow)) {
         const entry = JSON.parse(line) as LogLine;
         seenInstances.add(entry.instance);
-        const needsPrefix = timestamps || Math.max(count, seenInstances.size) > 1;
-        const prefix = timestamps ? describeOrigin(entry) : entry.instance;
-        const formattedLine = `${needsPrefix ? `${prefix} | ` : ''}${entry.line}\n`;
+        const hasSeveral = Math.max(count, seenInstances.size) > 1;
+        const formattedLine = `${formatPrefix(entry, timestamps, hasSeveral)}${entry.line}\n`;
         if (!outputStream.write(formattedLine)) await once(outputStream, 'drain', { signal });
       }
     } catch (error) {
@@ -167,8 +166,14 @@ function createCopier(
   };
 }
 
-const describeOrigin = ({ atMs, service = '-', instance }: LogLine): string =>
-  `${atMs === undefined ? '-' : new Date(atMs).toISOString()} ${service} ${instance}`;
+function formatPrefix(
+  { atMs, service = '-', instance }: LogLine,
+  hasTimes: boolean | undefined,
+  hasSeveralInstances: boolean,
+): string {
+  if (hasTimes !== true) return hasSeveralInstances ? `${instance} | ` : '';
+  return `${atMs === undefined ? '-' : new Date(atMs).toISOString()} ${service} ${instance} | `;
+}
 
 /**
  * Writes an agent timeout to the log stream. Ignores other errors, which mean that the reader or

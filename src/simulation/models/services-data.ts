@@ -204,9 +204,11 @@ export class ServicesDraft {
     const countUsage = (name: string) => {
       const usage = emptyUsage();
       const reportedEpoch = this.nodes.get(name)?.standing?.shownEpoch ?? 0;
-      for (const instance of this.instances) {
-        if (instance.node !== name || isInactive(instance) || instance.id === excludedInstance?.id)
-          continue;
+      const active = this.instances.filter(
+        instance =>
+          instance.node === name && !isInactive(instance) && instance.id !== excludedInstance?.id,
+      );
+      for (const instance of active) {
         usage.cpuMille += instance.needs.cpuMille;
         usage.memoryMib += instance.needs.memoryMib;
         if (isLeaving(instance)) continue;

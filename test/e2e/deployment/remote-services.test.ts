@@ -9,7 +9,7 @@ import { isIsolated } from '../../fixtures/namespaces.ts';
 import { Podman } from '../../fixtures/podman.ts';
 import { extractRelease, missingRelease } from '../../fixtures/release-build.ts';
 import { until } from '../../fixtures/until.ts';
-import { packImages, requiredPrograms } from '../discovery/debian-images.ts';
+import { packImages, requiredPrograms, shopImages } from '../discovery/debian-images.ts';
 import { SshHosts } from './ssh-hosts.ts';
 import {
   createAdminClient,
@@ -143,7 +143,10 @@ if (isIsolated) {
   test.before(async t => {
     t.timeout(timeoutMs);
     await podman.open();
-    const [loadImages] = await Promise.all([packImages(), hosts.start()]);
+    const [loadImages] = await Promise.all([
+      packImages({ ...shopImages, programs: { ...shopImages.programs, curl: 'curl' } }),
+      hosts.start(),
+    ]);
     await Promise.all(
       indexes.map(index => loadImages({ run: (...args) => hosts.docker(index, ...args) })),
     );
@@ -167,14 +170,11 @@ if (isIsolated) {
     await onAll('chmod 666 /var/run/docker.sock');
     await deploy(await buildPreviousRelease());
     await until(
-      'the first deploy',
-      () =>
-        deployFile(shop).then(
-          () => true,
-          () => false,
-        ),
+      'three engines',
+      async () => (await cli('node', 'list')).match(/docker/g)?.length === 3,
       timeoutMs,
     );
+    await deployFile(shop);
     const findDatabase = async () =>
       (await listInstances()).find(({ service }) => service === 'db')?.epoch;
     const epoch = await findDatabase();
@@ -220,43 +220,57 @@ if (isIsolated) {
     },
   );
 
-  test.serial(
-    'a restart, a move and a rollback keep the image of a tag that has moved',
-    async t => {
-      t.timeout(3 * timeoutMs);
-      const tag = (image: string) =>
-        Promise.all(indexes.map(index => hosts.docker(index, 'tag', image, 'localhost/live')));
-      const release = (label: string) => ({
-        name: 'live',
-        services: {
-          app: {
-            ...{ image: 'localhost/live', restart: 'always', labels: { label } },
-            deploy: { replicas: 3, update_config: { monitor: '1s', failure_action: 'rollback' } },
-          },
+  test.serial('a restart and a rollback keep the image of a tag that has moved', async t => {
+    t.timeout(3 * timeoutMs);
+    const tag = (image: string) =>
+      Promise.all(indexes.map(index => hosts.docker(index, 'tag', image, 'localhost/live')));
+    const release = (label: string) => ({
+      name: 'live',
+      services: {
+        app: {
+          ...{ image: 'localhost/live', restart: 'always', labels: { label } },
+          deploy: { replicas: 3, update_config: { monitor: '1s', failure_action: 'rollback' } },
         },
-      });
-      const listCommands = async () =>
-        (
-          await Promise.all(
-            indexes.map(index =>
-              hosts.docker(index, 'ps', '--filter=label=label', '--format={{.Command}}'),
-            ),
-          )
-        ).join();
-      await tag('localhost/notes');
-      await deployFile(release('one'));
-      t.regex(await cli('service', 'show', 'live'), /^app\timage localhost\/live\tsha256:\w{64}$/m);
-      // This image exits at once, because it has no configuration.
-      await tag('localhost/nginx');
-      await t.throwsAsync(deployFile(release('two')), { message: /failed and was rolled back/ });
-      await cli('service', 'restart', 'live', '--wait');
-      t.is((await listCommands()).match(/httpd/g)?.length, 3);
-      await tag('localhost/redis');
-      await cli('service', 'restart', 'live', '--update-images', '--wait');
-      t.is((await listCommands()).match(/redis-server/g)?.length, 3);
-      await cli('service', 'remove', 'live', '--volumes');
-    },
-  );
+      },
+    });
+    const listCommands = async () =>
+      (
+        await Promise.all(
+          indexes.map(index =>
+            hosts.docker(index, 'ps', '--filter=label=label', '--format={{.Command}}'),
+          ),
+        )
+      ).join();
+    await tag('localhost/notes');
+    await deployFile(release('one'));
+    t.regex(await cli('service', 'show', 'live'), /^app\timage localhost\/live\tsha256:\w{64}$/m);
+    // This image exits at once, because it has no configuration.
+    await tag('localhost/nginx');
+    await t.throwsAsync(deployFile(release('two')), { message: /failed and was rolled back/ });
+    await cli('service', 'restart', 'live', '--wait');
+    t.is((await listCommands()).match(/httpd/g)?.length, 3);
+    await tag('localhost/redis');
+    await cli('service', 'restart', 'live', '--update-images', '--wait');
+    t.is((await listCommands()).match(/redis-server/g)?.length, 3);
+    await cli('service', 'remove', 'live', '--volumes');
+  });
+
+  test.serial('a container reaches its own cluster with a token and the CA as secrets', async t => {
+    t.timeout(timeoutMs);
+    await cli('role', 'put', 'shop', 'keys:read:shop/', 'keys:write:shop/');
+    await cli('user', 'add', 'shop-backend', 'shop');
+    await cli('token', 'create', 'shop-backend', '--out', join(directory, 'shop.token'));
+    const url = `https://${hosts.addresses[1]}:8081/v1/kv/shop/greeting`;
+    const script = `read token < /run/secrets/token; curl -fsS --cacert /run/secrets/ca -H "Authorization: Bearer $$token" -X PUT -H content-type:text/plain -d hello ${url}`;
+    const app = {
+      image: 'localhost/notes',
+      command: ['sh', '-c', script],
+      secrets: ['token', 'ca'],
+    };
+    const secrets = { token: { file: './shop.token' }, ca: { file: './tls/ca.pem' } };
+    await deployFile({ name: 'client', services: { app }, secrets });
+    t.is(await cli('get', 'shop/greeting'), 'hello');
+  });
 
   test.serial(
     'a server that may not open the Docker socket says how to grant access, and a deploy applies the grant',
@@ -295,6 +309,7 @@ if (isIsolated) {
     'sudo',
     'systemctl',
     'pgrep',
+    'curl',
   ];
   await rerunIsolated(
     'deploy_remote.sh maintains three Docker hosts without interrupting their services',

@@ -8,6 +8,11 @@ const sshd = '/usr/sbin/sshd -D -e';
 const earlyUnit = '[Unit]\nDefaultDependencies=no\n';
 const bootUnits = ['systemd-journald.service', 'systemd-journald.socket'];
 
+/** With cgroup v1, the systemd host also sees whole hierarchies, in which runc finds the wrong paths. */
+const startDocker = `
+  for path in $(awk '$4 == "/" && / - cgroup / { print $5 }' /proc/self/mountinfo); do umount --lazy $path; done
+  exec dockerd 2> /engine/log`;
+
 const hostFiles = {
   'etc/passwd': [
     'root:*:0:0::/root:/bin/sh',
@@ -87,9 +92,11 @@ export class SshHosts {
       'exec',
       '--detach',
       `host${index}`,
+      'unshare',
+      '--mount',
       'sh',
       '-c',
-      'exec dockerd 2> /engine/log',
+      startDocker,
     );
     await until(
       `Docker on host ${index}`,

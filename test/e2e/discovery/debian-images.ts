@@ -59,7 +59,7 @@ type ImageSet = {
   readonly files: Readonly<Record<string, string>>;
   readonly instructionsByImage: Readonly<Record<string, readonly string[]>>;
 };
-const shopImages: ImageSet = { programs, files, instructionsByImage };
+export const shopImages: ImageSet = { programs, files, instructionsByImage };
 
 /** Packs the programs and their libraries, and returns a function that loads the images. */
 export async function packImages(

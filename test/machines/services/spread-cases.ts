@@ -74,7 +74,10 @@ export const spreadCases: readonly Case[] = [
       const states = log.instances.map(({ state }) => state).sort();
       assert.deepEqual(states, [...Array(5).fill('healthy'), 'starting']);
       log.settle();
-      assert.deepEqual(log.counts.sort(), [1, 2, 2]);
+      assert.deepEqual(
+        log.counts.sort((a, b) => a - b),
+        [1, 2, 2],
+      );
     },
   },
   {

@@ -51,11 +51,11 @@ async function pinImages(
     );
   };
   let images = await resolve();
-  if (images.some(({ isRecorded }) => !isRecorded)) {
+  // Another agent may record its image first. The second round then adds this engine's ID for that one.
+  for (let round = 0; round < 2 && images.some(({ isRecorded }) => !isRecorded); round += 1) {
     const operation = { op: 'services.pinImages', deployment, version, images } as const;
-    const result = await retry(() => backend.submit(operation), signal);
-    // Another agent may have recorded another image first.
-    if (result !== undefined) images = await resolve();
+    if ((await retry(() => backend.submit(operation), signal)) === undefined) break;
+    images = await resolve();
   }
   return { ...spec, imageIds: new Map(images.map(({ service, id }) => [service, id])) };
 }
