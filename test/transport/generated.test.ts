@@ -49,3 +49,15 @@ test('the generator rewrites its output only after the proto files or the output
   t.false(existsSync(addedType), 'the type of a removed message is deleted');
   t.is(readFileSync(schema, 'utf8'), readFileSync('src/transport/generated/schema.ts', 'utf8'));
 });
+
+test('the generator says to run npm ci in a clone without dependencies', t => {
+  const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-clone-'));
+  t.teardown(() => rmSync(cwd, { recursive: true }));
+  for (const path of ['package.json', 'scripts/generate-proto.js']) cpSync(path, join(cwd, path));
+  const { status, stderr } = spawnSync(process.execPath, ['scripts/generate-proto.js'], {
+    cwd,
+    encoding: 'utf8',
+  });
+  t.is(status, 1);
+  t.regex(stderr, /run "npm ci" first/);
+});

@@ -35,12 +35,16 @@ export function addServiceTests({ consoleTest, api }: ConsoleSuite): void {
         .waitFor();
       await api('POST /v1/deployments', composeFile);
       await tab.follow('Deployments');
-      await tab.row('Deployments', 'web').waitFor();
+      await tab.row('Deployments', /healthy.*web/).waitFor();
       await tab.review('deployments');
       await tab.follow('shop');
       await tab.see(`started ${markup}`, tab.panel('Logs'));
       await tab.page.getByRole('combobox', { name: 'Service' }).selectOption('web');
-      await tab.see(`started ${markup}`, tab.panel('Logs'));
+      await tab.page.getByRole('combobox', { name: 'Period' }).selectOption('10m');
+      await tab
+        .panel('Logs')
+        .getByText(/\dZ web \S+ \| started/)
+        .waitFor();
 
       const [first] = await waitForInstances(1);
       const target = first?.node === 'n0' ? 'n1' : 'n0';
@@ -76,4 +80,14 @@ export function addServiceTests({ consoleTest, api }: ConsoleSuite): void {
       t.like(await api('GET /v1/deployments'), { deployments: [] });
     },
   );
+
+  consoleTest('a one-off service that succeeded reads as completed', async (tab, t) => {
+    const services = { migrate: { command: ['node', '-e', '0'] } };
+    await api('POST /v1/deployments', { ...composeFile, name: 'once', services });
+    await tab.follow('Services', 'Deployments');
+    await tab.row('Deployments', /once.*completed/).waitFor();
+    await tab.follow('once');
+    await tab.see('1 of 1 completed');
+    await t.notThrowsAsync(api('DELETE /v1/deployments/once'));
+  });
 }
