@@ -19,6 +19,11 @@ import { addClusterOptions } from './support/cluster-options.ts';
 import { redactTokens } from './support/environment-token.ts';
 import { addToolCommands } from './tools/commands.ts';
 
+/*
+ * The command line. `program.ts` registers the commands, each folder's `commands.ts` declares their
+ * arguments, and their code loads only when they run. They reach a cluster through `support/api.ts`.
+ */
+
 /**
  * Builds the command tree without parsing arguments. Each action imports its implementation on
  * demand, which keeps startup fast.

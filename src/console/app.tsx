@@ -1,5 +1,6 @@
 import type { ComponentType } from 'preact';
 import { useEffect, useErrorBoundary, useRef } from 'preact/hooks';
+import { routeRequest } from '../api/calls/route-request.ts';
 import { isConnected } from './api/http.ts';
 import { type ClusterHistory, useCluster } from './api/use-cluster.ts';
 import { type Resource, useResource } from './api/use-resource.ts';
@@ -21,11 +22,16 @@ import { SignInPage } from './pages/sign-in-page.tsx';
 import { TokensPage } from './pages/tokens-page.tsx';
 import { securityMode } from './state/environment.ts';
 import { linkTo, useLocation } from './state/location.ts';
-import { type Identity, identity, signInReason, token } from './state/session.ts';
+import { identity, signInReason, token } from './state/session.ts';
 import { useStore } from './state/store.ts';
 import { DialogHost } from './ui/dialog.tsx';
 import { Empty, ErrorNotice, Loaded } from './ui/states.tsx';
 import { Toasts } from './ui/toasts.tsx';
+
+/*
+ * The web console, which runs in the browser. `App` shows one of `pages`, and those call the
+ * gateway through `api`.
+ */
 
 type PageProps = { readonly history: Resource<ClusterHistory> };
 
@@ -62,7 +68,7 @@ export function App() {
  * the console opens anyway: that is when an operator needs it most.
  */
 function SignedIn() {
-  const { data, error } = useResource<Identity>('v1/auth/whoami', {
+  const { data, error } = useResource(routeRequest('GET /v1/auth/whoami', {}), {
     intervalMs: identityIntervalMs,
   });
   useEffect(() => identity.set(data), [data]);

@@ -44,6 +44,11 @@ import { defaultSlowRequestMs, SlowRequestLog } from './http/slow-requests.ts';
 import { StreamLimiter } from './watch/stream-limiter.ts';
 import { WatchHub } from './watch/watch-hub.ts';
 
+/*
+ * The gateway serves the HTTP API and the console. `runGateway` starts it, `app.ts` routes each
+ * request, and `routes.ts` lists the handlers, which bind to the definitions in `api/routes`.
+ */
+
 export type GatewayOptions = {
   /** The cluster configuration. Its file is watched for changes to the server list. */
   readonly configuration: LoadedConfiguration;

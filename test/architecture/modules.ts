@@ -66,7 +66,7 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
 /** The modules that each module of `src` may import. Every module may also import `common`. */
 export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   ...libraries,
-  console: { types: ['api'] },
+  console: { values: ['api/calls'], types: ['api'] },
   launcher: { values: ['transport'] },
   cli: { values: [...Object.keys(libraries), 'launcher'] },
   testing: { values: [...Object.keys(libraries), 'launcher'] },

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import test, { type ExecutionContext } from 'ava';
+import { routeRequest } from '../../src/api/calls/route-request.ts';
 import { discoverCluster } from '../../src/cli/support/discover-cluster.ts';
 import { Gateway } from '../../src/cli/support/gateway.ts';
 
@@ -32,6 +33,6 @@ for (const path of ['/v1/endpoints', '/v1/cluster']) {
     const error = await t.throwsAsync(discoverCluster(gateway), { code: 'refused' });
     t.true(error.message.includes(`redirects to ${other}`));
     t.is(otherRequests, 0);
-    t.is(await gateway.request(path), 'other');
+    t.is(await gateway.request({ ...routeRequest('GET /livez', {}), path }), 'other');
   });
 }

@@ -1,5 +1,5 @@
 import test from 'ava';
-import { readListedInstances } from '../../src/cli/services/grpc-services.ts';
+import { readListedInstances } from '../../src/cli/services/direct-requests.ts';
 import { ClusterError } from '../../src/common/errors/cluster-error.ts';
 
 const failWith = (code: ClusterError['code']) => ({

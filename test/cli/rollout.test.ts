@@ -14,6 +14,7 @@ const service = (
   name,
   replicas: 1,
   version: 1,
+  image: null,
   instances: [
     {
       ...{ id: name, node: 'n0', state, epoch: 1, replaces: null, restarts: 0, addresses: [] },

@@ -44,7 +44,7 @@ function* listRoutes(): Generator<string> {
   for (const { method, path, query, headers, body } of routes) {
     const route = `route ${method.toUpperCase()} ${path.replaceAll(/([:*])\w+/g, '$1')}`;
     yield route;
-    for (const [part, schema] of Object.entries({ query, headers, body: body.schema })) {
+    for (const [part, schema] of Object.entries({ query, headers, body: body?.schema })) {
       if (schema === undefined) continue;
       const json = z.toJSONSchema(schema, { io: 'input', unrepresentable: 'any' });
       yield* listSchema(`${route} ${part}`, json);

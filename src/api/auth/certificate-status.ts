@@ -5,6 +5,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import type { CertificateRecord } from '../../machines/auth/state.ts';
+import type { Json } from '../core/json-schema.ts';
 
 /** The expiry of a certificate of which only the serial is known (RFC 5280, 4.1.2.5). */
 export const unknownExpiryMs = Date.UTC(9999, 11, 31, 23, 59, 59);
@@ -31,7 +32,7 @@ export const certificateStatusSchema = z.object({
   ),
   unreachable: z.array(z.string()).describe('The servers that `in_use` lacks.'),
 });
-export type CertificateStatus = z.infer<typeof certificateStatusSchema>;
+export type CertificateStatus = Json<z.infer<typeof certificateStatusSchema>>;
 
 /** What the servers use, and what the replicated state has recorded. */
 export type KnownCertificates = {

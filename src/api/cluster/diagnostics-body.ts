@@ -3,6 +3,7 @@ import type { ClusterView } from '../../client/cluster/cluster-view.ts';
 import type { Evidence } from '../../client/cluster/diagnosis/collect-evidence.ts';
 import { diagnose } from '../../client/cluster/diagnosis/diagnose.ts';
 import { checkNames } from '../../common/conditions/definition.ts';
+import type { Json } from '../core/json-schema.ts';
 
 const check = z.enum(checkNames);
 const measurement = z.number().nullable();
@@ -42,7 +43,7 @@ export const diagnosticsSchema = z.object({
     .describe('A value is null if the server is unreachable or too old to report it.'),
 });
 
-export type DiagnosticsBody = z.infer<typeof diagnosticsSchema>;
+export type DiagnosticsBody = Json<z.infer<typeof diagnosticsSchema>>;
 
 export function toDiagnosticsBody(view: ClusterView, evidence: Evidence): DiagnosticsBody {
   const { checks, findings } = diagnose(view, evidence);
@@ -51,8 +52,8 @@ export function toDiagnosticsBody(view: ClusterView, evidence: Evidence): Diagno
     health: view.health,
     reason: view.reason,
     checked_at: new Date().toISOString(),
-    findings: findings.map(finding => ({ ...finding, servers: [...finding.servers] })),
-    checks: [...checks],
+    findings,
+    checks,
     servers: evidence.servers.map(({ id, description, clock, diagnostics }) => ({
       id,
       version: description?.version || null,

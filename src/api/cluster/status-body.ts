@@ -48,7 +48,7 @@ export type DetailedStatusBody = ReturnType<typeof toDetailedStatusBody>;
 
 /** Describes a connected caller. Gateways have the role `broker`, and SDK clients `client`. */
 const toCallerBody = ({ address, door: gateway }: ClusterView['callers'][number]) => ({
-  role: gateway ? 'broker' : 'client',
+  role: gateway ? ('broker' as const) : ('client' as const),
   address,
   url: gateway?.url ?? null,
   server: gateway?.server ?? null,

@@ -5,3 +5,14 @@ import { z } from 'zod';
  * query string. Only the OpenAPI document reads them. A schema with an `id` becomes a component.
  */
 export const jsonSchemaKeywords = z.registry<Readonly<Record<string, unknown>>>();
+
+/** Makes a JSON type read-only. Pass `undefined` as `Omitted` to allow it in optional fields. */
+export type Json<Value, Omitted = never> = unknown extends Value
+  ? unknown
+  : Value extends object
+    ? {
+        readonly [Key in keyof Value]:
+          | Json<Exclude<Value[Key], undefined>, Omitted>
+          | (undefined extends Value[Key] ? Omitted : never);
+      }
+    : Value;

@@ -149,3 +149,13 @@ export function createProblem(fields: {
     ...(batch === undefined ? {} : { batch }),
   };
 }
+
+/** Resolves with undefined if the request is rejected with `code`. */
+export const unlessRejected = <Body>(
+  code: RequestProblemCode,
+  request: Promise<Body>,
+): Promise<Body | undefined> =>
+  request.catch((error: unknown) => {
+    if (error instanceof RequestProblem && error.code === code) return undefined;
+    throw error;
+  });

@@ -2,7 +2,7 @@ import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import type { Item } from '../../machines/kv/item.ts';
 
 /** Builds the JSON body of a key-value item. Bytes that are not valid UTF-8 are sent as base64. */
-export const toItemBody = (item: Item): object => ({
+export const toItemBody = (item: Item) => ({
   ...toKeyField(item.key),
   ...(item.value === undefined ? {} : toValueField(item.value)),
   type: item.type,

@@ -85,6 +85,12 @@ export function checkReadOptions(readOptions: ReadOptions, context: z.Refinement
   }
 }
 
+/** The query of a read: its own parameters and the read options. */
+export const readQuery = <Shape extends z.ZodRawShape>(shape: Shape) =>
+  z
+    .strictObject({ ...shape, ...readOptionFields })
+    .superRefine((query, context) => checkReadOptions(query as ReadOptions, context));
+
 const quotedNumber = /^(?:W\/)?"?(\d{1,15})"?$/;
 
 /** Parses `*` or the revision in an ETag. */

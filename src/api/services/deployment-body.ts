@@ -89,7 +89,8 @@ export const toNodeBody = (
 ) => ({
   name,
   /** Whether the node accepts new instances. */
-  state: getNodeState({ standing, ...node }),
+  state:
+    !node.isLost && standing === undefined ? ('without services' as const) : getAvailability(node),
   level: standing?.level ?? null,
   cpu: (standing?.cpuMille ?? 0) / 1000,
   memory: (standing?.memoryMille ?? 0) / 1000,
@@ -105,15 +106,11 @@ export const toNodeBody = (
   instances: instances.filter(instance => instance.node === name).map(({ id }) => id),
 });
 
-function getNodeState(node: Omit<ServiceNode, 'name'>): string {
-  return !node.isLost && node.standing === undefined ? 'without services' : getAvailability(node);
-}
-
 /** Like a node's `state`, but also shows the cordon or drain of a server without services. */
-export function getAvailability(node: Omit<ServiceNode, 'name'>): string {
-  if (node.isLost) return 'lost';
-  if (node.isDraining) return 'draining';
-  return node.isCordoned ? 'cordoned' : 'open';
+export function getAvailability(node: Omit<ServiceNode, 'name' | 'standing'>) {
+  if (node.isLost) return 'lost' as const;
+  if (node.isDraining) return 'draining' as const;
+  return node.isCordoned ? ('cordoned' as const) : ('open' as const);
 }
 
 export const toDecisionBody = ({ number, atMs, term, ...decision }: Decision) => ({
@@ -128,10 +125,6 @@ export const toDecisionBody = ({ number, atMs, term, ...decision }: Decision) =>
   why: decision.why,
   scores: decision.scores.map(({ node, score = null, why }) => ({ node, score, why })),
 });
-
-export type InstanceBody = ReturnType<typeof toInstanceBody>;
-export type NodeBody = ReturnType<typeof toNodeBody>;
-export type DecisionBody = ReturnType<typeof toDecisionBody>;
 
 /** An item of `GET /v1/deployments`. */
 export type DeploymentSummaryBody = Omit<ReturnType<typeof toDeploymentBody>, 'services'> & {
@@ -148,5 +141,5 @@ export type DeploymentDetailsBody = Omit<ReturnType<typeof toDeploymentBody>, 's
     })[];
     readonly published: ReturnType<typeof toPublishedPorts>;
     readonly update: UpdateBody | null;
-    readonly decisions: readonly DecisionBody[];
+    readonly decisions: readonly ReturnType<typeof toDecisionBody>[];
   };

@@ -28,7 +28,7 @@ function findLatestRevision(answers: readonly OperationResult[]): number | undef
 }
 
 /** Converts an operation's result to its response body, using the HTTP API's names. */
-function toResultBody(operation: OperationBody, result: OperationResult | undefined): object {
+function toResultBody(operation: OperationBody, result: OperationResult | undefined) {
   return { op: operation.op, ...toResultFields(operation, result) };
 }
 

@@ -6,8 +6,11 @@ type AuditOptions = ClientOptions & { readonly after?: number };
 
 /** `gossip-raft audit`: prints the retained audit records, oldest first. */
 export const listAuditRecords = ({ after = 0, ...options }: AuditOptions): Promise<void> =>
-  withAuth(options, async backend => {
-    const records = await backend.listAuditRecords(after);
+  withAuth(options, async api => {
+    const { records } = await api.call('GET /v1/auth/audit', {
+      query: { after },
+      expects: 'records',
+    });
     const firstRecordNumber = records[0]?.number ?? 0;
     if (firstRecordNumber > after + 1) {
       process.stderr.write(

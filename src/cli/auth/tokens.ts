@@ -5,13 +5,14 @@ import { listSeedServers } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
+import { createToken } from '../../security/token.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
-import type { NewToken } from './auth-backend.ts';
-import { registerToken } from './grpc-auth.ts';
-import { formatGrants } from './users.ts';
+import { runOperation } from '../support/run-operation.ts';
+import { fetchUsers, formatGrants } from './users.ts';
 import { requireSecurity, withAuth } from './with-auth.ts';
 
+type NewToken = { readonly id: string; readonly token: string };
 type IssueOptions = ClientOptions & { readonly out?: string };
 
 /** `gossip-raft token create USER`: issues a new token for the user. */
@@ -23,8 +24,14 @@ export const createUserToken = (
     ...options
   }: IssueOptions & { readonly label?: string; readonly ttl?: number },
 ): Promise<void> =>
-  withAuth(options, backend =>
-    issueToken(user, { ...options, ttlMs }, () => backend.createToken({ user, label, ttlMs })),
+  withAuth(options, api =>
+    issueToken(user, { ...options, ttlMs }, () =>
+      api.call(
+        'POST /v1/auth/tokens',
+        { body: { user, label, ttlMs }, expects: 'token' },
+        { isRepeatable: false },
+      ),
+    ),
   );
 
 /**
@@ -46,7 +53,9 @@ export async function recoverAdminToken(name: string, options: IssueOptions): Pr
     stallMs: configuration.timing.electionMs,
     security: { security, identity: { kind: 'server', name } },
   });
-  const create = () => registerToken(client, digest => ({ op: 'auth.recover', ...digest }));
+  const { token, id, hash } = createToken();
+  const create = () =>
+    runOperation(client, { op: 'auth.recover', id, hash }).then(() => ({ id, token }));
   await issueToken('admin', options, create).finally(() => client.close());
   process.stderr.write(
     'the lost token is still valid; see "token list admin" and "token revoke ID"\n',
@@ -54,15 +63,18 @@ export async function recoverAdminToken(name: string, options: IssueOptions): Pr
 }
 
 export const revokeToken = (id: string, options: ClientOptions): Promise<void> =>
-  withAuth(options, async backend => {
-    await backend.commit({ op: 'auth.revokeToken', id });
+  withAuth(options, async api => {
+    await api.call('DELETE /v1/auth/tokens/{id}', { params: { id } });
     printResult(options, { id, revoked: true }, `revoked token ${id}`);
   });
 
 export const listTokens = (user: string | undefined, options: ClientOptions): Promise<void> =>
-  withAuth(options, async backend => {
-    const tokens = await backend.listTokens(user);
-    if (tokens.length === 0 && !(await backend.listUsers()).some(({ name }) => name === user))
+  withAuth(options, async api => {
+    const { tokens } = await api.call('GET /v1/auth/tokens', {
+      query: { user },
+      expects: 'tokens',
+    });
+    if (tokens.length === 0 && !(await fetchUsers(api)).some(({ name }) => name === user))
       throw new StartupError(`there is no user ${user}`);
     const byAge = tokens.toSorted((a, b) => Date.parse(a.created_at) - Date.parse(b.created_at));
     for (const token of byAge) {
@@ -75,8 +87,14 @@ export const listTokens = (user: string | undefined, options: ClientOptions): Pr
 
 /** `gossip-raft whoami`: prints the identity behind the caller's token. */
 export const showOwnToken = (options: ClientOptions): Promise<void> =>
-  withAuth(options, async backend => {
-    const { id, user, roles, grants, expires_at: expiresAt } = await backend.getCaller();
+  withAuth(options, async api => {
+    const {
+      id,
+      user,
+      roles,
+      grants,
+      expires_at: expiresAt,
+    } = await api.call('GET /v1/auth/whoami', { expects: 'grants' });
     printResult(options, { user, token: { id, expires_at: expiresAt }, roles, grants }, [
       formatRow('user', user),
       formatRow('token', id, formatTokenStatus(expiresAt, null)),

@@ -2,33 +2,30 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { SecuritySettings } from '../../config/security-settings.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { type Backends, withBackend } from '../support/with-backend.ts';
-import type { AuthBackend } from './auth-backend.ts';
-import { createGatewayAuth } from './gateway-auth.ts';
-import { createGrpcAuth } from './grpc-auth.ts';
+import { type Api, createApiRunner } from '../support/api.ts';
+import { Gateway } from '../support/gateway.ts';
 
-/** Calls `run` with the backend. Throws without a token, which is needed in every security mode. */
-export function withAuth(
-  options: ClientOptions,
-  run: (backend: AuthBackend) => Promise<void>,
-): Promise<void> {
-  const backends: Backends<AuthBackend> = {
-    grpc(client, configuration) {
-      const token = client.options.security?.token;
-      if (token !== undefined) return createGrpcAuth(client, token);
-      if (options.ca === undefined) requireSecurity(configuration);
-      throw missingTokenError();
-    },
-    gateway(gateway) {
-      if (gateway.access.token !== undefined) return createGatewayAuth(gateway);
-      if (gateway.url.startsWith('https:')) throw missingTokenError();
-      throw new StartupError(
-        `this command needs a secured cluster and an https:// URL, but ${gateway.url} does not ` +
-          'use tokens; see "gossip-raft security init"',
-      );
-    },
-  };
-  return withBackend(options, backends, run);
+const withApi = createApiRunner(() => import('../../gateway/auth/routes.ts'));
+
+/** Calls `run` with the API. Throws without a token, which is needed in every security mode. */
+export const withAuth = (options: ClientOptions, run: (api: Api) => Promise<void>): Promise<void> =>
+  withApi(options, api => {
+    requireToken(api, options);
+    return run(api);
+  });
+
+function requireToken({ target }: Api, options: ClientOptions): void {
+  if (!(target instanceof Gateway)) {
+    if (target.client.options.security?.token !== undefined) return;
+    if (options.ca === undefined) requireSecurity(target.configuration);
+    throw missingTokenError();
+  }
+  if (target.access.token !== undefined) return;
+  if (target.url.startsWith('https:')) throw missingTokenError();
+  throw new StartupError(
+    `this command needs a secured cluster and an https:// URL, but ${target.url} does not ` +
+      'use tokens; see "gossip-raft security init"',
+  );
 }
 
 const missingTokenError = (): StartupError =>

@@ -1,21 +1,20 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { type PutChange, withForce } from '../../client/write/change-members.ts';
+import type { RouteCall } from '../../api/calls/route-request.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
-import type { NodeId } from '../../common/types.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { type Api, createApiRunner } from '../support/api.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
+import { fetchConfiguration } from '../support/discover-cluster.ts';
+import { Gateway } from '../support/gateway.ts';
 import { print, printNotice, printResult } from '../support/print.ts';
-import { type Backends, withBackend } from '../support/with-backend.ts';
-import { createGatewayMembers } from './gateway-members.ts';
-import { createGrpcMembers } from './grpc-members.ts';
-import type { MemberBackend } from './member-backend.ts';
 
 const pollIntervalMs = 200;
-const backends: Backends<MemberBackend> = {
-  grpc: createGrpcMembers,
-  gateway: createGatewayMembers,
-};
+const withMembers = createApiRunner(() => import('../../gateway/cluster/routes.ts'));
+const repeatable = { isRepeatable: true };
 
 type ChangeOptions = ClientOptions & {
   readonly wait: boolean;
@@ -25,15 +24,23 @@ type ChangeOptions = ClientOptions & {
 
 /** `gossip-raft leader transfer [TO]` */
 export const transferLeadership = (to: string | undefined, options: ClientOptions): Promise<void> =>
-  withBackend(options, backends, async backend => {
-    const leader = await backend.transferLeadership(to);
+  withMembers(options, async api => {
+    // Without a target, a second transfer would move the leadership on.
+    const { leader } = await api.call(
+      'POST /v1/leader/transfer',
+      { body: { to }, expects: 'took_ms' },
+      { isRepeatable: to !== undefined },
+    );
     printResult(options, { leader }, `${leader} is the leader`);
   });
 
 /** `gossip-raft member list`: prints the members and pending membership changes. */
 export async function listMembers(options: ClientOptions): Promise<void> {
-  await withBackend(options, backends, async backend => {
-    const { members, leader, changes } = await backend.getMembership();
+  await withMembers(options, async api => {
+    await api.servers?.client.currentConfig(commandTimeoutMs);
+    const { members, leader, changes } = await api.call('GET /v1/cluster', { expects: 'members' });
+    if (api.servers === undefined && !members.some(({ reachable }) => reachable))
+      throw new ClusterError('noLeader', 'no cluster member is reachable');
     const idColumnWidth = Math.max(...members.map(({ id }) => id.length));
     const roleColumnWidth = Math.max(7, ...members.map(({ standing }) => standing.length));
     for (const { id, address, standing, reachable, leaving } of members) {
@@ -55,22 +62,31 @@ export async function addMember(
   address: string | undefined,
   options: ChangeOptions & { readonly nonVoter?: boolean; readonly force?: boolean },
 ): Promise<void> {
-  const isVoter = options.nonVoter === true ? false : undefined;
-  await changeMembers(
-    options,
-    async backend =>
-      backend.add(withForce(await buildPutChange(backend, id, address), options.force), isVoter),
-    id,
-  );
+  const voter = options.nonVoter === true ? false : undefined;
+  const submit = async (api: Api) =>
+    putMember(api, id, {
+      address: await resolveAddress(api, id, address),
+      voter,
+      force: options.force,
+    });
+  await changeMembers(options, submit, id);
 }
 
+const putMember = (
+  api: Api,
+  id: string,
+  body: NonNullable<RouteCall<'PUT /v1/members/{id}'>['body']>,
+) => api.call('PUT /v1/members/{id}', { params: { id }, body, expects: 'accepted' }, repeatable);
+
 /** `gossip-raft member promote NAME` and `member demote NAME` */
-export const setVoter = (name: string, isVoter: boolean, options: ChangeOptions): Promise<void> =>
-  changeMembers(options, backend => backend.setVoter(name, isVoter));
+export const setVoter = (id: string, voter: boolean, options: ChangeOptions): Promise<void> =>
+  changeMembers(options, api => putMember(api, id, { voter }));
 
 /** `gossip-raft member remove NAME` */
-export const removeMember = (name: string, options: ChangeOptions): Promise<void> =>
-  changeMembers(options, backend => backend.remove(name));
+export const removeMember = (id: string, options: ChangeOptions): Promise<void> =>
+  changeMembers(options, api =>
+    api.call('DELETE /v1/members/{id}', { params: { id }, expects: 'accepted' }, repeatable),
+  );
 
 /**
  * `gossip-raft member replace NAME`: lets the member rejoin with an empty data directory, or swaps
@@ -96,29 +112,52 @@ export async function replaceMember(
       `${name} cannot replace itself; omit --with to let it rejoin with an empty data directory`,
     );
   }
-  await changeMembers(
-    options,
-    async backend =>
+  const submit = async (api: Api) => {
+    const body =
       replacement === undefined
-        ? backend.resetDirectory(name, options.force === true)
-        : backend.replace(
-            name,
-            withForce(await buildPutChange(backend, replacement, address), options.force),
-          ),
-    replacement ?? name,
+        ? { force: options.force === true || (await isKnownToBeStopped(api, name)) }
+        : {
+            with: replacement,
+            address: await resolveAddress(api, replacement, address),
+            force: options.force,
+          };
+    const call = { params: { id: name }, body, expects: 'accepted' } as const;
+    await api.call('POST /v1/members/{id}/replace', call, repeatable).catch((error: unknown) => {
+      throw addAdvice(error, name);
+    });
+  };
+  await changeMembers(options, submit, replacement ?? name);
+}
+
+/** The route would wait for the leader to notice, because a gateway may be cut off from a member. */
+const isKnownToBeStopped = async ({ servers }: Api, name: string): Promise<boolean> =>
+  servers !== undefined &&
+  !(await servers.client.hasDataDirectory(await servers.client.member(name, commandTimeoutMs)));
+
+function addAdvice(error: unknown, name: string): unknown {
+  if (!(error instanceof RequestProblem)) return error;
+  if (error.code === 'alreadyMember')
+    return new StartupError(
+      `${error.message}; name a new server, or use "gossip-raft member remove ${name}"`,
+    );
+  if (error.code !== 'stillThere') return error;
+  return new StartupError(
+    `${name} is still running and would lose its data if it were replaced; stop ` +
+      `${name} first, or pass --force`,
   );
 }
 
-/** Builds the change that adds or moves a member. `address` defaults to the configured address. */
-async function buildPutChange(
-  backend: MemberBackend,
+/** Validates a new member's name and address. The address defaults to the configured one. */
+async function resolveAddress(
+  { target }: Api,
   id: string,
   address: string | undefined,
-): Promise<PutChange> {
+): Promise<string> {
   if (!serverNamePattern.test(id)) {
     throw new StartupError(`${invalidServerNameMessage}, got ${JSON.stringify(id.slice(0, 64))}`);
   }
-  const { nodes, path } = await backend.getConfiguration();
+  const { nodes, path } =
+    target instanceof Gateway ? await fetchConfiguration(target) : target.configuration;
   const node = nodes[id];
   const memberAddress = address ?? (node === undefined ? undefined : encodeAddress(node));
   if (memberAddress === undefined) {
@@ -126,17 +165,17 @@ async function buildPutChange(
   }
   const problem = findAddressError(memberAddress);
   if (problem !== undefined) throw new StartupError(problem);
-  return { type: 'put', id: id as NodeId, address: memberAddress };
+  return memberAddress;
 }
 
 async function changeMembers(
   options: ChangeOptions,
-  submit: (backend: MemberBackend) => Promise<void>,
+  submit: (api: Api) => Promise<unknown>,
   addedId?: string,
 ): Promise<void> {
-  await withBackend(options, backends, async backend => {
-    await submit(backend);
-    if (options.wait) await showProgress(backend, options, addedId);
+  await withMembers(options, async api => {
+    await submit(api);
+    if (options.wait) await showProgress(api, options, addedId);
     else printResult(options, { done: false }, 'accepted; GET /v1/cluster shows the progress');
   });
 }
@@ -144,7 +183,7 @@ async function changeMembers(
 /** Prints pending membership changes until all complete. Throws if progress stalls, or if the
  * leader does not admit the server `addedId`. */
 async function showProgress(
-  backend: MemberBackend,
+  api: Api,
   options: ChangeOptions,
   addedId: string | undefined,
 ): Promise<void> {
@@ -152,7 +191,8 @@ async function showProgress(
   let lastStatus = '';
   let lastProgressAtMs = performance.now();
   for (;;) {
-    const membership = await backend.pollMembership(1000 * timeoutSeconds);
+    const membership = await pollMembership(api, 1000 * timeoutSeconds);
+    // Gateways up to 0.4.0 send no conditions.
     const { changes, members, leader, conditions = [] } = membership;
     const refusal = conditions.find(
       ({ code, servers }) => code === 'joinerTooSmall' && servers.some(id => id === addedId),
@@ -180,6 +220,19 @@ async function showProgress(
     }
     await wait(pollIntervalMs);
   }
+}
+
+/** Reads the cluster's status, and bears with an outage for at least `timeoutMs`. */
+async function pollMembership(api: Api, timeoutMs: number) {
+  // Uses the last known membership if no server responds.
+  await api.servers?.client.currentConfig(commandTimeoutMs).catch(() => undefined);
+  const options = { timeoutMs: Math.max(timeoutMs, commandTimeoutMs) };
+  return await api
+    .call('GET /v1/cluster', { expects: 'members' }, options)
+    .catch((cause: Error) => {
+      const advice = 'check it with "gossip-raft member list" through another gateway';
+      throw new StartupError(`the change was accepted, but ${cause.message}; ${advice}`, { cause });
+    });
 }
 
 const printProgress = ({ json }: ClientOptions, line: string): void =>

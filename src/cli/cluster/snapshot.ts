@@ -1,3 +1,4 @@
+import { routeRequest } from '../../api/calls/route-request.ts';
 import {
   type SnapshotsBody,
   snapshotTimeoutMs,
@@ -14,11 +15,9 @@ const backends: Backends<(erase: boolean) => Promise<SnapshotsBody>> = {
   grpc: client => erase => takeSnapshots(client, erase),
   gateway: gateway => async erase => {
     // Otherwise a URL that never responds would fail only after the long timeout.
-    await gateway.request('/livez');
-    return await gateway.probe<SnapshotsBody>('/v1/snapshots', 'erased', {
-      body: JSON.stringify({ erase }),
-      timeoutMs: gatewayTimeoutMs,
-    });
+    await gateway.request(routeRequest('GET /livez', {}));
+    const request = routeRequest('POST /v1/snapshots', { body: { erase }, expects: 'erased' });
+    return await gateway.probe(request, { timeoutMs: gatewayTimeoutMs });
   },
 };
 

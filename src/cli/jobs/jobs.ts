@@ -4,14 +4,18 @@ import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { runToEnd } from '../../common/steps.ts';
 import { msPerSecond } from '../../common/units.ts';
-import { type JobState, jobStates } from '../../machines/jobs/job.ts';
+import { isTerminal, type JobState, jobStates } from '../../machines/jobs/job.ts';
 import { assertJobId } from '../../sdk/jobs/argument-schemas.ts';
 import { createBackend } from '../../sdk/jobs/backend/create-backend.ts';
+import { timeoutMaxMs } from '../../sdk/session/call-options.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { type Api, createLocalApi } from '../support/api.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
+import { Gateway, isPathSegment } from '../support/gateway.ts';
 import { formatRow, parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
-import { withJobs } from './with-jobs.ts';
+import { withServers } from '../support/with-client.ts';
+import { getCluster, loadJobRoutes, pageLimit, withJobs } from './with-jobs.ts';
 
 type AddJobOptions = ClientOptions & {
   readonly type?: string;
@@ -32,7 +36,7 @@ export const addJob = (
   payloadArg: string | undefined,
   { type, wait = false, ...options }: AddJobOptions,
 ): Promise<void> =>
-  withJobs(options, async backend => {
+  withJobs(options, async api => {
     const payloadText =
       payloadArg === undefined || payloadArg === '-'
         ? decodeUtf8(await buffer(process.stdin), 'the payload')
@@ -43,14 +47,37 @@ export const addJob = (
     const json = `${JSON.stringify(fields).slice(0, -1)},"payload":${payloadText}}`;
     const readRawPayload = (limit: JsonSizeLimit) =>
       extractRawMember(Buffer.from(json), 'payload', limit);
-    const jobs = runToEnd(
-      parseNewJobs([{ ...fields, payload }], () => readRawPayload, { isSingle: true }),
-    );
-    const addedJob = await backend.add(jobs, json);
+    // Validate here too, so that a mistake is reported without a connection.
+    runToEnd(parseNewJobs([{ ...fields, payload }], () => readRawPayload, { isSingle: true }));
+    const added = await api.call('POST /v1/jobs', { text: `[${json}]`, expects: 'jobs' });
+    const addedJob = 'jobs' in added ? added.jobs[0] : undefined;
     const { id = '' } = addedJob ?? {};
-    if (wait) printJob(await backend.getFinished(id), options);
+    if (wait) printJob(await fetchJob(api, id, true), options);
     else printResult(options, addedJob, id);
   });
+
+/** A long poll ends well within the time limit of one attempt. */
+const pollSeconds = 5;
+
+/** Returns the job as JSON text, so that numbers in its payload keep their precision. */
+async function fetchJob(api: Api, id: string, waitsUntilFinished: boolean): Promise<string> {
+  // `/v1/jobs/events` is the event stream.
+  if (api.target instanceof Gateway && (!isPathSegment(id) || id === 'events')) {
+    return await withServers(api.target, `the job "${id}" has no HTTP route`, async servers =>
+      fetchJob(await createLocalApi(servers, loadJobRoutes), id, waitsUntilFinished),
+    );
+  }
+  const call = { params: { id }, expects: 'attempts' } as const;
+  if (!waitsUntilFinished) return await api.callForText('GET /v1/jobs/{id}', call);
+  for (;;) {
+    const json = await api.callForText(
+      'GET /v1/jobs/{id}',
+      { ...call, query: { wait: pollSeconds } },
+      { timeoutMs: timeoutMaxMs },
+    );
+    if (isTerminal(JSON.parse(json))) return json;
+  }
+}
 
 function printJob(job: string, { json }: ClientOptions): void {
   // In JSON a raw carriage return is white space; escaping it would make the output invalid.
@@ -82,7 +109,7 @@ function toJobOptions({
 
 /** `gossip-raft job get ID`: prints the job as JSON. */
 export const showJob = (id: string, options: ClientOptions): Promise<void> =>
-  withJobs(options, async backend => printJob(await backend.get(id), options));
+  withJobs(options, async api => printJob(await fetchJob(api, id, false), options));
 
 type ListJobsOptions = ClientOptions & {
   readonly queue?: string;
@@ -99,17 +126,18 @@ export const listJobs = ({
   worker,
   ...options
 }: ListJobsOptions): Promise<void> =>
-  withJobs(options, async backend => {
+  withJobs(options, async api => {
     if (state !== undefined && !(jobStates as readonly string[]).includes(state)) {
       throw new StartupError(
         `unknown job state "${state}"; expected one of ${jobStates.join(', ')}`,
       );
     }
-    const filter = { queue, state: state as JobState | undefined, type, worker };
-    for await (const job of backend.list(filter)) {
-      const attempts = `${job.attempt}/${job.max_attempts}`;
-      printResult(options, job, formatRow(job.id, job.queue, job.type, job.state, attempts));
-    }
+    const query = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
+    for await (const { jobs } of api.readPages('GET /v1/jobs', { query, expects: 'jobs' }))
+      for (const job of jobs) {
+        const attempts = `${job.attempt}/${job.max_attempts}`;
+        printResult(options, job, formatRow(job.id, job.queue, job.type, job.state, attempts));
+      }
   });
 
 /** `gossip-raft job cancel|retry|promote|remove ID...`: applies the action to each job in order. */
@@ -118,9 +146,9 @@ export const applyJobAction = (
   ids: readonly string[],
   options: ClientOptions,
 ): Promise<void> =>
-  withJobs(options, async backend => {
+  withJobs(options, async api => {
     const call = `job ${action}`;
-    const jobs = createBackend(call, backend.cluster, { requestTimeoutMs: commandTimeoutMs });
+    const jobs = createBackend(call, getCluster(api), { requestTimeoutMs: commandTimeoutMs });
     for (const id of ids) {
       assertJobId(call, id);
       await (action === 'remove' ? jobs.admin.remove(id) : jobs.applyAction(id, action));

@@ -4,15 +4,16 @@ import { Queue } from '../../sdk/jobs/queue/queue.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { formatRow, parseJsonArgument, printResult } from '../support/print.ts';
-import { withJobs } from './with-jobs.ts';
+import { getCluster, pageLimit, withJobs } from './with-jobs.ts';
 
 /** The fields of a queue that are not settings. Only a gateway reports the last two. */
 const activityFields = ['jobs', 'oldest_ready_at', 'per_second', 'waiting_workers'];
 
 /** `gossip-raft queue list`: prints each queue with its job counts by state. */
 export const listQueues = (options: ClientOptions): Promise<void> =>
-  withJobs(options, async backend => {
-    for (const queue of await backend.listQueues()) {
+  withJobs(options, async api => {
+    const { queues } = await api.call('GET /v1/queues', { expects: 'queues' });
+    for (const queue of queues.map(({ queue: name, jobs, paused }) => ({ name, jobs, paused }))) {
       const nonZeroCounts = Object.entries(queue.jobs).filter(([, count]) => count > 0);
       const summary =
         nonZeroCounts.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
@@ -23,17 +24,19 @@ export const listQueues = (options: ClientOptions): Promise<void> =>
 
 /** `gossip-raft queue workers`: prints each worker with its jobs and the queues that it waits for. */
 export const listWorkers = (options: ClientOptions): Promise<void> =>
-  withJobs(options, async backend => {
-    for await (const { worker, jobs, queues } of backend.listWorkers()) {
-      const row = formatRow(worker, jobs === 0 ? 'idle' : `${jobs} claimed`, queues.join(', '));
-      printResult(options, { worker, jobs, queues }, row);
-    }
+  withJobs(options, async api => {
+    const query = { idle: true, limit: pageLimit };
+    for await (const { workers } of api.readPages('GET /v1/workers', { query, expects: 'workers' }))
+      for (const { worker, jobs, queues = [] } of workers) {
+        const row = formatRow(worker, jobs === 0 ? 'idle' : `${jobs} claimed`, queues.join(', '));
+        printResult(options, { worker, jobs, queues }, row);
+      }
   });
 
 /** `gossip-raft queue set QUEUE SETTINGS`: updates the queue and prints the resulting settings. */
 export const setQueue = (name: string, settings: string, options: ClientOptions): Promise<void> =>
-  withJobs(options, async ({ cluster }) => {
-    const queue = new Queue(cluster, name, { requestTimeoutMs: commandTimeoutMs });
+  withJobs(options, async api => {
+    const queue = new Queue(getCluster(api), name, { requestTimeoutMs: commandTimeoutMs });
     await queue.configure(
       parseJsonArgument(settings, 'the settings argument') as QueueSettingsInput,
     );
@@ -47,9 +50,9 @@ type CleanOptions = ClientOptions & { readonly state: TerminalState; readonly ol
 
 /** `gossip-raft queue clean QUEUE`: removes finished jobs and prints their number. */
 export const cleanQueue = (name: string, options: CleanOptions): Promise<void> =>
-  withJobs(options, async ({ cluster }) => {
+  withJobs(options, async api => {
     const { state, olderThan } = options;
-    const queue = new Queue(cluster, name, { requestTimeoutMs: commandTimeoutMs });
+    const queue = new Queue(getCluster(api), name, { requestTimeoutMs: commandTimeoutMs });
     try {
       const { length: removed } = await queue.clean({ state, olderThanMs: olderThan * 1000 });
       printResult(options, { queue: name, state, removed }, `${state} jobs removed: ${removed}`);

@@ -1,37 +1,61 @@
+import { RequestProblem, unlessRejected } from '../../api/core/problem.ts';
 import { validateInput } from '../../api/core/validate.ts';
+import { isUnsupported } from '../../api/jobs/job-notes.ts';
 import type { ScheduleBody } from '../../api/jobs/schedule-body.ts';
-import { scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts';
+import { scheduleSchema } from '../../api/jobs/schedule-fields.ts';
+import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
+import { findJsonMember } from '../../common/codec/json-member.ts';
+import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
 import type { ClientOptions } from '../support/access.ts';
+import type { Api } from '../support/api.ts';
 import { parseJsonArgument, print, printResult, toJsonLine } from '../support/print.ts';
-import { withJobs } from './with-jobs.ts';
+import { pageLimit, withJobs } from './with-jobs.ts';
 
 /** `gossip-raft schedule put ID FIELDS`: creates or updates a schedule and prints its next run. */
 export const putSchedule = (id: string, fields: string, options: ClientOptions): Promise<void> =>
-  withJobs(options, async backend => {
-    const body = validateInput(scheduleSchema, parseJsonArgument(fields, 'the schedule'));
-    await backend.putSchedule(toPutSchedule(id, body, Buffer.from(fields)), fields);
-    const schedule = await backend.getSchedule(id);
+  withJobs(options, async api => {
+    validateInput(scheduleSchema, parseJsonArgument(fields, 'the schedule'));
+    await api.call('PUT /v1/schedules/{id}', { params: { id }, text: fields });
+    const read = api.callForText('GET /v1/schedules/{id}', { params: { id }, expects: 'fires' });
+    const schedule = await unlessRejected('scheduleNotFound', read);
     if (schedule !== undefined) print(formatSchedule(schedule, options));
   });
 
 /** `gossip-raft schedule list`: prints each schedule with its next run, last run and last job. */
 export const listSchedules = (options: ClientOptions): Promise<void> =>
-  withJobs(options, async backend => {
-    for await (const schedule of backend.listSchedules()) print(formatSchedule(schedule, options));
-    for await (const scheduler of backend.listBullmqSchedulers()) {
+  withJobs(options, async api => {
+    const call = { query: { limit: pageLimit }, expects: 'schedules' } as const;
+    // Schedules stay JSON text, so that numbers in their payloads keep their precision.
+    for await (const page of api.readPageTexts('GET /v1/schedules', call)) {
+      const schedules = findJsonMember(Buffer.from(page), 'schedules') ?? Buffer.of();
+      for (const schedule of splitJsonArray(schedules))
+        print(formatSchedule(decodeUtf8Bytes(schedule), options));
+    }
+    await listBullmqSchedulers(api, options).catch((error: unknown) => {
+      // A gateway or a server of an older release does not know this listing.
+      const isUnknownRoute = error instanceof RequestProblem && error.code === 'notFound';
+      if (!isUnknownRoute && !isUnsupported(error)) throw error;
+    });
+  });
+
+async function listBullmqSchedulers(api: Api, options: ClientOptions): Promise<void> {
+  const call = { query: { limit: pageLimit }, expects: 'schedulers' } as const;
+  for await (const { schedulers } of api.readPages('GET /v1/bullmq/schedulers', call)) {
+    for (const scheduler of schedulers) {
       const { id, next_at: nextAt, queue } = scheduler;
       const row = [id, `next ${nextAt}`, `BullMQ scheduler of ${queue}`];
       printResult(options, { ...scheduler, bullmq: true }, row.map(escapeControls).join('\t'));
     }
-  });
+  }
+}
 
 /** `gossip-raft schedule remove ID`: removes the schedule but not the jobs it created. */
 export const removeSchedule = (id: string, options: ClientOptions): Promise<void> =>
-  withJobs(options, async backend => {
-    const wasThere = await backend.removeSchedule(id);
-    if (!wasThere) {
+  withJobs(options, async api => {
+    const removal = api.call('DELETE /v1/schedules/{id}', { params: { id } });
+    if ((await unlessRejected('scheduleNotFound', removal)) === undefined) {
       const hint = 'a BullMQ scheduler is removed in the console, or with removeJobScheduler()';
       throw new StartupError(`there is no schedule ${JSON.stringify(id)}; ${hint}`);
     }

@@ -1,12 +1,15 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
-import type { Journal } from './journal.ts';
 import { InputError, type ObjectText } from './object-splitter.ts';
 
 /** How long an import that has started waits for a failover or a restart. */
 const outageTimeoutMs = 30_000;
 const limitCodes: readonly string[] = ['tooLarge', 'wrongShape'];
+
+type Journal = {
+  append(array: Buffer, timeoutMs: number): Promise<Readonly<Record<'first' | 'last', number>>>;
+};
 
 /**
  * Appends objects in order and counts them. One request is in flight at a time, so after a failure
@@ -19,10 +22,10 @@ export class JournalImport {
   uncertain = 0;
   firstSeq: number | undefined;
   lastSeq: number | undefined;
-  readonly #journal: Pick<Journal, 'append'>;
+  readonly #journal: Journal;
   readonly #skipCount: number;
 
-  constructor(journal: Pick<Journal, 'append'>, skipCount: number) {
+  constructor(journal: Journal, skipCount: number) {
     this.#journal = journal;
     this.#skipCount = skipCount;
   }
@@ -38,11 +41,7 @@ export class JournalImport {
     if (firstObject === undefined) return;
     const timeoutMs = this.stored === 0 ? commandTimeoutMs : outageTimeoutMs;
     try {
-      const { first, last } = await this.#journal.append(
-        toArray(objects),
-        objects.length,
-        timeoutMs,
-      );
+      const { first, last } = await this.#journal.append(toArray(objects), timeoutMs);
       this.stored += objects.length;
       this.firstSeq ??= first;
       this.lastSeq = last;

@@ -1,9 +1,9 @@
 import { pipeline } from 'node:stream/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClientOptions } from '../support/access.ts';
+import type { Api } from '../support/api.ts';
 import { toJsonLine } from '../support/print.ts';
-import type { Entry, Journal } from './journal.ts';
-import { withJournal } from './with-journal.ts';
+import { type Entry, followEntries, readPage, withJournal } from './journal.ts';
 
 type LogOptions = ClientOptions & {
   readonly from?: number;
@@ -16,20 +16,20 @@ const pageLimit = 5000;
 
 /** `gossip-raft log`: prints one entry per line, as fast as stdout takes them. */
 export const printLog = (options: LogOptions): Promise<void> =>
-  withJournal(options, async journal => {
-    await pipeline(formatEntries(journal, options), process.stdout, { end: false }).catch(error => {
+  withJournal(options, async api => {
+    await pipeline(formatEntries(api, options), process.stdout, { end: false }).catch(error => {
       // The reader may close the pipe early, as in `log | head`.
       if (error?.code !== 'EPIPE') throw error;
     });
   });
 
-async function* formatEntries(journal: Journal, options: LogOptions): AsyncGenerator<string> {
+async function* formatEntries(api: Api, options: LogOptions): AsyncGenerator<string> {
   const format = ({ seq, term, data }: Entry): string =>
     options.json === true
       ? `{"seq":${seq},"term":${term},"data":${toJsonLine(data)}}\n`
       : `${seq}\t${toJsonLine(data)}\n`;
   let remaining = options.limit ?? Number.POSITIVE_INFINITY;
-  for await (const entries of readEntries(journal, options)) {
+  for await (const entries of readEntries(api, options)) {
     if (entries.length > 0) yield entries.slice(0, remaining).map(format).join('');
     remaining -= entries.length;
     if (remaining <= 0) return;
@@ -38,16 +38,16 @@ async function* formatEntries(journal: Journal, options: LogOptions): AsyncGener
 
 /** Yields the entries that exist now and then, with `follow`, the new ones. */
 async function* readEntries(
-  journal: Journal,
+  api: Api,
   { from, tail = Number.POSITIVE_INFINITY, limit = pageLimit, follow }: LogOptions,
 ): AsyncGenerator<readonly Entry[]> {
-  const { firstKept, last } = await journal.read(Number.MAX_SAFE_INTEGER, 1);
+  const { firstKept, last } = await readPage(api, Number.MAX_SAFE_INTEGER, 1);
   let next = from ?? Math.max(1, firstKept, last + 1 - tail);
   if (next > last + 1) {
     throw new StartupError(`entry ${next} does not exist; the next entry will be ${last + 1}`);
   }
   while (next <= last) {
-    const page = await journal.read(next, Math.min(pageLimit, limit, last + 1 - next));
+    const page = await readPage(api, next, Math.min(pageLimit, limit, last + 1 - next));
     if (page.entries[0]?.seq !== next) {
       throw new StartupError(
         `retention has dropped entry ${next}; continue with --from ${page.firstKept}`,
@@ -56,5 +56,5 @@ async function* readEntries(
     yield page.entries;
     next += page.entries.length;
   }
-  if (follow === true) yield* journal.follow(last);
+  if (follow === true) yield* followEntries(api, last);
 }

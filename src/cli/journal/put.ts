@@ -5,10 +5,10 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { isExpectedError } from '../support/fail.ts';
 import { printNotice, printResult } from '../support/print.ts';
+import { appendEntries, withJournal } from './journal.ts';
 import { JournalImport } from './journal-import.ts';
 import { InputError } from './object-splitter.ts';
 import { readObjects } from './read-objects.ts';
-import { withJournal } from './with-journal.ts';
 
 type PutOptions = ClientOptions & { readonly skip?: number };
 type Input = {
@@ -26,8 +26,11 @@ const chunkBytes = 256 * 1024;
 export async function putEntries(file: string | undefined, options: PutOptions): Promise<void> {
   const input = selectInput(file);
   const { skip = 0 } = options;
-  await withJournal(options, async journal => {
-    const progress = new JournalImport(journal, skip);
+  await withJournal(options, async api => {
+    const progress = new JournalImport(
+      { append: (array, timeoutMs) => appendEntries(api, array, timeoutMs) },
+      skip,
+    );
     const failure = (await runImport(input, progress)) ?? checkCount(input, progress, skip);
     const { stored, skipped, uncertain, firstSeq = null, lastSeq = null } = progress;
     const error = failure === undefined ? null : { line: null, ...failure };

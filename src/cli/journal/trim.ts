@@ -2,15 +2,18 @@ import type { TrimRequest } from '../../api/journal-trim.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printResult } from '../support/print.ts';
-import { withJournal } from './with-journal.ts';
+import { withJournal } from './journal.ts';
 
 type TrimOptions = ClientOptions & { readonly before?: number; readonly olderThan?: number };
 
 /** `gossip-raft trim`: deletes the oldest journal entries on every server. */
 export function trimJournal(options: TrimOptions): Promise<void> {
   const request = toTrimRequest(options);
-  return withJournal(options, async journal => {
-    const result = await journal.trim(request);
+  return withJournal(options, async api => {
+    const { leader: _, ...result } = await api.call('POST /v1/entries/trim', {
+      body: request,
+      expects: 'trimmed',
+    });
     const { trimmed, first_kept: firstKept, last } = result;
     const remainder =
       firstKept > last

@@ -1,4 +1,5 @@
 import { abortProblem } from '../../api/abort-problem.ts';
+import type { ResponseBody } from '../../api/calls/route-request.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { validateBounds } from '../../api/kv/key-range.ts';
 import { keyArgumentChecks } from '../../client/arguments/key-arguments.ts';
@@ -13,22 +14,24 @@ import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { sendOperation } from '../../sdk/client/transaction.ts';
-import type { ItemBody, KeyPageBody, QueryParameters } from '../../sdk/client/transport.ts';
+import type { ItemBody, QueryParameters } from '../../sdk/client/transport.ts';
+import { type Api, createGatewayApi } from '../support/api.ts';
 import type { Gateway } from '../support/gateway.ts';
-import { withQuery } from '../support/url-path.ts';
 import type { Keys } from './kv-commands.ts';
 
 type ReadOptions = Parameters<Keys['read']>[0];
-type KeyPage = KeyPageBody & { readonly more: boolean };
+type KeyPage = ResponseBody<'GET /v1/kv'>;
 
 const pageLimit = 10_000;
 
 /** `TextKeys` on the HTTP API, with the same argument checks and errors. */
 export class GatewayKeys implements Keys {
   readonly #gateway: Gateway;
+  readonly #api: Api;
 
   constructor(gateway: Gateway) {
     this.#gateway = gateway;
+    this.#api = createGatewayApi(gateway);
   }
 
   async get(key: string, options: Parameters<Keys['get']>[1] = {}): Promise<string | undefined> {
@@ -69,11 +72,8 @@ export class GatewayKeys implements Keys {
 
   async compact(revision: number): Promise<number> {
     keyArgumentChecks.compact(revision);
-    const body = JSON.stringify({ revision });
-    const request = this.#gateway.write<{ readonly oldest_revision: number }>({
-      method: 'POST',
-      path: '/v1/kv/compact',
-      body,
+    const request = this.#api.call('POST /v1/kv/compact', {
+      body: { revision },
       expects: 'oldest_revision',
     });
     return (await this.#translateErrors(request)).oldest_revision;
@@ -93,7 +93,7 @@ export class GatewayKeys implements Keys {
     keyArgumentChecks.read(options);
     if (isEmptyRange(options)) {
       // The API rejects such a range. Still ask, so that a wrong URL or token does not pass.
-      await this.#gateway.read('/v1/endpoints', 'servers');
+      await this.#api.call('GET /v1/endpoints', { expects: 'servers' });
       return { items: [], count: 0, isMore: false };
     }
     const { limit = Number.POSITIVE_INFINITY } = options;
@@ -113,8 +113,8 @@ export class GatewayKeys implements Keys {
     }
   }
 
-  #readPage(parameters: QueryParameters): Promise<KeyPage> {
-    return this.#translateErrors(this.#gateway.read(withQuery('/v1/kv', parameters), 'keys'));
+  #readPage(query: QueryParameters): Promise<KeyPage> {
+    return this.#translateErrors(this.#api.call('GET /v1/kv', { query, expects: 'keys' }));
   }
 
   #write<Result>(operation: object): Promise<Result> {

@@ -1,3 +1,5 @@
+import type { ResponseBody } from '../../api/calls/route-request.ts';
+import { unlessRejected } from '../../api/core/problem.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { msPerSecond } from '../../common/units.ts';
@@ -6,34 +8,48 @@ import { sendOperation } from '../../sdk/client/transaction.ts';
 import type { ClientSession } from '../../sdk/client/transport.ts';
 import { onAbort } from '../../sdk/session/signals.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { type Api, createApiRunner } from '../support/api.ts';
 import { printResult } from '../support/print.ts';
-import { withBackend } from '../support/with-backend.ts';
-import { type Lease, leaseBackends, type Renewal } from './lease-backend.ts';
+import { getSession } from './session.ts';
+
+const withLeases = createApiRunner(() => import('../../gateway/kv/routes.ts'));
+const limit = 1000;
+
+/** A lease as `--json` prints it. */
+type Lease = ReturnType<typeof toLease>;
+type Renewal = ResponseBody<'POST /v1/leases/keepalive'>['leases'][number];
+
+const toLease = (body: ResponseBody<'GET /v1/leases'>['leases'][number]) => ({
+  id: body.lease,
+  ttl_ms: body.ttl_ms,
+  remaining_ms: body.remaining_ms,
+  private: body.private,
+});
 
 /** A longer lease is renewed as if it had this TTL, because a timer cannot wait for a year. */
 const keptTtlMaxMs = 86_400_000;
 
 /** `gossip-raft lease grant SECONDS`: grants a lease and prints its ID. */
 export const grantLease = (seconds: number, options: ClientOptions): Promise<void> =>
-  withBackend(options, leaseBackends, async ({ session }) => {
+  withLeases(options, async ({ target }) => {
     const ttlMs = msPerSecond * seconds;
     const toId = ({ lease }: { readonly lease: number }): number => lease;
-    const id = await sendOperation(session, { op: 'grant', ttlMs }, {}, toId);
+    const id = await sendOperation(getSession(target), { op: 'grant', ttlMs }, {}, toId);
     printResult(options, { id, ttl_ms: ttlMs }, String(id));
   });
 
 /** `gossip-raft lease revoke ID...`: revokes the leases and prints how many were still active. */
 export const revokeLeases = (leases: readonly number[], options: ClientOptions): Promise<void> =>
-  withBackend(options, leaseBackends, async ({ session }) => {
+  withLeases(options, async ({ target }) => {
     const toCount = ({ ended }: { readonly ended: number }): number => ended;
-    const revoked = await sendOperation(session, { op: 'revoke', leases }, {}, toCount);
+    const revoked = await sendOperation(getSession(target), { op: 'revoke', leases }, {}, toCount);
     printResult(options, { revoked }, String(revoked));
   });
 
 /** `gossip-raft lease show ID`: prints the remaining time and the attached keys and locks. */
 export const showLease = (id: number, options: ClientOptions): Promise<void> =>
-  withBackend(options, leaseBackends, async backend => {
-    const lease = await backend.get(id);
+  withLeases(options, async api => {
+    const lease = await unlessRejected('leaseNotFound', fetchLease(api, id));
     if (lease === undefined) throw leaseEndedError(id);
     printResult(options, lease, [
       formatLease(lease),
@@ -42,10 +58,27 @@ export const showLease = (id: number, options: ClientOptions): Promise<void> =>
     ]);
   });
 
+async function fetchLease(api: Api, id: number) {
+  const [keys, locks]: [string[], string[]] = [[], []];
+  const call = { params: { id }, query: { limit }, expects: 'locks' } as const;
+  let lease: Lease | undefined;
+  for await (const page of api.readPages('GET /v1/leases/{id}', call)) {
+    lease = toLease(page);
+    for (const { key, key_base64: base64 = '' } of page.keys)
+      keys.push(key ?? Buffer.from(base64, 'base64').toString());
+    locks.push(...page.locks);
+  }
+  return lease && { ...lease, keys, locks };
+}
+
 /** `gossip-raft lease list`: prints the active leases, ordered by ID. */
 export const listLeases = (options: ClientOptions): Promise<void> =>
-  withBackend(options, leaseBackends, async backend => {
-    for await (const lease of backend.list()) printResult(options, lease, formatLease(lease));
+  withLeases(options, async api => {
+    for await (const { leases } of api.readPages('GET /v1/leases', {
+      query: { limit },
+      expects: 'leases',
+    }))
+      for (const lease of leases.map(toLease)) printResult(options, lease, formatLease(lease));
   });
 
 /**
@@ -56,10 +89,14 @@ export const renewLeases = (
   ids: readonly number[],
   options: ClientOptions & { readonly once?: boolean },
 ): Promise<void> =>
-  withBackend(options, leaseBackends, async backend => {
+  withLeases(options, async api => {
     const sentAtMs = performance.now();
-    const renewals = await backend.renew(ids);
-    for (const { lease, ttlMs } of renewals) {
+    const { leases: renewals } = await api.call(
+      'POST /v1/leases/keepalive',
+      { body: { leases: ids }, expects: 'leases' },
+      { isRepeatable: true },
+    );
+    for (const { lease, ttl_ms: ttlMs } of renewals) {
       if (ttlMs === 0) throw leaseEndedError(lease);
       printResult(
         options,
@@ -67,7 +104,7 @@ export const renewLeases = (
         `lease ${lease} renewed for ${formatSeconds(ttlMs)}`,
       );
     }
-    if (options.once !== true) await renewUntilStopped(backend.session, renewals, sentAtMs);
+    if (options.once !== true) await renewUntilStopped(getSession(api.target), renewals, sentAtMs);
   });
 
 /** The leases outlive the command: they are not revoked, but expire unless another client renews. */
@@ -77,7 +114,7 @@ function renewUntilStopped(
   sentAtMs: number,
 ): Promise<void> {
   const keepers = renewals.map(
-    ({ lease: id, ttlMs }) =>
+    ({ lease: id, ttl_ms: ttlMs }) =>
       new LeaseKeeper(session, {
         id,
         ttlMs: Math.min(ttlMs, keptTtlMaxMs),

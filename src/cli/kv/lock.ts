@@ -10,10 +10,11 @@ import type { HeldLock } from '../../sdk/client/locks.ts';
 import type { ClientSession } from '../../sdk/client/transport.ts';
 import { onAbort } from '../../sdk/session/signals.ts';
 import type { ClientOptions } from '../support/access.ts';
+import { isPathSegment } from '../support/gateway.ts';
 import { printNotice, printResult } from '../support/print.ts';
-import { isPathSegment } from '../support/url-path.ts';
-import { type Backends, createGrpcSession, withBackend } from '../support/with-backend.ts';
+import { type Backends, withBackend } from '../support/with-backend.ts';
 import { withClient } from '../support/with-client.ts';
+import { getSession } from './session.ts';
 
 type LockOptions = ClientOptions & {
   /** Seconds after which the lock expires unless it is renewed. */
@@ -47,13 +48,13 @@ export function runWithLock(
   };
   // The route with which a client waits has the name in its path.
   return options.wait > 0 && !isPathSegment(name)
-    ? withClient(options, client => run(createGrpcSession(client)))
+    ? withClient(options, client => run(getSession({ client })))
     : withBackend(options, sessions, run);
 }
 
 const sessions: Backends<ClientSession> = {
-  grpc: createGrpcSession,
-  gateway: ({ session }) => session,
+  grpc: client => getSession({ client }),
+  gateway: getSession,
 };
 
 /** SIGINT and SIGTERM end the wait, and give up the place in the queue. */

@@ -14,6 +14,7 @@ import { addRevocations } from '../../security/revocation-file.ts';
 import { readPem, revocationFile } from '../../security/tls-files.ts';
 import { withAuth } from '../auth/with-auth.ts';
 import type { ClientOptions } from '../support/access.ts';
+import type { Api } from '../support/api.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { listLocalIdentities, readLocalChain } from './local-certificates.ts';
 
@@ -24,9 +25,13 @@ export async function revokeCertificate(
 ): Promise<void> {
   const directory = findTlsDirectory(options);
   const certificate = readArgument(argument, directory);
-  await withAuth(options, async backend => {
-    const { serial, name } = await backend
-      .revokeCertificate(certificate, options.force === true)
+  await withAuth(options, async api => {
+    const call = {
+      body: { certificate, force: options.force === true },
+      expects: 'serial',
+    } as const;
+    const { serial, name } = await api
+      .call('POST /v1/auth/certificates/revoke', call, { isRepeatable: true })
       .catch((error: unknown) => {
         throw error instanceof RequestProblem
           ? new StartupError(`${error.message}. ${error.hint}`)
@@ -37,14 +42,17 @@ export async function revokeCertificate(
       { serial, name, revoked: true },
       `revoked the certificate ${serial} of ${name}`,
     );
-    if (directory !== undefined) saveRevocations(directory, await backend.listCertificates());
+    if (directory !== undefined) saveRevocations(directory, await fetchCertificates(api));
   });
 }
 
+const fetchCertificates = (api: Api): Promise<CertificateStatus> =>
+  api.call('GET /v1/auth/certificates', { expects: 'in_use' });
+
 /** `gossip-raft tls status`: lists the certificates in use, then the revoked ones. */
 export const showCertificates = (options: ClientOptions): Promise<void> =>
-  withAuth(options, async backend => {
-    const status = await backend.listCertificates();
+  withAuth(options, async api => {
+    const status = await fetchCertificates(api);
     printResult(options, status, [
       ...status.in_use.map(({ holder, kind, serial, expires_at: expiresAt, revoked, subject }) => {
         const verb = Date.parse(expiresAt) > Date.now() ? 'valid until' : 'expired';

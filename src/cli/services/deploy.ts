@@ -8,17 +8,13 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { formatDiagnostic } from '../../orchestrator/compose/bad-deployment.ts';
 import { inspectDeployment } from '../../orchestrator/compose/read-deployment.ts';
 import type { ClientOptions } from '../support/access.ts';
+import type { Api } from '../support/api.ts';
 import { formatRow, printNotice, printResult } from '../support/print.ts';
 import { checkDeployment, countOf, formatDiagnostics } from './check-deployment.ts';
 import { createLocalWorkspace } from './local-workspace.ts';
 import { withOverwrites } from './overwrite-files.ts';
-import type {
-  Placement,
-  Plan,
-  ProjectRequest,
-  ServiceBackend,
-  Submitted,
-} from './service-backend.ts';
+import { deployProject, fetchDeployment, getRules, planProject } from './requests.ts';
+import type { Placement, Plan, ProjectRequest, Submitted } from './service-types.ts';
 import { getUserName } from './user-name.ts';
 import { type WaitOptions, waitIfRequested } from './wait.ts';
 import { withServices } from './with-services.ts';
@@ -52,8 +48,8 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
   };
   const input = { from: project, name };
   if (options.check === true) return checkDeployment(input, options);
-  await withServices(options, async backend => {
-    const rules = await backend.getRules();
+  await withServices(options, async api => {
+    const rules = await getRules(api);
     const { deployment, failure, warnings } = inspectDeployment(input, rules);
     for (const line of formatDiagnostics('warning', warnings)) printNotice(line);
     if (failure !== undefined || deployment === undefined) {
@@ -66,40 +62,35 @@ export async function deploy(files: readonly string[], options: DeployOptions): 
       toDeploymentRequest(deployment, { by: getUserName() }),
       options.overwrite,
     );
-    const replacementWarnings = await warnOfReplacedProject(backend, request.desired);
-    const output = await submit(backend, { ...request, input }, options);
+    const replacementWarnings = await warnOfReplacedProject(api, request.desired);
+    const output = await submit(api, { ...request, input }, options);
     const clusterWarnings = [...replacementWarnings, ...output.warnings];
     for (const warning of clusterWarnings) printNotice(`warning: ${warning}`);
     const allWarnings = [...warnings.map(({ message }) => message), ...clusterWarnings];
     printResult(options, { ...output.result, warnings: allWarnings }, output.lines);
-    if (options.plan !== true)
-      await waitIfRequested(backend, { name: request.desired.name }, options);
+    if (options.plan !== true) await waitIfRequested(api, { name: request.desired.name }, options);
   });
 }
 
-async function submit(
-  backend: ServiceBackend,
-  request: ProjectRequest,
-  { plan }: DeployOptions,
-): Promise<Output> {
+async function submit(api: Api, request: ProjectRequest, { plan }: DeployOptions): Promise<Output> {
   if (plan === true) {
-    const preview = await backend.plan(request);
+    const preview = await planProject(api, request);
     return { ...preview, lines: formatPlan(preview.result) };
   }
-  const deployed = await backend.deploy(request);
+  const deployed = await deployProject(api, request);
   return { ...deployed, lines: formatInstances(deployed.result) };
 }
 
 /** Names come from files and folders, so two unrelated projects can have the same one. */
 async function warnOfReplacedProject(
-  backend: ServiceBackend,
+  api: Api,
   { name, units }: DesiredDeployment,
 ): Promise<readonly string[]> {
-  const deployed = await backend.listServiceNames(name).catch((error): readonly string[] => {
+  const deployment = await fetchDeployment(api, name).catch((error): undefined => {
     // A user may be allowed to deploy but not to read.
-    if (isAccessError(error)) return [];
-    throw error;
+    if (!isAccessError(error)) throw error;
   });
+  const deployed = deployment?.services.map(service => service.name) ?? [];
   const isRelated = units.some(({ services }) =>
     services.some(service => deployed.includes(service)),
   );

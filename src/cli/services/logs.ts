@@ -7,6 +7,7 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { Period } from '../../orchestrator/logs/log-reader.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printResult } from '../support/print.ts';
+import { fetchLogs } from './fetch-logs.ts';
 import { withServices } from './with-services.ts';
 
 type LogOptions = ClientOptions & {
@@ -24,12 +25,12 @@ export const showLogs = (
   service: string | undefined,
   options: LogOptions,
 ): Promise<void> =>
-  withServices(options, async backend => {
+  withServices(options, async api => {
     const { instance, timestamps, follow: follows = false } = options;
     const period = parsePeriod(options);
     const { tail = getDefaultTail(period.sinceMs) } = options;
     const request = { deployment, service, instance, tail, timestamps, follows, ...period };
-    const { text, isFound, unreachable } = await backend.readLogs(request);
+    const { text, isFound, unreachable } = await fetchLogs(api, request);
     if (unreachable !== '') {
       process.stderr.write(`logs may be incomplete: no response from ${unreachable}\n`);
     }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { flattenProject } from '../../orchestrator/compose/flatten-project.ts';
 import { inspectDeployment } from '../../orchestrator/compose/read-deployment.ts';
-import type { ProjectRequest } from './service-backend.ts';
+import type { ProjectRequest } from './service-types.ts';
 
 /** A Compose file for `POST /v1/deployments`, and the warnings that the gateway will have about it. */
 type ProjectDocument = { readonly text: string; readonly warnings: readonly string[] };

@@ -2,8 +2,10 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { featureLevels } from '../../common/feature-levels.ts';
 import { isHostData } from '../../machines/services/volumes/volume.ts';
 import type { ClientOptions } from '../support/access.ts';
+import type { Api } from '../support/api.ts';
 import { printNotice, printResult } from '../support/print.ts';
-import type { ServiceBackend } from './service-backend.ts';
+import { fetchDeployment, removeDeployment } from './requests.ts';
+import { fetchVolumes } from './volumes.ts';
 import { withServices } from './with-services.ts';
 
 /** `gossip-raft service remove`: removes a deployment, and says what happens to its volumes. */
@@ -11,20 +13,20 @@ export const removeServices = (
   name: string,
   options: ClientOptions & { readonly volumes?: boolean },
 ): Promise<void> =>
-  withServices(options, async backend => {
+  withServices(options, async api => {
     const deletesVolumes = options.volumes === true;
     // A user may be allowed to remove but not to read.
-    const deployment = await backend.getDeployment(name).catch(() => undefined);
-    if (!(await backend.remove(name, deletesVolumes)))
+    const deployment = await fetchDeployment(api, name).catch(() => undefined);
+    if (!(await removeDeployment(api, name, deletesVolumes)))
       throw new StartupError(`there is no deployment "${name}"`);
     printResult(options, { name }, `removing ${name}${deletesVolumes ? ' and its volumes' : ''}`);
-    if (!deletesVolumes && deployment?.body.volumes.some(volume => !isHostData(volume)) === true)
-      printNotice(await describeKeptVolumes(backend, name));
+    if (!deletesVolumes && deployment?.volumes.some(volume => !isHostData(volume)) === true)
+      printNotice(await describeKeptVolumes(api, name));
   });
 
-async function describeKeptVolumes(backend: ServiceBackend, name: string): Promise<string> {
+async function describeKeptVolumes(api: Api, name: string): Promise<string> {
   // The removal has succeeded, and servers of 0.4.0 do not know this request.
-  const copies = await backend.listVolumes(name).catch(() => undefined);
+  const copies = await fetchVolumes(api, name).catch(() => undefined);
   const oldLevelNote = `below feature level ${featureLevels.keptVolumes}, the next deploy starts on empty volumes, and servers of 0.4.0 delete the old ones`;
   if (copies === undefined) return `warning: cannot list the volumes of ${name}; ${oldLevelNote}`;
   if (copies.length === 0) return `warning: ${oldLevelNote}`;

@@ -1,5 +1,5 @@
 import { hasCompleted } from '../../common/service-states.ts';
-import type { DeploymentDetails } from './service-backend.ts';
+import type { DeploymentDetails } from './service-types.ts';
 import { describeUpdate } from './update-lines.ts';
 
 type Service = DeploymentDetails['services'][number];

@@ -6,12 +6,13 @@ import { describeVolume } from '../../machines/services/volumes/volume.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { formatRow, printResult } from '../support/print.ts';
+import { byUser, fetchDeployment, fetchInstances, fetchNodes, moveInstance } from './requests.ts';
 import type {
   DecisionBody,
   DeploymentDetails,
   ListedInstance,
   NodeState,
-} from './service-backend.ts';
+} from './service-types.ts';
 import { formatUpdate } from './update-lines.ts';
 import { type WaitOptions, waitIfRequested } from './wait.ts';
 import { withServices } from './with-services.ts';
@@ -28,8 +29,8 @@ function toInstanceColumns({ id, service, node, state, message }: ListedInstance
 }
 
 export const listServices = (options: ClientOptions): Promise<void> =>
-  withServices(options, async backend => {
-    for (const instance of await backend.listInstances())
+  withServices(options, async api => {
+    for (const instance of await fetchInstances(api))
       printResult(
         options,
         instance,
@@ -39,10 +40,10 @@ export const listServices = (options: ClientOptions): Promise<void> =>
 
 /** `gossip-raft service show`: prints the instances, ports, volumes and recent decisions. */
 export const showService = (name: string, options: ClientOptions): Promise<void> =>
-  withServices(options, async backend => {
-    const deployment = await backend.getDeployment(name);
-    if (deployment === undefined) throw new StartupError(`there is no deployment "${name}"`);
-    const { body, instances } = deployment;
+  withServices(options, async api => {
+    const body = await fetchDeployment(api, name);
+    if (body === undefined) throw new StartupError(`there is no deployment "${name}"`);
+    const instances = await fetchInstances(api, name);
     printResult(options, body, [
       formatRow(`${name}, by ${body.by} at ${body.changed_at}`),
       ...formatUpdate(name, body.update),
@@ -92,8 +93,9 @@ export const scaleService = (
   { name, service, replicas }: { name: string; service: string; replicas: number },
   options: ClientOptions,
 ): Promise<void> =>
-  withServices(options, async backend => {
-    await backend.scale(name, service, replicas);
+  withServices(options, async api => {
+    const body = { services: { [service]: { replicas } } };
+    await api.call('PATCH /v1/deployments/{name}', { params: { name }, query: byUser(), body });
     printResult(options, { name, service, replicas }, `${service}: ${replicas}`);
   });
 
@@ -102,8 +104,8 @@ export const moveService = (
   to: string | undefined,
   options: ClientOptions & { readonly emptyVolumes?: boolean },
 ): Promise<void> =>
-  withServices(options, async backend => {
-    const warnings = await backend.move(instance, to, options.emptyVolumes === true);
+  withServices(options, async api => {
+    const warnings = await moveInstance(api, { instance, to, emptyVolumes: options.emptyVolumes });
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
     printResult(options, { instance, to: to ?? null }, `moving ${instance}`);
   });
@@ -113,37 +115,47 @@ export const restartServices = (
   service: string | undefined,
   options: ClientOptions & WaitOptions & { readonly updateImages?: boolean },
 ): Promise<void> =>
-  withServices(options, async backend => {
-    await backend.restart(name, service, options.updateImages === true);
+  withServices(options, async api => {
+    const body = { service, updateImages: options.updateImages };
+    await api.call('POST /v1/deployments/{name}/restart', {
+      params: { name },
+      query: byUser(),
+      body,
+    });
     printResult(options, { name, service: service ?? null }, `restarting ${service ?? name}`);
-    await waitIfRequested(backend, { name, service }, options);
+    await waitIfRequested(api, { name, service }, options);
   });
 
 export const rollBackServices = (
   name: string,
   options: ClientOptions & WaitOptions,
 ): Promise<void> =>
-  withServices(options, async backend => {
-    await backend.rollBack(name);
+  withServices(options, async api => {
+    await api.call('POST /v1/deployments/{name}/rollback', { params: { name }, query: byUser() });
     printResult(options, { name }, `rolling back ${name}`);
-    await waitIfRequested(backend, { name, isRollback: true }, options);
+    await waitIfRequested(api, { name, isRollback: true }, options);
   });
 
 export const listNodes = (options: ClientOptions): Promise<void> =>
-  withServices(options, async backend => {
-    for (const { body, availability, drivers } of await backend.listNodes(options)) {
+  withServices(options, async api => {
+    for (const { body, availability, drivers } of await fetchNodes(api, options)) {
       const load = `load ${body.level ?? '?'}`;
       const row = formatRow(body.name, availability, load, drivers.join(', ') || 'no drivers');
       printResult(options, body, row);
     }
   });
 
+const nodeActions = { draining: 'drain', cordoned: 'cordon', open: 'uncordon' } as const;
+
 export const setNodeState = (
   node: string,
   state: NodeState,
   options: ClientOptions,
 ): Promise<void> =>
-  withServices(options, async backend => {
-    await backend.setNodeState(node, state);
+  withServices(options, async api => {
+    await api.call(`POST /v1/nodes/{node}/${nodeActions[state]}`, {
+      params: { node },
+      query: byUser(),
+    });
     printResult(options, { node, state }, `${node} is ${state}`);
   });

@@ -1,6 +1,7 @@
-import type { UpdateBody } from '../../api/services/update-body.ts';
 import { formatRow } from '../support/print.ts';
+import type { DeploymentDetails } from './service-types.ts';
 
+type UpdateBody = NonNullable<DeploymentDetails['update']>;
 type State = UpdateBody['state'];
 
 const headings: Readonly<Record<State, string>> = {

@@ -4,7 +4,10 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { describeInstanceState } from '../../common/service-states.ts';
 import { msPerSecond } from '../../common/units.ts';
+import type { Api } from '../support/api.ts';
 import { formatRow, printNotice } from '../support/print.ts';
+import { fetchLogs } from './fetch-logs.ts';
+import { fetchDeployment } from './requests.ts';
 import {
   type Culprit,
   countReady,
@@ -13,7 +16,6 @@ import {
   type RolloutState,
   stableMs,
 } from './rollout.ts';
-import type { ServiceBackend } from './service-backend.ts';
 import { describeKept } from './update-lines.ts';
 import { defaultWaitSeconds } from './wait-options.ts';
 
@@ -24,7 +26,6 @@ type Target = {
   readonly service?: string | undefined;
   readonly isRollback?: boolean;
 };
-type Backend = Pick<ServiceBackend, 'getDeployment' | 'readLogs'>;
 
 const pollIntervalMs = 250;
 const logLinesMax = 10;
@@ -38,7 +39,7 @@ const transientCodes: readonly ClusterError['code'][] = [
  * the progress to stderr, and throws a StartupError with the cause of a failure.
  */
 export async function waitIfRequested(
-  backend: Backend,
+  api: Api,
   target: Target,
   { wait: isRequested, waitTimeout }: WaitOptions,
 ): Promise<void> {
@@ -50,25 +51,22 @@ export async function waitIfRequested(
   const progress = new Progress();
   printNotice(`waiting for ${name}; Ctrl+C stops only the waiting`);
   for (;;) {
-    const state = await readState(backend, target);
+    const state = await readState(api, target);
     const outcome = typeof state === 'string' ? undefined : rollout.judge(state, performance.now());
     const isVerifying = outcome?.type === 'verifying';
     progress.show(state, isVerifying);
-    if (outcome?.type === 'failed') throw await toFailureError(backend, name, outcome, state);
+    if (outcome?.type === 'failed') throw await toFailureError(api, name, outcome, state);
     if (outcome?.type === 'succeeded') return reportSuccess(name, outcome.tolerated);
     const isOverdue = performance.now() >= deadlineMs + (isVerifying ? stableMs : 0);
-    if (isOverdue) throw await toTimeoutError(backend, name, seconds, state);
+    if (isOverdue) throw await toTimeoutError(api, name, seconds, state);
     await wait(pollIntervalMs);
   }
 }
 
 /** Returns the state of the deployment, or why it cannot be read at the moment. */
-async function readState(
-  backend: Backend,
-  { name, service }: Target,
-): Promise<RolloutState | string> {
+async function readState(api: Api, { name, service }: Target): Promise<RolloutState | string> {
   try {
-    const { body } = (await backend.getDeployment(name)) ?? {};
+    const body = await fetchDeployment(api, name);
     if (body === undefined) throw new StartupError(`the deployment "${name}" has been removed`);
     const services = body.services.filter(entry => (service ?? entry.name) === entry.name);
     return { services, update: body.update ?? null };
@@ -116,18 +114,18 @@ function reportSuccess(name: string, tolerated: Culprit | undefined): void {
 }
 
 async function toFailureError(
-  backend: Backend,
+  api: Api,
   name: string,
   { summary, culprit }: { readonly summary: string; readonly culprit: Culprit | undefined },
   state: RolloutState | string,
 ): Promise<StartupError> {
   const notes = typeof state === 'string' ? [] : describeKept(name, state.update ?? {});
-  const details = culprit === undefined ? [] : await describeCulprit(backend, name, culprit);
+  const details = culprit === undefined ? [] : await describeCulprit(api, name, culprit);
   return new StartupError([`${name}: ${summary}`, ...details, ...notes].join('\n'));
 }
 
 async function toTimeoutError(
-  backend: Backend,
+  api: Api,
   name: string,
   seconds: number,
   state: RolloutState | string,
@@ -148,7 +146,7 @@ async function toTimeoutError(
         message: message || entry.state,
       })),
   );
-  const details = culprit === undefined ? [] : await describeCulprit(backend, name, culprit);
+  const details = culprit === undefined ? [] : await describeCulprit(api, name, culprit);
   return new StartupError([heading, ...counts, ...details].join('\n'));
 }
 
@@ -158,18 +156,13 @@ function formatCause({ service, instance, node, message }: Culprit): string {
 }
 
 /** Returns the cause and the last log lines, which only the message of an exit includes. */
-async function describeCulprit(
-  backend: Backend,
-  deployment: string,
-  culprit: Culprit,
-): Promise<string[]> {
+async function describeCulprit(api: Api, deployment: string, culprit: Culprit): Promise<string[]> {
   const { instance, message } = culprit;
   const request = { deployment, service: undefined, instance, tail: logLinesMax, follows: false };
   const recorded = message.split('\n').slice(1).join('\n');
   const output =
     recorded ||
-    (await backend
-      .readLogs(request)
+    (await fetchLogs(api, request)
       .then(logs => (logs.isFound ? text(logs.text) : ''))
       .catch(() => ''));
   const lines = output === '' ? [] : output.trimEnd().split('\n').slice(-logLinesMax);

@@ -1,33 +1,32 @@
-import type { EndpointsBody } from '../../api/cluster/endpoints-body.ts';
+import { unlessRejected } from '../../api/core/problem.ts';
 import type { ClientOptions } from '../support/access.ts';
-import { type Gateway, unlessRejected } from '../support/gateway.ts';
-import { type Backends, withBackend } from '../support/with-backend.ts';
+import { type Api, createApiRunner, createLocalApi, type LoadRoutes } from '../support/api.ts';
+import { Gateway } from '../support/gateway.ts';
 import { withServers } from '../support/with-client.ts';
-import { GatewayServices } from './gateway-services.ts';
-import { GrpcServices } from './grpc-services.ts';
-import type { ServiceBackend } from './service-backend.ts';
 
-/** The `api_level` that `GatewayServices` needs. */
+const loadRoutes: LoadRoutes = () => import('../../gateway/services/routes.ts');
+const withApi = createApiRunner(loadRoutes);
+
+/** The `api_level` that the service commands need. */
 const requiredApiLevel = 1;
 const oldGatewayReason = 'the gateway is too old to serve this command over HTTP';
 
-/** Calls `run` with the backend. With `--url`, that is gRPC only if the gateway is too old. */
-export function withServices(
+/** Calls `run` with the API. If the gateway of `--url` is too old, the handlers run here. */
+export const withServices = (
   options: ClientOptions,
-  run: (backend: ServiceBackend) => Promise<void>,
-): Promise<void> {
-  const runs: Backends<Promise<void>> = {
-    grpc: (client, configuration) => run(new GrpcServices(client, configuration)),
-    gateway: async gateway =>
-      (await fetchApiLevel(gateway)) >= requiredApiLevel
-        ? run(new GatewayServices(gateway))
-        : withServers(gateway, oldGatewayReason, runs.grpc),
-  };
-  return withBackend(options, runs, running => running);
-}
+  run: (api: Api) => Promise<void>,
+): Promise<void> =>
+  withApi(options, async api => {
+    const { target } = api;
+    if (!(target instanceof Gateway) || (await fetchApiLevel(api)) >= requiredApiLevel)
+      return await run(api);
+    await withServers(target, oldGatewayReason, servers =>
+      createLocalApi(servers, loadRoutes).then(run),
+    );
+  });
 
 /** Release 0.3.0 lacks the route, and 0.4.0 the field. */
-async function fetchApiLevel(gateway: Gateway): Promise<number> {
-  const request = gateway.read<EndpointsBody>('/v1/endpoints', 'servers');
+async function fetchApiLevel(api: Api): Promise<number> {
+  const request = api.call('GET /v1/endpoints', { expects: 'servers' });
   return (await unlessRejected('notFound', request))?.api_level ?? 0;
 }

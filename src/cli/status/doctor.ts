@@ -1,3 +1,4 @@
+import { routeRequest } from '../../api/calls/route-request.ts';
 import { type DiagnosticsBody, toDiagnosticsBody } from '../../api/cluster/diagnostics-body.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { collectEvidence } from '../../client/cluster/diagnosis/collect-evidence.ts';
@@ -33,7 +34,8 @@ const diagnoseFromHere = (options: ClientOptions): Promise<DiagnosticsBody> =>
 
 async function askGateway(url: string, options: ClientOptions): Promise<DiagnosticsBody> {
   try {
-    return await new Gateway(url, options).probe<DiagnosticsBody>('/v1/diagnostics', 'findings');
+    const request = routeRequest('GET /v1/diagnostics', { expects: 'findings' });
+    return await new Gateway(url, options).probe(request);
   } catch (error) {
     // A gateway of release 0.3.0 lacks the route.
     if (error instanceof RequestProblem && error.code === 'notFound') {

@@ -1,3 +1,4 @@
+import { type ResponseBody, routeRequest } from '../../api/calls/route-request.ts';
 import { toStatusBody } from '../../api/cluster/status-body.ts';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import { formatHealth } from '../../client/cluster/health.ts';
@@ -11,7 +12,7 @@ import { print, printJson } from '../support/print.ts';
 import { type Cell, colors, printTable } from '../support/table.ts';
 import { withClient } from '../support/with-client.ts';
 
-type Status = ReturnType<typeof toStatusBody>;
+type Status = ResponseBody<'GET /v1/cluster'>;
 type Member = Status['members'][number];
 
 const healthStyles = { GREEN: colors.green, YELLOW: colors.yellow, RED: colors.red };
@@ -33,7 +34,9 @@ export async function showStatus(options: ClientOptions): Promise<void> {
 
 function fetchStatus(options: ClientOptions): Promise<Status> {
   if (options.url !== undefined) {
-    return new Gateway(options.url, options).probe<Status>('/v1/cluster', 'members');
+    return new Gateway(options.url, options).probe(
+      routeRequest('GET /v1/cluster', { expects: 'members' }),
+    );
   }
   return withClient(options, async (client, configuration) => {
     const view = await fetchClusterView(client);

@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
+import { routeRequest } from '../../api/calls/route-request.ts';
 import { type EndpointsBody, endpointsSchema } from '../../api/cluster/endpoints-body.ts';
-import type { toStatusBody } from '../../api/cluster/status-body.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
 import { listSeedServers } from '../../client/create-client.ts';
@@ -59,7 +59,7 @@ export async function discoverCluster(
 
 async function fetchEndpoints(gateway: Gateway): Promise<EndpointsBody> {
   const body = await gateway
-    .probe<EndpointsBody>('/v1/endpoints', 'servers', discoveryRequest)
+    .probe(routeRequest('GET /v1/endpoints', { expects: 'servers' }), discoveryRequest)
     .catch(error => {
       if (error instanceof RequestProblem && error.code === 'notFound') return readStatus(gateway);
       throw error;
@@ -71,9 +71,8 @@ async function fetchEndpoints(gateway: Gateway): Promise<EndpointsBody> {
 
 /** A gateway of release 0.3.0 lists the servers only in its status, which needs `cluster:monitor`. */
 async function readStatus(gateway: Gateway): Promise<EndpointsBody> {
-  const status = await gateway.probe<ReturnType<typeof toStatusBody>>(
-    '/v1/cluster',
-    'members',
+  const status = await gateway.probe(
+    routeRequest('GET /v1/cluster', { expects: 'members' }),
     discoveryRequest,
   );
   const { cluster, cluster_id, members } = status;

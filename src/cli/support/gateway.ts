@@ -1,11 +1,12 @@
 import type { IncomingHttpHeaders } from 'node:http';
-import { RequestProblem, type RequestProblemCode } from '../../api/core/problem.ts';
+import type { RouteRequest } from '../../api/calls/route-request.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { Client } from '../../sdk/client/client.ts';
 import { createClient } from '../../sdk/client/create-client.ts';
 import { createHttpTransport } from '../../sdk/client/http-transport.ts';
-import type { ClientSession, QueryParameters } from '../../sdk/client/transport.ts';
+import type { ClientSession } from '../../sdk/client/transport.ts';
 import { createGatewayFetch, type GatewayFetch } from '../../sdk/http/gateway-fetch.ts';
 import { explainWrongPath, toError } from '../../sdk/http/http-error.ts';
 import { exchange } from '../../sdk/http/http-exchange.ts';
@@ -14,25 +15,28 @@ import { type RequestOptions, Session } from '../../sdk/session/session.ts';
 import { type AccessOptions, readAccessOptions } from './access.ts';
 import { commandTimeoutMs } from './command-timeout.ts';
 import { printNotice } from './print.ts';
-import { withQuery } from './url-path.ts';
 
 /** Twice the gateway's default request deadline, so that its own error message arrives first. */
 const singleAttemptTimeoutMs = 10_000;
 
 const postHeaders = { 'content-type': 'application/json', 'x-gossip-raft': '1' };
 
+/** URL parsers resolve or drop these segments, so a request would reach another route. */
+export const isPathSegment = (name: string): boolean => !['', '.', '..'].includes(name);
+
+function requirePath({ params, path }: RouteRequest): string {
+  const name = Object.values(params).find(value => !isPathSegment(String(value)));
+  if (name === undefined) return path;
+  throw new StartupError(`the name "${name}" cannot be part of a URL; use --config, not --url`);
+}
+
 type ProbeOptions = {
   /** Rejects a redirect to another origin instead of following it. */
   readonly isSameOriginOnly?: boolean;
-  /** JSON to send with a POST. Without it, the request is a GET. */
-  readonly body?: string;
   readonly timeoutMs?: number;
 };
 
-/**
- * The gateway that `--url` names. Deadlines, retries and reconnection are those of the SDK's session.
- * `expects` names a field of the response, which tells it from that of another program.
- */
+/** The gateway that `--url` names. Deadlines, retries and reconnection are those of the SDK. */
 export class Gateway {
   readonly url: string;
   readonly access: ReturnType<typeof readAccessOptions>;
@@ -61,39 +65,16 @@ export class Gateway {
     return createClient({ endpoints: [this.url], ...this.access });
   }
 
-  read<Body>(path: string, expects: string, options: RequestOptions = {}): Promise<Body> {
-    return this.session.read(options, (_, attempt) =>
-      this.#pool.request({ method: 'GET', path, expects }, attempt),
-    );
-  }
-
-  /** Like `read`, but returns the JSON text, in which numbers keep their precision. */
-  async readText(path: string, expects: string, options: RequestOptions = {}): Promise<string> {
-    const { text } = await this.session.read(options, (_, attempt) =>
-      this.#pool.exchange({ method: 'GET', path, expects }, attempt),
-    );
-    return text;
-  }
-
-  /** Yields the items in the array `field` of each page of a listing. */
-  async *readPages<Item>(
-    path: string,
-    field: string,
-    parameters: QueryParameters = {},
-  ): AsyncGenerator<Item> {
-    type Page = { readonly cursor?: string | null; readonly next?: string | number | null };
-    for (let position: QueryParameters = {}; ; ) {
-      const page: Page = await this.read(withQuery(path, { ...parameters, ...position }), field);
-      yield* Reflect.get(page, field);
-      if (page.cursor) position = { cursor: page.cursor };
-      else if (page.next) position = { start: page.next };
-      else return;
-    }
-  }
-
-  /** Sends a write with an idempotency key, unless `isRepeatable` is set. */
-  write<Body>(request: GatewayRequest, options: RequestOptions = {}): Promise<Body> {
-    return this.session.write(options, (_, attempt) => this.#pool.request(request, attempt));
+  /** Returns the response as text. A write gets an idempotency key, unless `isRepeatable` is set. */
+  async send(
+    request: RouteRequest & GatewayRequest,
+    options: RequestOptions = {},
+  ): Promise<string> {
+    requirePath(request);
+    const kind = request.method === 'GET' ? 'read' : 'write';
+    return (
+      await this.session[kind](options, (_, attempt) => this.#pool.exchange(request, attempt))
+    ).text;
   }
 
   /** Yields the items of a stream, and reopens it however long an outage lasts. */
@@ -111,14 +92,15 @@ export class Gateway {
   }
 
   /** Yields the server-sent events of one connection. */
-  streamEvents(path: string, signal: AbortSignal): ReturnType<GatewayPool['stream']> {
+  streamEvents({ path }: RouteRequest, signal: AbortSignal): ReturnType<GatewayPool['stream']> {
     return this.#pool.stream(path, signal);
   }
 
   /** Makes one attempt to open a response in plain text, whose body has no time limit. */
   async openText(
-    path: string,
+    request: RouteRequest,
   ): Promise<{ readonly headers: IncomingHttpHeaders; readonly body: AsyncIterable<Uint8Array> }> {
+    const path = requirePath(request);
     const connection = new AbortController();
     const timeOut = (): void =>
       connection.abort(new Error(`timed out after ${singleAttemptTimeoutMs} ms`));
@@ -148,22 +130,21 @@ export class Gateway {
   }
 
   /** Makes one attempt to read JSON, so that a failure shows at once. */
-  async probe<Body extends object>(
-    path: string,
-    expects: keyof Body,
-    options?: ProbeOptions,
-  ): Promise<Body> {
-    const body = parseObject(await this.request(path, options));
-    if (body !== undefined && expects in body) return body as Body;
+  async probe<Body>(request: RouteRequest<Body>, options?: ProbeOptions): Promise<Body> {
+    const body = parseObject(await this.request(request, options));
+    if (body !== undefined && request.expects in body) return body as Body;
     throw new StartupError(this.#wrongUrlMessage);
   }
 
   /** Makes one attempt, and returns the body. Throws a ClusterError or a RequestProblem. */
-  async request(path: string, probeOptions: ProbeOptions = {}): Promise<string> {
-    const { isSameOriginOnly = false, body, timeoutMs = singleAttemptTimeoutMs } = probeOptions;
+  async request(
+    { method, path, body }: RouteRequest,
+    probeOptions: ProbeOptions = {},
+  ): Promise<string> {
+    const { isSameOriginOnly = false, timeoutMs = singleAttemptTimeoutMs } = probeOptions;
     try {
       const { status, text } = await exchange(this.url, {
-        method: body === undefined ? 'GET' : 'POST',
+        method,
         path,
         headers: body === undefined ? {} : postHeaders,
         body: body ?? null,
@@ -200,16 +181,6 @@ export class Gateway {
     return error;
   }
 }
-
-/** Resolves with undefined if the request is rejected with `code`. */
-export const unlessRejected = <Body>(
-  code: RequestProblemCode,
-  request: Promise<Body>,
-): Promise<Body | undefined> =>
-  request.catch((error: unknown) => {
-    if (error instanceof RequestProblem && error.code === code) return undefined;
-    throw error;
-  });
 
 function parseObject(text: string): object | undefined {
   try {

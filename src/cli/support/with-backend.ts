@@ -1,17 +1,10 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import { GrpcTransport } from '../../sdk/client/grpc-transport.ts';
-import type { ClientSession } from '../../sdk/client/transport.ts';
-import { Session } from '../../sdk/session/session.ts';
 import type { ClientOptions } from './access.ts';
-import { commandTimeoutMs } from './command-timeout.ts';
 import { Gateway } from './gateway.ts';
 import { withClient } from './with-client.ts';
 
-/**
- * Creates the two implementations of a backend, which is the set of requests that a group of
- * commands needs. The commands validate and print, so that both implementations behave alike.
- */
+/** Creates what a command needs, for the servers' gRPC ports or for a gateway. */
 export type Backends<Backend> = {
   grpc(client: ClusterClient, configuration: LoadedConfiguration): Backend;
   gateway(gateway: Gateway): Backend;
@@ -33,7 +26,3 @@ export function withBackend<Backend, Result>(
     throw gateway.addAdvice(error);
   });
 }
-
-/** Returns an SDK session on a gRPC client. It needs no closing, because the client is closed. */
-export const createGrpcSession = (client: ClusterClient): ClientSession =>
-  new Session(new GrpcTransport(client), { timeoutMs: commandTimeoutMs, onRetry: undefined });

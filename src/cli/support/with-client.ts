@@ -51,9 +51,11 @@ export async function withClient<Result>(
 export async function withServers<Result>(
   gateway: Gateway,
   reason: string,
-  run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<Result>,
+  run: (servers: Connected) => Promise<Result>,
 ): Promise<Result> {
-  return await useClient(await discoverCluster(gateway, { reason }), run);
+  return await useClient(await discoverCluster(gateway, { reason }), (client, configuration) =>
+    run({ client, configuration }),
+  );
 }
 
 /** Calls `run`, then closes the client. Request errors become StartupErrors. */

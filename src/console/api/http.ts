@@ -1,3 +1,10 @@
+import {
+  type ResponseBody,
+  type RouteCall,
+  type RouteKey,
+  type RouteRequest,
+  routeRequest,
+} from '../../api/calls/route-request.ts';
 import { signOut, token } from '../state/session.ts';
 import { Store } from '../state/store.ts';
 
@@ -26,17 +33,18 @@ export const isConnected = new Store(true);
 const responseTimeoutMs = 10_000;
 
 type RequestOptions = {
-  readonly method?: string;
-  readonly body?: unknown;
   readonly accept?: string;
   readonly lastEventId?: string | undefined;
   /** Replaces the default timeout. */
   readonly signal?: AbortSignal;
 };
 
-/** Sends a request with the caller's token. `path` is relative, such as `v1/cluster`. */
-export async function send(path: string, options: RequestOptions = {}): Promise<Response> {
-  const { method = 'GET', body, accept = 'application/json', lastEventId, signal } = options;
+/** Sends a request with the caller's token. */
+export async function send(
+  { method, path, body }: RouteRequest,
+  options: RequestOptions = {},
+): Promise<Response> {
+  const { accept = 'application/json', lastEventId, signal } = options;
   const sentToken = token.value;
   const headers = {
     Accept: accept,
@@ -45,11 +53,12 @@ export async function send(path: string, options: RequestOptions = {}): Promise<
     ...(lastEventId === undefined ? {} : { 'Last-Event-ID': lastEventId }),
     ...(sentToken === undefined ? {} : { Authorization: `Bearer ${sentToken}` }),
   };
-  const response = await fetch(path, {
+  // The URL is relative, so that a reverse proxy can serve the gateway below a path.
+  const response = await fetch(path.slice(1), {
     method,
     headers,
     cache: 'no-store',
-    body: body === undefined ? null : JSON.stringify(body),
+    body: body ?? null,
     signal: signal ?? AbortSignal.timeout(responseTimeoutMs),
   }).catch(() => {
     if (!signal?.aborted) isConnected.set(false);
@@ -73,15 +82,16 @@ async function readProblem(response: Response): Promise<ApiError> {
   return new ApiError(problem.code, problem.detail ?? problem.code, problem.hint, problem.reason);
 }
 
-export const get = async <Body>(path: string): Promise<Body> =>
-  parseJson(await (await send(path)).text());
+export const get = async <Body>(
+  request: RouteRequest<Body>,
+  options?: RequestOptions,
+): Promise<Body> => parseJson(await (await send(request, options)).text());
 
-export const call = async <Body>(method: string, path: string, body?: unknown): Promise<Body> =>
-  parseJson(await (await send(path, { method, body })).text());
-
-/** A template tag that percent-encodes the values in a path. */
-export const encodePath = (parts: TemplateStringsArray, ...values: (string | number)[]): string =>
-  String.raw({ raw: parts }, ...values.map(encodeURIComponent));
+export const call = <Key extends RouteKey>(
+  key: Key,
+  inputs: RouteCall<Key>,
+  options?: RequestOptions,
+): Promise<ResponseBody<Key>> => get(routeRequest(key, inputs), options);
 
 const { rawJSON } = JSON as { rawJSON?: (text: string) => unknown };
 

@@ -1,4 +1,5 @@
 import { useRef } from 'preact/hooks';
+import { type RouteRequest, routeRequest } from '../../api/calls/route-request.ts';
 import type { Cluster } from '../model/cluster-types.ts';
 import { createSample, historyMs, type Observation, type Sample } from '../model/samples.ts';
 import { useAccess } from '../state/session.ts';
@@ -13,8 +14,8 @@ const sampleIntervalMinMs = 500;
 /** Polls the cluster's status, and records its activity for the charts. */
 export function useCluster(): Resource<ClusterHistory> {
   const sampled = useRef<ClusterHistory | undefined>(undefined);
-  const load = async (path: string): Promise<ClusterHistory> => {
-    const observation = { cluster: await get<Cluster>(path), atMs: Date.now() };
+  const load = async (request: RouteRequest<Cluster>): Promise<ClusterHistory> => {
+    const observation = { cluster: await get(request), atMs: Date.now() };
     const previous = sampled.current;
     if (previous !== undefined && observation.atMs - previous.atMs < sampleIntervalMinMs) {
       return { ...observation, samples: previous.samples };
@@ -24,6 +25,12 @@ export function useCluster(): Resource<ClusterHistory> {
     sampled.current = { ...observation, samples };
     return sampled.current;
   };
-  const path = useAccess().can('cluster:monitor') ? 'v1/cluster?details=true' : undefined;
-  return useResource(path, { intervalMs: 1000, load });
+  // With `details`, the optional fields of the response are present.
+  const request = routeRequest('GET /v1/cluster', {
+    query: { details: true },
+  }) as RouteRequest<Cluster>;
+  return useResource(useAccess().can('cluster:monitor') ? request : undefined, {
+    intervalMs: 1000,
+    load,
+  });
 }

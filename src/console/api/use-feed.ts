@@ -1,5 +1,6 @@
 import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { RouteRequest } from '../../api/calls/route-request.ts';
 import { isVisible } from '../state/environment.ts';
 import { useStore } from '../state/store.ts';
 import { ApiError, parseJson, send, toApiError } from './http.ts';
@@ -25,10 +26,10 @@ const controlEvents = new Set(['start', 'progress']);
  * Follows an event stream. It uses `fetch`, because `EventSource` cannot send a token. A page must
  * open at most one feed, to leave connections for its other requests.
  */
-export function useFeed(path: string | undefined, isPaused: boolean): Feed {
+export function useFeed(request: RouteRequest | undefined, isPaused: boolean): Feed {
   const follower = useRef<Follower | undefined>(undefined);
-  if (follower.current?.path !== path) {
-    follower.current = path === undefined ? undefined : new Follower(path);
+  if (follower.current?.request.path !== request?.path) {
+    follower.current = request && new Follower(request);
   }
   const { current } = follower;
   const isActive = useStore(isVisible) && !isPaused;
@@ -49,13 +50,13 @@ export function useFeed(path: string | undefined, isPaused: boolean): Feed {
 
 /** Keeps the latest events of a stream, and resumes it after an interruption. */
 class Follower {
-  readonly path: string;
+  readonly request: RouteRequest;
   feed: Feed = { events: [], status: 'connecting' };
   #lastEventId: string | undefined;
   #eventCount = 0;
 
-  constructor(path: string) {
-    this.path = path;
+  constructor(request: RouteRequest) {
+    this.request = request;
   }
 
   async follow(signal: AbortSignal): Promise<void> {
@@ -71,7 +72,7 @@ class Follower {
 
   async #read(signal: AbortSignal): Promise<void> {
     const lastEventId = this.#lastEventId;
-    const { body } = await send(this.path, { accept: 'text/event-stream', lastEventId, signal });
+    const { body } = await send(this.request, { accept: 'text/event-stream', lastEventId, signal });
     if (body === null) return;
     // A stream that cannot resume starts over, and may repeat events.
     this.feed = { events: lastEventId === undefined ? [] : this.feed.events, status: 'live' };

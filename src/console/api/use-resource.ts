@@ -1,4 +1,5 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { RouteRequest } from '../../api/calls/route-request.ts';
 import { isVisible } from '../state/environment.ts';
 import { Store, useStore } from '../state/store.ts';
 import { type ApiError, get, toApiError } from './http.ts';
@@ -6,11 +7,11 @@ import { type ApiError, get, toApiError } from './http.ts';
 /** After a failed refresh, `data` keeps the last response. Both are undefined while loading. */
 export type Resource<Data> = { readonly data?: Data | undefined; readonly error?: ApiError };
 
-type Options<Data> = {
+type Options<Body, Data> = {
   /** The pause between requests. Defaults to 2 s. With `Infinity`, only failures are repeated. */
   readonly intervalMs?: number;
-  /** Replaces the GET request. It must depend only on the path. */
-  readonly load?: (path: string) => Promise<Data>;
+  /** Replaces the GET request. It must depend only on that request. */
+  readonly load?: (request: RouteRequest<Body>) => Promise<Data>;
 };
 
 const defaultIntervalMs = 2000;
@@ -19,12 +20,16 @@ const refreshCount = new Store(0);
 /** Reloads all visible resources at once, to show the effect of a change. */
 export const refreshResources = (): void => refreshCount.set(refreshCount.value + 1);
 
-/** Polls a path, one request at a time. Loads nothing while `path` is undefined. */
-export function useResource<Data>(
-  path: string | undefined,
-  { intervalMs = defaultIntervalMs, load = get }: Options<Data> = {},
+/** Polls a route, one request at a time. Loads nothing while `request` is undefined. */
+export function useResource<Body, Data = Body>(
+  request: RouteRequest<Body> | undefined,
+  {
+    intervalMs = defaultIntervalMs,
+    load = get as NonNullable<Options<Body, Data>['load']>,
+  }: Options<Body, Data> = {},
 ): Resource<Data> {
-  const [state, setState] = useState<Resource<Data> & { readonly path?: string }>({});
+  const path = request?.path;
+  const [state, setState] = useState<Resource<Data> & { readonly path?: string | undefined }>({});
   const isActive = useStore(isVisible);
   const refreshes = useStore(refreshCount);
   const isPolled = Number.isFinite(intervalMs);
@@ -32,7 +37,7 @@ export function useResource<Data>(
   const loadRef = useRef(load);
   loadRef.current = load;
   useEffect(() => {
-    if (path === undefined || !isActive) return;
+    if (request === undefined || !isActive) return;
     let timer: number | undefined;
     let isCancelled = false;
     const finish = (result: Resource<Data>): void => {
@@ -42,7 +47,7 @@ export function useResource<Data>(
       else if (result.error !== undefined) timer = window.setTimeout(poll, defaultIntervalMs);
     };
     const poll = (): void => {
-      loadRef.current(path).then(
+      loadRef.current(request).then(
         data => finish({ data }),
         error => finish({ error: toApiError(error) }),
       );

@@ -1,5 +1,4 @@
-import type { DiagnosticsBody } from '../../api/cluster/diagnostics-body.ts';
-import type { FaultsBody } from '../../api/cluster/faults-body.ts';
+import type { ResponseBody } from '../../api/calls/route-request.ts';
 import type { DetailedStatusBody } from '../../api/cluster/status-body.ts';
 import type { Parsed } from '../../common/types.ts';
 
@@ -11,6 +10,5 @@ export type Member = Cluster['members'][number];
 export type GossipAge = NonNullable<Member['gossip']>[number];
 /** `counts` has one item per bound and one for larger samples. */
 export type Histogram = NonNullable<Member['latency']>['commit'];
-export type Diagnostics = Parsed<DiagnosticsBody>;
-export type Faults = FaultsBody;
-export type Link = Faults['cuts'][number];
+export type Faults = ResponseBody<'GET /v1/dev/faults'>;
+export type Link = readonly [string, string];

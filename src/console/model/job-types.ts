@@ -1,20 +1,15 @@
-import type { SchedulerBody } from '../../api/bullmq/scheduler-body.ts';
-import type { JobBody, JobSummaryBody } from '../../api/jobs/job-body.ts';
-import type { JobLogBody } from '../../api/jobs/job-log.ts';
-import type { QueueActivityBody, WorkerBody } from '../../api/jobs/overview-body.ts';
-import type { ScheduleBody } from '../../api/jobs/schedule-body.ts';
-import type { Parsed } from '../../common/types.ts';
+import type { ResponseBody } from '../../api/calls/route-request.ts';
 
 /* The HTTP API's queue and job responses, as the console receives them. */
 
-export type Queue = Parsed<QueueActivityBody>;
-export type JobSummary = Pick<Job, keyof JobSummaryBody>;
+export type Queue = ResponseBody<'GET /v1/queues/{queue}'>;
+export type JobSummary = ResponseBody<'GET /v1/jobs'>['jobs'][number];
 export type JobState = JobSummary['state'];
-export type Job = Parsed<JobBody>;
-export type JobLog = JobLogBody;
-export type Schedule = Parsed<ScheduleBody>;
-export type BullmqScheduler = Parsed<SchedulerBody>;
-export type Worker = Parsed<WorkerBody>;
+export type Job = ResponseBody<'GET /v1/jobs/{id}'>;
+export type JobLog = ResponseBody<'GET /v1/jobs/{id}/logs'>;
+export type Schedule = ResponseBody<'GET /v1/schedules/{id}'>;
+export type BullmqScheduler = ResponseBody<'GET /v1/bullmq/schedulers'>['schedulers'][number];
+export type Worker = ResponseBody<'GET /v1/workers'>['workers'][number];
 
 /** The job states in display order. */
 export const jobStates = [

@@ -1,23 +1,8 @@
-/** A key in a response. Bytes that are not UTF-8 arrive as base64. */
-export type KeyItem = {
-  readonly key?: string;
-  readonly key_base64?: string;
-  readonly value?: string;
-  readonly value_base64?: string;
-  readonly type?: string;
-  readonly version: number;
-  readonly create_revision: number;
-  readonly mod_revision: number;
-  readonly lease?: number;
-  readonly ttl_ms?: number;
-};
+import type { ResponseBody } from '../../api/calls/route-request.ts';
 
-export type KeyPage = {
-  readonly keys: readonly KeyItem[];
-  readonly count?: number;
-  readonly oldest_revision: number;
-  readonly cursor: string | null;
-};
+/** A key in a response. Bytes that are not UTF-8 arrive as base64. */
+export type KeyItem = KeyPage['keys'][number];
+export type KeyPage = ResponseBody<'GET /v1/kv'>;
 
 export const formatKey = ({ key, key_base64 }: Pick<KeyItem, 'key' | 'key_base64'>): string =>
   key ?? `${key_base64} (base64)`;

@@ -1,19 +1,11 @@
-import type { CopyBody } from '../../api/services/copy-body.ts';
-import type {
-  DecisionBody,
-  DeploymentDetailsBody,
-  DeploymentSummaryBody,
-  InstanceBody,
-  NodeBody,
-} from '../../api/services/deployment-body.ts';
-import type { Parsed } from '../../common/types.ts';
+import type { ResponseBody } from '../../api/calls/route-request.ts';
 
 /* The HTTP API's service responses, as the console receives them. */
 
-export type Deployment = Parsed<DeploymentDetailsBody>;
-export type DeploymentSummary = Parsed<DeploymentSummaryBody>;
+export type Deployment = ResponseBody<'GET /v1/deployments/{name}'>;
+export type DeploymentSummary = ResponseBody<'GET /v1/deployments'>['deployments'][number];
 export type Service = Deployment['services'][number];
-export type Instance = Parsed<InstanceBody>;
-export type Placement = Parsed<DecisionBody>;
-export type ServiceNode = Parsed<NodeBody>;
-export type VolumeCopy = Parsed<CopyBody>;
+export type Instance = Service['instances'][number];
+export type Placement = Deployment['decisions'][number];
+export type ServiceNode = ResponseBody<'GET /v1/nodes'>['nodes'][number];
+export type VolumeCopy = ResponseBody<'GET /v1/volumes'>['volumes'][number];

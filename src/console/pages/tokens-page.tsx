@@ -1,3 +1,4 @@
+import { type ResponseBody, routeRequest } from '../../api/calls/route-request.ts';
 import { useResource } from '../api/use-resource.ts';
 import { pluralize } from '../model/format.ts';
 import { token, useAccess } from '../state/session.ts';
@@ -7,15 +8,7 @@ import { Empty, Forbidden, Loaded } from '../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../ui/table.tsx';
 import { Badge, Name, Time } from '../ui/values.tsx';
 
-type Token = {
-  readonly id: string;
-  readonly user: string;
-  readonly label: string;
-  readonly created_at: string;
-  readonly expires_at: string | null;
-  readonly revoked_at: string | null;
-  readonly last_used_at: string | null;
-};
+type Token = ResponseBody<'GET /v1/auth/tokens'>['tokens'][number];
 
 /** The route returns all tokens at once, and they change rarely. */
 const refreshIntervalMs = 10_000;
@@ -44,7 +37,7 @@ export function TokensPage() {
 
 function TokenList() {
   const pages = usePages<number>();
-  const list = useResource<{ readonly tokens: readonly Token[] }>('v1/auth/tokens', {
+  const list = useResource(routeRequest('GET /v1/auth/tokens', {}), {
     intervalMs: refreshIntervalMs,
   });
   const [start, count] = [pages.start ?? 0, list.data?.tokens.length ?? 0];

@@ -1,18 +1,11 @@
+import { type QueryParameters, withQuery } from '../../api/calls/route-request.ts';
 import { Store, useStore } from './store.ts';
 
-export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
-
-/** Appends a query string, leaving out undefined parameters. */
-export function withQuery(path: string, query: Query = {}): string {
-  const entries = Object.entries(query).filter(([, value]) => value !== undefined);
-  const text = new URLSearchParams(entries.map(([name, value]) => [name, `${value}`])).toString();
-  return text === '' ? path : `${path}?${text}`;
-}
-
 /** Returns the link to a page of the console. Users' names go in the query, never in the path. */
-export const linkTo = (path: string, query?: Query): string => `#${withQuery(path, query)}`;
+export const linkTo = (path: string, query?: QueryParameters): string =>
+  `#${withQuery(path, query)}`;
 
-export function navigate(path: string, query?: Query): void {
+export function navigate(path: string, query?: QueryParameters): void {
   location.hash = linkTo(path, query);
 }
 

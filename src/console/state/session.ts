@@ -1,12 +1,9 @@
+import type { ResponseBody } from '../../api/calls/route-request.ts';
 import { isGranted, listPrefixes, type Permission } from '../model/grants.ts';
 import { createPersistentStore } from './environment.ts';
 import { Store, useStore } from './store.ts';
 
-export type Identity = {
-  readonly user: string;
-  readonly roles: readonly string[];
-  readonly grants: readonly string[];
-};
+export type Identity = ResponseBody<'GET /v1/auth/whoami'>;
 
 /** The token stays in this tab, and is gone when the tab closes. */
 export const token = createPersistentStore('sessionStorage', 'token');

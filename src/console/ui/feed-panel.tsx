@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useRef, useState } from 'preact/hooks';
+import type { RouteRequest } from '../../api/calls/route-request.ts';
 import { type FeedEvent, useFeed } from '../api/use-feed.ts';
 import { Icon } from './icon.tsx';
 import { Panel, Scroller } from './layout.tsx';
@@ -9,21 +10,21 @@ import { StateBadge } from './values.tsx';
 type FeedPanelProps = {
   readonly title: string;
   readonly note: ComponentChildren;
-  readonly path: string | undefined;
+  readonly request: RouteRequest | undefined;
   readonly renderEvent: (event: FeedEvent) => ComponentChildren;
   readonly empty: ComponentChildren;
   readonly actions?: ComponentChildren;
 };
 
 /** Shows the latest events of a stream, and scrolls with them unless the user has scrolled up. */
-export function FeedPanel({ title, note, path, renderEvent, empty, actions }: FeedPanelProps) {
+export function FeedPanel({ title, note, request, renderEvent, empty, actions }: FeedPanelProps) {
   const [isPaused, setPaused] = useState(false);
-  const { events, status, error } = useFeed(path, isPaused);
+  const { events, status, error } = useFeed(request, isPaused);
   const controls = (
     <>
-      {path !== undefined && <StateBadge state={status} />}
+      {request !== undefined && <StateBadge state={status} />}
       {actions}
-      <button type="button" disabled={path === undefined} onClick={() => setPaused(!isPaused)}>
+      <button type="button" disabled={request === undefined} onClick={() => setPaused(!isPaused)}>
         <Icon name={isPaused ? 'play' : 'pause'} />
         {isPaused ? 'Resume' : 'Pause'}
       </button>

@@ -1,4 +1,5 @@
 import { toDiagnosticsBody } from '../../api/cluster/diagnostics-body.ts';
+import { clusterGroup } from '../../api/routes/cluster.ts';
 import { addConditions } from '../../client/cluster/cluster-view.ts';
 import { collectEvidence } from '../../client/cluster/diagnosis/collect-evidence.ts';
 import { type Route, route } from '../http/route.ts';
@@ -11,12 +12,7 @@ const diagnose = shareReport(statusRunsMax, async ({ client, conditions }) => {
 
 /** Probes the cluster and reports each problem with its remedy. */
 export const diagnosticsRoutes: readonly Route[] = [
-  route({
-    method: 'get',
-    path: '/v1/diagnostics',
-    permission: 'cluster:monitor',
-    async handle(ctx, context) {
-      ctx.body = await diagnose(context);
-    },
+  route(clusterGroup, 'GET /v1/diagnostics', async (ctx, context) => {
+    ctx.body = await diagnose(context);
   }),
 ];

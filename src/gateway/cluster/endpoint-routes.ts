@@ -1,38 +1,34 @@
 import { apiLevel, type EndpointsBody } from '../../api/cluster/endpoints-body.ts';
+import { clusterGroup } from '../../api/routes/cluster.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { confirmAccess } from '../http/access.ts';
-import type { GatewayContext } from '../http/context.ts';
+import type { RouteContext } from '../http/context.ts';
 import { type Route, route } from '../http/route.ts';
 
 /** Lets a client that knows only this gateway connect to the servers. */
 export const endpointRoutes: readonly Route[] = [
-  route({
-    method: 'get',
-    path: '/v1/endpoints',
-    permission: 'authenticated',
-    async handle(ctx, context, { deadlineMs }) {
-      const { gatewayClient, clusterName, electionTimeoutMs } = context;
-      const clusterId = await gatewayClient.fetchClusterId();
-      ctx.body = {
-        cluster: clusterName,
-        cluster_id: clusterId ?? null,
-        servers: gatewayClient.servers.map(server => ({
-          id: server.id,
-          address: formatAddress(server.advertised ?? server),
-          ...(server.isNonVoter === true && { voter: false }),
-        })),
-        election_timeout_ms: electionTimeoutMs,
-        api_level: apiLevel,
-        ca: gatewayClient.credentials?.current.tls?.ca ?? null,
-        workloads: await readWorkloads(context, deadlineMs),
-      } satisfies EndpointsBody;
-    },
+  route(clusterGroup, 'GET /v1/endpoints', async (ctx, context, { deadlineMs }) => {
+    const { gatewayClient, clusterName, electionTimeoutMs } = context;
+    const clusterId = await gatewayClient.fetchClusterId();
+    ctx.body = {
+      cluster: clusterName,
+      cluster_id: clusterId ?? null,
+      servers: gatewayClient.servers.map(server => ({
+        id: server.id,
+        address: formatAddress(server.advertised ?? server),
+        ...(server.isNonVoter === true && { voter: false }),
+      })),
+      election_timeout_ms: electionTimeoutMs,
+      api_level: apiLevel,
+      ca: gatewayClient.credentials?.current.tls?.ca ?? null,
+      workloads: await readWorkloads(context, deadlineMs),
+    } satisfies EndpointsBody;
   }),
 ];
 
 /** Returns the workload settings if the caller may deploy. Never includes `gatewayToken`. */
 async function readWorkloads(
-  context: GatewayContext,
+  context: RouteContext,
   deadlineMs: number,
 ): Promise<EndpointsBody['workloads']> {
   if (context.workloads === undefined) return null;

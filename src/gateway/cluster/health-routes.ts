@@ -1,41 +1,28 @@
+import { clusterGroup } from '../../api/routes/cluster.ts';
 import { addConditions, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import { processSlices } from '../../common/platform/slice-queue.ts';
+import type { GatewayContext } from '../http/context.ts';
 import { readServiceHealth } from '../http/metrics/service-metrics.ts';
-import { type Route, route } from '../http/route.ts';
+import { gatewayRoute, type Route, route } from '../http/route.ts';
 import { assertReady, withoutServices } from './readiness.ts';
 import { shareReport, statusRunsMax } from './shared-report.ts';
 
 /** Liveness probe, readiness probe and Prometheus metrics. */
 export const healthRoutes: readonly Route[] = [
-  route({
-    method: 'get',
-    path: '/livez',
-    permission: 'public',
-    handle(ctx) {
-      ctx.body = { status: 'alive' };
-    },
+  route(clusterGroup, 'GET /livez', ctx => {
+    ctx.body = { status: 'alive' };
   }),
-  route({
-    method: 'get',
-    path: '/readyz',
-    permission: 'public',
-    async handle(ctx, context) {
-      ctx.body = await reportReadiness(context);
-    },
+  route(clusterGroup, 'GET /readyz', async (ctx, context) => {
+    ctx.body = await reportReadiness(context);
   }),
-  route({
-    method: 'get',
-    path: '/metrics',
-    permission: 'cluster:monitor',
-    async handle(ctx, context) {
-      ctx.body = await scrape(context);
-      ctx.type = context.metrics.contentType;
-    },
+  gatewayRoute(clusterGroup, 'GET /metrics', async (ctx, context) => {
+    ctx.body = await scrape(context);
+    ctx.type = context.metrics.contentType;
   }),
 ];
 
 /** One at a time, because a scrape fills the gateway's registry. */
-const scrape = shareReport(1, async ({ client, metrics, conditions }) => {
+const scrape = shareReport(1, async ({ client, metrics, conditions }: GatewayContext) => {
   const view = addConditions(
     await fetchClusterView(client, { wantsQueues: true }),
     conditions.list(),
@@ -65,6 +52,6 @@ const reportReadiness = shareReport(
       withoutServices(view),
       conditions.list(),
     );
-    return { status: 'ready', health, reason, survives, leader };
+    return { status: 'ready', health, reason, survives, leader: leader as string } as const;
   },
 );

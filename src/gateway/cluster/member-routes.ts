@@ -1,5 +1,5 @@
-import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { clusterGroup } from '../../api/routes/cluster.ts';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import {
@@ -9,66 +9,22 @@ import {
   planVoting,
   withForce,
 } from '../../client/write/change-members.ts';
-import { encodeAddress, findAddressError } from '../../common/addresses.ts';
-import { invalidServerNameMessage, serverNamePattern } from '../../common/server-name.ts';
+import { encodeAddress } from '../../common/addresses.ts';
 import type { DirectoryId, MemberChange, NodeId } from '../../common/types.ts';
 import type { Member } from '../../consensus/state/types.ts';
-import type { GatewayContext } from '../http/context.ts';
+import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
-
-const serverNameSchema = z
-  .string()
-  .regex(serverNamePattern, { error: invalidServerNameMessage })
-  .transform(id => id as NodeId);
-const memberParamsSchema = z.strictObject({ id: serverNameSchema });
-
-const addressExpectation = 'expected an address like "localhost:50054"';
-const addressSchema = z.string({ error: addressExpectation }).superRefine((address, context) => {
-  const problem = findAddressError(address);
-  if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
-});
-const memberSchema = z
-  .strictObject({
-    address: addressSchema.optional(),
-    voter: z.boolean({ error: 'expected true or false' }).optional(),
-    /** Adds the server even if its memory budget is below the cluster's usage. */
-    force: z.boolean({ error: 'expected true or false' }).optional(),
-  })
-  .superRefine(({ address, voter }, context) => {
-    if (address !== undefined || voter !== undefined) return;
-    context.addIssue({ code: 'custom', path: ['address'], message: addressExpectation });
-  });
-
-const replaceSchema = z
-  .strictObject({
-    with: serverNameSchema.optional(),
-    address: addressSchema.optional(),
-    /** Replaces the member even if it is still running, or its replacement has too little memory. */
-    force: z.boolean().default(false),
-  })
-  .superRefine(({ with: other, address }, context) => {
-    if (address === undefined || other !== undefined) return;
-    const message = 'but "with" is missing: set it to the name of the replacement server';
-    context.addIssue({ code: 'custom', path: ['address'], message });
-  });
-
-const retryHint = 'Check "changes" in GET /v1/cluster. The request is safe to retry.';
 
 /**
  * Membership changes. The routes respond once a majority has accepted the change; `/v1/cluster`
  * shows its progress.
  */
 export const memberRoutes: readonly Route[] = [
-  route({
-    method: 'put',
-    path: '/v1/members/:id',
-    permission: 'cluster:admin',
-    params: memberParamsSchema,
-    retryHint,
-    body: jsonBody(memberSchema, '{"address":"localhost:50054"}'),
-    async handle(ctx, context, { params: { id }, body: { address, voter, force }, deadlineMs }) {
+  route(
+    clusterGroup,
+    'PUT /v1/members/{id}',
+    async (ctx, context, { params: { id }, body: { address, voter, force }, deadlineMs }) => {
       const deadline = Date.now() + deadlineMs;
       const { client, nodes } = context;
       const changes =
@@ -82,27 +38,20 @@ export const memberRoutes: readonly Route[] = [
             );
       await submitChanges(ctx, context, id, changes, deadline);
     },
-  }),
-  route({
-    method: 'delete',
-    path: '/v1/members/:id',
-    permission: 'cluster:admin',
-    params: memberParamsSchema,
-    retryHint,
-    async handle(ctx, context, { params: { id }, deadlineMs }) {
+  ),
+  route(
+    clusterGroup,
+    'DELETE /v1/members/{id}',
+    async (ctx, context, { params: { id }, deadlineMs }) => {
       const deadline = Date.now() + deadlineMs;
       await context.client.member(id, deadlineMs);
       await submitChanges(ctx, context, id, [{ type: 'remove', id }], deadline);
     },
-  }),
-  route({
-    method: 'post',
-    path: '/v1/members/:id/replace',
-    permission: 'cluster:admin',
-    params: memberParamsSchema,
-    retryHint,
-    body: optionalJsonBody(replaceSchema, '{"with":"n4","address":"localhost:50055"}'),
-    async handle(ctx, context, { params: { id }, body, deadlineMs }) {
+  ),
+  route(
+    clusterGroup,
+    'POST /v1/members/{id}/replace',
+    async (ctx, context, { params: { id }, body, deadlineMs }) => {
       const deadline = Date.now() + deadlineMs;
       const { with: other, address, force } = body;
       const member = await context.client.member(id, deadlineMs);
@@ -112,7 +61,7 @@ export const memberRoutes: readonly Route[] = [
           : await planServerReplacement(context, member, { id: other, address, force }, deadlineMs);
       await submitChanges(ctx, context, id, changes, deadline);
     },
-  }),
+  ),
 ];
 
 /**
@@ -120,7 +69,7 @@ export const memberRoutes: readonly Route[] = [
  * replacement votes.
  */
 async function planServerReplacement(
-  context: GatewayContext,
+  context: RouteContext,
   member: Member,
   replacement: {
     readonly id: NodeId;
@@ -139,7 +88,7 @@ async function planServerReplacement(
 }
 
 function toPutChange(
-  { nodes }: GatewayContext,
+  { nodes }: RouteContext,
   id: NodeId,
   replacementId: NodeId,
   address: string | undefined,
@@ -190,7 +139,7 @@ async function isDirectoryInUse(
 
 async function submitChanges(
   ctx: Exchange,
-  { client }: GatewayContext,
+  { client }: RouteContext,
   id: NodeId,
   changes: readonly MemberChange[],
   deadline: number,

@@ -1,14 +1,17 @@
 import { shareRuns } from '../../common/platform/share-runs.ts';
-import type { GatewayContext } from '../http/context.ts';
+import type { RouteContext } from '../http/context.ts';
 
-type Report<Result> = (context: GatewayContext) => Promise<Result>;
+type Report<Result, Context> = (context: Context) => Promise<Result>;
 
 /**
  * Lets a gateway's concurrent requests share a report that asks every server. It is made with the
  * credentials of one of them, so the route must have checked that each caller may see all of it.
  */
-export function shareReport<Result>(runsMax: number, create: Report<Result>): Report<Result> {
-  const reportsByGateway = new WeakMap<GatewayContext['gatewayClient'], Report<Result>>();
+export function shareReport<Result, Context extends RouteContext = RouteContext>(
+  runsMax: number,
+  create: Report<Result, Context>,
+): Report<Result, Context> {
+  const reportsByGateway = new WeakMap<RouteContext['gatewayClient'], Report<Result, Context>>();
   return context => {
     const report = reportsByGateway.get(context.gatewayClient) ?? shareRuns(runsMax, create);
     reportsByGateway.set(context.gatewayClient, report);

@@ -1,37 +1,22 @@
-import { z } from 'zod';
 import { toDetailedStatusBody, toStatusBody } from '../../api/cluster/status-body.ts';
-import { booleanParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { clusterGroup } from '../../api/routes/cluster.ts';
 import { addConditions, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { GossipEntry } from '../../consensus/state/types.ts';
-import { optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { shareReport, statusRunsMax } from './shared-report.ts';
 
-const transferSchema = z.strictObject({
-  to: z.string({ error: 'expected the name of a server' }).optional(),
-});
+const fetchStatus = shareReport(statusRunsMax, async ({ client, conditions }) =>
+  addConditions(await fetchClusterView(client), conditions.list()),
+);
 
-/** Transfers leadership to the given server, or to the best candidate if none is given. */
-const transferLeadershipRoute = route({
-  method: 'post',
-  path: '/v1/leader/transfer',
-  permission: 'cluster:admin',
-  body: optionalJsonBody(transferSchema, '{"to":"n2"}'),
-  retryHint: 'Check the current leader with GET /v1/cluster.',
-  async handle(ctx, { client }, { body, deadlineMs }) {
-    const startedAt = Date.now();
-    const leader = await client.transferLeadership(body.to, deadlineMs);
-    ctx.body = { leader, took_ms: Date.now() - startedAt };
-  },
-});
-
-const gossipRoute = route({
-  method: 'get',
-  path: '/v1/gossip',
-  permission: 'cluster:monitor',
-  query: z.strictObject({ server: z.string().optional() }),
-  async handle(ctx, { client }, { query, deadlineMs }) {
+/** Cluster status, the gossip map and leadership transfer. */
+export const clusterRoutes: readonly Route[] = [
+  route(clusterGroup, 'GET /v1/cluster', async (ctx, context, { query }) => {
+    const view = await fetchStatus(context);
+    ctx.body = query.details ? toDetailedStatusBody(view, context) : toStatusBody(view, context);
+  }),
+  route(clusterGroup, 'GET /v1/gossip', async (ctx, { client }, { query, deadlineMs }) => {
     const { server } = query;
     if (server === undefined || server === '') {
       const knownIds = client.servers.map(({ id }) => id).join(', ');
@@ -45,26 +30,14 @@ const gossipRoute = route({
       connected_peers: connectedPeers,
       facts: facts.map(toFactBody),
     };
-  },
-});
-
-const fetchStatus = shareReport(statusRunsMax, async ({ client, conditions }) =>
-  addConditions(await fetchClusterView(client), conditions.list()),
-);
-
-const statusRoute = route({
-  method: 'get',
-  path: '/v1/cluster',
-  permission: 'cluster:monitor',
-  query: z.strictObject({ details: booleanParam().default(false) }),
-  async handle(ctx, context, { query }) {
-    const view = await fetchStatus(context);
-    ctx.body = query.details ? toDetailedStatusBody(view, context) : toStatusBody(view, context);
-  },
-});
-
-/** Cluster status, the gossip map and leadership transfer. */
-export const clusterRoutes: readonly Route[] = [statusRoute, gossipRoute, transferLeadershipRoute];
+  }),
+  // Transfers leadership to the given server, or to the best candidate if none is given.
+  route(clusterGroup, 'POST /v1/leader/transfer', async (ctx, { client }, { body, deadlineMs }) => {
+    const startedAt = Date.now();
+    const leader = await client.transferLeadership(body.to, deadlineMs);
+    ctx.body = { leader, took_ms: Date.now() - startedAt };
+  }),
+];
 
 function toFactBody({ fact, ageMs }: GossipEntry) {
   return {

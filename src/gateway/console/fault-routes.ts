@@ -1,51 +1,36 @@
-import { z } from 'zod';
-import type { FaultsBody } from '../../api/cluster/faults-body.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { faultsGroup } from '../../api/routes/faults.ts';
 import { type Route, route } from '../http/route.ts';
 import { type FaultInjector, type Link, processActions } from './fault-injector.ts';
 
-const faultsPath = '/v1/dev/faults';
-
 /** Creates the routes that inject faults. Each responds with the resulting state. */
 export function createFaultRoutes(injector: FaultInjector): Route[] {
-  const describe = (): FaultsBody => ({
-    servers: injector.listProcesses(),
-    cuts: injector.listCuts(),
-  });
-  const stateRoute = route({
-    method: 'get',
-    path: faultsPath,
-    permission: 'cluster:monitor',
-    handle(ctx) {
-      ctx.body = describe();
-    },
+  const describe = () => ({ servers: injector.listProcesses(), cuts: injector.listCuts() });
+  const stateRoute = route(faultsGroup, 'GET /v1/dev/faults', ctx => {
+    ctx.body = describe();
   });
   const processRoutes = processActions.map(action =>
-    route({
-      method: 'post',
-      path: `${faultsPath}/servers/:server/${action}`,
-      permission: 'cluster:admin',
-      params: z.strictObject({ server: z.string() }),
-      handle(ctx, _, { params: { server } }) {
+    route(
+      faultsGroup,
+      `POST /v1/dev/faults/servers/{server}/${action}`,
+      (ctx, _, { params: { server } }) => {
         requireServer(injector, server);
         if (action === 'kill' || action === 'pause') requireAnotherRunning(injector, server);
         injector.control(server, action);
         ctx.body = describe();
       },
-    }),
+    ),
   );
-  const linkRoutes = (['put', 'delete'] as const).map(method =>
-    route({
-      method,
-      path: `${faultsPath}/cuts/:from/:to`,
-      permission: 'cluster:admin',
-      params: z.strictObject({ from: z.string(), to: z.string() }),
-      handle(ctx, _, { params: { from, to } }) {
+  const linkRoutes = (['PUT', 'DELETE'] as const).map(method =>
+    route(
+      faultsGroup,
+      `${method} /v1/dev/faults/cuts/{from}/{to}`,
+      (ctx, _, { params: { from, to } }) => {
         requireLink(injector, [from, to]);
-        injector.setCut([from, to], method === 'put');
+        injector.setCut([from, to], method === 'PUT');
         ctx.body = describe();
       },
-    }),
+    ),
   );
   return [stateRoute, ...processRoutes, ...linkRoutes];
 }

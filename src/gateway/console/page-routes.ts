@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { z } from 'zod';
 import type { Exchange } from '../http/exchange.ts';
-import { type Route, route } from '../http/route.ts';
+import { bindHandler, type Route } from '../http/route.ts';
 
 /**
  * The page may load only its own files and call only this gateway. Trusted Types without a policy
@@ -27,26 +27,20 @@ const headers = z.strictObject({ 'If-None-Match': z.string().optional() });
 
 /** Creates the routes that serve the web console. They are public, because they hold no data. */
 export function createPageRoutes({ hasFaults }: { readonly hasFaults: boolean }): Route[] {
-  const pageRoute = route({
-    method: 'get',
-    path: '/ui',
-    permission: 'public',
-    async handle(ctx, { securityMode = 'off' }) {
+  const pageRoute = bindHandler(
+    'GET /ui',
+    { permission: 'public' },
+    async (ctx, { securityMode = 'off' }) => {
       setHeaders(ctx, 'text/html; charset=utf-8');
       ctx.body = (await readAsset('index.html'))
         .replace('{{security}}', securityMode)
         .replace('{{faults}}', String(hasFaults));
     },
-  });
+  );
   // The page's URLs are relative, so that a reverse proxy can serve it below a path.
-  const redirectRoute = route({
-    method: 'get',
-    path: '/ui/',
-    permission: 'public',
-    handle(ctx) {
-      ctx.status = 308;
-      ctx.set('Location', '../ui');
-    },
+  const redirectRoute = bindHandler('GET /ui/', { permission: 'public' }, ctx => {
+    ctx.status = 308;
+    ctx.set('Location', '../ui');
   });
   const assetRoutes = Object.entries(assetTypes).map(([name, type]) => assetRoute(name, type));
   return [pageRoute, redirectRoute, ...assetRoutes];
@@ -54,12 +48,10 @@ export function createPageRoutes({ hasFaults }: { readonly hasFaults: boolean })
 
 function assetRoute(name: string, type: string): Route {
   let file: StaticFile | undefined;
-  return route({
-    method: 'get',
-    path: `/ui/${name}`,
-    permission: 'public',
-    headers,
-    async handle(ctx, _, request) {
+  return bindHandler(
+    `GET /ui/${name}`,
+    { permission: 'public', headers },
+    async (ctx, _, request) => {
       file ??= toStaticFile(await readAsset(name));
       setHeaders(ctx, type);
       ctx.set({ ETag: file.etag, Vary: 'Accept-Encoding' });
@@ -71,7 +63,7 @@ function assetRoute(name: string, type: string): Route {
       if (acceptsGzip) ctx.set('Content-Encoding', 'gzip');
       ctx.body = acceptsGzip ? file.gzipped : file.text;
     },
-  });
+  );
 }
 
 function setHeaders(ctx: Exchange, type: string): void {

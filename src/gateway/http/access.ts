@@ -1,24 +1,14 @@
+import type { RoutePermission } from '../../api/routes/definition.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
-import type { Action, Resource } from '../../machines/contract/permission.ts';
 import { parseToken } from '../../security/token.ts';
-import type { GatewayContext } from './context.ts';
+import type { GatewayContext, RouteContext } from './context.ts';
 import { type Exchange, isHttps } from './exchange.ts';
 
 /*
  * The gateway knows no users and caches no decisions. It forwards each caller's token, and the
  * servers check it against the keys, locks or queues that the request names.
  */
-
-/**
- * The main permission that a route requires. `perOperation` means that each operation in the body
- * has its own.
- */
-export type RoutePermission =
-  | 'public'
-  | 'authenticated'
-  | 'perOperation'
-  | { [Of in Resource]: `${Of}:${Action<Of>}` }[Resource];
 
 type RequiredPermission = Parameters<ClusterClient['authorize']>[0];
 
@@ -87,7 +77,7 @@ function readBearerToken({ req }: Exchange): string | undefined {
  * nothing while security is off.
  */
 export async function confirmAccess(
-  { client, securityMode }: GatewayContext,
+  { client, securityMode }: RouteContext,
   check: (caller: ClusterClient) => Promise<unknown>,
 ): Promise<void> {
   if (securityMode === undefined) return;

@@ -14,13 +14,15 @@ import type { ConcurrencyLimiter } from './guards/concurrency-limiter.ts';
 import type { GatewayMetrics } from './metrics/metrics.ts';
 import type { SlowRequestLog } from './slow-requests.ts';
 
-/** Dependencies shared by all route handlers. */
-export type GatewayContext = {
+/** The dependencies of handlers that also work outside a gateway. */
+export type RouteContext = {
   /**
    * Cluster client with the HTTP caller's permissions. It sends the request's token, or is
    * anonymous if there is none.
    */
   readonly client: ClusterClient;
+  /** The caller's token, if `client` has it as its own instead of forwarding it. */
+  readonly ownToken?: string | undefined;
   /**
    * Cluster client with the gateway's own permissions: it can read the cluster's status but no user
    * data.
@@ -33,25 +35,12 @@ export type GatewayContext = {
   securityMode: Exclude<SecurityMode, 'off'> | undefined;
   /** The gateway's own problems, which it adds to those of the servers. */
   readonly conditions: ConditionMonitor;
-  readonly metrics: GatewayMetrics;
-  readonly failures: FailureTracker;
-  readonly denials: DenialLog;
-  readonly slowRequests: SlowRequestLog;
-  readonly watches: WatchHub;
-  readonly eventPoller: EventPoller;
-  readonly streams: StreamLimiter;
-  /** Requests waiting for a lock at this gateway. */
-  readonly lockWaiters: LockWaiters;
   /** Claim requests waiting for jobs at this gateway. */
   readonly claims: JobClaims;
   /** Requests waiting for a job to reach a terminal state. */
   readonly jobWaiters: CompletionWaiters;
-  readonly limiter: ConcurrencyLimiter;
   readonly clusterName: string;
   readonly electionTimeoutMs: number;
-  readonly bodyMaxBytes: number;
-  /** Names accepted in the Host header, in addition to IP addresses and localhost. */
-  readonly allowedHosts: readonly string[];
   /** The `workloads` section of the gateway's configuration, if present. */
   readonly workloads: Workloads | undefined;
   /** The configured servers, by name. */
@@ -63,6 +52,23 @@ export type GatewayContext = {
   >;
   /** The server whose process hosts this gateway. Undefined for a standalone gateway. */
   readonly ownServer: string | undefined;
+};
+
+/** The dependencies of a gateway's handlers. */
+export type GatewayContext = RouteContext & {
+  readonly metrics: GatewayMetrics;
+  readonly failures: FailureTracker;
+  readonly denials: DenialLog;
+  readonly slowRequests: SlowRequestLog;
+  readonly watches: WatchHub;
+  readonly eventPoller: EventPoller;
+  readonly streams: StreamLimiter;
+  /** Requests waiting for a lock at this gateway. */
+  readonly lockWaiters: LockWaiters;
+  readonly limiter: ConcurrencyLimiter;
+  readonly bodyMaxBytes: number;
+  /** Names accepted in the Host header, in addition to IP addresses and localhost. */
+  readonly allowedHosts: readonly string[];
   /** Reports an internal error together with its request ID. */
   readonly onError: (request: string, error: Error) => void;
 };

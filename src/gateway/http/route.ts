@@ -1,17 +1,20 @@
+import type { Readable } from 'node:stream';
 import type Router from '@koa/router';
 import { z } from 'zod';
+import type { Json } from '../../api/core/json-schema.ts';
+import type { RequestBody } from '../../api/core/request-body.ts';
+import type {
+  JsonResponse,
+  RouteGroup,
+  RoutePermission,
+  RouteRules,
+} from '../../api/routes/definition.ts';
 import type { Idempotency } from '../../machines/runtime/command.ts';
-import {
-  confirmAccess,
-  identifyCaller,
-  precheckedPermissions,
-  type RoutePermission,
-} from './access.ts';
-import type { GatewayContext } from './context.ts';
+import { confirmAccess, identifyCaller, precheckedPermissions } from './access.ts';
+import type { GatewayContext, RouteContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { getArrivalTimeMs } from './guards/request-scheduler.ts';
 import { joinWaitingReads, sendIfLarge } from './large-response.ts';
-import { type BodyReader, noBodyReader } from './request/bodies.ts';
 import { readIdempotency } from './request/idempotency.ts';
 import {
   createHeadersReader,
@@ -19,22 +22,27 @@ import {
   createQueryReader,
   readDeadlineMs,
 } from './request/parameters.ts';
+import { receiveBody, receiveNoBody } from './request/receive-body.ts';
 import { requireTimeLeftMs } from './request-state.ts';
 
-/** An HTTP endpoint. Every input has a schema, and input that does not match is rejected. */
+/** A route's rules, with defaults, and its handler. */
 export type Route = {
+  /** The method and path, such as `GET /v1/kv/{key}`. */
+  readonly key: string;
   readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete';
+  /** The path in the router's syntax, such as `/v1/kv/*key`. */
   readonly path: string;
   readonly permission: RoutePermission;
   readonly params: z.ZodObject;
   readonly query: z.ZodObject;
   readonly headers: z.ZodObject;
-  readonly body: BodyReader<unknown>;
-  /** True for a replicated write, which accepts an Idempotency-Key and is concurrency-limited. */
+  readonly body: RouteRules['body'] | undefined;
   readonly isWrite: boolean;
-  /** The hint to send when the outcome of a request is unknown. */
   readonly retryHint: string | undefined;
+  /** Serves an HTTP request: admits it, validates it and calls the handler. */
   readonly run: (ctx: Exchange, context: GatewayContext) => Promise<void>;
+  /** The handler, if it also works outside a gateway. */
+  readonly handle?: Handler<AnyInputs, RouteContext>;
 };
 
 /** Options for submitting a write to the cluster. */
@@ -44,54 +52,63 @@ export type WriteOptions = {
   readonly idempotency: Idempotency | undefined;
 };
 
-/** A validated request. */
-type ValidatedRequest<Params, Query, Headers, Body> = WriteOptions & {
-  readonly params: Params;
-  readonly query: Query;
-  readonly headers: Headers;
-  readonly body: Body;
-  /** The raw body, with any trailing commas removed. */
-  readonly bytes: Uint8Array;
+type AnyInputs = Readonly<Record<'params' | 'query' | 'headers' | 'body', unknown>>;
+
+type Parsed<Rules, Part extends string> =
+  Rules extends Record<Part, infer Schema> ? z.output<Schema> : object;
+
+/** The validated inputs of a route. */
+type Inputs<Rules> = {
+  readonly params: Parsed<Rules, 'params'>;
+  readonly query: Parsed<Rules, 'query'>;
+  readonly headers: Parsed<Rules, 'headers'>;
+  readonly body: Rules extends { body: RequestBody<infer Value> } ? Value : undefined;
 };
 
-type ObjectSchema = z.ZodObject;
+/** Sets the response. `request.bytes` is the raw body, with any trailing commas removed. */
+type Handler<Input, Context, Body = unknown> = (
+  ctx: Omit<Exchange, 'body'> & { body: Body | string | Buffer | Readable },
+  context: Context,
+  request: Input & WriteOptions & { readonly bytes: Uint8Array },
+) => Promise<void> | void;
+
+type Binder<Context> = <Group extends RouteGroup, Key extends keyof Group['routes'] & string>(
+  group: Group,
+  key: Key,
+  handle: Handler<
+    Inputs<Group['routes'][Key]>,
+    Context,
+    Json<JsonResponse<Group['routes'][Key]>, undefined>
+  >,
+) => Route;
+
+/** Binds a handler that needs a gateway's own state, such as its streams or metrics. */
+export const gatewayRoute: Binder<GatewayContext> = ({ routes }, key, handle) =>
+  bindHandler(key, routes[key] as RouteRules, handle as Handler<AnyInputs, GatewayContext>);
+
+/** Binds a handler to its definition. The CLI can also run it, in its own process. */
+export const route: Binder<RouteContext> = (group, key, handle) => ({
+  ...gatewayRoute(group, key, handle),
+  handle: handle as Handler<AnyInputs, RouteContext>,
+});
+
 const emptySchema = z.strictObject({});
-type EmptySchema = typeof emptySchema;
 
 const idempotentRetryHint =
   'Retry the same request with the same Idempotency-Key; it is applied only once.';
 
-export function route<
-  Params extends ObjectSchema = EmptySchema,
-  Query extends ObjectSchema = EmptySchema,
-  Headers extends ObjectSchema = EmptySchema,
-  Body = undefined,
->(
-  fields: Pick<Route, 'method' | 'path' | 'permission'> & {
-    /** The path parameters. Their order must match the path. */
-    readonly params?: Params;
-    readonly query?: Query;
-    readonly headers?: Headers;
-    readonly body?: BodyReader<Body>;
-    readonly isWrite?: boolean;
-    /** True if the handler has no effect, and so may run twice. Defaults to true for GET. */
-    readonly isRead?: boolean;
-    readonly retryHint?: string;
-    readonly handle: (
-      ctx: Exchange,
-      context: GatewayContext,
-      request: ValidatedRequest<z.output<Params>, z.output<Query>, z.output<Headers>, Body>,
-    ) => Promise<void> | void;
-  },
+/** Creates a route from its rules. Only the console's files are served without a definition. */
+export function bindHandler<Rules extends RouteRules>(
+  key: string,
+  rules: Rules,
+  handle: Handler<Inputs<Rules>, GatewayContext>,
 ): Route {
-  const { method, path, permission, handle, retryHint, isWrite = false } = fields;
-  const { isRead = method === 'get' } = fields;
-  const params = (fields.params ?? emptySchema) as Params;
-  const query = (fields.query ?? emptySchema) as Query;
-  const headers = (fields.headers ?? emptySchema) as Headers;
-  const body = (fields.body ?? noBodyReader) as BodyReader<Body>;
+  const [verb = '', routeName = ''] = key.split(' ');
+  const method = verb.toLowerCase() as Route['method'];
+  const path = routeName.replaceAll(/\{(\w+)\}/g, rules.hasSlashes ? '*$1' : ':$1');
+  const { permission, body, retryHint, isWrite = false, isRead = method === 'get' } = rules;
+  const { params = emptySchema, query = emptySchema, headers = emptySchema } = rules;
   const headerNames = Object.keys(headers.shape);
-  const routeName = formatRoutePath(path);
   const readers = {
     params: createParamsReader(params),
     query: createQueryReader(query),
@@ -105,12 +122,22 @@ export function route<
       readers.query(ctx),
       readers.headers(ctx),
     ];
-    const { value, bytes } = await body.read(ctx, context.bodyMaxBytes);
+    const { value, bytes } = await (body === undefined
+      ? receiveNoBody(ctx)
+      : receiveBody(ctx, body, context.bodyMaxBytes));
     const idempotency = isWrite ? readIdempotency(ctx, headerNames, bytes) : undefined;
     if (idempotency !== undefined) ctx.state.retryHint = idempotentRetryHint;
     const deadlineMs = requireTimeLeftMs(ctx);
     ctx.state.timeLeftMs = deadlineMs;
-    const request = { params, query, headers, body: value, bytes, deadlineMs, idempotency };
+    const request = {
+      params,
+      query,
+      headers,
+      body: value,
+      bytes,
+      deadlineMs,
+      idempotency,
+    } as Parameters<typeof handle>[2];
     const repeatRead = isRead
       ? () => handle(ctx, context, { ...request, deadlineMs: requireTimeLeftMs(ctx) })
       : undefined;
@@ -121,6 +148,7 @@ export function route<
     if (waiting !== undefined) await waiting;
   };
   const declaration = {
+    key,
     method,
     path,
     permission,

@@ -6,7 +6,7 @@ import type { TransactResponse } from '../../client/write/transact-response.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
-import type { GatewayContext } from './context.ts';
+import type { RouteContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { takePendingRefusal } from './guards/spare-capacity.ts';
 import type { WriteOptions } from './route.ts';
@@ -23,7 +23,7 @@ export type AppliedTransaction = {
 /** Runs a transaction through the replicated log. Throws a RequestProblem if it aborts. */
 export async function transact(
   ctx: Exchange,
-  context: GatewayContext,
+  context: RouteContext,
   transaction: Transaction,
   options: WriteOptions,
 ): Promise<AppliedTransaction> {
@@ -35,7 +35,7 @@ export async function transact(
 /** Like `transact`, but returns an aborted result so that the caller can build its own error. */
 export async function sendTransaction(
   ctx: Exchange,
-  { client }: GatewayContext,
+  { client }: RouteContext,
   transaction: Transaction,
   { deadlineMs, idempotency }: WriteOptions,
 ): Promise<TransactResponse> {
@@ -67,7 +67,7 @@ function setWriteHeaders(
 /** Runs a single operation as a transaction and returns its result. */
 export async function runOperation<Op extends Operation['op']>(
   ctx: Exchange,
-  context: GatewayContext,
+  context: RouteContext,
   operation: Operation & { readonly op: Op },
   options: WriteOptions,
 ): Promise<AppliedTransaction & { readonly answer: ResultFor<Op> }> {

@@ -2,17 +2,17 @@ import { abortProblem } from '../../api/abort-problem.ts';
 import type { RequestProblem } from '../../api/core/problem.ts';
 import { expectAddResult, toAddOperation } from '../../api/jobs/add-operation.ts';
 import { toAddedJobs } from '../../api/jobs/job-body.ts';
+import type { ParsedJobs } from '../../api/jobs/parse-jobs.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
-import type { GatewayContext } from '../http/context.ts';
+import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import type { WriteOptions } from '../http/route.ts';
 import { sendTransaction } from '../http/transact.ts';
-import type { ParsedJobs } from './parse-jobs.ts';
 
 /** Adds the jobs atomically and returns the ID and state of each. */
 export async function addJobs(
   ctx: Exchange,
-  context: GatewayContext,
+  context: RouteContext,
   { jobs, isSingle }: ParsedJobs,
   options: WriteOptions,
 ) {

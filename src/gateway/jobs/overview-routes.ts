@@ -1,10 +1,8 @@
-import { z } from 'zod';
-import { booleanParam, integerParam } from '../../api/core/fields.ts';
 import { type GroupRules, readGroupRules } from '../../api/jobs/group-rules.ts';
-import { queueBoundSchema, queueNameSchema, workerNameSchema } from '../../api/jobs/job-fields.ts';
 import type { QueueActivityBody, RateBody, WorkerBody } from '../../api/jobs/overview-body.ts';
 import { toQueueBody } from '../../api/jobs/queue-settings.ts';
-import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
+import { queuesGroup } from '../../api/routes/queues.ts';
+import { workersGroup } from '../../api/routes/workers.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions, ReadView } from '../../client/read/query.ts';
 import { secondsPerMinute } from '../../common/units.ts';
@@ -17,40 +15,11 @@ type Queue = QueryResult<'jobs.queues'>['queues'][number];
 type Rate = { readonly lastSecond: number; readonly lastMinute: number };
 
 const defaultLimit = 100;
-const limitParam = integerParam({ min: 1, max: overviewPageMax }).optional();
-
-const listQueuesRoute = route({
-  method: 'get',
-  path: '/v1/queues',
-  permission: 'queues:read',
-  query: z
-    .strictObject({
-      prefix: queueBoundSchema.optional(),
-      start: queueBoundSchema.optional(),
-      limit: limitParam,
-      ...readOptionFields,
-    })
-    .superRefine(checkReadOptions),
-  async handle(ctx, { client }, { query: { prefix, start, limit, ...options }, deadlineMs }) {
-    if ((prefix ?? start ?? limit) === undefined) {
-      const { body, view } = await listAllQueues(client, options, deadlineMs);
-      setReadHeaders(ctx, view);
-      ctx.body = body;
-      return;
-    }
-    const page = { prefix, start, limit: limit ?? defaultLimit };
-    const { answer, view } = await client.query('jobs.queuePage', page, options, deadlineMs);
-    setReadHeaders(ctx, view);
-    const { bytes, bytesMax, count, next = null } = answer;
-    const queues = await describeQueues(client, answer.queues, view, deadlineMs);
-    ctx.body = { queues, bytes, bytes_max: bytesMax, count, next };
-  },
-});
 
 async function listAllQueues(client: ClusterClient, options: ReadOptions, timeoutMs: number) {
   const allQueuesQuery = { queue: undefined };
   const { answer, view } = await client.query('jobs.queues', allQueuesQuery, options, timeoutMs);
-  const queues: object[] = [];
+  const queues: QueueActivityBody[] = [];
   for (let first = 0; first < answer.queues.length; first += overviewPageMax) {
     const page = answer.queues.slice(first, first + overviewPageMax);
     queues.push(...(await describeQueues(client, page, view, timeoutMs)));
@@ -78,7 +47,7 @@ async function describeQueues(
   queues: readonly Queue[],
   view: ReadView,
   timeoutMs: number,
-): Promise<object[]> {
+): Promise<QueueActivityBody[]> {
   const { server } = view;
   const names = queues.map(({ name }) => name);
   const [rules, read] = await Promise.all([
@@ -117,50 +86,46 @@ const toRateBody = (rate: Rate | undefined): RateBody => ({
   last_minute: rate?.lastMinute ?? 0,
 });
 
-/** Queues exist implicitly, so an unused name returns an empty queue. */
-const getQueueRoute = route({
-  method: 'get',
-  path: '/v1/queues/:queue',
-  permission: 'queues:read',
-  params: z.strictObject({ queue: queueNameSchema }),
-  query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
-  async handle(ctx, { client }, { params: { queue }, query, deadlineMs }) {
-    const { answer, view } = await client.query('jobs.queues', { queue }, query, deadlineMs);
-    setReadHeaders(ctx, view);
-    [ctx.body] = await describeQueues(client, answer.queues, view, deadlineMs);
-  },
-});
+/** Routes that list queues and workers. */
+export const jobOverviewRoutes: readonly Route[] = [
+  route(
+    queuesGroup,
+    'GET /v1/queues',
+    async (ctx, { client }, { query: { prefix, start, limit, ...options }, deadlineMs }) => {
+      if ((prefix ?? start ?? limit) === undefined) {
+        const { body, view } = await listAllQueues(client, options, deadlineMs);
+        setReadHeaders(ctx, view);
+        ctx.body = body;
+        return;
+      }
+      const page = { prefix, start, limit: limit ?? defaultLimit };
+      const { answer, view } = await client.query('jobs.queuePage', page, options, deadlineMs);
+      setReadHeaders(ctx, view);
+      const { bytes, bytesMax, count, next = null } = answer;
+      const queues = await describeQueues(client, answer.queues, view, deadlineMs);
+      ctx.body = { queues, bytes, bytes_max: bytesMax, count, next };
+    },
+  ),
 
-const workersQuerySchema = z
-  .strictObject({
-    idle: booleanParam().default(false),
-    start: workerNameSchema.optional(),
-    limit: limitParam,
-    ...readOptionFields,
-  })
-  .superRefine(checkReadOptions)
-  .superRefine(({ idle, start, limit, consistency }, context) => {
-    const reject = (field: string, message: string): void =>
-      context.addIssue({ code: 'custom', path: [field], message });
-    if (idle && (consistency === 'local' || consistency === 'bounded')) {
-      reject('consistency', 'but only the leader knows the idle workers: use lease or quorum');
-    }
-    if (!idle && (start ?? limit) !== undefined) {
-      reject(start === undefined ? 'limit' : 'start', 'but the list is paged only with idle=true');
-    }
-  });
+  // Queues exist implicitly, so an unused name returns an empty queue.
+  route(
+    queuesGroup,
+    'GET /v1/queues/{queue}',
+    async (ctx, { client }, { params: { queue }, query, deadlineMs }) => {
+      const { answer, view } = await client.query('jobs.queues', { queue }, query, deadlineMs);
+      setReadHeaders(ctx, view);
+      ctx.body = (
+        await describeQueues(client, answer.queues, view, deadlineMs)
+      )[0] as QueueActivityBody;
+    },
+  ),
 
-const listWorkersRoute = route({
-  method: 'get',
-  path: '/v1/workers',
-  permission: 'queues:read',
-  query: workersQuerySchema,
-  async handle(ctx, { client, claims }, { query, deadlineMs }) {
+  route(workersGroup, 'GET /v1/workers', async (ctx, { client, claims }, { query, deadlineMs }) => {
     const { idle, start, limit = defaultLimit, ...options } = query;
     if (!idle) {
       const { answer, view } = await client.query('jobs.workers', {}, options, deadlineMs);
       setReadHeaders(ctx, view);
-      const workers = answer.workers.map(worker => ({ ...worker, role: 'worker' }));
+      const workers = answer.workers.map(worker => ({ ...worker, role: 'worker' as const }));
       ctx.body = { workers, waiting_here: claims.waitingCount };
       return;
     }
@@ -176,12 +141,5 @@ const listWorkersRoute = route({
     );
     const { count, next = null } = answer;
     ctx.body = { workers, waiting_here: claims.waitingCount, count, next };
-  },
-});
-
-/** Routes that list queues and workers. */
-export const jobOverviewRoutes: readonly Route[] = [
-  listQueuesRoute,
-  getQueueRoute,
-  listWorkersRoute,
+  }),
 ];

@@ -1,74 +1,31 @@
 import { z } from 'zod';
-import { booleanParam } from '../../api/core/fields.ts';
 import { extractRawMember } from '../../api/core/raw-json.ts';
 import { serializeClaimedJob } from '../../api/jobs/job-body.ts';
-import {
-  claimMaxSchema,
-  existingJobIdSchema,
-  millisecondsSchema,
-  queueNameSchema,
-  jobTokenSchema as token,
-  workerNameSchema,
-} from '../../api/jobs/job-fields.ts';
 import { jobNotFoundProblem, staleTokenProblem } from '../../api/jobs/job-problems.ts';
 import {
   type SettleRequest,
-  settleRequestSchema,
-  settleSchemas,
   toSettleInput,
   type WorkerAction,
 } from '../../api/jobs/settle-request.ts';
+import { nextClaimSchema, workersGroup } from '../../api/routes/workers.ts';
 import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { splitJsonMember } from '../../common/codec/json-member.ts';
 import { ClusterError, isIdempotencyFull } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { mapInSteps, type Steps } from '../../common/steps.ts';
-import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
-import { queuesPerClaimMax } from '../../machines/jobs/worker-operations.ts';
+import type { JobState } from '../../machines/jobs/job.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
-import type { GatewayContext } from '../http/context.ts';
+import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
-import { jsonBody } from '../http/request/bodies.ts';
 import { computeInSlices } from '../http/request/compute.ts';
 import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
-const waitMaxMs = 60_000;
 /** A worker measures a lease from the response, so claimed jobs wait only this long for results. */
 const claimHoldMaxMs = 250;
-
-const nextClaimSchema = z.strictObject({
-  worker: workerNameSchema,
-  queues: z
-    .array(queueNameSchema)
-    .min(1, { error: 'which is empty: specify at least one queue' })
-    .max(queuesPerClaimMax)
-    .default(['default']),
-  max: claimMaxSchema.default(1),
-  leaseMs: millisecondsSchema(1).optional(),
-});
-const claimSchema = nextClaimSchema.extend({ waitMs: millisecondsSchema(0, waitMaxMs).default(0) });
-
-/** Long-polls for jobs. Returns an empty list if none is available within `waitMs`. */
-const claimJobsRoute = route({
-  method: 'post',
-  path: '/v1/jobs/claim',
-  permission: 'queues:work',
-  headers: z.strictObject({ 'X-Settle-Follows': booleanParam().optional() }),
-  body: jsonBody(claimSchema, '{"worker":"w1","queues":["mail"],"waitMs":30000}'),
-  retryHint: 'Claim again. Undelivered jobs are requeued, at the latest when their leases expire.',
-  async handle(ctx, { claims, client }, { body: { waitMs, leaseMs, ...request }, headers }) {
-    const signal = disconnectSignal(ctx, waitMs);
-    const options = { waitMs, signal, client, settleFollows: headers['X-Settle-Follows'] ?? false };
-    const claim = await claims.claim({ ...request, leaseMs }, options);
-    if (claim.length > 0) releaseOnDisconnect(ctx, claims, claim);
-    ctx.type = 'application/json';
-    ctx.body = `{"jobs":[${claim.map(serializeClaimedJob).join(',')}]}`;
-  },
-});
 
 /** Releases the jobs for other workers if the client disconnects before the response is sent. */
 function releaseOnDisconnect({ res }: Exchange, claims: JobClaims, claim: Claim): void {
@@ -89,7 +46,7 @@ const rawFieldReader =
 /** Reports are safe to repeat, but a cluster below feature level 9 refuses any key once it is full. */
 const settle = (
   ctx: Exchange,
-  context: GatewayContext,
+  context: RouteContext,
   operation: Extract<Operation, { readonly op: 'jobs.settle' }>,
   options: WriteOptions,
 ) =>
@@ -98,23 +55,11 @@ const settle = (
     return runOperation(ctx, context, operation, { ...options, idempotency: undefined });
   });
 
-const exampleBodies: Partial<Record<WorkerAction, string>> = {
-  fail: '{"token":9,"error":"timed out"}',
-  postpone: '{"token":9,"delayMs":60000}',
-};
-
-const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
-  route({
-    method: 'post',
-    path: `/v1/jobs/:id/${action}`,
-    permission: 'queues:work',
-    params: z.strictObject({ id: existingJobIdSchema }),
-    body: jsonBody<z.ZodType>(settleSchemas[action], exampleBodies[action] ?? '{"token":9}', {
-      isLarge: true,
-    }),
-    isWrite: true,
-    retryHint,
-    async handle(ctx, context, { params: { id }, body, bytes, ...options }) {
+const createJobActionRoute = (action: WorkerAction): Route =>
+  route(
+    workersGroup,
+    `POST /v1/jobs/{id}/${action}`,
+    async (ctx, context, { params: { id }, body, bytes, ...options }) => {
       const request = { action, id, ...(body as object) } as SettleRequest;
       const operation = {
         op: 'jobs.settle',
@@ -127,52 +72,20 @@ const createJobActionRoute = (action: WorkerAction, retryHint: string): Route =>
       const isHeartbeat = action === 'heartbeat';
       if (type === 'stale' || (isCancelled && !isHeartbeat))
         throw staleTokenProblem(id, isCancelled);
-      ctx.body = { id, state, ...(isHeartbeat ? { cancelled: isCancelled } : {}), leader };
+      ctx.body = {
+        id,
+        state: state as JobState,
+        ...(isHeartbeat ? { cancelled: isCancelled } : {}),
+        leader,
+      };
     },
-  });
+  );
 const notFoundOutcome: SettleOutcome = { type: 'notFound', state: undefined };
-
-/**
- * Applies workers' reports to a batch of jobs, with a separate result for each. With
- * `claim`, the same entry claims the worker's next jobs.
- */
-const settleJobsRoute = route({
-  method: 'post',
-  path: '/v1/jobs/settle',
-  permission: 'queues:work',
-  body: jsonBody(
-    z.strictObject({
-      jobs: z.array(settleRequestSchema).min(1).max(jobsPerClaimMax),
-      claim: nextClaimSchema.optional(),
-    }),
-    '{"jobs":[{"id":"j-17","token":18,"action":"complete"}]}',
-    { isLarge: true },
-  ),
-  isWrite: true,
-  retryHint: 'The request is safe to retry: accepted actions return their original result.',
-  async handle(ctx, context, { body: { jobs, claim }, bytes, ...options }) {
-    function* parse(): Steps<ReturnType<typeof toSettleInput>[]> {
-      const texts = yield* splitJsonMember(bytes, 'jobs');
-      return yield* mapInSteps(jobs, (request, index) =>
-        toSettleInput(request, rawFieldReader(texts[index] ?? bytes, `jobs.${index}.`)),
-      );
-    }
-    const requests = await computeInSlices(ctx, bytes.length, parse());
-    const write = async () => {
-      const operation = { op: 'jobs.settle', words: requests } as const;
-      const { answer, leader } = await settle(ctx, context, operation, options);
-      const { outcomes } = answer;
-      return { jobs: outcomes.map((outcome, at) => toSettleResult(jobs[at]?.id, outcome)), leader };
-    };
-    if (claim === undefined) ctx.body = await write();
-    else await settleAndClaim(ctx, context, claim, write);
-  },
-});
 
 /** Responds with the results of `write` and the claimed jobs, or the error of the claim. */
 async function settleAndClaim(
   ctx: Exchange,
-  { claims, client }: GatewayContext,
+  { claims, client }: RouteContext,
   { leaseMs, ...request }: z.output<typeof nextClaimSchema>,
   write: () => Promise<object>,
 ): Promise<void> {
@@ -202,55 +115,80 @@ async function settleAndClaim(
   ctx.body = `${JSON.stringify(results).slice(0, -1)},"claimed":[${jobs.map(serializeClaimedJob).join(',')}]}`;
 }
 
-/** Checks whether a worker still holds its jobs, without writing to the log. */
-const checkHeldJobsRoute = route({
-  method: 'post',
-  path: '/v1/jobs/held',
-  permission: 'queues:read',
-  body: jsonBody(
-    z.strictObject({
-      jobs: z
-        .array(z.strictObject({ id: existingJobIdSchema, token }))
-        .min(1)
-        .max(jobsPerClaimMax),
-    }),
-    '{"jobs":[{"id":"j-17","token":18}]}',
-    { isLarge: true },
-  ),
-  async handle(ctx, { client }, { body: { jobs }, deadlineMs }) {
-    const { answer, view } = await client.query(
-      'jobs.held',
-      { jobs },
-      leaseReadOptions,
-      deadlineMs,
-    );
-    setReadHeaders(ctx, view);
-    ctx.body = { jobs: jobs.map(({ id }, index) => ({ id, standing: answer.standings[index] })) };
-  },
-});
-
-const toSettleResult = (id: string | undefined, { type, state }: SettleOutcome) => ({
+const toSettleResult = (id: string, { type, state }: SettleOutcome) => ({
   id,
   accepted: type === 'accepted',
   cancelled: type === 'cancelled',
   state: state ?? null,
-  ...(type === 'accepted' ? {} : { code: type === 'notFound' ? 'jobNotFound' : 'staleToken' }),
+  ...(type === 'accepted'
+    ? {}
+    : ({ code: type === 'notFound' ? 'jobNotFound' : 'staleToken' } as const)),
 });
 
 /** Routes that workers use to claim jobs and report their results. */
 export const jobWorkRoutes: readonly Route[] = [
-  claimJobsRoute,
-  settleJobsRoute,
-  checkHeldJobsRoute,
-  createJobActionRoute('heartbeat', 'The heartbeat is safe to retry.'),
-  createJobActionRoute(
-    'complete',
-    'The request is safe to retry: the same result is recorded only once.',
+  // Long-polls for jobs. Returns an empty list if none is available within `waitMs`.
+  route(
+    workersGroup,
+    'POST /v1/jobs/claim',
+    async (ctx, { claims, client }, { body: { waitMs, leaseMs, ...request }, headers }) => {
+      const signal = disconnectSignal(ctx, waitMs);
+      const options = {
+        waitMs,
+        signal,
+        client,
+        settleFollows: headers['X-Settle-Follows'] ?? false,
+      };
+      const claim = await claims.claim({ ...request, leaseMs }, options);
+      if (claim.length > 0) releaseOnDisconnect(ctx, claims, claim);
+      ctx.type = 'application/json';
+      ctx.body = `{"jobs":[${claim.map(serializeClaimedJob).join(',')}]}`;
+    },
   ),
-  createJobActionRoute(
-    'fail',
-    'The request is safe to retry: the same failure is counted only once.',
+
+  // Applies workers' reports to a batch of jobs, with a separate result for each. With
+  // `claim`, the same entry claims the worker's next jobs.
+  route(
+    workersGroup,
+    'POST /v1/jobs/settle',
+    async (ctx, context, { body: { jobs, claim }, bytes, ...options }) => {
+      function* parse(): Steps<ReturnType<typeof toSettleInput>[]> {
+        const texts = yield* splitJsonMember(bytes, 'jobs');
+        return yield* mapInSteps(jobs, (request, index) =>
+          toSettleInput(request, rawFieldReader(texts[index] ?? bytes, `jobs.${index}.`)),
+        );
+      }
+      const requests = await computeInSlices(ctx, bytes.length, parse());
+      const write = async () => {
+        const operation = { op: 'jobs.settle', words: requests } as const;
+        const { answer, leader } = await settle(ctx, context, operation, options);
+        const { outcomes } = answer;
+        return {
+          jobs: outcomes.map((outcome, at) => toSettleResult(jobs[at]?.id ?? '', outcome)),
+          leader,
+        };
+      };
+      if (claim === undefined) ctx.body = await write();
+      else await settleAndClaim(ctx, context, claim, write);
+    },
   ),
-  createJobActionRoute('postpone', 'The request is safe to retry: the job is postponed only once.'),
-  createJobActionRoute('release', 'The request is safe to retry: the job is released only once.'),
+
+  // Checks whether a worker still holds its jobs, without writing to the log.
+  route(
+    workersGroup,
+    'POST /v1/jobs/held',
+    async (ctx, { client }, { body: { jobs }, deadlineMs }) => {
+      const { answer, view } = await client.query(
+        'jobs.held',
+        { jobs },
+        leaseReadOptions,
+        deadlineMs,
+      );
+      setReadHeaders(ctx, view);
+      ctx.body = {
+        jobs: jobs.map(({ id }, index) => ({ id, standing: answer.standings[index] ?? 'lost' })),
+      };
+    },
+  ),
+  ...(['heartbeat', 'complete', 'fail', 'postpone', 'release'] as const).map(createJobActionRoute),
 ];

@@ -1,54 +1,39 @@
 import { randomUUID } from 'node:crypto';
+import { journalGroup } from '../../api/routes/journal.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import {
-  type BodyReader,
-  type EntryBatch,
-  objectArrayBody,
-  singleObjectBody,
-} from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
-const createPutRoute = (path: string, body: BodyReader<EntryBatch>): Route =>
-  route({
-    method: 'post',
-    path,
-    permission: 'journal:write',
-    isWrite: true,
-    body,
-    retryHint:
-      'Check GET /v1/batches/{batch} before retrying. Send writes with an Idempotency-Key ' +
-      'to make retries safe.',
-    async handle(ctx, context, request) {
-      const { count, data, wasRepaired } = request.body;
-      const batchId = randomUUID();
-      const operation = { op: 'journal.append', batchId, count, data } as const;
-      const appliedTransaction = await runOperation(ctx, context, operation, request).catch(
-        (error: unknown) => {
-          throw attachBatchId(error, batchId);
-        },
-      );
-      if (wasRepaired) ctx.set('Warning', '299 - "trailing commas were removed"');
-      const { term, index, leader, answer } = appliedTransaction;
-      const { first, last, batchId: batch } = answer;
-      ctx.body = {
-        msg: 'Data entries have been acknowledged by the server: [ack].',
-        event: 'ack',
-        count: last - first + 1,
-        first,
-        last,
-        term,
-        index,
-        leader,
-        batch,
-      };
-    },
+const createPutRoute = (key: 'POST /put_all' | 'POST /put_key'): Route =>
+  route(journalGroup, key, async (ctx, context, request) => {
+    const { count, data, wasRepaired } = request.body;
+    const batchId = randomUUID();
+    const operation = { op: 'journal.append', batchId, count, data } as const;
+    const appliedTransaction = await runOperation(ctx, context, operation, request).catch(
+      (error: unknown) => {
+        throw attachBatchId(error, batchId);
+      },
+    );
+    if (wasRepaired) ctx.set('Warning', '299 - "trailing commas were removed"');
+    const { term, index, leader, answer } = appliedTransaction;
+    const { first, last, batchId: batch } = answer;
+    ctx.body = {
+      msg: 'Data entries have been acknowledged by the server: [ack].',
+      event: 'ack',
+      count: last - first + 1,
+      first,
+      last,
+      term,
+      index,
+      leader,
+      batch,
+    };
   });
 
 /** Routes that append one JSON object or a batch of them to the journal. */
 export const putRoutes: readonly Route[] = [
-  createPutRoute('/put_all', objectArrayBody),
-  createPutRoute('/put_key', singleObjectBody),
+  createPutRoute('POST /put_all'),
+  createPutRoute('POST /put_key'),
 ];
 
 /**

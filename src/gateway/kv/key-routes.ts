@@ -1,22 +1,14 @@
-import { z } from 'zod';
-import { booleanParam, integerParam, secondsParam } from '../../api/core/fields.ts';
 import { expectResult } from '../../api/core/operation-result.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { toSafeContentType } from '../../api/kv/content-type.ts';
 import { toItemBody, toKeyField, toVersionFields } from '../../api/kv/item-body.ts';
 import {
-  checkReadOptions,
   formatEtag,
-  keyField,
-  readOptionFields,
-  revisionField,
   toFencingGuard,
   toPreconditions,
   type WriteHeaders,
-  writableKeyField,
-  writeHeaders,
 } from '../../api/kv/key-parameters.ts';
-import { validateTtlOrLease } from '../../api/kv/lease-fields.ts';
+import { keysGroup } from '../../api/routes/keys.ts';
 import {
   type ByteString,
   decodeUtf8,
@@ -28,52 +20,12 @@ import { keyRange } from '../../machines/kv/key-range.ts';
 import { endOfStoredKey } from '../../machines/kv/migrated-key.ts';
 import { isContentType } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import type { GatewayContext } from '../http/context.ts';
+import type { RouteContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { storedValueCsp } from '../http/guards/origin-check.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
-import { binaryBody } from '../http/request/bodies.ts';
 import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { type AppliedTransaction, transact } from '../http/transact.ts';
-
-const keyPath = '/v1/kv/*key';
-/** The key may contain slashes. */
-const keyParamsSchema = z.strictObject({ key: keyField() });
-const writeParamsSchema = z.strictObject({ key: writableKeyField() });
-
-const getKeyRoute = route({
-  method: 'get',
-  path: keyPath,
-  permission: 'keys:read',
-  params: keyParamsSchema,
-  query: z
-    .strictObject({ ...readOptionFields, revision: revisionField().optional() })
-    .superRefine(checkReadOptions),
-  headers: z.strictObject({ 'If-None-Match': z.string().optional() }),
-  async handle(ctx, { client }, { params: { key }, query, headers, deadlineMs }) {
-    const { revision = 0 } = query;
-    const withValues = ctx.method !== 'HEAD';
-    const range = keyRange({ limit: 1, revision, withValues, ...singleKeyRange(key) });
-    const { answer, view } = await client.query('keys.range', range, query, deadlineMs);
-    setReadHeaders(ctx, view);
-    ctx.set('X-Raft-Revision', String(answer.revision));
-    const [item] = answer.items;
-    if (item === undefined) {
-      const detail = `there is no key ${JSON.stringify(toBuffer(key).toString())}`;
-      throw new RequestProblem('keyNotFound', detail, 'GET /v1/kv?prefix= lists the keys.');
-    }
-    setItemHeaders(ctx, item);
-    if (headers['If-None-Match'] === formatEtag(item.modRevision)) {
-      ctx.status = 304;
-      return;
-    }
-    ctx.status = 200;
-    ctx.set('Content-Type', toSafeContentType(item.type));
-    ctx.set('Content-Security-Policy', storedValueCsp);
-    if (item.value === undefined) ctx.length = item.bytes;
-    else ctx.body = toBuffer(item.value);
-  },
-});
 
 const singleKeyRange = (key: ByteString) => ({ start: key, end: endOfStoredKey(key) });
 
@@ -85,33 +37,41 @@ function setItemHeaders(ctx: Exchange, item: Item): void {
   if (item.lease !== undefined) ctx.set('X-Lease', String(item.lease));
   if (item.ttlMs !== undefined) ctx.set('X-TTL-Ms', String(item.ttlMs));
 }
-
-const previousField = { prev: booleanParam().default(false) };
 /** Returns the `prev` field if the client requested the previous value. */
 const toPrevField = (isRequested: boolean, previous: Item | undefined): object =>
   isRequested ? { prev: previous === undefined ? null : toItemBody(previous) } : {};
 
-const putKeyRoute = route({
-  method: 'put',
-  path: keyPath,
-  permission: 'keys:write',
-  params: writeParamsSchema,
-  query: z
-    .strictObject({
-      ttl: secondsParam().optional(),
-      lease: integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).optional(),
-      ...previousField,
-    })
-    .superRefine((query, context) => {
-      const message = query.ttl === undefined ? undefined : validateTtlOrLease(query);
-      if (message !== undefined) context.addIssue({ code: 'custom', path: ['lease'], message });
-    }),
-  headers: writeHeaders,
-  body: binaryBody,
-  isWrite: true,
-  retryHint:
-    'Read the key and check X-Mod-Revision, or retry with If-Match to protect newer writes.',
-  async handle(ctx, context, request) {
+/** Routes to get, put, delete and increment a single key. */
+export const keyRoutes: readonly Route[] = [
+  route(
+    keysGroup,
+    'GET /v1/kv/{key}',
+    async (ctx, { client }, { params: { key }, query, headers, deadlineMs }) => {
+      const { revision = 0 } = query;
+      const withValues = ctx.method !== 'HEAD';
+      const range = keyRange({ limit: 1, revision, withValues, ...singleKeyRange(key) });
+      const { answer, view } = await client.query('keys.range', range, query, deadlineMs);
+      setReadHeaders(ctx, view);
+      ctx.set('X-Raft-Revision', String(answer.revision));
+      const [item] = answer.items;
+      if (item === undefined) {
+        const detail = `there is no key ${JSON.stringify(toBuffer(key).toString())}`;
+        throw new RequestProblem('keyNotFound', detail, 'GET /v1/kv?prefix= lists the keys.');
+      }
+      setItemHeaders(ctx, item);
+      if (headers['If-None-Match'] === formatEtag(item.modRevision)) {
+        ctx.status = 304;
+        return;
+      }
+      ctx.status = 200;
+      ctx.set('Content-Type', toSafeContentType(item.type));
+      ctx.set('Content-Security-Policy', storedValueCsp);
+      if (item.value === undefined) ctx.length = item.bytes;
+      else ctx.body = toBuffer(item.value);
+    },
+  ),
+
+  route(keysGroup, 'PUT /v1/kv/{key}', async (ctx, context, request) => {
     const { params, query, headers, body } = request;
     const { key } = params;
     const { ttl: ttlMs, lease, prev: wantsPrevious } = query;
@@ -145,65 +105,43 @@ const putKeyRoute = route({
       leader,
       ...toPrevField(wantsPrevious, previous),
     };
-  },
-});
-
-const deleteKeyRoute = route({
-  method: 'delete',
-  path: keyPath,
-  permission: 'keys:write',
-  params: keyParamsSchema,
-  query: z.strictObject(previousField),
-  headers: writeHeaders,
-  isWrite: true,
-  retryHint: 'Read the key to check, or retry with If-Match to protect newer writes.',
-  async handle(ctx, context, { params: { key }, query, headers, ...writeOptions }) {
-    const wantsPrevious = query.prev;
-    const operation = { op: 'keys.delete', ...singleKeyRange(key), wantsPrevious } as const;
-    const { answers, leader } = await writeConditionally(
-      ctx,
-      context,
-      { key, headers, options: writeOptions },
-      operation,
-    );
-    const { deleted, revision, previous } = expectResult('keys.delete', answers.at(-1));
-    const prevField = toPrevField(wantsPrevious, previous[0]);
-    ctx.body = { ...toKeyField(key), deleted: deleted > 0, revision, leader, ...prevField };
-  },
-});
-
-const incrementKeyRoute = route({
-  method: 'post',
-  path: `${keyPath}/incr`,
-  permission: 'keys:write',
-  params: writeParamsSchema,
-  query: z.strictObject({
-    by: integerParam({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER }).default(1),
   }),
-  headers: writeHeaders,
-  isWrite: true,
-  retryHint: 'Read the key before retrying, or use If-Match; otherwise it may increment twice.',
-  async handle(ctx, context, { params: { key }, query: { by }, headers, ...writeOptions }) {
-    const operation = { op: 'keys.add', key, by } as const;
-    const { answers, leader } = await writeConditionally(
-      ctx,
-      context,
-      { key, headers, options: writeOptions },
-      operation,
-    );
-    const { item, revision } = expectResult('keys.add', answers.at(-1));
-    ctx.set('ETag', formatEtag(item.modRevision));
-    // The value is a string because a 64-bit integer can lose precision as a JSON number.
-    ctx.body = { ...toKeyField(key), value: item.value ?? '', revision, leader };
-  },
-});
 
-/** Routes to get, put, delete and increment a single key. */
-export const keyRoutes: readonly Route[] = [
-  getKeyRoute,
-  putKeyRoute,
-  deleteKeyRoute,
-  incrementKeyRoute,
+  route(
+    keysGroup,
+    'DELETE /v1/kv/{key}',
+    async (ctx, context, { params: { key }, query, headers, ...writeOptions }) => {
+      const wantsPrevious = query.prev;
+      const operation = { op: 'keys.delete', ...singleKeyRange(key), wantsPrevious } as const;
+      const { answers, leader } = await writeConditionally(
+        ctx,
+        context,
+        { key, headers, options: writeOptions },
+        operation,
+      );
+      const { deleted, revision, previous } = expectResult('keys.delete', answers.at(-1));
+      const prevField = toPrevField(wantsPrevious, previous[0]);
+      ctx.body = { ...toKeyField(key), deleted: deleted > 0, revision, leader, ...prevField };
+    },
+  ),
+
+  route(
+    keysGroup,
+    'POST /v1/kv/{key}/incr',
+    async (ctx, context, { params: { key }, query: { by }, headers, ...writeOptions }) => {
+      const operation = { op: 'keys.add', key, by } as const;
+      const { answers, leader } = await writeConditionally(
+        ctx,
+        context,
+        { key, headers, options: writeOptions },
+        operation,
+      );
+      const { item, revision } = expectResult('keys.add', answers.at(-1));
+      ctx.set('ETag', formatEtag(item.modRevision));
+      // The value is a string because a 64-bit integer can lose precision as a JSON number.
+      ctx.body = { ...toKeyField(key), value: item.value ?? '', revision, leader };
+    },
+  ),
 ];
 
 /** Returns the content type to store. The form type, curl's default, is treated as plain text. */
@@ -219,7 +157,7 @@ function readContentType(ctx: Exchange): string {
 /** Runs the operation if the preconditions hold. Its result is the last in the transaction. */
 async function writeConditionally(
   ctx: Exchange,
-  context: GatewayContext,
+  context: RouteContext,
   { key, headers, options }: WriteRequest,
   operation: Operation,
 ): Promise<AppliedTransaction> {

@@ -1,17 +1,12 @@
-import { z } from 'zod';
-import { integerParam, pageLimitParam } from '../../api/core/fields.ts';
-import { lockName } from '../../api/kv/key-parameters.ts';
+import { locksGroup } from '../../api/routes/locks.ts';
 import { formatEvent, serializeLockEvent } from '../../api/watch-events.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
 import type { QueryResult } from '../../machines/runtime/registry.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
-import { type Route, route } from '../http/route.ts';
+import { gatewayRoute, type Route, route } from '../http/route.ts';
 import { streamEvents } from '../http/sse.ts';
-
-const limitParam = pageLimitParam();
-const lockParamsSchema = z.strictObject({ name: lockName });
 
 type HeldLock = NonNullable<QueryResult<'keys.lock'>['found']>;
 
@@ -24,81 +19,78 @@ const toLockBody = ({ holder, token, lease, remainingMs, revision, waiting }: He
   waiting,
 });
 
-const listLocksRoute = route({
-  method: 'get',
-  path: '/v1/locks',
-  permission: 'locks:read',
-  query: z.strictObject({ start: lockName.optional(), limit: limitParam }),
-  async handle(ctx, { client }, { query: { start = '', limit }, deadlineMs }) {
-    const args = { start, limit };
-    const { answer, view } = await client.query('keys.locks', args, leaseReadOptions, deadlineMs);
-    setReadHeaders(ctx, view);
-    ctx.body = {
-      locks: answer.locks.map(heldLock => ({ lock: heldLock.name, ...toLockBody(heldLock) })),
-      count: answer.count,
-      next: answer.next ?? null,
-    };
-  },
-});
-
-const getLockRoute = route({
-  method: 'get',
-  path: '/v1/locks/:name',
-  permission: 'locks:read',
-  params: lockParamsSchema,
-  query: z.strictObject({ limit: limitParam }),
-  async handle(ctx, { client }, { params: { name: lock }, query, deadlineMs }) {
-    const args = { lock, limit: query.limit };
-    const { answer, view } = await client.query('keys.lock', args, leaseReadOptions, deadlineMs);
-    const { found, waiters } = answer;
-    setReadHeaders(ctx, view);
-    ctx.body = {
-      lock,
-      held: found !== undefined,
-      ...(found === undefined ? {} : toLockBody(found)),
-      waiters: waiters.map(({ holder, lease, remainingMs }) => ({
-        holder,
-        lease,
-        remaining_ms: remainingMs ?? null,
-      })),
-    };
-  },
-});
-
-/** Streams the current holder and every change of holder, for example to observe an election. */
-const watchLockRoute = route({
-  method: 'get',
-  path: '/v1/locks/:name/watch',
-  permission: 'locks:read',
-  params: lockParamsSchema,
-  headers: z.strictObject({
-    'Last-Event-ID': integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
-  }),
-  async handle(ctx, context, { params: { name: lock }, headers, deadlineMs }) {
-    context.streams.admit(ctx);
-    // Read the revision first, so a change between the two reads is sent twice rather than lost.
-    const newestRevision = await context.watches.newestRevision(context.client, 'keys', deadlineMs);
-    const args = { lock, limit: 1 };
-    const { answer } = await context.client.query('keys.lock', args, leaseReadOptions, deadlineMs);
-    const { found } = answer;
-    const initialEvents =
-      found === undefined
-        ? formatEvent('free', newestRevision, { lock, revision: newestRevision })
-        : formatEvent('held', newestRevision, {
-            lock,
-            holder: found.holder,
-            token: found.token,
-            lease: found.lease,
-            revision: found.revision,
-          });
-    const key = lockKey(lock);
-    const eventOptions = { puts: true, deletes: true, withPrevious: false };
-    const filter = { start: key, end: endOfKey(key), ...eventOptions };
-    const subject = { machine: 'keys', filter, serialize: serializeLockEvent } as const;
-    const after = Math.min(newestRevision, headers['Last-Event-ID'] ?? newestRevision);
-    await streamEvents(ctx, context, { subject, after, sendsProgress: false, initialEvents });
-  },
-});
-
 /** Routes to list, inspect and watch locks. */
-export const lockQueryRoutes: readonly Route[] = [listLocksRoute, getLockRoute, watchLockRoute];
+export const lockQueryRoutes: readonly Route[] = [
+  route(
+    locksGroup,
+    'GET /v1/locks',
+    async (ctx, { client }, { query: { start = '', limit }, deadlineMs }) => {
+      const args = { start, limit };
+      const { answer, view } = await client.query('keys.locks', args, leaseReadOptions, deadlineMs);
+      setReadHeaders(ctx, view);
+      ctx.body = {
+        locks: answer.locks.map(heldLock => ({ lock: heldLock.name, ...toLockBody(heldLock) })),
+        count: answer.count,
+        next: answer.next ?? null,
+      };
+    },
+  ),
+  route(
+    locksGroup,
+    'GET /v1/locks/{name}',
+    async (ctx, { client }, { params: { name: lock }, query, deadlineMs }) => {
+      const args = { lock, limit: query.limit };
+      const { answer, view } = await client.query('keys.lock', args, leaseReadOptions, deadlineMs);
+      const { found, waiters } = answer;
+      setReadHeaders(ctx, view);
+      ctx.body = {
+        lock,
+        held: found !== undefined,
+        ...(found === undefined ? {} : toLockBody(found)),
+        waiters: waiters.map(({ holder, lease, remainingMs }) => ({
+          holder,
+          lease,
+          remaining_ms: remainingMs ?? null,
+        })),
+      };
+    },
+  ),
+  // Streams the current holder and every change of holder, for example to observe an election.
+  gatewayRoute(
+    locksGroup,
+    'GET /v1/locks/{name}/watch',
+    async (ctx, context, { params: { name: lock }, headers, deadlineMs }) => {
+      context.streams.admit(ctx);
+      // Read the revision first, so a change between the two reads is sent twice rather than lost.
+      const newestRevision = await context.watches.newestRevision(
+        context.client,
+        'keys',
+        deadlineMs,
+      );
+      const args = { lock, limit: 1 };
+      const { answer } = await context.client.query(
+        'keys.lock',
+        args,
+        leaseReadOptions,
+        deadlineMs,
+      );
+      const { found } = answer;
+      const initialEvents =
+        found === undefined
+          ? formatEvent('free', newestRevision, { lock, revision: newestRevision })
+          : formatEvent('held', newestRevision, {
+              lock,
+              holder: found.holder,
+              token: found.token,
+              lease: found.lease,
+              revision: found.revision,
+            });
+      const key = lockKey(lock);
+      const eventOptions = { puts: true, deletes: true, withPrevious: false };
+      const filter = { start: key, end: endOfKey(key), ...eventOptions };
+      const subject = { machine: 'keys', filter, serialize: serializeLockEvent } as const;
+      const after = Math.min(newestRevision, headers['Last-Event-ID'] ?? newestRevision);
+      await streamEvents(ctx, context, { subject, after, sendsProgress: false, initialEvents });
+    },
+  ),
+];

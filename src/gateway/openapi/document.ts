@@ -1,34 +1,40 @@
 import { STATUS_CODES } from 'node:http';
 import { setImmediate as yieldToEventLoop } from 'node:timers/promises';
 import { z } from 'zod';
+import { getAcceptedSchema } from '../../api/core/request-body.ts';
+import type {
+  Response,
+  RouteDefinition,
+  RouteGroup,
+  RoutePermission,
+} from '../../api/routes/definition.ts';
+import * as groupsByName from '../../api/routes/groups.ts';
+import { commonInputs } from '../../api/routes/inputs.ts';
+import {
+  readHeaders,
+  referToHeaders,
+  responseHeaders,
+  writeHeaders,
+} from '../../api/schemas/headers.ts';
+import * as sharedSchemas from '../../api/schemas/index.ts';
 import { version } from '../../common/platform/package.ts';
-import type { RoutePermission } from '../http/access.ts';
-import { getAcceptedSchema } from '../http/request/bodies.ts';
 import { deadlineHeaderSchema, idempotencyHeaderSchema } from '../http/request/parameters.ts';
 import { formatRoutePath, type Route } from '../http/route.ts';
 import { ErrorResponses, listCommonErrors, problemSchema } from './errors.ts';
-import { readHeaders, referToHeaders, responseHeaders, writeHeaders } from './headers.ts';
-import type { OperationDescription, ResponseDescription } from './operation.ts';
-import { commonInputs } from './operations/fields.ts';
-import * as groupsByName from './operations/groups.ts';
 import { describeProperties, SchemaConverter } from './schema-converter.ts';
 
-const groups = Object.values(groupsByName);
+const groups: readonly RouteGroup[] = Object.values(groupsByName);
 
 /** The description of each route, by method and path. */
 export const operationDescriptions = new Map(
-  groups.flatMap(({ tag, inputs, operations }) =>
-    Object.entries(operations).map(([request, operation]) => [
+  groups.flatMap(({ tag, inputs, routes }) =>
+    Object.entries(routes).map(([request, operation]) => [
       request,
       { ...operation, tag, inputs: { ...commonInputs, ...inputs, ...operation.inputs } },
     ]),
   ),
 );
 type Description = NonNullable<ReturnType<typeof operationDescriptions.get>>;
-
-/** Formats a route as the key of its description: `GET /v1/kv/{key}`. */
-export const formatRequest = ({ method, path }: Route): string =>
-  `${method.toUpperCase()} ${formatRoutePath(path)}`;
 
 const introduction = [
   'The HTTP API of a Gossip-Raft gateway.',
@@ -51,7 +57,7 @@ export async function buildDocument(routes: readonly Route[]): Promise<object> {
   const schemas = new SchemaConverter();
   const errors = new ErrorResponses();
   schemas.convert(problemSchema);
-  const routesByRequest = new Map(routes.map(route => [formatRequest(route), route]));
+  const routesByRequest = new Map(routes.map(route => [route.key, route]));
   const paths: Record<string, object> = {};
   const usedTags = new Set<string>();
   for (const [request, description] of operationDescriptions) {
@@ -151,17 +157,17 @@ function describeRequestBody(
   const acceptedSchema = getAcceptedSchema(body);
   if (acceptedSchema !== undefined) {
     const schema = describeProperties(schemas.convert(acceptedSchema), inputs);
-    content['application/json'] = { schema, example: body.example && JSON.parse(body.example) };
+    content['application/json'] = { schema, example: body?.example && JSON.parse(body.example) };
   }
   for (const [type, schema] of Object.entries(rawBody)) {
     content[type] = { schema: schemas.convert(schema) };
   }
-  return Object.keys(content).length === 0 ? undefined : { required: !body.isOptional, content };
+  return Object.keys(content).length === 0 ? undefined : { required: !body?.isOptional, content };
 }
 
 function describeResponses(
   route: Route,
-  { responses, headers: ownHeaders = [] }: OperationDescription,
+  { responses, responseHeaders: ownHeaders = [] }: RouteDefinition,
   schemas: SchemaConverter,
 ): object {
   const headers = referToHeaders([
@@ -169,8 +175,8 @@ function describeResponses(
     ...('consistency' in route.query.shape ? readHeaders : []),
     ...ownHeaders,
   ]);
-  return mapValues(responses, (schemaOrResponse, status) => {
-    const response: ResponseDescription =
+  return mapValues(responses(sharedSchemas), (schemaOrResponse, status) => {
+    const response: Response =
       schemaOrResponse instanceof z.ZodType
         ? { content: { 'application/json': schemaOrResponse } }
         : schemaOrResponse;

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { type ProblemCode, problemTypes } from '../../api/core/problem.ts';
+import { integer, named, text } from '../../api/schemas/fields.ts';
+import { type ResponseHeader, referToHeaders } from '../../api/schemas/headers.ts';
 import type { Route } from '../http/route.ts';
-import { type ResponseHeader, referToHeaders } from './headers.ts';
-import { integer, named, text } from './operations/fields.ts';
 
 export const problemSchema = named(
   'Problem',

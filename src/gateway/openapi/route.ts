@@ -1,3 +1,4 @@
+import { clusterGroup } from '../../api/routes/cluster.ts';
 import { type Route, route } from '../http/route.ts';
 
 /**
@@ -6,16 +7,11 @@ import { type Route, route } from '../http/route.ts';
  */
 export function createOpenApiRoute(getRoutes: () => readonly Route[]): Route {
   let documentBytes: Promise<Buffer> | undefined;
-  return route({
-    method: 'get',
-    path: '/openapi.json',
-    permission: 'authenticated',
-    async handle(ctx) {
-      documentBytes ??= import('./document.ts')
-        .then(({ buildDocument }) => buildDocument(getRoutes()))
-        .then(document => Buffer.from(JSON.stringify(document)));
-      ctx.body = await documentBytes;
-      ctx.type = 'application/json';
-    },
+  return route(clusterGroup, 'GET /openapi.json', async ctx => {
+    documentBytes ??= import('./document.ts')
+      .then(({ buildDocument }) => buildDocument(getRoutes()))
+      .then(document => Buffer.from(JSON.stringify(document)));
+    ctx.body = await documentBytes;
+    ctx.type = 'application/json';
   });
 }

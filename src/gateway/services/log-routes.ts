@@ -1,40 +1,17 @@
-import { z } from 'zod';
-import { booleanParam, integerParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { deploymentName, instanceName, serviceName } from '../../api/services/deployment-fields.ts';
-import {
-  checkPeriod,
-  getDefaultTail,
-  logTimeSchema,
-  tailMaxLines,
-} from '../../api/services/log-period.ts';
+import { servicesGroup } from '../../api/routes/services.ts';
+import { getDefaultTail } from '../../api/services/log-period.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
-import { type Route, route } from '../http/route.ts';
+import { gatewayRoute, type Route } from '../http/route.ts';
 import { pingIntervalMs, streamHeaders } from '../http/sse.ts';
 import { toLogEvents } from './log-events.ts';
 
 /** The route that reads service logs from all nodes. */
 export const serviceLogRoutes: readonly Route[] = [
-  route({
-    method: 'get',
-    path: '/v1/deployments/:name/logs',
-    permission: 'services:read',
-    params: z.strictObject({ name: deploymentName }),
-    query: z
-      .strictObject({
-        service: serviceName.optional(),
-        instance: instanceName.optional(),
-        tail: integerParam({ min: 0, max: tailMaxLines }).optional(),
-        follow: booleanParam().default(false),
-        timestamps: booleanParam().default(false),
-        since: logTimeSchema.optional(),
-        until: logTimeSchema.optional(),
-      })
-      .superRefine((query, context) => {
-        const message = checkPeriod(query);
-        if (message !== undefined) context.addIssue({ code: 'custom', path: ['until'], message });
-      }),
-    async handle(ctx, { client, streams }, { params: { name }, query }) {
+  gatewayRoute(
+    servicesGroup,
+    'GET /v1/deployments/{name}/logs',
+    async (ctx, { client, streams }, { params: { name }, query }) => {
       const {
         follow,
         since: sinceMs,
@@ -72,5 +49,5 @@ export const serviceLogRoutes: readonly Route[] = [
       // Flush so that a client following the log gets a response even if the service is silent.
       ctx.flushHeaders();
     },
-  }),
+  ),
 ];

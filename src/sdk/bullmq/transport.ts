@@ -1,4 +1,5 @@
 import type { EventPage, EventPoll } from '../../api/bullmq/requests.ts';
+import { routeRequest } from '../../api/calls/route-request.ts';
 import type { Attempt, Endpoints } from '../session/attempt.ts';
 import { GatewayPool } from '../session/gateway-pool.ts';
 
@@ -23,24 +24,12 @@ export class HttpBullTransport extends GatewayPool implements BullTransport {
   }
 
   poll(poll: EventPoll, attempt: Attempt): Promise<EventPage> {
-    const body = JSON.stringify(poll);
-    const request = {
-      method: 'POST',
-      path: '/v1/bullmq/events',
-      body,
-      expects: 'isCompacted',
-    } as const;
+    const request = routeRequest('POST /v1/bullmq/events', { body: poll, expects: 'isCompacted' });
     return this.request(request, { ...attempt, waitMs: poll.waitMs });
   }
 
-  async #call(kind: string, body: string, attempt: Attempt): Promise<readonly object[]> {
-    const request = {
-      method: 'POST',
-      path: `/v1/bullmq/${kind}`,
-      body,
-      expects: 'outcomes',
-      deadlineMaxMs,
-    } as const;
-    return (await this.request<{ readonly outcomes: object[] }>(request, attempt)).outcomes;
+  async #call(kind: 'write' | 'read', text: string, attempt: Attempt): Promise<readonly object[]> {
+    const request = routeRequest(`POST /v1/bullmq/${kind}`, { text, expects: 'outcomes' });
+    return (await this.request({ ...request, deadlineMaxMs }, attempt)).outcomes as object[];
   }
 }

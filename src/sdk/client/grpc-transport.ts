@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { hostname } from 'node:os';
 import { z } from 'zod';
+import { formatParameters } from '../../api/calls/route-request.ts';
 import { toStatusBody } from '../../api/cluster/status-body.ts';
 import type { ResultFor } from '../../api/core/operation-result.ts';
 import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
@@ -55,7 +56,6 @@ import {
   type EntryBody,
   type EntryPageBody,
   type EntryRange,
-  formatParameters,
   type HolderBody,
   type KeyEventBody,
   type KeyFilter,

@@ -1,111 +1,120 @@
-import { RequestProblem, type RequestProblemCode } from '../../api/core/problem.ts';
+import { type RouteCall, type RouteKey, routeRequest } from '../../api/calls/route-request.ts';
+import { unlessRejected } from '../../api/core/problem.ts';
 import type { Attempt } from '../session/attempt.ts';
 import type { GatewayPool, GatewayRequest } from '../session/gateway-pool.ts';
 import type { Batches } from '../session/subscription.ts';
-import {
-  type DeploymentChange,
-  formatParameters,
-  type HolderBody,
-  type LockEvent,
-  type QueryParameters,
-  type Transport,
+import type {
+  DeployBody,
+  DeploymentBody,
+  DeploymentChange,
+  HolderBody,
+  LockEvent,
+  StatusBody,
+  Transport,
 } from './transport.ts';
 
 /** Creates the transport for the HTTP API. */
 export function createHttpTransport(pool: GatewayPool): Transport {
-  const get = <Body>(path: string, expects: string, attempt: Attempt): Promise<Body> =>
-    pool.request({ method: 'GET', path, expects }, attempt);
+  const call = <Key extends RouteKey>(key: Key, inputs: RouteCall<Key>, attempt: Attempt) =>
+    pool.request(routeRequest(key, inputs), attempt);
   return {
     endpointCount: pool.endpointCount,
     concurrencyMax: pool.concurrencyMax,
     retriesItself: pool.retriesItself,
-    transact: (body, attempt) =>
-      pool.request({ method: 'POST', path: '/v1/txn', body, expects: 'succeeded' }, attempt),
-    listKeys: (parameters, attempt) => get(withQuery('/v1/kv', parameters), 'keys', attempt),
-    readEntries: (range, attempt) => get(withQuery('/v1/entries', range), 'entries', attempt),
-    async keepAlive(lease, attempt) {
-      const path = `/v1/leases/${lease}/keepalive`;
-      const renewal = pool.request({ method: 'POST', path, expects: 'lease' }, attempt);
-      return (await unless('leaseNotFound', renewal)) !== undefined;
+    transact: (text, attempt) => call('POST /v1/txn', { text, expects: 'succeeded' }, attempt),
+    listKeys: (query, attempt) => call('GET /v1/kv', { query, expects: 'keys' }, attempt),
+    readEntries: (query, attempt) =>
+      call('GET /v1/entries', { query, expects: 'entries' }, attempt),
+    async keepAlive(id, attempt) {
+      const renewal = call(
+        'POST /v1/leases/{id}/keepalive',
+        { params: { id }, expects: 'lease' },
+        attempt,
+      );
+      return (await unlessRejected('leaseNotFound', renewal)) !== undefined;
     },
-    getLease: (lease, attempt) =>
-      unless('leaseNotFound', get(`/v1/leases/${lease}?limit=1`, 'lease', attempt)),
+    getLease(id, attempt) {
+      const inputs = { params: { id }, query: { limit: 1 }, expects: 'lease' } as const;
+      return unlessRejected('leaseNotFound', call('GET /v1/leases/{id}', inputs, attempt));
+    },
     async getLock(name, attempt) {
-      const path = `${lockPath(name)}?limit=1`;
-      const lock = await get<HolderBody & { readonly held: boolean }>(path, 'held', attempt);
-      return lock.held ? lock : undefined;
+      const inputs = { params: { name }, query: { limit: 1 }, expects: 'held' } as const;
+      const lock = await call('GET /v1/locks/{name}', inputs, attempt);
+      return lock.held ? (lock as HolderBody) : undefined;
     },
-    queryMachine({ machine, query, input: body = '', parameters }, attempt) {
-      const route = `/v1/machines/${encodeURIComponent(machine)}/queries/${encodeURIComponent(query)}`;
-      const path = withQuery(route, parameters);
-      return pool.request({ method: 'POST', path, body, expects: 'index' }, attempt);
+    queryMachine({ input: text = '', parameters: query, ...params }, attempt) {
+      const inputs = { params, query, text, expects: 'index' } as const;
+      return call('POST /v1/machines/{machine}/queries/{query}', inputs, attempt);
     },
-    getStatus: attempt => get('/v1/cluster', 'health', attempt),
-    deploy({ document: body, name }, attempt) {
-      const path = withQuery('/v1/deployments', { name });
-      const contentType = 'application/yaml';
-      return pool.request({ method: 'POST', path, body, contentType, expects: 'changed' }, attempt);
+    getStatus: attempt =>
+      call('GET /v1/cluster', { expects: 'health' }, attempt) as Promise<StatusBody>,
+    deploy({ document: text, name }, attempt) {
+      const request = routeRequest('POST /v1/deployments', {
+        query: { name },
+        text,
+        expects: 'changed',
+      });
+      return pool.request(
+        { ...request, contentType: 'application/yaml' },
+        attempt,
+      ) as Promise<DeployBody>;
     },
     changeDeployment: (name, change, attempt) =>
-      pool.request({ ...encodeChange(name, change), expects: 'leader' }, attempt).then(() => {}),
-    getDeployment: (name, attempt) =>
-      unless('deploymentNotFound', get(deploymentPath(name), 'services', attempt)),
+      pool.request(encodeChange(name, change), attempt).then(() => {}),
+    getDeployment(name, attempt) {
+      const read = call(
+        'GET /v1/deployments/{name}',
+        { params: { name }, expects: 'services' },
+        attempt,
+      );
+      return unlessRejected(
+        'deploymentNotFound',
+        read as Promise<object> as Promise<DeploymentBody>,
+      );
+    },
     listDeployments: (start, attempt) =>
-      get(withQuery('/v1/deployments', { start }), 'deployments', attempt),
+      call('GET /v1/deployments', { query: { start }, expects: 'deployments' }, attempt),
     watchKeys(filter, after, signal) {
-      const path = withQuery('/v1/watch', { ...filter, after, progress: true });
+      const { path } = routeRequest('GET /v1/watch', {
+        query: { ...filter, after, progress: true },
+      });
       return readBatches(pool.stream(path, signal), (event, body) => ({
         change: { event, body: body as never },
         position: body.revision,
       }));
     },
-    tailEntries: (after, signal) =>
-      readBatches(pool.stream(`/v1/entries/tail?from=${after + 1}`, signal), (_, body) => ({
+    tailEntries(after, signal) {
+      const { path } = routeRequest('GET /v1/entries/tail', { query: { from: after + 1 } });
+      return readBatches(pool.stream(path, signal), (_, body) => ({
         change: body as never,
         position: body.seq,
-      })),
-    watchLock: (name, signal, connectTimeoutMs) =>
-      readLockEvents(pool.stream(`${lockPath(name)}/watch`, signal, { connectTimeoutMs })),
+      }));
+    },
+    watchLock(name, signal, connectTimeoutMs) {
+      const { path } = routeRequest('GET /v1/locks/{name}/watch', { params: { name } });
+      return readLockEvents(pool.stream(path, signal, { connectTimeoutMs }));
+    },
     close: () => pool.close(),
   };
 }
 
-const withQuery = (path: string, parameters: QueryParameters): string =>
-  `${path}?${new URLSearchParams(formatParameters(parameters))}`;
-const lockPath = (name: string): string => `/v1/locks/${encodeURIComponent(name)}`;
-const deploymentPath = (name: string): string => `/v1/deployments/${encodeURIComponent(name)}`;
-
-/** Resolves with undefined if the request is rejected with `code`. */
-async function unless<Body>(
-  code: RequestProblemCode,
-  request: Promise<Body>,
-): Promise<Body | undefined> {
-  try {
-    return await request;
-  } catch (error) {
-    if (error instanceof RequestProblem && error.code === code) return undefined;
-    throw error;
-  }
-}
-
-function encodeChange(name: string, change: DeploymentChange): Omit<GatewayRequest, 'expects'> {
-  const path = deploymentPath(name);
+function encodeChange(name: string, change: DeploymentChange): GatewayRequest {
+  const params = { name };
   switch (change.type) {
     case 'scale': {
       const services = { [change.service]: { replicas: change.replicas } };
-      return { method: 'PATCH', path, body: JSON.stringify({ services }) };
+      return routeRequest('PATCH /v1/deployments/{name}', { params, body: { services } });
     }
     case 'restart': {
-      const body = JSON.stringify({
-        service: change.service,
-        updateImages: change.updateImages || undefined,
-      });
-      return { method: 'POST', path: `${path}/restart`, body };
+      const body = { service: change.service, updateImages: change.updateImages || undefined };
+      return routeRequest('POST /v1/deployments/{name}/restart', { params, body });
     }
     case 'rollback':
-      return { method: 'POST', path: `${path}/rollback` };
-    case 'remove':
-      return { method: 'DELETE', path: change.volumes ? `${path}?volumes=true` : path };
+      return routeRequest('POST /v1/deployments/{name}/rollback', { params });
+    case 'remove': {
+      const query = { volumes: change.volumes || undefined };
+      return routeRequest('DELETE /v1/deployments/{name}', { params, query });
+    }
   }
 }
 

@@ -38,16 +38,7 @@ export type Transport = Endpoints & {
 
 export type ClientSession = Session<Transport>;
 
-/** Undefined parameters are left out. */
 export type QueryParameters = Readonly<Record<string, string | number | boolean | undefined>>;
-
-/** Converts parameters to the strings of a URL's query. */
-export const formatParameters = (parameters: QueryParameters): Record<string, string> =>
-  Object.fromEntries(
-    Object.entries(parameters).flatMap(([name, value]) =>
-      value === undefined ? [] : [[name, String(value)]],
-    ),
-  );
 
 /** The body of `POST /v1/txn`, as JSON. */
 export type TransactionRequestBody = string;

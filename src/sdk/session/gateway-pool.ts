@@ -12,17 +12,16 @@ import type { Attempt, Endpoints } from './attempt.ts';
 import { isEndpointFault, isTransient, withCause } from './retry.ts';
 import { AbortScope } from './signals.ts';
 
-export type GatewayRequest = {
-  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
+export type GatewayRequest<Body = unknown> = {
+  readonly method: string;
   readonly path: string;
-  readonly body?: string;
+  readonly body?: string | undefined;
   /** Defaults to JSON. */
   readonly contentType?: string;
-  /**
-   * A field of the response, which tells it from that of another program on the same port. Avoid names
-   * that many APIs use, such as `id` or `state`.
-   */
+  /** A field of the response, which tells it from that of another program on the same port. */
   readonly expects: string;
+  /** Never set. It carries the type of the response. */
+  readonly response?: Body;
   readonly headers?: Readonly<Record<string, string>>;
   /** Limits how long the gateway waits for the cluster, in milliseconds. Defaults to 60,000. */
   readonly deadlineMaxMs?: number;
@@ -69,7 +68,7 @@ export class GatewayPool implements Endpoints {
   }
 
   /** Makes one attempt, and returns the JSON body of the response. */
-  async request<Body>(request: GatewayRequest, attempt: Attempt): Promise<Body> {
+  async request<Body>(request: GatewayRequest<Body>, attempt: Attempt): Promise<Body> {
     return (await this.exchange(request, attempt)).body as Body;
   }
 

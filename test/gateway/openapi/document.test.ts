@@ -1,10 +1,10 @@
 import { Validator } from '@seriousme/openapi-schema-validator';
 import test from 'ava';
+import { getAcceptedSchema } from '../../../src/api/core/request-body.ts';
 import { createApp, routes as productionRoutes } from '../../../src/gateway/app.ts';
 import type { FaultInjector } from '../../../src/gateway/console/fault-injector.ts';
 import { createFaultRoutes } from '../../../src/gateway/console/fault-routes.ts';
-import { getAcceptedSchema, noBodyReader } from '../../../src/gateway/http/request/bodies.ts';
-import { formatRequest, operationDescriptions } from '../../../src/gateway/openapi/document.ts';
+import { operationDescriptions } from '../../../src/gateway/openapi/document.ts';
 import { InMemoryGateway } from '../in-memory-gateway.ts';
 import { ApiDocument } from './api-document.ts';
 
@@ -21,14 +21,11 @@ const { text } = await devGateway.get('/openapi.json');
 const api = new ApiDocument(text);
 const byName = (a: string, b: string): number => a.localeCompare(b);
 
-test.serial(
-  'every route has a description in src/gateway/openapi/operations, and no other route has',
-  t => {
-    const requests = routes.map(formatRequest).sort(byName);
-    t.deepEqual([...operationDescriptions.keys()].sort(byName), requests);
-    t.deepEqual([...api.operations.keys()].sort(byName), requests);
-  },
-);
+test.serial('every route in src/api/routes has exactly one handler', t => {
+  const requests = routes.map(({ key }) => key).sort(byName);
+  t.deepEqual([...operationDescriptions.keys()].sort(byName), requests);
+  t.deepEqual([...api.operations.keys()].sort(byName), requests);
+});
 
 test.serial('the document is valid OpenAPI 3.1, and its references resolve', async t => {
   const validator = new Validator();
@@ -41,7 +38,7 @@ test.serial('operation IDs are unique, and every parameter and request body is d
   const ids = [...api.operations.values()].map(({ operationId }) => operationId);
   t.is(new Set(ids).size, ids.length);
   for (const route of routes) {
-    const request = formatRequest(route);
+    const request = route.key;
     const { parameters, requestBody } = api.getOperation(request);
     t.deepEqual(
       parameters.filter(({ description }) => !description),
@@ -53,7 +50,7 @@ test.serial('operation IDs are unique, and every parameter and request body is d
       [...(request.match(/\{\w+\}/g) ?? [])],
       request,
     );
-    t.is(requestBody !== undefined, route.body !== noBodyReader, request);
+    t.is(requestBody !== undefined, route.body !== undefined, request);
   }
 });
 
@@ -70,10 +67,10 @@ test.serial('parameters have the type, range and default that the gateway enforc
 
 test.serial('the example of every request body is accepted by the gateway', t => {
   for (const route of routes) {
-    const { example } = route.body;
+    const { example } = route.body ?? {};
     const schema = getAcceptedSchema(route.body);
     if (example === undefined) continue;
-    t.is(schema?.safeParse(JSON.parse(example)).error, undefined, formatRequest(route));
+    t.is(schema?.safeParse(JSON.parse(example)).error, undefined, route.key);
   }
 });
 
@@ -91,7 +88,7 @@ test.serial('the document and the gateway agree on valid and invalid jobs', asyn
 test.serial(
   'the fault routes respond as described, and only a gateway that has them lists them',
   async t => {
-    for (const request of faultRoutes.map(formatRequest)) {
+    for (const request of faultRoutes.map(({ key }) => key)) {
       const [method = '', pattern = ''] = request.split(' ');
       const path = pattern.replace('{to}', 'n1').replace(/\{\w+\}/, 'n0');
       const response = await devGateway.request({ method, path });

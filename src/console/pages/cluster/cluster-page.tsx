@@ -1,6 +1,6 @@
+import { routeRequest } from '../../../api/calls/route-request.ts';
 import type { ClusterHistory } from '../../api/use-cluster.ts';
 import { type Resource, useResource } from '../../api/use-resource.ts';
-import type { Faults } from '../../model/cluster-types.ts';
 import { formatDuration, formatRate } from '../../model/format.ts';
 import type { Sample } from '../../model/samples.ts';
 import { isCompact } from '../../model/topology.ts';
@@ -9,7 +9,7 @@ import { useAccess } from '../../state/session.ts';
 import { Chart } from '../../ui/chart.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Forbidden, Loaded } from '../../ui/states.tsx';
-import { FaultBar, faultsPath } from './faults.tsx';
+import { FaultBar } from './faults.tsx';
 import { GossipMatrix } from './gossip-matrix.tsx';
 import { GossipSummary } from './gossip-summary.tsx';
 import { ClusterStats, HealthSummary } from './health.tsx';
@@ -33,7 +33,9 @@ export function ClusterPage({ history }: { readonly history: Resource<ClusterHis
 }
 
 function Overview({ cluster, samples }: ClusterHistory) {
-  const faults = useResource<Faults>(hasFaults ? faultsPath : undefined, { intervalMs: 1000 }).data;
+  const faults = useResource(hasFaults ? routeRequest('GET /v1/dev/faults', {}) : undefined, {
+    intervalMs: 1000,
+  }).data;
   return (
     <>
       <HealthSummary cluster={cluster} />

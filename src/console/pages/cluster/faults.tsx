@@ -1,19 +1,20 @@
 import { useEffect, useState } from 'preact/hooks';
-import { call, encodePath } from '../../api/http.ts';
+import { call } from '../../api/http.ts';
 import type { Faults, Link } from '../../model/cluster-types.ts';
 import { includesLink, isCompact, listLinks } from '../../model/topology.ts';
 import { useAccess } from '../../state/session.ts';
 import { Action } from '../../ui/action.tsx';
 import { Icon, type IconName } from '../../ui/icon.tsx';
 
-export const faultsPath = 'v1/dev/faults';
+type ProcessAction = 'kill' | 'pause' | 'resume' | 'restart';
+
 const needs = ['cluster:admin'] as const;
 
-const control = (server: string, action: string): Promise<unknown> =>
-  call('POST', faultsPath + encodePath`/servers/${server}/${action}`);
+const control = (server: string, action: ProcessAction): Promise<unknown> =>
+  call(`POST /v1/dev/faults/servers/{server}/${action}`, { params: { server } });
 
 const setCut = ([from, to]: Link, isCut: boolean): Promise<unknown> =>
-  call(isCut ? 'PUT' : 'DELETE', faultsPath + encodePath`/cuts/${from}/${to}`);
+  call(`${isCut ? 'PUT' : 'DELETE'} /v1/dev/faults/cuts/{from}/{to}`, { params: { from, to } });
 
 type Props = { readonly faults: Faults };
 
@@ -24,7 +25,7 @@ export function ProcessControls({ server, faults }: Props & { readonly server: s
   const isLast = !faults.servers.some(other => other.id !== server && other.state === 'running');
   const lastObstacle = isLast ? 'One server must keep running' : undefined;
   const obstacle = state === 'stopped' ? 'The server is stopped' : lastObstacle;
-  const button = (label: string, icon: IconName, reason?: string) => (
+  const button = (label: Capitalize<ProcessAction>, icon: IconName, reason?: string) => (
     <Action
       class="quiet"
       isIconOnly
@@ -33,7 +34,7 @@ export function ProcessControls({ server, faults }: Props & { readonly server: s
       needs={needs}
       subject={server}
       obstacle={reason}
-      run={() => control(server, label.toLowerCase())}
+      run={() => control(server, label.toLowerCase() as ProcessAction)}
     />
   );
   return (
@@ -111,9 +112,11 @@ function TrafficButton() {
     const write = async (): Promise<void> => {
       while (!isCancelled) {
         // Writes are expected to fail during a fault, which the throughput chart shows.
-        await call('PUT', `v1/kv/${trafficKey}?ttl=${trafficTtlSeconds}`, { at: new Date() }).catch(
-          () => undefined,
-        );
+        await call('PUT /v1/kv/{key}', {
+          params: { key: trafficKey },
+          query: { ttl: trafficTtlSeconds },
+          text: JSON.stringify({ at: new Date() }),
+        }).catch(() => undefined);
         await new Promise(resolve => setTimeout(resolve, trafficPauseMs));
       }
     };

@@ -1,5 +1,6 @@
+import { routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
-import type { Cluster, Diagnostics } from '../../model/cluster-types.ts';
+import type { Cluster } from '../../model/cluster-types.ts';
 import { capitalize, formatBytes, formatCount, none, pluralize } from '../../model/format.ts';
 import { getLag, isCompact } from '../../model/topology.ts';
 import { Icon } from '../../ui/icon.tsx';
@@ -40,7 +41,7 @@ export function HealthSummary({ cluster }: Props) {
 }
 
 function Findings({ cluster }: Props) {
-  const { data } = useResource<Diagnostics>('v1/diagnostics', {
+  const { data } = useResource(routeRequest('GET /v1/diagnostics', {}), {
     intervalMs:
       isCompact(cluster.members.length) && cluster.health === 'GREEN'
         ? largeDiagnosticsIntervalMs

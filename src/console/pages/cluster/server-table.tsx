@@ -63,7 +63,7 @@ const TransferAction = ({ member: { id, standing, following } }: { readonly memb
       title: `Transfer leadership to ${id}?`,
       body: 'Writes wait briefly during the transfer.',
     }}
-    run={() => call('POST', 'v1/leader/transfer', { to: id })}
+    run={() => call('POST /v1/leader/transfer', { body: { to: id } })}
     done={`${id} is the leader.`}
   />
 );

@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
+import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
 import { parseJson } from '../../api/http.ts';
 import type { FeedEvent } from '../../api/use-feed.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { truncate } from '../../model/format.ts';
-import { linkTo, navigate, useLocation, withQuery } from '../../state/location.ts';
+import { linkTo, navigate, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { FeedPanel } from '../../ui/feed-panel.tsx';
 import { Lookup } from '../../ui/forms.tsx';
@@ -11,18 +12,13 @@ import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 
-type Entry = { readonly seq: number; readonly term: number; readonly data: unknown };
-
-type EntryPage = {
-  readonly entries: readonly Entry[];
-  readonly next: number | null;
-  readonly last: number;
-  readonly first_kept: number;
-};
+type Entry = ResponseBody<'GET /v1/entries'>['entries'][number];
 
 const entryLengthMax = 2000;
 /** A page beyond the end has no entries, but reports the journal's bounds. */
-const boundsPath = withQuery('v1/entries', { from: Number.MAX_SAFE_INTEGER, limit: 1 });
+const boundsRequest = routeRequest('GET /v1/entries', {
+  query: { from: Number.MAX_SAFE_INTEGER, limit: 1 },
+});
 
 const EntryText = ({ data }: Entry) => (
   <bdi class="name">{truncate(JSON.stringify(data), entryLengthMax)}</bdi>
@@ -55,14 +51,18 @@ function renderEntry({ data }: FeedEvent) {
 
 function Tail() {
   const [start, setStart] = useState<number>();
-  const bounds = useResource<EntryPage>(start === undefined ? boundsPath : undefined);
+  const bounds = useResource(start === undefined ? boundsRequest : undefined);
   if (bounds.data !== undefined)
     setStart(Math.max(1, bounds.data.first_kept, bounds.data.last - pageSize + 1));
   return (
     <FeedPanel
       title="Latest entries"
       note="Entries appear as they commit."
-      path={start === undefined ? undefined : withQuery('v1/entries/tail', { from: start })}
+      request={
+        start === undefined
+          ? undefined
+          : routeRequest('GET /v1/entries/tail', { query: { from: start } })
+      }
       renderEvent={renderEntry}
       actions={<BrowseForm />}
       empty={
@@ -86,8 +86,8 @@ const columns: Column<Entry>[] = [
 
 function EntryList({ from }: { readonly from: string }) {
   const pages = usePages<number>();
-  const page = useResource<EntryPage>(
-    withQuery('v1/entries', { from: pages.start ?? from, limit: pageSize }),
+  const page = useResource(
+    routeRequest('GET /v1/entries', { query: { from: pages.start ?? from, limit: pageSize } }),
   );
   const actions = (
     <>

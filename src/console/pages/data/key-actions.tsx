@@ -1,11 +1,10 @@
-import { ApiError, call, get } from '../../api/http.ts';
+import { ApiError, call } from '../../api/http.ts';
 import { detectLineEnding, type KeyItem } from '../../model/keys.ts';
 import { navigate } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Action } from '../../ui/action.tsx';
 import { Field } from '../../ui/forms.tsx';
 import { Name } from '../../ui/values.tsx';
-import type { Lease } from './leases-page.tsx';
 
 /**
  * Changes a key only if it still has the revision that the user saw, which is 0 for a new key. The
@@ -15,7 +14,7 @@ async function changeKey(key: string, seenRevision: number, operation: object): 
   const compare = [{ key, mod_revision: seenRevision }];
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the HTTP API
   const body = { compare, then: [{ ...operation, key }] };
-  const { succeeded } = await call<{ succeeded: boolean }>('POST', 'v1/txn', body);
+  const { succeeded } = await call('POST /v1/txn', { text: JSON.stringify(body) });
   if (succeeded) return;
   if (seenRevision === 0)
     throw new ApiError('conflict', 'this key already exists', 'Choose another name.');
@@ -76,7 +75,7 @@ const withLineEnding = (text: string, ending: string): string => text.replaceAll
 /** Returns the fields of a put that keep the key's lease, or restart its own TTL. */
 async function keepExpiry({ lease }: KeyItem): Promise<object> {
   if (lease === undefined) return {};
-  const found = await get<Lease>(`v1/leases/${lease}?limit=1`);
+  const found = await call('GET /v1/leases/{id}', { params: { id: lease }, query: { limit: 1 } });
   return found.private ? { ttl: found.ttl_ms / 1000 } : { lease };
 }
 

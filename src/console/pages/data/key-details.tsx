@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
+import { type RouteQuery, routeRequest } from '../../../api/calls/route-request.ts';
 import { get } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatCount, formatDuration, truncate } from '../../model/format.ts';
 import { formatValue, type KeyItem, type KeyPage } from '../../model/keys.ts';
-import { linkTo, withQuery } from '../../state/location.ts';
+import { linkTo } from '../../state/location.ts';
 import { Icon } from '../../ui/icon.tsx';
 import { Facts, Panel } from '../../ui/layout.tsx';
 import { Empty, Loaded } from '../../ui/states.tsx';
@@ -15,24 +16,26 @@ const historyPageSize = 5;
 const previewLengthMax = 80;
 
 /** The first key with a prefix is the prefix itself, if that key exists. */
-const keyPath = (name: string, revision?: number): string =>
-  withQuery('v1/kv', { prefix: name, limit: 1, revision });
+const requestKey = (name: string, query?: RouteQuery<'GET /v1/kv'>) =>
+  routeRequest('GET /v1/kv', { query: { prefix: name, limit: 1, ...query } });
 
 export function KeyDetails({ name, prefix }: { readonly name: string; readonly prefix: string }) {
   const [known, setKnown] = useState<KeyItem>();
   // A value can be large, so poll the metadata and load the value only when it has changed.
-  const load = async (path: string) => {
-    const { keys, oldest_revision: oldestRevision } = await get<KeyPage>(`${path}&keys_only=true`);
+  const load = async () => {
+    const { keys, oldest_revision: oldestRevision } = await get(
+      requestKey(name, { keys_only: true }),
+    );
     const [latest] = keys;
     if (latest?.key !== name) return { item: undefined, oldestRevision };
     const isKnown = latest.mod_revision === known?.mod_revision;
     const item = isKnown
       ? { ...known, ...latest }
-      : (await get<KeyPage>(path)).keys.find(({ key }) => key === name);
+      : (await get(requestKey(name))).keys.find(({ key }) => key === name);
     setKnown(item);
     return { item, oldestRevision };
   };
-  const resource = useResource(keyPath(name), { load, intervalMs: 1000 });
+  const resource = useResource(requestKey(name), { load, intervalMs: 1000 });
   const item = resource.data?.item;
   const actions = (
     <>
@@ -97,7 +100,7 @@ async function readHistory(
   const versions: KeyItem[] = [];
   let next: number | undefined = from;
   while (next !== undefined && next >= oldestRevision && versions.length < historyPageSize) {
-    const { keys }: KeyPage = await get(keyPath(name, next));
+    const { keys }: KeyPage = await get(requestKey(name, { revision: next }));
     const item = keys.find(({ key }) => key === name);
     if (item !== undefined) versions.push(item);
     next = item === undefined || item.version === 1 ? undefined : item.mod_revision - 1;
@@ -119,7 +122,10 @@ function History(props: {
     setLast(page);
     return page;
   };
-  const resource = useResource(keyPath(name, from), { load, intervalMs: Number.POSITIVE_INFINITY });
+  const resource = useResource(requestKey(name, { revision: from }), {
+    load,
+    intervalMs: Number.POSITIVE_INFINITY,
+  });
   // Keep the previous versions on screen while loading, or a busy key would flicker.
   const page = resource.data ?? last;
   const isCompacted = page?.next !== undefined && page.next < oldestRevision;

@@ -1,3 +1,4 @@
+import { type RouteQuery, routeRequest } from '../../../api/calls/route-request.ts';
 import { parseJson } from '../../api/http.ts';
 import type { FeedEvent } from '../../api/use-feed.ts';
 import { useResource } from '../../api/use-resource.ts';
@@ -9,7 +10,7 @@ import {
   type KeyItem,
   type KeyPage,
 } from '../../model/keys.ts';
-import { linkTo, type Query, useLocation, withQuery } from '../../state/location.ts';
+import { linkTo, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { FeedPanel } from '../../ui/feed-panel.tsx';
 import { PrefixFilter } from '../../ui/forms.tsx';
@@ -50,9 +51,9 @@ export function KeysPage() {
               </>
             )
           }
-          path={
+          request={
             access.can('keys:read', prefix)
-              ? withQuery('v1/watch', { prefix: prefix || undefined })
+              ? routeRequest('GET /v1/watch', { query: { prefix: prefix || undefined } })
               : undefined
           }
           renderEvent={renderChange}
@@ -86,10 +87,12 @@ type ListProps = {
 };
 
 function KeyList({ prefix, selected, readablePrefixes }: ListProps) {
-  const pages = usePages<Query>();
+  const pages = usePages<RouteQuery<'GET /v1/kv'>>();
   const range = pages.start ?? { prefix: prefix || undefined };
-  const path = withQuery('v1/kv', { ...range, limit: pageSize, keys_only: true });
-  const page = useResource<KeyPage>(path);
+  const request = routeRequest('GET /v1/kv', {
+    query: { ...range, limit: pageSize, keys_only: true },
+  });
+  const page = useResource(request);
   const count = pages.number === 1 ? page.data?.count : undefined;
   const columns: Column<KeyItem>[] = [
     {
@@ -147,7 +150,7 @@ function KeyList({ prefix, selected, readablePrefixes }: ListProps) {
  * A cursor would pin the next page to this page's revision, so it would not update. It is needed
  * only after a key that is not text, which a URL cannot name.
  */
-function getNextRange({ keys, cursor }: KeyPage, prefix: string): Query | null {
+function getNextRange({ keys, cursor }: KeyPage, prefix: string): RouteQuery<'GET /v1/kv'> | null {
   if (cursor === null) return null;
   const lastKey = keys.at(-1)?.key;
   if (lastKey === undefined) return { prefix: prefix || undefined, cursor };

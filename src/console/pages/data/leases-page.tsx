@@ -1,8 +1,9 @@
-import { call, encodePath } from '../../api/http.ts';
+import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
+import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatDuration, pluralize } from '../../model/format.ts';
-import { formatKey, type KeyItem } from '../../model/keys.ts';
-import { linkTo, navigate, useLocation, withQuery } from '../../state/location.ts';
+import { formatKey } from '../../model/keys.ts';
+import { linkTo, navigate, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Action } from '../../ui/action.tsx';
 import { Panel } from '../../ui/layout.tsx';
@@ -10,25 +11,9 @@ import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 import { Name } from '../../ui/values.tsx';
 
-export type Lease = {
-  readonly lease: number;
-  readonly ttl_ms: number;
-  readonly remaining_ms: number | null;
-  /** Whether the lease is the TTL of a single key or lock. */
-  readonly private: boolean;
-};
+type Lease = ResponseBody<'GET /v1/leases'>['leases'][number];
 
-type LeasePage = {
-  readonly leases: readonly Lease[];
-  readonly count: number;
-  readonly next: number | null;
-};
-
-type LeaseDetails = Lease & {
-  readonly keys: readonly Pick<KeyItem, 'key' | 'key_base64'>[];
-  readonly locks: readonly string[];
-  readonly cursor: string | null;
-};
+type LeaseDetails = ResponseBody<'GET /v1/leases/{id}'>;
 
 export const LeaseLink = ({ lease }: { readonly lease: number }) => (
   <a href={linkTo('/data/leases', { lease })}>{lease}</a>
@@ -55,8 +40,8 @@ export function LeasesPage() {
 
 function LeaseList({ selected }: { readonly selected: string | undefined }) {
   const pages = usePages<number>();
-  const page = useResource<LeasePage>(
-    withQuery('v1/leases', { start: pages.start, limit: pageSize }),
+  const page = useResource(
+    routeRequest('GET /v1/leases', { query: { start: pages.start, limit: pageSize } }),
   );
   return (
     <Panel title="Leases" note={page.data && pluralize(page.data.count, 'lease')}>
@@ -103,9 +88,12 @@ const listAttachments = ({ keys, locks }: LeaseDetails): Attachment[] => [
 
 function LeasePanel({ id }: { readonly id: string }) {
   const pages = usePages<string>();
-  const path = encodePath`v1/leases/${id}`;
-  const lease = useResource<LeaseDetails>(
-    withQuery(path, { cursor: pages.start, limit: pageSize }),
+  const params = { id };
+  const lease = useResource(
+    routeRequest('GET /v1/leases/{id}', {
+      params,
+      query: { cursor: pages.start, limit: pageSize },
+    }),
   );
   const revoke = (
     <Action
@@ -116,7 +104,7 @@ function LeasePanel({ id }: { readonly id: string }) {
         title: `Revoke lease ${id}?`,
         body: 'Its keys are deleted and its locks are released.',
       }}
-      run={() => call('DELETE', path).then(() => navigate('/data/leases'))}
+      run={() => call('DELETE /v1/leases/{id}', { params }).then(() => navigate('/data/leases'))}
       done="The lease was revoked."
     />
   );

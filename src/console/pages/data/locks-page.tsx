@@ -1,7 +1,12 @@
-import { call, encodePath } from '../../api/http.ts';
+import {
+  type ResponseBody,
+  type RouteRequest,
+  routeRequest,
+} from '../../../api/calls/route-request.ts';
+import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatDuration, pluralize } from '../../model/format.ts';
-import { linkTo, navigate, useLocation, withQuery } from '../../state/location.ts';
+import { linkTo, navigate, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Action } from '../../ui/action.tsx';
 import { Lookup } from '../../ui/forms.tsx';
@@ -11,17 +16,8 @@ import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.ts
 import { Count, Name } from '../../ui/values.tsx';
 import { LeaseLink } from './leases-page.tsx';
 
-type Holder = {
-  readonly holder: string;
-  readonly lease: number;
-  readonly remaining_ms: number | null;
-};
-type Lock = Holder & { readonly lock: string; readonly token: number; readonly waiting: number };
-type LockPage = {
-  readonly locks: readonly Lock[];
-  readonly count: number;
-  readonly next: string | null;
-};
+type Lock = ResponseBody<'GET /v1/locks'>['locks'][number];
+type Holder = Pick<Lock, 'holder' | 'lease' | 'remaining_ms'>;
 type LockDetails =
   | { readonly held: false }
   | (Lock & { readonly held: true; readonly waiters: readonly Holder[] });
@@ -54,8 +50,8 @@ export function LocksPage() {
   const prefixes = useAccess().prefixes('locks:read');
   const pages = usePages<string>();
   const canList = prefixes.includes('');
-  const path = withQuery('v1/locks', { start: pages.start, limit: pageSize });
-  const page = useResource<LockPage>(canList ? path : undefined);
+  const request = routeRequest('GET /v1/locks', { query: { start: pages.start, limit: pageSize } });
+  const page = useResource(canList ? request : undefined);
   if (prefixes.length === 0) return <Forbidden permission="locks:read" />;
   const lookup = (
     <Lookup label="Lock name" button="Open" onSubmit={lock => navigate('/data/locks', { lock })} />
@@ -97,8 +93,9 @@ export function LocksPage() {
 }
 
 function LockPanel({ name }: { readonly name: string }) {
-  const path = encodePath`v1/locks/${name}`;
-  const resource = useResource<LockDetails>(withQuery(path, { limit: pageSize }));
+  const params = { name };
+  const request = routeRequest('GET /v1/locks/{name}', { params, query: { limit: pageSize } });
+  const resource = useResource(request as RouteRequest<LockDetails>);
   const { data } = resource;
   const release = data?.held && (
     <Action
@@ -114,7 +111,7 @@ function LockPanel({ name }: { readonly name: string }) {
           </p>
         ),
       }}
-      run={() => call('POST', `${path}/release`, { token: data.token })}
+      run={() => call('POST /v1/locks/{name}/release', { params, body: { token: data.token } })}
       done="The lock was released."
     />
   );

@@ -1,5 +1,5 @@
 import { useState } from 'preact/hooks';
-import { ApiError, call, encodePath, parseJson, toApiError } from '../../api/http.ts';
+import { ApiError, call, parseJson, toApiError } from '../../api/http.ts';
 import { formatCount } from '../../model/format.ts';
 import { useAccess } from '../../state/session.ts';
 import { Field } from '../../ui/forms.tsx';
@@ -90,7 +90,10 @@ function QueryOutcome({ outcome }: { readonly outcome: Outcome }) {
 }
 
 async function runQuery(machine: string, query: string, input: string): Promise<Answer> {
-  return await call('POST', encodePath`v1/machines/${machine}/queries/${query}`, parseInput(input));
+  return await call('POST /v1/machines/{machine}/queries/{query}', {
+    params: { machine, query },
+    body: parseInput(input),
+  });
 }
 
 function parseInput(text: string): unknown {

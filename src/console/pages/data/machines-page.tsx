@@ -1,3 +1,4 @@
+import { type ResponseBody, routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { capitalize, formatBytes, formatCount, none, pluralize } from '../../model/format.ts';
 import { linkTo, navigate, useLocation } from '../../state/location.ts';
@@ -9,19 +10,9 @@ import { type Column, Table } from '../../ui/table.tsx';
 import { Badge, Count, Name } from '../../ui/values.tsx';
 import { QueryForm } from './machine-query.tsx';
 
-type Machine = {
-  readonly name: string;
-  /** The active version, or null if there is none. */
-  readonly version: number | null;
-  readonly revision: number;
-  readonly bytes: number;
-  readonly commands: readonly string[];
-  readonly queries: readonly string[];
-  /** Why the newest version is not active. */
-  readonly waiting: string | null;
-};
+type Machine = MachineList['machines'][number];
 
-type MachineList = { readonly machines: readonly Machine[] };
+type MachineList = ResponseBody<'GET /v1/machines'>;
 
 const path = '/data/machines';
 
@@ -57,7 +48,7 @@ export function MachinesPage() {
   const selected = useLocation().param('machine');
   const prefixes = useAccess().prefixes('machines:read');
   const canList = prefixes.includes('');
-  const list = useResource<MachineList>(canList ? 'v1/machines' : undefined);
+  const list = useResource(canList ? routeRequest('GET /v1/machines', {}) : undefined);
   if (prefixes.length === 0) return <Forbidden permission="machines:read" />;
   const lookup = (
     <Lookup label="Machine name" button="Open" onSubmit={machine => navigate(path, { machine })} />

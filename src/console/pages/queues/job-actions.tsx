@@ -1,4 +1,4 @@
-import { call, encodePath, send } from '../../api/http.ts';
+import { call } from '../../api/http.ts';
 import { pluralize } from '../../model/format.ts';
 import type { JobState, JobSummary } from '../../model/job-types.ts';
 import { Action } from '../../ui/action.tsx';
@@ -12,7 +12,7 @@ const isUnfinished = (state: JobState): boolean =>
 
 /** The actions that a job's state allows. */
 export function JobActions({ job: { id, queue, state } }: { readonly job: JobSummary }) {
-  const path = encodePath`v1/jobs/${id}`;
+  const params = { id };
   const common = { subject: `job ${id}`, needs: ['queues:manage', queue] } as const;
   const warning = (
     <p>
@@ -26,7 +26,7 @@ export function JobActions({ job: { id, queue, state } }: { readonly job: JobSum
         <Action
           {...common}
           label="Retry"
-          run={() => call('POST', `${path}/retry`)}
+          run={() => call('POST /v1/jobs/{id}/retry', { params })}
           done="The job was requeued."
         />
       )}
@@ -34,7 +34,7 @@ export function JobActions({ job: { id, queue, state } }: { readonly job: JobSum
         <Action
           {...common}
           label="Promote"
-          run={() => call('POST', `${path}/promote`)}
+          run={() => call('POST /v1/jobs/{id}/promote', { params })}
           done="The job is ready."
         />
       )}
@@ -44,7 +44,7 @@ export function JobActions({ job: { id, queue, state } }: { readonly job: JobSum
           label="Cancel"
           isDestructive
           dialog={{ title: 'Cancel this job?', body: warning, submitLabel: 'Cancel job' }}
-          run={() => call('DELETE', path)}
+          run={() => call('DELETE /v1/jobs/{id}', { params })}
           done="The job was cancelled."
         />
       )}
@@ -63,16 +63,11 @@ export function BulkActions(props: {
   const { queue, state, count } = props;
   if (count === 0 || state === 'done') return null;
   const [action, label, outcome] = isUnfinished(state)
-    ? ['cancel', 'Cancel all', 'Cancelled']
-    : ['retry', 'Retry all', 'Requeued'];
+    ? (['cancel', 'Cancel all', 'Cancelled'] as const)
+    : (['retry', 'Retry all', 'Requeued'] as const);
   const run = async (): Promise<void> => {
     const signal = AbortSignal.timeout(bulkTimeoutMs);
-    const response = await send('v1/jobs/bulk', {
-      method: 'POST',
-      body: { action, queue, state },
-      signal,
-    });
-    const result: { readonly count: number } = await response.json();
+    const result = await call('POST /v1/jobs/bulk', { body: { action, queue, state } }, { signal });
     showToast('good', `${outcome} ${pluralize(result.count, 'job')}.`);
   };
   const body = (

@@ -1,15 +1,13 @@
+import { type RouteQuery, routeRequest } from '../../../api/calls/route-request.ts';
 import { get } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatBytes, none } from '../../model/format.ts';
 import type { JobSummary } from '../../model/job-types.ts';
-import { type Query, withQuery } from '../../state/location.ts';
 import { Empty, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 import { Name, StateBadge, Time } from '../../ui/values.tsx';
 import { JobActions } from './job-actions.tsx';
 import { JobLink } from './links.tsx';
-
-type JobPage = { readonly jobs: readonly JobSummary[]; readonly cursor: string | null };
 
 export const formatAttempts = ({ attempt, max_attempts: max }: JobSummary): string =>
   max === null ? `${attempt}` : `${attempt} of ${max}`;
@@ -54,21 +52,21 @@ export function JobList({
   filter,
   emptyTitle,
 }: {
-  readonly filter: Query;
+  readonly filter: RouteQuery<'GET /v1/jobs'>;
   readonly emptyTitle: string;
 }) {
   const pages = usePages<string>();
-  const getPath = (cursor: string | undefined): string =>
-    withQuery('v1/jobs', { ...filter, limit: pageSize, cursor });
-  const load = async (path: string): Promise<JobPage> => {
-    let found = await get<JobPage>(path);
+  const requestPage = (cursor: string | undefined) =>
+    routeRequest('GET /v1/jobs', { query: { ...filter, limit: pageSize, cursor } });
+  const load = async () => {
+    let found = await get(requestPage(pages.start));
     for (let count = 0; count < emptyPagesSkippedMax; count += 1) {
       if (found.jobs.length > 0 || found.cursor === null) break;
-      found = await get(getPath(found.cursor));
+      found = await get(requestPage(found.cursor));
     }
     return found;
   };
-  const page = useResource(getPath(pages.start), { load });
+  const page = useResource(requestPage(pages.start), { load });
   return (
     <>
       <Loaded resource={page}>
@@ -76,7 +74,7 @@ export function JobList({
           <Table
             label="Jobs"
             columns={
-              filter['state'] === 'dead' || filter['state'] === 'failed' ? failureColumns : columns
+              filter.state === 'dead' || filter.state === 'failed' ? failureColumns : columns
             }
             rows={jobs}
             getKey={({ id }) => id}

@@ -1,7 +1,7 @@
-import { encodePath } from '../../api/http.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatClock, formatDuration, none, pluralize } from '../../model/format.ts';
-import type { Job, JobLog, JobState } from '../../model/job-types.ts';
+import type { Job, JobState } from '../../model/job-types.ts';
 import { linkTo } from '../../state/location.ts';
 import { Facts, ItemHeader, Panel, Scroller } from '../../ui/layout.tsx';
 import { Empty, Loaded } from '../../ui/states.tsx';
@@ -34,8 +34,7 @@ const timerLabels: Readonly<Partial<Record<JobState, string>>> = {
 };
 
 export function JobPage({ id }: { readonly id: string }) {
-  const path = encodePath`v1/jobs/${id}`;
-  const resource = useResource<Job>(path);
+  const resource = useResource(routeRequest('GET /v1/jobs/{id}', { params: { id } }));
   const job = resource.data;
   const queueCrumbs =
     job === undefined ? [] : [{ label: job.queue, href: linkTo('/queues', { queue: job.queue }) }];
@@ -64,7 +63,7 @@ export function JobPage({ id }: { readonly id: string }) {
             {details.attempts.toReversed().map(attempt => (
               <ErrorDetails key={attempt.token} attempt={attempt} />
             ))}
-            <Log path={`${path}/logs`} />
+            <Log id={id} />
           </>
         )}
       </Loaded>
@@ -131,8 +130,8 @@ function ErrorDetails({ attempt }: { readonly attempt: Job['attempts'][number] }
   );
 }
 
-function Log({ path }: { readonly path: string }) {
-  const log = useResource<JobLog>(path);
+function Log({ id }: { readonly id: string }) {
+  const log = useResource(routeRequest('GET /v1/jobs/{id}/logs', { params: { id } }));
   const dropped = log.data?.dropped ?? 0;
   return (
     <Panel

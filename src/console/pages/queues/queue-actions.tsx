@@ -1,4 +1,4 @@
-import { ApiError, call, encodePath, parseJson } from '../../api/http.ts';
+import { ApiError, call, parseJson } from '../../api/http.ts';
 import { pluralize } from '../../model/format.ts';
 import type { JobState } from '../../model/job-types.ts';
 import { Action } from '../../ui/action.tsx';
@@ -39,14 +39,15 @@ export function AddJobAction({ queue }: { readonly queue: string }) {
     </>
   );
   const add = async (field: FieldReader): Promise<void> => {
-    const { id } = await call<{ readonly id: string }>('POST', 'v1/jobs', {
+    const job = {
       queue,
       type: field('type'),
       payload: readPayload(field('payload')),
       delayMs: readNumber(field('delay'), 1000),
       maxAttempts: readNumber(field('attempts')),
-    });
-    showToast('good', `Job ${id} was added.`);
+    };
+    const added = await call('POST /v1/jobs', { text: JSON.stringify(job) });
+    if ('id' in added) showToast('good', `Job ${added.id} was added.`);
   };
   return (
     <Action
@@ -59,8 +60,6 @@ export function AddJobAction({ queue }: { readonly queue: string }) {
     />
   );
 }
-
-type CleanPage = { readonly ids: readonly string[]; readonly cursor: string | null };
 
 export function CleanAction(props: {
   readonly queue: string;
@@ -86,7 +85,10 @@ export function CleanAction(props: {
     let cursor: string | undefined;
     do {
       const request = { state, olderThanMs, cursor };
-      const page = await call<CleanPage>('POST', encodePath`v1/queues/${queue}/clean`, request);
+      const page = await call('POST /v1/queues/{queue}/clean', {
+        params: { queue },
+        body: request,
+      });
       removedCount += page.ids.length;
       cursor = page.cursor ?? undefined;
     } while (cursor !== undefined);

@@ -1,5 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
-import { call, encodePath } from '../../api/http.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatCount, formatDuration, formatRate } from '../../model/format.ts';
 import { type JobState, jobStates, type Queue } from '../../model/job-types.ts';
@@ -26,8 +27,10 @@ const formatLimit = ({ count, per_ms: perMs }: NonNullable<Queue['rate']>): stri
   `${formatCount(count)} per ${formatDuration(perMs)}`;
 
 export function QueuePage({ name }: { readonly name: string }) {
-  const path = encodePath`v1/queues/${name}`;
-  const resource = useResource<Queue>(path, { intervalMs: 1000 });
+  const params = { queue: name };
+  const resource = useResource(routeRequest('GET /v1/queues/{queue}', { params }), {
+    intervalMs: 1000,
+  });
   const isPaused = resource.data?.paused;
   return (
     <>
@@ -42,7 +45,7 @@ export function QueuePage({ name }: { readonly name: string }) {
             label={isPaused ? 'Resume queue' : 'Pause queue'}
             icon={isPaused ? 'play' : 'pause'}
             needs={['queues:manage', name]}
-            run={() => call('PATCH', path, { paused: !isPaused })}
+            run={() => call('PATCH /v1/queues/{queue}', { params, body: { paused: !isPaused } })}
           />
         )}
       </ItemHeader>

@@ -1,7 +1,8 @@
+import { routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatRate } from '../../model/format.ts';
 import type { JobState, Queue } from '../../model/job-types.ts';
-import { navigate, useLocation, withQuery } from '../../state/location.ts';
+import { navigate, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Lookup, PrefixFilter } from '../../ui/forms.tsx';
 import { Panel } from '../../ui/layout.tsx';
@@ -11,8 +12,6 @@ import { Count, StateBadge, Time } from '../../ui/values.tsx';
 import { JobPage } from './job-page.tsx';
 import { QueueLink } from './links.tsx';
 import { QueuePage } from './queue-page.tsx';
-
-type QueueList = { readonly queues: readonly Queue[]; readonly next: string | null };
 
 const countColumn = (
   title: string,
@@ -87,8 +86,8 @@ export function QueuesPage() {
 
 function Queues({ prefix }: { readonly prefix: string | undefined }) {
   const pages = usePages<string>();
-  const page = useResource<QueueList>(
-    withQuery('v1/queues', { prefix, start: pages.start, limit: pageSize }),
+  const page = useResource(
+    routeRequest('GET /v1/queues', { query: { prefix, start: pages.start, limit: pageSize } }),
   );
   const empty = (
     <Empty title={prefix === undefined ? 'No queues' : 'No queues with this prefix'}>

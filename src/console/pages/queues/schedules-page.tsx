@@ -1,8 +1,9 @@
-import { call, encodePath } from '../../api/http.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatDuration, none } from '../../model/format.ts';
 import type { BullmqScheduler, Schedule } from '../../model/job-types.ts';
-import { navigate, useLocation, withQuery } from '../../state/location.ts';
+import { navigate, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Action } from '../../ui/action.tsx';
 import { Lookup } from '../../ui/forms.tsx';
@@ -11,13 +12,6 @@ import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 import { Name, Time } from '../../ui/values.tsx';
 import { JobLink, QueueLink } from './links.tsx';
-
-type SchedulePage = { readonly schedules: readonly Schedule[]; readonly next: string | null };
-
-type SchedulerPage = {
-  readonly schedulers: readonly BullmqScheduler[];
-  readonly next: string | null;
-};
 
 const showTiming = ({ cron, timezone, every_ms: everyMs }: Schedule | BullmqScheduler) =>
   cron === undefined ? (
@@ -77,7 +71,7 @@ const columns: Column<Schedule>[] = [
         id={id}
         queue={queue}
         consequence="Its existing jobs are kept."
-        run={() => call('DELETE', encodePath`v1/schedules/${id}`)}
+        run={() => call('DELETE /v1/schedules/{id}', { params: { id } })}
       />
     ),
   },
@@ -99,7 +93,9 @@ const schedulerColumns: Column<BullmqScheduler>[] = [
         queue={queue}
         consequence="Its next job is removed too, unless it is due."
         run={() =>
-          call('POST', 'v1/bullmq/write', { operations: [{ op: 'bullmq.unschedule', queue, id }] })
+          call('POST /v1/bullmq/write', {
+            body: { operations: [{ op: 'bullmq.unschedule', queue, id }] },
+          })
         }
       />
     ),
@@ -127,12 +123,14 @@ export function SchedulesPage() {
 
 function ScheduleList({ queue }: { readonly queue: string | undefined }) {
   const pages = usePages<string>();
-  const page = useResource<SchedulePage>(
-    withQuery('v1/schedules', { queue, start: pages.start, limit: pageSize }),
+  const page = useResource(
+    routeRequest('GET /v1/schedules', { query: { queue, start: pages.start, limit: pageSize } }),
   );
   const bullPages = usePages<string>();
-  const bullPage = useResource<SchedulerPage>(
-    withQuery('v1/bullmq/schedulers', { queue, start: bullPages.start, limit: pageSize }),
+  const bullPage = useResource(
+    routeRequest('GET /v1/bullmq/schedulers', {
+      query: { queue, start: bullPages.start, limit: pageSize },
+    }),
   );
   const { schedulers = [], next: nextScheduler } = bullPage.data ?? {};
   const empty =

@@ -1,7 +1,8 @@
+import { routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { none } from '../../model/format.ts';
 import type { Worker } from '../../model/job-types.ts';
-import { linkTo, useLocation, withQuery } from '../../state/location.ts';
+import { linkTo, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
@@ -10,9 +11,7 @@ import { Count, Name, StateBadge } from '../../ui/values.tsx';
 import { JobList } from './job-list.tsx';
 import { QueueLink } from './links.tsx';
 
-type WorkerPage = { readonly workers: readonly Worker[]; readonly next: string | null };
-
-const showQueues = ({ queues }: Worker) => (
+const showQueues = ({ queues = [] }: Worker) => (
   <span class="links">
     {queues.length === 0 ? none : queues.map(queue => <QueueLink key={queue} queue={queue} />)}
   </span>
@@ -24,8 +23,10 @@ export function WorkersPage() {
   const canList = canReadJobs || access.can('cluster:monitor');
   const selected = useLocation().param('worker');
   const pages = usePages<string>();
-  const path = withQuery('v1/workers', { idle: true, start: pages.start, limit: pageSize });
-  const page = useResource<WorkerPage>(canList ? path : undefined);
+  const request = routeRequest('GET /v1/workers', {
+    query: { idle: true, start: pages.start, limit: pageSize },
+  });
+  const page = useResource(canList ? request : undefined);
   if (!canList) return <Forbidden permission="queues:read" />;
   const columns: Column<Worker>[] = [
     {

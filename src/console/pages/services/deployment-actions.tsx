@@ -1,6 +1,7 @@
-import { call, encodePath } from '../../api/http.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
-import type { Deployment, Instance, Service, ServiceNode } from '../../model/service-types.ts';
+import type { Deployment, Instance, Service } from '../../model/service-types.ts';
 import { navigate } from '../../state/location.ts';
 import { Action } from '../../ui/action.tsx';
 import { Field } from '../../ui/forms.tsx';
@@ -8,18 +9,17 @@ import { Field } from '../../ui/forms.tsx';
 type Props = { readonly deployment: Deployment };
 
 const needs = ['services:deploy'] as const;
-const getPath = ({ name }: Deployment): string => encodePath`v1/deployments/${name}`;
 
 export function DeploymentActions({ deployment }: Props) {
   const { name } = deployment;
-  const path = getPath(deployment);
+  const params = { name };
   return (
     <>
       <Action
         label="Restart"
         needs={needs}
         dialog={{ title: `Restart ${name}?`, body: 'Its instances are replaced one at a time.' }}
-        run={() => call('POST', `${path}/restart`)}
+        run={() => call('POST /v1/deployments/{name}/restart', { params })}
         done="The restart has begun."
       />
       <Action
@@ -27,7 +27,7 @@ export function DeploymentActions({ deployment }: Props) {
         needs={needs}
         obstacle={deployment.can_roll_back ? undefined : 'There is no earlier version'}
         dialog={{ title: `Roll back ${name}?`, body: 'Its previous release is restored.' }}
-        run={() => call('POST', `${path}/rollback`)}
+        run={() => call('POST /v1/deployments/{name}/rollback', { params })}
         done="The rollback has begun."
       />
       <Action
@@ -38,7 +38,9 @@ export function DeploymentActions({ deployment }: Props) {
           title: `Remove ${name}?`,
           body: 'All its instances stop. Its volumes are kept until you delete them under Volumes.',
         }}
-        run={() => call('DELETE', path).then(() => navigate('/services'))}
+        run={() =>
+          call('DELETE /v1/deployments/{name}', { params }).then(() => navigate('/services'))
+        }
         done="The deployment was removed."
       />
     </>
@@ -65,8 +67,9 @@ export const ScaleAction = ({ deployment, service }: Props & { readonly service:
       ),
     }}
     run={field =>
-      call('PATCH', getPath(deployment), {
-        services: { [service.name]: { replicas: Number(field('replicas')) } },
+      call('PATCH /v1/deployments/{name}', {
+        params: { name: deployment.name },
+        body: { services: { [service.name]: { replicas: Number(field('replicas')) } } },
       })
     }
     done="The service is being scaled."
@@ -81,9 +84,9 @@ export const MoveAction = ({ deployment, instance }: Props & { readonly instance
     obstacle={instance.node === null ? 'The instance has no node yet' : undefined}
     dialog={{ title: `Move ${instance.id}`, body: <TargetField from={instance.node} /> }}
     run={field =>
-      call('POST', `${getPath(deployment)}/migrate`, {
-        instance: instance.id,
-        to: field('to') || undefined,
+      call('POST /v1/deployments/{name}/migrate', {
+        params: { name: deployment.name },
+        body: { instance: instance.id, to: field('to') || undefined },
       })
     }
     done="The move has begun."
@@ -91,8 +94,7 @@ export const MoveAction = ({ deployment, instance }: Props & { readonly instance
 );
 
 function TargetField({ from }: { readonly from: string | null }) {
-  const nodes =
-    useResource<{ readonly nodes: readonly ServiceNode[] }>('v1/nodes').data?.nodes ?? [];
+  const nodes = useResource(routeRequest('GET /v1/nodes', {})).data?.nodes ?? [];
   return (
     <Field label="Target node">
       <select name="to">

@@ -1,11 +1,12 @@
 import { useState } from 'preact/hooks';
+import { routeRequest } from '../../../api/calls/route-request.ts';
 import { describeInstanceState, hasCompleted } from '../../../common/service-states.ts';
-import { encodePath, parseJson } from '../../api/http.ts';
+import { parseJson } from '../../api/http.ts';
 import type { FeedEvent } from '../../api/use-feed.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { none } from '../../model/format.ts';
 import type { Deployment, Instance, Service } from '../../model/service-types.ts';
-import { linkTo, withQuery } from '../../state/location.ts';
+import { linkTo } from '../../state/location.ts';
 import { FeedPanel } from '../../ui/feed-panel.tsx';
 import { ItemHeader, Panel } from '../../ui/layout.tsx';
 import { Empty, Loaded } from '../../ui/states.tsx';
@@ -27,7 +28,7 @@ const logPeriods = {
 type Props = { readonly deployment: Deployment };
 
 export function DeploymentPage({ name }: { readonly name: string }) {
-  const resource = useResource<Deployment>(encodePath`v1/deployments/${name}`);
+  const resource = useResource(routeRequest('GET /v1/deployments/{name}', { params: { name } }));
   return (
     <>
       <ItemHeader crumbs={[{ label: 'All deployments', href: linkTo('/services') }]} name={name}>
@@ -127,12 +128,13 @@ function Logs({ deployment: { name, services } }: Props) {
     .filter(candidate => service === '' || candidate.name === service)
     .flatMap(({ instances }) => instances)
     .filter(({ state }) => state !== 'pending' && state !== 'starting');
-  const path = withQuery(encodePath`v1/deployments/${name}/logs`, {
+  const query = {
     service: service || undefined,
     since: since || undefined,
     timestamps: true,
     follow: true,
-  });
+  };
+  const request = routeRequest('GET /v1/deployments/{name}/logs', { params: { name }, query });
   // A stream covers the instances that existed when it opened. The fragment, which is not sent,
   // makes the feed reconnect when they change.
   const fragment = started.map(({ id, node }) => `${id}@${node}`).join();
@@ -165,7 +167,9 @@ function Logs({ deployment: { name, services } }: Props) {
     <FeedPanel
       title="Logs"
       note="The output of the instances"
-      path={started.length === 0 ? undefined : `${path}#${fragment}`}
+      request={
+        started.length === 0 ? undefined : { ...request, path: `${request.path}#${fragment}` }
+      }
       renderEvent={renderLogLine}
       actions={filter}
       empty={<Empty title="No output yet" />}

@@ -1,17 +1,13 @@
+import { routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
 import type { DeploymentSummary } from '../../model/service-types.ts';
-import { linkTo, useLocation, withQuery } from '../../state/location.ts';
+import { linkTo, useLocation } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 import { Name, StateBadge, Time } from '../../ui/values.tsx';
 import { DeploymentPage } from './deployment-page.tsx';
-
-type DeploymentList = {
-  readonly deployments: readonly DeploymentSummary[];
-  readonly next: string | null;
-};
 
 const columns: Column<DeploymentSummary>[] = [
   {
@@ -32,8 +28,8 @@ export function DeploymentsPage() {
 
 function Deployments() {
   const pages = usePages<string>();
-  const page = useResource<DeploymentList>(
-    withQuery('v1/deployments', { start: pages.start, limit: pageSize }),
+  const page = useResource(
+    routeRequest('GET /v1/deployments', { query: { start: pages.start, limit: pageSize } }),
   );
   const empty = (
     <Empty title="No deployments">

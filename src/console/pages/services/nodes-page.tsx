@@ -1,4 +1,5 @@
-import { call, encodePath } from '../../api/http.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { none } from '../../model/format.ts';
 import type { ServiceNode } from '../../model/service-types.ts';
@@ -12,7 +13,8 @@ import { Count, Meter, Name, StateBadge } from '../../ui/values.tsx';
 function NodeActions({ name, state }: ServiceNode) {
   if (state === 'without services') return null;
   const common = { subject: name, needs: ['cluster:admin'] } as const;
-  const post = (action: string) => () => call('POST', encodePath`v1/nodes/${name}/${action}`);
+  const post = (action: 'cordon' | 'uncordon' | 'drain') => () =>
+    call(`POST /v1/nodes/{node}/${action}`, { params: { node: name } });
   const isClosed = state === 'cordoned' || state === 'draining';
   return (
     <>
@@ -76,9 +78,7 @@ const columns: Column<ServiceNode>[] = [
 
 export function NodesPage() {
   const canRead = useAccess().can('services:read');
-  const resource = useResource<{ readonly nodes: readonly ServiceNode[] }>(
-    canRead ? 'v1/nodes' : undefined,
-  );
+  const resource = useResource(canRead ? routeRequest('GET /v1/nodes', {}) : undefined);
   if (!canRead) return <Forbidden permission="services:read" />;
   const empty = (
     <Empty title="No server runs services">

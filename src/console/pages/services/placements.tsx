@@ -1,3 +1,4 @@
+import { routeRequest } from '../../../api/calls/route-request.ts';
 import { useResource } from '../../api/use-resource.ts';
 import type { Placement } from '../../model/service-types.ts';
 import { linkTo } from '../../state/location.ts';
@@ -59,10 +60,10 @@ export function PlacementsPage() {
   const start = pages.start ?? 0;
   const end = start + pageSize;
   // The API has no cursor here, so load all pages up to this one, and one more decision.
-  const path = `v1/placements?limit=${Math.min(placementsMax, end + 1)}`;
-  const resource = useResource<{ readonly placements: readonly Placement[] }>(
-    canRead ? path : undefined,
-  );
+  const request = routeRequest('GET /v1/placements', {
+    query: { limit: Math.min(placementsMax, end + 1) },
+  });
+  const resource = useResource(canRead ? request : undefined);
   if (!canRead) return <Forbidden permission="services:read" />;
   return (
     <Panel

@@ -1,16 +1,14 @@
-import { call, encodePath } from '../../api/http.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { call } from '../../api/http.ts';
 import { useResource } from '../../api/use-resource.ts';
 import { formatBytes, none } from '../../model/format.ts';
 import type { VolumeCopy } from '../../model/service-types.ts';
-import { withQuery } from '../../state/location.ts';
 import { useAccess } from '../../state/session.ts';
 import { Action } from '../../ui/action.tsx';
 import { Panel } from '../../ui/layout.tsx';
 import { Empty, Forbidden, Loaded } from '../../ui/states.tsx';
 import { type Column, Pager, pageSize, Table, usePages } from '../../ui/table.tsx';
 import { Name, StateBadge } from '../../ui/values.tsx';
-
-type VolumeList = { readonly volumes: readonly VolumeCopy[]; readonly next: string | null };
 
 const obstacles: Partial<Record<VolumeCopy['state'], string>> = {
   used: 'The deployment uses it',
@@ -34,7 +32,9 @@ function DeleteAction({ deployment, name, id, kind, node, state }: VolumeCopy) {
           ? 'Its data stays, but no longer ties the next deployment to this node.'
           : 'Its data is deleted. This cannot be undone.',
       }}
-      run={() => call('DELETE', withQuery(encodePath`v1/volumes/${deployment}`, { volume: id }))}
+      run={() =>
+        call('DELETE /v1/volumes/{name}', { params: { name: deployment }, query: { volume: id } })
+      }
       done={isHostData ? 'The volume was forgotten.' : 'The volume is being deleted.'}
     />
   );
@@ -63,8 +63,10 @@ const columns: Column<VolumeCopy>[] = [
 export function VolumesPage() {
   const canRead = useAccess().can('services:read');
   const pages = usePages<string>();
-  const page = useResource<VolumeList>(
-    canRead ? withQuery('v1/volumes', { start: pages.start, limit: pageSize }) : undefined,
+  const page = useResource(
+    canRead
+      ? routeRequest('GET /v1/volumes', { query: { start: pages.start, limit: pageSize } })
+      : undefined,
   );
   if (!canRead) return <Forbidden permission="services:read" />;
   const empty = <Empty title="No volumes">A volume appears when a service first mounts it.</Empty>;

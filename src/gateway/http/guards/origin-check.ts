@@ -1,4 +1,5 @@
 import { RequestProblem } from '../../../api/core/problem.ts';
+import { jsonTypePattern, type MediaTypes } from '../../../api/core/request-body.ts';
 import { type Exchange, isHttps } from '../exchange.ts';
 import { isAllowedHost } from './host-check.ts';
 
@@ -18,7 +19,6 @@ const consolePaths: ReadonlySet<string> = new Set(['/ui', '/ui/']);
 /** Sec-Fetch-Site values of requests that are same-origin or not initiated by a page. */
 const trustedFetchSites: ReadonlySet<string> = new Set(['', 'same-origin', 'none']);
 const csrfHeader = 'X-Gossip-Raft';
-export const jsonTypePattern = /^application\/(json|[\w.+-]+\+json)$/;
 
 /** Sent with every response to disable MIME sniffing and cross-origin embedding. */
 export const securityHeaders: Readonly<Record<string, string>> = {
@@ -104,20 +104,12 @@ export function checkCsrf(ctx: Exchange): void {
   throw new RequestProblem('missingHeader', detail, hint);
 }
 
-/** Requires a browser to declare a JSON content type, which an HTML form cannot do. */
-export const requireJson = (ctx: Exchange, curlFlags: string): void =>
-  requireContentType(ctx, [jsonTypePattern], 'JSON', curlFlags);
-
-/** Requires a browser to declare one of `types`, which must not include any form content type. */
-export function requireContentType(
-  ctx: Exchange,
-  types: readonly RegExp[],
-  name: string,
-  curlFlags: string,
-): void {
-  if (!isFromBrowser(ctx)) return;
+/** Requires a browser to declare one of the content types. */
+export function requireContentType(ctx: Exchange, mediaTypes: MediaTypes | undefined): void {
+  if (mediaTypes === undefined || !isFromBrowser(ctx)) return;
+  const { patterns, name, curlFlags } = mediaTypes;
   const type = getMediaType(ctx);
-  if (types.some(pattern => pattern.test(type))) return;
+  if (patterns.some(pattern => pattern.test(type))) return;
   const detail =
     type === '' ? 'the content type is missing' : `the content type "${type}" is not ${name}`;
   throw new RequestProblem(

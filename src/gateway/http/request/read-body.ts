@@ -3,6 +3,7 @@ import type { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import rawBody from 'raw-body';
 import { RequestProblem } from '../../../api/core/problem.ts';
+import type { BodyLimit } from '../../../api/core/request-body.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { countUpload, finishUpload } from '../../../common/memory/count-upload.ts';
 import type { Exchange } from '../exchange.ts';
@@ -11,12 +12,6 @@ import { buffersFullError, requireTimeLeftMs } from '../request-state.ts';
 
 /** After an error, at most this multiple of the body limit is read and discarded. */
 const discardLimitFactor = 8;
-
-export type BodyLimit = {
-  readonly maxBytes: number;
-  /** The hint to send when the body is too large. */
-  readonly hint: string;
-};
 
 /**
  * Reads the request body and decompresses gzip. The size limit also applies to the decompressed

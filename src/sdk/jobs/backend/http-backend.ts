@@ -1,6 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
-import { RequestProblem } from '../../../api/core/problem.ts';
+import { routeRequest } from '../../../api/calls/route-request.ts';
+import { RequestProblem, unlessRejected } from '../../../api/core/problem.ts';
 import type { ClaimedBody, JobBody } from '../../../api/jobs/job-body.ts';
 import { requireJobInQueue } from '../../../api/jobs/job-problems.ts';
 import type { JobInput } from '../../../api/jobs/new-jobs.ts';
@@ -10,6 +11,7 @@ import { parseGatewayUrl } from '../../../common/addresses.ts';
 import { isIdempotencyFull } from '../../../common/errors/cluster-error.ts';
 import type { AdminAction } from '../../../machines/jobs/admin-operations.ts';
 import type { ClientSession } from '../../client/transport.ts';
+import type { GatewayRequest } from '../../session/gateway-pool.ts';
 import { firstAttemptMaxMs } from '../../session/retry.ts';
 import type { RequestOptions } from '../../session/session.ts';
 import type { AdminBackend } from './admin-backend.ts';
@@ -28,8 +30,8 @@ import type {
   SettledAndClaimed,
   SettleResult,
 } from './backend.ts';
-import { createHttpAdmin, jobPath, queuePath } from './http-admin.ts';
-import { HttpCalls, type Route } from './http-calls.ts';
+import { createHttpAdmin } from './http-admin.ts';
+import { HttpCalls, type JobCall } from './http-calls.ts';
 import { HttpEvents } from './http-events.ts';
 
 /**
@@ -52,8 +54,6 @@ const separateClaimsMs = 60_000;
 
 type Jobs<Item> = { readonly jobs: readonly Item[] };
 type SettleBody = Jobs<SettleResult> & { readonly claimed?: readonly ClaimedBody[] };
-
-const settleRoute = { method: 'POST', path: '/v1/jobs/settle', expects: 'jobs' } as const;
 
 /** Job backend that maps each method to a route of the HTTP API. */
 export class HttpBackend implements JobBackend {
@@ -83,16 +83,11 @@ export class HttpBackend implements JobBackend {
   }
 
   async add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]> {
-    const route = { method: 'POST', path: '/v1/jobs' } as const;
-    if (jobs.length !== 1) {
-      return (await this.#calls.write<Jobs<AddedJob>>({ ...route, body: jobs, expects: 'leader' }))
-        .jobs;
-    }
-    const { id, state, duplicate } = await this.#calls.write<AddedJob>({
-      ...route,
-      body: jobs[0],
-      expects: 'leader',
-    });
+    // With a single job, error messages omit its index.
+    const text = JSON.stringify(jobs.length === 1 ? jobs[0] : jobs);
+    const added = await this.#calls.write('POST /v1/jobs', { text });
+    if ('jobs' in added) return added.jobs;
+    const { id, state, duplicate } = added;
     return [{ id, state, ...(duplicate ? { duplicate } : {}) }];
   }
 
@@ -100,19 +95,13 @@ export class HttpBackend implements JobBackend {
     const longPollMs = 1000 * Math.floor(Math.min(waitMs, longPollMaxMs) / 1000);
     const pauseMs = longPollMs === 0 ? Math.min(waitMs, shortWaitPollMs) : 0;
     if (pauseMs > 0) await wait(pauseMs);
-    const getRoute = (attemptWaitMs: number): Route => ({
-      method: 'GET',
-      path: `${jobPath(id)}?wait=${attemptWaitMs / 1000}`,
-      expects: 'max_attempts',
-    });
+    const getCall = (attemptWaitMs: number) =>
+      ({ params: { id }, query: { wait: attemptWaitMs / 1000 }, expects: 'max_attempts' }) as const;
     // Waits for jobs must not use up the permits of the requests that would finish those jobs.
     const isUrgent = waitMs > 0 || Number.isFinite(limitMs);
-    try {
-      return await this.#calls.read(getRoute, { longPollMs, limitMs: limitMs - pauseMs, isUrgent });
-    } catch (error) {
-      if (error instanceof RequestProblem && error.code === 'jobNotFound') return undefined;
-      throw error;
-    }
+    const options = { longPollMs, limitMs: limitMs - pauseMs, isUrgent };
+    const read = this.#calls.read('GET /v1/jobs/{id}', getCall, options);
+    return await unlessRejected('jobNotFound', read as Promise<JobBody>);
   }
 
   async applyAction(
@@ -120,31 +109,26 @@ export class HttpBackend implements JobBackend {
     action: Exclude<AdminAction, 'remove'>,
     queue?: string,
   ): Promise<void> {
-    const path = jobPath(id);
-    const send = (query: string): Promise<unknown> =>
-      this.#calls.write(
-        action === 'cancel'
-          ? { method: 'DELETE', path: `${path}${query}`, expects: 'leader' }
-          : { method: 'POST', path: `${path}/${action}${query}`, expects: 'leader' },
-      );
+    const key =
+      action === 'cancel' ? 'DELETE /v1/jobs/{id}' : (`POST /v1/jobs/{id}/${action}` as const);
     try {
-      await send(queue === undefined ? '' : `?queue=${encodeURIComponent(queue)}`);
+      await this.#calls.write(key, { params: { id }, query: { queue } });
     } catch (error) {
       // Gateways up to 0.4.0 reject the parameter.
       const isUnknownParameter = error instanceof RequestProblem && error.code === 'badParameter';
       if (queue === undefined || !isUnknownParameter) throw error;
       const job = await this.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
       requireJobInQueue(id, job, queue);
-      await send('');
+      await this.#calls.write(key, { params: { id } });
     }
   }
 
-  queue(name: string): Promise<QueueBody> {
-    return this.#calls.read({ method: 'GET', path: queuePath(name), expects: 'jobs' });
+  queue(queue: string): Promise<QueueBody> {
+    return this.#calls.read('GET /v1/queues/{queue}', { params: { queue }, expects: 'jobs' });
   }
 
   async configure(queue: string, body: QueueSettingsInput): Promise<void> {
-    await this.#calls.write({ method: 'PATCH', path: queuePath(queue), body, expects: 'leader' });
+    await this.#calls.write('PATCH /v1/queues/{queue}', { params: { queue }, body });
   }
 
   async claim(
@@ -152,18 +136,18 @@ export class HttpBackend implements JobBackend {
     { signal, onRetry, ...options }: ClaimWaitOptions,
     settleFollows = false,
   ): Promise<readonly ClaimedBody[]> {
-    const getRoute = (waitMs: number): Route => ({
-      method: 'POST',
-      path: '/v1/jobs/claim',
+    const transfer = {
       // Gateways up to 0.3.0 ignore an unknown header, but reject an unknown field.
       headers: settleFollows ? { 'x-settle-follows': 'true' } : {},
-      body: { ...request, waitMs },
-      expects: 'jobs',
       slowResponse: this.#releaseIfLate(body => (body as Jobs<ClaimedBody>).jobs),
-    });
-    const response = await this.#calls.poll<Jobs<ClaimedBody>>(
+    };
+    const response = await this.#calls.poll(
+      'POST /v1/jobs/claim',
       // The signal prevents a further attempt, and lets the current one deliver its jobs.
-      waitMs => (signal.aborted ? undefined : getRoute(waitMs)),
+      waitMs =>
+        signal.aborted
+          ? undefined
+          : { body: { ...request, waitMs }, expects: 'jobs' as const, transfer },
       {
         longPollMs: Math.min(options.waitMs, claimWaitMaxMs),
         // Also with one endpoint: only this connection may be dead, and the worker idles meanwhile.
@@ -178,7 +162,7 @@ export class HttpBackend implements JobBackend {
   /** Returns the jobs of a claim that was already sent again, so that they keep their attempts. */
   #releaseIfLate(
     readJobs: (body: object) => readonly ClaimedBody[],
-  ): NonNullable<Route['slowResponse']> {
+  ): NonNullable<GatewayRequest['slowResponse']> {
     const onLate = (body: object): void => {
       const jobs = readJobs(body);
       if (jobs.length === 0) return;
@@ -194,7 +178,7 @@ export class HttpBackend implements JobBackend {
     jobs: readonly SettleRequest[],
     firstAttemptMs?: number,
   ): Promise<readonly SettleResult[]> {
-    return (await this.#sendSettle({ ...settleRoute, body: { jobs } }, { firstAttemptMs })).jobs;
+    return (await this.#sendSettle({ body: { jobs } }, { firstAttemptMs })).jobs;
   }
 
   settleAndClaim(
@@ -207,7 +191,7 @@ export class HttpBackend implements JobBackend {
     }
     const slowResponse = this.#releaseIfLate(body => (body as SettleBody).claimed ?? []);
     const response = this.#sendSettle(
-      { ...settleRoute, body: { jobs, claim }, slowResponse },
+      { body: { jobs, claim }, transfer: { slowResponse } },
       { firstAttemptMs: firstAttemptMaxMs, onRetry: options.onRetry },
     ).catch(async (error: unknown): Promise<SettleBody> => {
       if (!(error instanceof RequestProblem)) throw error;
@@ -224,12 +208,17 @@ export class HttpBackend implements JobBackend {
     };
   }
 
-  #sendSettle(route: Route, requestOptions: RequestOptions): Promise<SettleBody> {
-    const options = { ...requestOptions, isUrgent: true };
-    return this.#calls.write<SettleBody>(route, options).catch(error => {
+  #sendSettle(call: JobCall<'POST /v1/jobs/settle'>, options: RequestOptions): Promise<SettleBody> {
+    const send = (more?: RequestOptions) =>
+      this.#calls.write(
+        'POST /v1/jobs/settle',
+        { ...call, expects: 'jobs' },
+        { ...options, isUrgent: true, ...more },
+      );
+    return send().catch(error => {
       // Up to 0.4.0, a full table refuses reports too, although they are safe to repeat.
       if (!isIdempotencyFull(error)) throw error;
-      return this.#calls.write<SettleBody>(route, { ...options, isRepeatable: true });
+      return send({ isRepeatable: true });
     });
   }
 
@@ -238,16 +227,17 @@ export class HttpBackend implements JobBackend {
     firstAttemptMs?: number,
   ): Promise<readonly HoldState[]> {
     const body = { jobs: jobs.map(({ id, token }) => ({ id, token })) };
-    const response = await this.#calls.read<Jobs<{ readonly standing: HoldState }>>(
-      { method: 'POST', path: '/v1/jobs/held', body, expects: 'jobs' },
+    const response = await this.#calls.read(
+      'POST /v1/jobs/held',
+      { body, expects: 'jobs' },
       { isUrgent: true, firstAttemptMs },
     );
     return response.jobs.map(({ standing }) => standing);
   }
 
   watch(queue: string, listener: EventListener, withDetails: boolean): () => void {
-    const details = withDetails ? '&details=true' : '';
-    const path = `/v1/jobs/events?queue=${encodeURIComponent(queue)}${details}`;
+    const query = { queue, details: withDetails || undefined };
+    const { path } = routeRequest('GET /v1/jobs/events', { query });
     const events = new HttpEvents(this.#calls.session, path, listener);
     return () => events.close();
   }

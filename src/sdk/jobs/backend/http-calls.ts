@@ -1,3 +1,9 @@
+import {
+  type ResponseBody,
+  type RouteCall,
+  type RouteKey,
+  routeRequest,
+} from '../../../api/calls/route-request.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import { createHttpTransport } from '../../client/http-transport.ts';
 import type { ClientSession } from '../../client/transport.ts';
@@ -5,9 +11,6 @@ import { GatewayPool, type GatewayRequest } from '../../session/gateway-pool.ts'
 import { type RequestOptions, Session } from '../../session/session.ts';
 import { onAbort } from '../../session/signals.ts';
 import { type BackendOptions, defaultRequestTimeoutMs } from './backend.ts';
-
-/** A request of the job API. `body` is sent as JSON. */
-export type Route = Omit<GatewayRequest, 'body' | 'contentType'> & { readonly body?: unknown };
 
 /** `requestTimeoutMs` may be infinite, so attempts need a limit of their own. */
 const attemptMaxMs = 30_000;
@@ -32,43 +35,59 @@ export class HttpCalls {
   }
 
   /** Sends a request that has no effect. A function receives each attempt's long poll duration. */
-  read<Body>(route: Route | ((waitMs: number) => Route), options?: RequestOptions): Promise<Body> {
+  read<Key extends RouteKey>(
+    key: Key,
+    call: RouteCall<Key> | ((waitMs: number) => RouteCall<Key>),
+    options?: RequestOptions,
+  ): Promise<ResponseBody<Key>> {
     return this.session.read({ ...this.#options, ...options }, (pool, attempt) =>
       pool.request(
-        encodeRoute(typeof route === 'function' ? route(attempt.waitMs ?? 0) : route),
+        encode(key, typeof call === 'function' ? call(attempt.waitMs ?? 0) : call),
         attempt,
       ),
     );
   }
 
   /** Sends a request that takes effect at most once. */
-  async write<Body>(route: Route, options?: RequestOptions): Promise<Body> {
+  async write<Key extends RouteKey>(
+    key: Key,
+    call: JobCall<Key>,
+    options?: RequestOptions,
+  ): Promise<ResponseBody<Key>> {
     // Encoded once: all attempts share an idempotency key, even if the caller changes the body.
-    const request = encodeRoute(route);
+    const request = encode(key, call);
     return await this.session.write({ ...this.#options, ...options }, (pool, attempt) =>
       pool.request(request, attempt),
     );
   }
 
   /**
-   * Sends a long poll whose effect may be repeated. `getRoute` receives each attempt's duration of
+   * Sends a long poll whose effect may be repeated. `getCall` receives each attempt's duration of
    * the long poll. If it returns undefined, the call ends with that result.
    */
-  poll<Body>(
-    getRoute: (waitMs: number) => Route | undefined,
+  poll<Key extends RouteKey>(
+    key: Key,
+    getCall: (waitMs: number) => JobCall<Key> | undefined,
     options: RequestOptions,
-  ): Promise<Body | undefined> {
+  ): Promise<ResponseBody<Key> | undefined> {
     const pollOptions = { ...this.#options, ...options, isRepeatable: true };
     return this.session.write(pollOptions, async (pool, attempt) => {
-      const route = getRoute(attempt.waitMs ?? 0);
-      return route && (await pool.request<Body>(encodeRoute(route), attempt));
+      const call = getCall(attempt.waitMs ?? 0);
+      return call && (await pool.request(encode(key, call), attempt));
     });
   }
 }
 
-const encodeRoute = ({ body, ...request }: Route): GatewayRequest => ({
-  ...request,
-  ...(body !== undefined && { body: JSON.stringify(body) }),
+export type JobCall<Key extends RouteKey> = RouteCall<Key> & {
+  readonly transfer?: Pick<GatewayRequest, 'headers' | 'slowResponse'>;
+};
+
+const encode = <Key extends RouteKey>(
+  key: Key,
+  call: JobCall<Key>,
+): GatewayRequest<ResponseBody<Key>> => ({
+  ...routeRequest(key, call),
+  ...call.transfer,
   deadlineMaxMs,
 });
 

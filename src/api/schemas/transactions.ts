@@ -1,0 +1,35 @@
+import { z } from 'zod';
+import { anyJson, flag, integer, named, text } from './fields.ts';
+import { addedJob } from './jobs.ts';
+import { item, prev, valueFields, versionFields } from './keys.ts';
+
+const metadata = z.object({ ...versionFields, lease: integer.optional() });
+const lockFields = { token: integer.optional(), lease: integer, ttl_ms: integer };
+
+/** The fields of each operation's result. */
+const resultFields: Readonly<Record<string, z.ZodRawShape>> = {
+  put: { ...metadata.shape, prev },
+  delete: {
+    deleted: z.union([flag, integer]).describe('A boolean for one key, a count for a range.'),
+    prev: z.array(item).optional(),
+  },
+  get: { exists: flag, ...valueFields, ...metadata.partial().shape },
+  range: { count: integer, keys: z.array(item) },
+  incr: { value: text, ...metadata.shape },
+  put_all: { batch: text, first: integer, last: integer },
+  grant: { lease: integer, ttl_ms: integer },
+  revoke: { ended: integer },
+  acquire: lockFields,
+  renew: lockFields,
+  release: {},
+  guard: {},
+  add_jobs: { jobs: z.array(addedJob) },
+  complete_job: {},
+  call: { result: anyJson.optional() },
+};
+export const operationResult = named(
+  'OperationResult',
+  z.union(
+    Object.entries(resultFields).map(([op, fields]) => z.object({ op: z.literal(op), ...fields })),
+  ),
+);

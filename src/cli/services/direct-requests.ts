@@ -1,0 +1,100 @@
+import { getAvailability, toNodeBody } from '../../api/services/deployment-body.ts';
+import { listEmptyMoveWarnings } from '../../api/services/move-warnings.ts';
+import {
+  type DeploymentRequest,
+  type DesiredDeployment,
+} from '../../api/services/parse-deployment.ts';
+import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { submitDeployment } from '../../api/services/submit-deployment.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { isAccessError } from '../../common/errors/cluster-error.ts';
+import { planDeployment, toPlanBody } from '../../gateway/services/plan-deployment.ts';
+import type { Instance } from '../../machines/services/instance.ts';
+import { commandTimeoutMs } from '../support/command-timeout.ts';
+import type { Connected } from '../support/discover-cluster.ts';
+import { runOperation } from '../support/run-operation.ts';
+import { runQuery } from '../support/run-query.ts';
+import type { ListedNode, Placement, Plan, Submitted } from './service-types.ts';
+import { getUserName } from './user-name.ts';
+
+/*
+ * The requests that go to the servers' gRPC ports without a route. A route would need a document in
+ * place of the project's files, or the grant `services:read`.
+ */
+
+export const plan = (servers: Connected, request: DeploymentRequest): Promise<Submitted<Plan>> =>
+  submit(servers, request, async desired =>
+    toPlanBody(await planDeployment(servers.client, desired, commandTimeoutMs)),
+  );
+
+export const deploy = (
+  servers: Connected,
+  request: DeploymentRequest,
+): Promise<Submitted<Placement>> =>
+  submit(servers, request, async desired => {
+    const answer = await runOperation(servers.client, { op: 'services.deploy', ...desired });
+    const instances = listPlacedServices(desired.units, answer.placed);
+    return { name: desired.name, changed: answer.isChanged, instances };
+  });
+
+async function submit<Result>(
+  { client, configuration }: Connected,
+  request: DeploymentRequest,
+  send: (desired: DesiredDeployment) => Promise<Result>,
+): Promise<Submitted<Result>> {
+  await collectLoadReports(client, configuration.workloads, commandTimeoutMs);
+  return await submitDeployment(request, { client, timeoutMs: commandTimeoutMs }, send);
+}
+
+export type Move = {
+  readonly instance: string;
+  readonly to: string | undefined;
+  readonly emptyVolumes: boolean | undefined;
+};
+
+export async function move({ client }: Connected, { instance, to, emptyVolumes }: Move) {
+  const op = emptyVolumes ? 'services.moveEmpty' : 'services.move';
+  const warnings = emptyVolumes
+    ? await listEmptyMoveWarnings(client, instance, commandTimeoutMs)
+    : [];
+  await runOperation(client, { op, deployment: undefined, instance, to, by: getUserName() });
+  return warnings;
+}
+
+export async function remove({ client }: Connected, name: string, deletesVolumes: boolean) {
+  const op = deletesVolumes ? 'services.removeWithVolumes' : 'services.remove';
+  return (await runOperation(client, { op, name, by: getUserName() })).wasThere;
+}
+
+export async function listNodes(
+  { client }: Connected,
+  options: { readonly json?: boolean },
+): Promise<readonly ListedNode[]> {
+  const [{ nodes, policy }, instances] = await Promise.all([
+    runQuery(client, 'services.nodes', {}),
+    readListedInstances(client, options),
+  ]);
+  return nodes.map(node => ({
+    body: {
+      ...toNodeBody(node, instances ?? [], policy),
+      ...(instances === undefined && { instances: null }),
+    },
+    availability: getAvailability(node),
+    drivers: node.standing?.drivers ?? [],
+  }));
+}
+
+/** Returns the instances for `node list --json`. Undefined without that option or the permission. */
+export async function readListedInstances(
+  client: Pick<ClusterClient, 'query'>,
+  { json }: { readonly json?: boolean },
+): Promise<readonly Instance[] | undefined> {
+  if (json !== true) return undefined;
+  try {
+    return (await runQuery(client, 'services.instances', { node: undefined })).instances;
+  } catch (error) {
+    // The monitor role may list nodes, but not instances.
+    if (isAccessError(error)) return undefined;
+    throw error;
+  }
+}
