@@ -1,7 +1,6 @@
 import type { Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { z } from 'zod';
-import { EventPoller } from '../api/bullmq/event-poller.ts';
 import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
 import { createCheckedClient, listSeedServers } from '../client/create-client.ts';
 import { JobClaims } from '../client/jobs/claims.ts';
@@ -21,6 +20,7 @@ import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { withAllowListOf } from '../config/restart-settings.ts';
 import { watchConfiguration } from '../config/watch-configuration.ts';
+import { EventPoller } from '../requests/bullmq/event-poller.ts';
 import { CredentialStore } from '../security/credential-store.ts';
 import { DenialLog } from '../security/denial-log.ts';
 import type { ExpectedIdentity } from '../security/identity.ts';

@@ -109,3 +109,13 @@ test('the host gets its clock, timers, randomness and I/O only by injection', t 
     if (isIn(path, 'host')) t.notRegex(stripComments(text), forbidden, path);
   }
 });
+
+test('api sends no requests', t => {
+  const users = sources.filter(
+    ({ path, text }) => isIn(path, 'api') && /\bClusterClient\b/.test(text),
+  );
+  t.deepEqual(
+    users.map(({ path }) => path),
+    [],
+  );
+});

@@ -12,13 +12,11 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
   config: {},
   logging: {},
   api: {
-    values: [
-      'machines',
-      'client/arguments',
-      'client/cluster',
-      'orchestrator/compose',
-      'orchestrator/spec',
-    ],
+    values: ['machines', 'client/cluster', 'orchestrator/compose', 'orchestrator/spec'],
+    types: ['client', 'config'],
+  },
+  requests: {
+    values: ['api', 'machines', 'client/arguments', 'client/cluster', 'orchestrator/compose'],
     types: ['client', 'config'],
   },
   formats: { values: ['machines'] },
@@ -42,9 +40,12 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
     ],
   },
   orchestrator: { values: ['client', 'machines', 'config', 'security'] },
-  sdk: { values: ['client', 'api', 'machines', 'config', 'security'], types: ['transport'] },
+  sdk: {
+    values: ['client', 'api', 'requests', 'machines', 'config', 'security'],
+    types: ['transport'],
+  },
   gateway: {
-    values: ['client', 'api', 'orchestrator', 'machines', 'config', 'security'],
+    values: ['client', 'api', 'requests', 'orchestrator', 'machines', 'config', 'security'],
     types: ['consensus', 'transport'],
   },
   etcd: {

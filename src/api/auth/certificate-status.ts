@@ -1,9 +1,6 @@
 import { z } from 'zod';
 import { listHeldCertificates } from '../../client/cluster/certificate-inventory.ts';
-import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
-import type { ClusterClient } from '../../client/cluster-client.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { leaseReadOptions } from '../../common/read-options.ts';
+import { type ClusterView } from '../../client/cluster/cluster-view.ts';
 import type { CertificateRecord } from '../../machines/auth/state.ts';
 import type { Json } from '../core/json-schema.ts';
 
@@ -39,20 +36,6 @@ export type KnownCertificates = {
   readonly view: ClusterView;
   readonly records: readonly CertificateRecord[];
 };
-
-export async function fetchKnownCertificates(
-  client: ClusterClient,
-  timeoutMs: number,
-): Promise<KnownCertificates> {
-  const view = await fetchClusterView(client);
-  const { answer } = await client
-    .query('auth.certificates', {}, leaseReadOptions, timeoutMs)
-    .catch((error: unknown) => {
-      if (!(error instanceof ClusterError) || error.code !== 'notUnderstood') throw error;
-      throw new ClusterError('level', 'the leader runs a version before 0.5.0; upgrade it');
-    });
-  return { view, records: answer.certificates };
-}
 
 export function toCertificateStatus({ view, records }: KnownCertificates): CertificateStatus {
   const revoked = records.filter(({ isRevoked }) => isRevoked);

@@ -2,10 +2,7 @@ import { z } from 'zod';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { errorDetailsMaxBytes, traceMaxBytes } from '../../machines/jobs/notes.ts';
-import type { Operation } from '../../machines/runtime/registry.ts';
-import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { serializeWithinLimit } from '../core/raw-json.ts';
-import { toAddOperation } from './add-operation.ts';
 
 /* A job's diagnostic data: its trace context, and the stacks and causes of its errors. */
 
@@ -60,33 +57,3 @@ function parseStored<Value>(schema: z.ZodType<Value>, json: string): Value | und
 export const isUnsupported = (error: unknown): boolean =>
   error instanceof ClusterError &&
   ['level', 'notUnderstood', 'invalidOperation'].includes(error.code);
-
-/**
- * Sends a transaction. Below feature level 13, sends it again without trace contexts and error
- * details, which must not keep jobs from being added or reported.
- */
-export function sendWithOptionalNotes<Response>(
-  transaction: Transaction,
-  send: (transaction: Transaction) => Promise<Response>,
-): Promise<Response> {
-  const { compare, success, failure } = transaction;
-  if (!success.some(hasNotes) && !failure.some(hasNotes)) return send(transaction);
-  return send(transaction).catch((error: unknown) => {
-    if (!isUnsupported(error)) throw error;
-    return send({ compare, success: success.map(removeNotes), failure: failure.map(removeNotes) });
-  });
-}
-
-const hasNotes = (operation: Operation): boolean =>
-  operation.op === 'jobs.addTraced' ||
-  (operation.op === 'jobs.settle' && operation.words.some(word => 'details' in word));
-
-function removeNotes(operation: Operation): Operation {
-  if (operation.op === 'jobs.addTraced')
-    return toAddOperation(operation.jobs.map(job => ({ ...job, trace: undefined })));
-  if (operation.op !== 'jobs.settle') return operation;
-  const words = operation.words.map(word =>
-    word.type === 'failWithDetails' ? ({ ...word, type: 'fail' } as const) : word,
-  );
-  return { ...operation, words };
-}

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { schedulerKeyMaxBytes } from '../../machines/bullmq/queries.ts';
+import { eventPollSchema } from '../bullmq/event-poll.ts';
 import { operationsPerRequestMax, queriesPerRequestMax } from '../bullmq/requests.ts';
-import { eventPollSchema } from '../bullmq/run-requests.ts';
 import { pageLimitParam } from '../core/fields.ts';
 import { jsonBody } from '../core/request-body.ts';
 import { boundedLabelSchema, queueNameSchema } from '../jobs/job-fields.ts';

@@ -1,7 +1,6 @@
 import { z } from 'zod';
 import { booleanParam, integerParam, secondsParam } from '../core/fields.ts';
 import { binaryBody, jsonBody } from '../core/request-body.ts';
-import { listSchema } from '../kv/key-page.ts';
 import {
   checkReadOptions,
   keyField,
@@ -13,6 +12,7 @@ import {
 } from '../kv/key-parameters.ts';
 import { checkRange, rangeFields } from '../kv/key-range.ts';
 import { validateTtlOrLease } from '../kv/lease-fields.ts';
+import { listSchema } from '../kv/list-query.ts';
 import { bytes, eventStream, flag, integer, json, leader, named, text } from '../schemas/fields.ts';
 import type { RouteGroup } from './definition.ts';
 import { keyInputs } from './inputs.ts';

@@ -3,7 +3,11 @@ import { customLimits } from '../../machines/custom/limits.ts';
 import { parseJsonBodyInSteps } from '../core/parse-json.ts';
 import { jsonTypes, type RequestBody } from '../core/request-body.ts';
 import { machineName, toInputText } from '../custom/call-fields.ts';
-import { minVersionParam, queryNamesSchema, queryParametersSchema } from '../custom/run-query.ts';
+import {
+  minVersionParam,
+  queryNamesSchema,
+  queryParametersSchema,
+} from '../custom/query-fields.ts';
 import { anyJsonSchema } from '../jobs/job-fields.ts';
 import { flag, leader, logIndex, text } from '../schemas/fields.ts';
 import { readHeaders } from '../schemas/headers.ts';

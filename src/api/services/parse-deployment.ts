@@ -1,4 +1,3 @@
-import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import type { Unit } from '../../machines/services/unit.ts';
@@ -14,7 +13,7 @@ import { type ValidationErrorFormat, validateInput } from '../core/validate.ts';
 
 type Cluster = {
   /** The target cluster. Services may not publish its servers' ports. */
-  readonly client: Pick<ClusterClient, 'servers'>;
+  readonly client: { readonly servers: readonly { readonly port: number }[] };
   /** The restrictions on workloads. If undefined, only the servers enforce them. */
   readonly workloads: Pick<Workloads, 'allow' | 'gatewayPort'> | undefined;
 };

@@ -1,6 +1,4 @@
-import type { ClusterClient } from '../../client/cluster-client.ts';
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
-import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { OperationResult } from '../../machines/runtime/registry.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 
@@ -40,16 +38,3 @@ export const listPlacedServices = (
 /** Formats the assigned node, or the reason the instance is still waiting. */
 export const formatPlacement = ({ node, level, message }: PlacedService): string =>
   node === null ? `pending: ${message.replaceAll('\n', ' ')}` : `${node} (load ${level})`;
-
-/**
- * Collects fresh load reports from a majority of servers before placing services. Does nothing
- * unless `workloads.placement` is `ballot`.
- */
-export async function collectLoadReports(
-  client: ClusterClient,
-  workloads: Pick<Workloads, 'placement'> | undefined,
-  timeoutMs: number,
-): Promise<void> {
-  if (workloads?.placement !== 'ballot') return;
-  await client.query('services.ballot', {}, { consistency: 'quorum' }, timeoutMs);
-}

@@ -1,5 +1,5 @@
-import type { TrimRequest } from '../../api/journal-trim.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import type { TrimRequest } from '../../requests/journal-trim.ts';
 import type { ClientOptions } from '../support/access.ts';
 import { printResult } from '../support/print.ts';
 import { withJournal } from './journal.ts';

@@ -1,10 +1,5 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import {
-  collectLoadReports,
-  formatPlacement,
-  listPlacedServices,
-} from '../../api/services/placed-services.ts';
-import { submitDeployment } from '../../api/services/submit-deployment.ts';
+import { formatPlacement, listPlacedServices } from '../../api/services/placed-services.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
@@ -15,6 +10,8 @@ import { DeploymentListener, type DocumentSender } from '../../gateway/services/
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';
 import { isParsableDocument } from '../../orchestrator/compose/read-deployment.ts';
+import { collectLoadReports } from '../../requests/services/load-reports.ts';
+import { submitDeployment } from '../../requests/services/submit-deployment.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import { runOperation } from '../support/run-operation.ts';

@@ -1,15 +1,16 @@
 import { getAvailability, toNodeBody } from '../../api/services/deployment-body.ts';
-import { listEmptyMoveWarnings } from '../../api/services/move-warnings.ts';
 import {
   type DeploymentRequest,
   type DesiredDeployment,
 } from '../../api/services/parse-deployment.ts';
-import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
-import { submitDeployment } from '../../api/services/submit-deployment.ts';
+import { listPlacedServices } from '../../api/services/placed-services.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
-import { planDeployment, toPlanBody } from '../../gateway/services/plan-deployment.ts';
 import type { Instance } from '../../machines/services/instance.ts';
+import { collectLoadReports } from '../../requests/services/load-reports.ts';
+import { listEmptyMoveWarnings } from '../../requests/services/move-warnings.ts';
+import { planDeployment, toPlanBody } from '../../requests/services/plan-deployment.ts';
+import { submitDeployment } from '../../requests/services/submit-deployment.ts';
 import { commandTimeoutMs } from '../support/command-timeout.ts';
 import type { Connected } from '../support/discover-cluster.ts';
 import { runOperation } from '../support/run-operation.ts';

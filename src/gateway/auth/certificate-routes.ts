@@ -1,8 +1,9 @@
-import { fetchKnownCertificates, toCertificateStatus } from '../../api/auth/certificate-status.ts';
+import { toCertificateStatus } from '../../api/auth/certificate-status.ts';
 import { planRevocation } from '../../api/auth/plan-revocation.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { accessGroup } from '../../api/routes/access.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { fetchKnownCertificates } from '../../requests/auth/known-certificates.ts';
 import { parseRevocationTarget } from '../../security/revocable-certificate.ts';
 import type { RouteContext } from '../http/context.ts';
 import { type Route, route } from '../http/route.ts';

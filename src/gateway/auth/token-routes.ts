@@ -1,9 +1,9 @@
-import { fetchTokens, formatTime } from '../../api/auth/token-list.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { accessGroup } from '../../api/routes/access.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { formatGrant } from '../../machines/auth/grant.ts';
+import { fetchTokens, formatTime } from '../../requests/auth/token-list.ts';
 import { createToken, parseToken } from '../../security/token.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';

@@ -1,6 +1,6 @@
-import { parseOperations, runQueries } from '../../api/bullmq/run-requests.ts';
 import { toSchedulerBody } from '../../api/bullmq/scheduler-body.ts';
 import { bullmqGroup } from '../../api/routes/bullmq.ts';
+import { parseOperations, runQueries } from '../../requests/bullmq/run-requests.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { computeInSlices } from '../http/request/compute.ts';

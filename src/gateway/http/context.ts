@@ -1,4 +1,3 @@
-import type { EventPoller } from '../../api/bullmq/event-poller.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { JobClaims } from '../../client/jobs/claims.ts';
 import type { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
@@ -6,6 +5,7 @@ import type { LockWaiters } from '../../client/kv/lock-waiters.ts';
 import type { ConditionMonitor } from '../../common/conditions/monitor.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
+import type { EventPoller } from '../../requests/bullmq/event-poller.ts';
 import type { DenialLog } from '../../security/denial-log.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';

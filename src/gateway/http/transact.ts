@@ -1,11 +1,11 @@
 import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
-import { sendWithOptionalNotes } from '../../api/jobs/job-notes.ts';
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type InternalTransactOptions, onBulkKey } from '../../client/cluster-client.ts';
 import type { TransactResponse } from '../../client/write/transact-response.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import { isRemedyTransaction } from '../../machines/runtime/remedies.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
+import { sendToCluster } from '../../requests/send-transaction.ts';
 import type { RouteContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { takePendingRefusal } from './guards/spare-capacity.ts';
@@ -46,7 +46,7 @@ export async function sendTransaction(
     idempotency,
     [onBulkKey]: ctx.state.permit?.markBulk,
   };
-  const response = await sendWithOptionalNotes(transaction, sent => client.transact(sent, options));
+  const response = await sendToCluster(client, transaction, options);
   setWriteHeaders(ctx, response);
   if (!response.isReplay) ctx.state.logIndex = response.index;
   return response;

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { prepareTrim, type TrimRequest, toTrimBody } from '../../api/journal-trim.ts';
 import { journalGroup, trimSchema } from '../../api/routes/journal.ts';
+import { prepareTrim, type TrimRequest, toTrimBody } from '../../requests/journal-trim.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 

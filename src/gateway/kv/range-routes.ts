@@ -1,9 +1,9 @@
 import { expectResult } from '../../api/core/operation-result.ts';
 import { toItemBody } from '../../api/kv/item-body.ts';
-import { readKeyPage } from '../../api/kv/key-page.ts';
 import { toFencingGuard } from '../../api/kv/key-parameters.ts';
 import { toKeyBounds } from '../../api/kv/key-range.ts';
 import { keysGroup } from '../../api/routes/keys.ts';
+import { readKeyPage } from '../../requests/read-key-page.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation, transact } from '../http/transact.ts';

@@ -1,19 +1,20 @@
 import { RequestProblem } from '../../api/core/problem.ts';
 import { servicesGroup } from '../../api/routes/services.ts';
 import { toListedInstance } from '../../api/services/deployment-body.ts';
-import { listEmptyMoveWarnings } from '../../api/services/move-warnings.ts';
-import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { listPlacedServices } from '../../api/services/placed-services.ts';
+import { collectLoadReports } from '../../requests/services/load-reports.ts';
+import { listEmptyMoveWarnings } from '../../requests/services/move-warnings.ts';
+import { planDeployment, toPlanBody } from '../../requests/services/plan-deployment.ts';
 import {
   readDeploymentDetails,
   readDeploymentSummaries,
-} from '../../api/services/read-deployments.ts';
-import { submitDeployment } from '../../api/services/submit-deployment.ts';
+} from '../../requests/services/read-deployments.ts';
+import { submitDeployment } from '../../requests/services/submit-deployment.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { requireTimeLeftMs } from '../http/request-state.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation, transact } from '../http/transact.ts';
 import { parseDeploymentInTurn } from './parse-in-turn.ts';
-import { planDeployment, toPlanBody } from './plan-deployment.ts';
 
 const deploymentNotFound = (name: string): RequestProblem =>
   new RequestProblem(

@@ -1,9 +1,9 @@
-import { EventPoller } from '../../api/bullmq/event-poller.ts';
 import type { EventPage, EventPoll } from '../../api/bullmq/requests.ts';
-import { parseOperations, runQueries } from '../../api/bullmq/run-requests.ts';
 import { requireApplied } from '../../api/transaction-result.ts';
 import { type ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
 import { runToEnd } from '../../common/steps.ts';
+import { EventPoller } from '../../requests/bullmq/event-poller.ts';
+import { parseOperations, runQueries } from '../../requests/bullmq/run-requests.ts';
 import type { Attempt } from '../session/attempt.ts';
 import type { BullTransport } from './transport.ts';
 

@@ -6,20 +6,13 @@ import { toStatusBody } from '../../api/cluster/status-body.ts';
 import type { ResultFor } from '../../api/core/operation-result.ts';
 import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
 import { toInputText } from '../../api/custom/call-fields.ts';
-import {
-  queryNamesSchema,
-  queryParametersSchema,
-  runMachineQuery,
-} from '../../api/custom/run-query.ts';
-import { sendWithOptionalNotes } from '../../api/jobs/job-notes.ts';
-import { listSchema, readKeyPage } from '../../api/kv/key-page.ts';
+import { queryNamesSchema, queryParametersSchema } from '../../api/custom/query-fields.ts';
 import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
+import { listSchema } from '../../api/kv/list-query.ts';
 import { deploymentName, replicas, serviceName } from '../../api/services/deployment-fields.ts';
 import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
-import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
-import { readDeploymentDetails } from '../../api/services/read-deployments.ts';
-import { submitDeployment } from '../../api/services/submit-deployment.ts';
+import { listPlacedServices } from '../../api/services/placed-services.ts';
 import { requireAnswer } from '../../api/transaction-result.ts';
 import { parseTransaction } from '../../api/txn/parse.ts';
 import { toTransactionBody } from '../../api/txn/response.ts';
@@ -43,6 +36,12 @@ import type {
   WatchChange,
 } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { runMachineQuery } from '../../requests/machine-query.ts';
+import { readKeyPage } from '../../requests/read-key-page.ts';
+import { sendToCluster } from '../../requests/send-transaction.ts';
+import { collectLoadReports } from '../../requests/services/load-reports.ts';
+import { readDeploymentDetails } from '../../requests/services/read-deployments.ts';
+import { submitDeployment } from '../../requests/services/submit-deployment.ts';
 import type { Attempt } from '../session/attempt.ts';
 import { unlessAborted } from '../session/signals.ts';
 import type { Batches } from '../session/subscription.ts';
@@ -97,8 +96,10 @@ export class GrpcTransport implements Transport {
   async transact(text: string, attempt: Attempt): Promise<TransactionResponseBody> {
     const body = validateInput(transactionSchema, JSON.parse(text));
     const transaction = runToEnd(parseTransaction(body, Buffer.from(text)));
-    const response = await sendWithOptionalNotes(transaction, sent =>
-      this.#cluster.transact(sent, toTransactOptions(attempt, text)),
+    const response = await sendToCluster(
+      this.#cluster,
+      transaction,
+      toTransactOptions(attempt, text),
     );
     return toTransactionBody(body, response);
   }

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { EventPoller, type WatchingClient } from '../../../src/api/bullmq/event-poller.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { EventPoller, type WatchingClient } from '../../../src/requests/bullmq/event-poller.ts';
 import { until } from '../../fixtures/until.ts';
 
 type Watch = Parameters<WatchingClient['watch']>[0] & { isClosed: boolean };

@@ -1,8 +1,8 @@
 import test, { type ExecutionContext } from 'ava';
-import { submitDeployment } from '../../../src/api/services/submit-deployment.ts';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { getSpecLevel } from '../../../src/machines/services/spec-level.ts';
+import { submitDeployment } from '../../../src/requests/services/submit-deployment.ts';
 import { readFiles } from './projects.ts';
 
 const readDeploy = (t: ExecutionContext, deploy: string, otherServices = '') =>

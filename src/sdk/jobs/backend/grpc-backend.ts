@@ -11,7 +11,6 @@ import {
   toClaimedJob,
 } from '../../../api/jobs/job-body.ts';
 import { serializeDetailedJobEvent } from '../../../api/jobs/job-events.ts';
-import { sendWithOptionalNotes } from '../../../api/jobs/job-notes.ts';
 import {
   jobNotFoundProblem,
   requireJobInQueue,
@@ -48,6 +47,7 @@ import {
   type Transaction,
   type TransactionResult,
 } from '../../../machines/runtime/transaction.ts';
+import { sendToCluster } from '../../../requests/send-transaction.ts';
 import { GrpcTransport } from '../../client/grpc-transport.ts';
 import type { ClientSession } from '../../client/transport.ts';
 import { Session } from '../../session/session.ts';
@@ -320,8 +320,7 @@ export class GrpcBackend implements JobBackend {
     transaction: Transaction,
     timeoutMs = this.#timeoutMs,
   ): Promise<TransactionResult> {
-    const send = (sent: Transaction) => this.#client.transact(sent, { timeoutMs });
-    return (await sendWithOptionalNotes(transaction, send)).result;
+    return (await sendToCluster(this.#client, transaction, { timeoutMs })).result;
   }
 
   async #query<Name extends QueryName>(

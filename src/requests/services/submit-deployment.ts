@@ -1,9 +1,9 @@
+import type { DeploymentRequest, DesiredDeployment } from '../../api/services/parse-deployment.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { getSpecLevel } from '../../machines/services/spec-level.ts';
 import { hasPolicies, withoutPolicies } from '../../machines/services/updates/policy.ts';
 import { downgradeUnits } from '../../orchestrator/compose/translate/old-servers.ts';
-import type { DeploymentRequest, DesiredDeployment } from './parse-deployment.ts';
 import { listVolumeWarnings } from './volume-warnings.ts';
 
 type Target = { readonly client: Pick<ClusterClient, 'query'>; readonly timeoutMs: number };

@@ -1,7 +1,7 @@
+import type { EventPage, EventPoll } from '../../api/bullmq/requests.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
-import type { EventPage, EventPoll } from './requests.ts';
 import { WakeUps } from './wake-ups.ts';
 
 type Events = EventPage['events'];

@@ -1,17 +1,9 @@
 import { z } from 'zod';
-import type { ClusterClient } from '../../client/cluster-client.ts';
-import type { ReadView } from '../../client/read/query.ts';
-import { abortProblem } from '../abort-problem.ts';
-import { integerParam } from '../core/fields.ts';
-import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
-import { machineName, toResultField } from './call-fields.ts';
-
-export const minVersionParam = integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).optional();
-
-export const queryNamesSchema = z.strictObject({ machine: machineName, query: machineName });
-export const queryParametersSchema = z
-  .strictObject({ ...readOptionFields, minVersion: minVersionParam })
-  .superRefine(checkReadOptions);
+import { abortProblem } from '../api/abort-problem.ts';
+import { toResultField } from '../api/custom/call-fields.ts';
+import type { queryNamesSchema, queryParametersSchema } from '../api/custom/query-fields.ts';
+import type { ClusterClient } from '../client/cluster-client.ts';
+import type { ReadView } from '../client/read/query.ts';
 
 /** Runs a query of a custom state machine. Throws a RequestProblem if the query fails. */
 export async function runMachineQuery(

@@ -1,6 +1,6 @@
+import type { ResultFor } from '../api/core/operation-result.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import type { Operation } from '../machines/runtime/registry.ts';
-import type { ResultFor } from './core/operation-result.ts';
 
 /** The entries to trim: those before a sequence number, or those of at least an age. */
 export type TrimRequest = { readonly before: number } | { readonly olderThanMs: number };

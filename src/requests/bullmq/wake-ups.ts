@@ -1,4 +1,4 @@
-import type { EventPage, EventPoll } from './requests.ts';
+import type { EventPage, EventPoll } from '../../api/bullmq/requests.ts';
 
 type Events = EventPage['events'];
 

@@ -1,9 +1,7 @@
 import { z } from 'zod';
-import type { ClusterClient } from '../../client/cluster-client.ts';
 import { type KeyRangeQuery, keyRange } from '../../machines/kv/key-range.ts';
 import { booleanParam, customParam, integerParam } from '../core/fields.ts';
-import { toItemBody } from './item-body.ts';
-import { formatCursor, parseCursor } from './key-cursor.ts';
+import { parseCursor } from './key-cursor.ts';
 import { checkReadOptions, readOptionFields, revisionField } from './key-parameters.ts';
 import { checkRange, rangeFields, toKeyBounds } from './key-range.ts';
 
@@ -53,9 +51,9 @@ export const listSchema = z
       reject('cursor', 'which belongs to another range: use the same prefix, start and end');
     }
   });
-type ListQuery = z.output<typeof listSchema>;
+export type ListQuery = z.output<typeof listSchema>;
 
-function toRangeQuery(query: ListQuery): KeyRangeQuery {
+export function toRangeQuery(query: ListQuery): KeyRangeQuery {
   const { limit, keys_only: keysOnly, count_only: countOnly, cursor, revision } = query;
   const page = typeof cursor === 'object' ? cursor : { revision: revision ?? 0 };
   return keyRange({
@@ -71,23 +69,4 @@ function toRangeQuery(query: ListQuery): KeyRangeQuery {
     modifiedFrom: query.min_mod_revision ?? 0,
     modifiedThrough: query.max_mod_revision ?? 0,
   });
-}
-
-/** Reads one page of keys. Returns the body of `GET /v1/kv`. */
-export async function readKeyPage(client: ClusterClient, query: ListQuery, timeoutMs: number) {
-  const { consistency, maxStalenessMs, minIndex, server } = query;
-  const readOptions = { consistency, maxStalenessMs, minIndex, server };
-  const page = await client.query('keys.range', toRangeQuery(query), readOptions, timeoutMs);
-  const { items, next, isMore, revision, oldest } = page.answer;
-  // The query counts keys from the cursor onward, so only the first page has the total.
-  const isFirst = typeof query.cursor !== 'object';
-  const body = {
-    keys: items.map(toItemBody),
-    ...(isFirst ? { count: page.answer.count } : {}),
-    more: isMore,
-    revision,
-    oldest_revision: oldest,
-    cursor: next === undefined ? null : formatCursor({ revision, start: next }),
-  };
-  return { body, view: page.view };
 }

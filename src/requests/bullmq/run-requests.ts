@@ -1,15 +1,13 @@
 import { z } from 'zod';
+import { type BullOperation, type BullQuery } from '../../api/bullmq/requests.ts';
+import { validateWithJobs } from '../../api/core/validate.ts';
 import { fieldSchemas } from '../../client/arguments/codec-schema.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { FieldCodecs } from '../../common/codec/codec.ts';
 import { fields } from '../../common/codec/codecs.ts';
 import { runToEnd, type Steps } from '../../common/steps.ts';
 import { bullmq } from '../../machines/bullmq/machine.ts';
-import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
-import { validateWithJobs } from '../core/validate.ts';
-import { boundedNameSchema } from '../jobs/job-fields.ts';
-import { type BullOperation, type BullQuery, pollMaxMs } from './requests.ts';
 
 /* Runs the BullMQ backend's requests, in a gateway or in a client that uses gRPC. */
 
@@ -72,10 +70,3 @@ export const runQueries = (
         return answer;
       }),
   );
-
-export const eventPollSchema = z.strictObject({
-  queue: boundedNameSchema(nameMaxBytes),
-  after: z.int().min(0),
-  waitMs: z.int().min(0).max(pollMaxMs),
-  names: z.array(z.string()).max(20).optional(),
-});

@@ -2,7 +2,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { heartbeatLagMaxMs } from '../../machines/services/placement.ts';
-import { readVolumes } from './volume-body.ts';
+import { readVolumes } from './read-volumes.ts';
 
 const describeRisk = (server: string): string =>
   `${server} may still run the service on its old volumes, so both copies may run until that ` +

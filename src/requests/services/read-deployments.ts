@@ -1,17 +1,18 @@
-import type { ClusterClient } from '../../client/cluster-client.ts';
-import { groupBy } from '../../common/collections/group-by.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { pickWorstState } from '../../machines/services/health.ts';
 import {
   type DeploymentDetailsBody,
   type DeploymentSummaryBody,
   toDecisionBody,
   toDeploymentBody,
   toPublishedPorts,
-} from './deployment-body.ts';
-import { toImageBody } from './image-body.ts';
-import { listChangedServices, toUpdateBody } from './update-body.ts';
-import { readVolumes, toVolumesBody } from './volume-body.ts';
+} from '../../api/services/deployment-body.ts';
+import { toImageBody } from '../../api/services/image-body.ts';
+import { listChangedServices, toUpdateBody } from '../../api/services/update-body.ts';
+import { toVolumesBody } from '../../api/services/volume-body.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { groupBy } from '../../common/collections/group-by.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { pickWorstState } from '../../machines/services/health.ts';
+import { readVolumes } from './read-volumes.ts';
 
 type Client = Pick<ClusterClient, 'query'>;
 type ReadOptions = Parameters<ClusterClient['query']>[2];

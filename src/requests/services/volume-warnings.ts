@@ -1,9 +1,9 @@
+import type { DesiredDeployment } from '../../api/services/parse-deployment.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
 import { leaseReadOptions } from '../../common/read-options.ts';
 import { getTraits } from '../../machines/services/unit-traits.ts';
 import type { ListedCopy } from '../../machines/services/volumes/inventory.ts';
-import type { DesiredDeployment } from './parse-deployment.ts';
 
 /**
  * Warns of the data that a deployment leaves behind, as it does after a volume was renamed. Call it

@@ -1,0 +1,44 @@
+import { toAddOperation } from '../api/jobs/add-operation.ts';
+import { isUnsupported } from '../api/jobs/job-notes.ts';
+import type { ClusterClient, TransactOptions } from '../client/cluster-client.ts';
+import type { TransactResponse } from '../client/write/transact-response.ts';
+import type { Operation } from '../machines/runtime/registry.ts';
+import type { Transaction } from '../machines/runtime/transaction.ts';
+
+/*
+ * `requests` holds the requests that take more than one call of a cluster client, or that adapt to
+ * older servers. The gateway's handlers and the SDK's gRPC transport share them. Writes enter here.
+ */
+
+/**
+ * Sends a transaction. Below feature level 13, sends it again without the trace contexts and error
+ * details of its jobs, which must not keep them from being added or reported.
+ */
+export function sendToCluster(
+  client: Pick<ClusterClient, 'transact'>,
+  transaction: Transaction,
+  options: TransactOptions,
+): Promise<TransactResponse> {
+  const { compare, success, failure } = transaction;
+  const response = client.transact(transaction, options);
+  if (!success.some(hasNotes) && !failure.some(hasNotes)) return response;
+  return response.catch((error: unknown) => {
+    if (!isUnsupported(error)) throw error;
+    const plain = { compare, success: success.map(removeNotes), failure: failure.map(removeNotes) };
+    return client.transact(plain, options);
+  });
+}
+
+const hasNotes = (operation: Operation): boolean =>
+  operation.op === 'jobs.addTraced' ||
+  (operation.op === 'jobs.settle' && operation.words.some(word => 'details' in word));
+
+function removeNotes(operation: Operation): Operation {
+  if (operation.op === 'jobs.addTraced')
+    return toAddOperation(operation.jobs.map(job => ({ ...job, trace: undefined })));
+  if (operation.op !== 'jobs.settle') return operation;
+  const words = operation.words.map(word =>
+    word.type === 'failWithDetails' ? ({ ...word, type: 'fail' } as const) : word,
+  );
+  return { ...operation, words };
+}
