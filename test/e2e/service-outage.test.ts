@@ -6,6 +6,8 @@ import { until } from '../fixtures/until.ts';
 /* Tests that process services outlive the majority and their own server. */
 
 const timeoutMs = 60_000;
+/** The cluster waits this long for a server that was stopped on purpose. */
+const restartMaxMs = 120_000;
 const command = [process.execPath, '-e', serverProgram];
 
 const listPids = (fleet: ServiceCluster, name: string): readonly number[] =>
@@ -20,6 +22,7 @@ const answers = (port: number): Promise<boolean> =>
 test.serial(
   'replicas outlive the majority, and the surplus is removed when it returns',
   async t => {
+    t.timeout(restartMaxMs + 3 * timeoutMs);
     const fleet = await ServiceCluster.start(t);
     const { cluster } = fleet;
     const [port = 0] = await freePorts(1);
@@ -48,7 +51,7 @@ test.serial(
     t.deepEqual(listPids(fleet, 'web'), pids);
 
     for (const id of others) cluster.startServer(id);
-    await until('a replacement', () => listPids(fleet, 'web').length > 3, timeoutMs);
+    await until('a replacement', () => listPids(fleet, 'web').length > 3, restartMaxMs + timeoutMs);
     await fleet.waitForHealthy(4);
     cluster.startServer(survivor);
     await until('the surplus to stop', () => listPids(fleet, 'web').length === 3, timeoutMs);

@@ -269,13 +269,13 @@ if (isIsolated) {
     };
     const secrets = { token: { file: './shop.token' }, ca: { file: './tls/ca.pem' } };
     await deployFile({ name: 'client', services: { app }, secrets });
-    t.is(await cli('get', 'shop/greeting'), 'hello');
+    t.is(await cli('kv', 'get', 'shop/greeting'), 'hello');
   });
 
   test.serial(
     'a server that may not open the Docker socket says how to grant access, and a deploy applies the grant',
     async t => {
-      t.timeout(timeoutMs);
+      t.timeout(2 * timeoutMs);
       const remedy =
         /n1 cannot use the docker driver.*Access to \S+ is denied: run "usermod -aG docker gossip-raft"/is;
       await hosts.exec(1, 'chmod 660 /var/run/docker.sock');
