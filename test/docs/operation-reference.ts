@@ -1,7 +1,7 @@
 import { noResultBytes } from '../../src/machines/contract/memory-estimate.ts';
 import * as presets from '../../src/machines/contract/when-full.ts';
 import { machines } from '../../src/machines/runtime/registry.ts';
-import { code, renderTable } from './markdown.ts';
+import { code, codeList, renderTable } from './markdown.ts';
 
 type WhenFull = presets.WhenFull<never>;
 
@@ -25,22 +25,28 @@ const describeWhenFull = ({ isRemedy, quotaFactor, recordRoom }: WhenFull): stri
 
 /** The table of docs/internals/operations.md. */
 export function renderOperations(): string[] {
-  const rows = machines.flatMap(({ name, operations }) =>
-    Object.entries(operations).map(([key, rule]) => [
-      code(`${name}.${key}`),
-      `${rule.since}${rule.inputLevel === undefined ? '' : '+'}`,
-      code(rule.proposedBy),
-      rule.isAudited ? 'yes' : 'no',
-      ...describeWhenFull(rule.whenFull),
-      rule.resultBytes === noResultBytes ? 'fixed' : 'variable',
-    ]),
-  );
+  const rows = machines.flatMap(({ name, operations }) => {
+    // Operations of one machine with equal rules share a row.
+    const groups = new Map<string, { names: string[]; cells: string[] }>();
+    for (const [key, rule] of Object.entries(operations)) {
+      const cells = [
+        `${rule.since}${rule.inputLevel === undefined ? '' : '+'}`,
+        code(rule.proposedBy),
+        rule.isAudited ? 'yes' : 'no',
+        ...describeWhenFull(rule.whenFull),
+        rule.resultBytes === noResultBytes ? 'fixed' : 'variable',
+      ];
+      const names = groups.get(cells.join())?.names ?? [];
+      groups.set(cells.join(), { names: [...names, `${name}.${key}`], cells });
+    }
+    return [...groups.values()].map(({ names, cells }) => [codeList(names), ...cells]);
+  });
   const columns = [
     'Operation',
     'Level',
     'Proposer',
     'Audited',
-    'Remedy',
+    'Essential',
     'Quota',
     'Record',
     'Result',
