@@ -118,7 +118,7 @@ const runtimeKeys = {
   ),
   'x-fence': supportedKey(
     oneOf('keep').optional(),
-    '`keep`: [keeps running](../guides/services.md#outages) without a majority, at the risk of a duplicate',
+    '`keep`: [keeps running](../guides/service-availability.md#outages) without a majority, at the risk of a duplicate',
   ),
 };
 
