@@ -49,6 +49,7 @@ import { NodeMonitor } from './services/node-monitor.ts';
 import { watchServices } from './services/service-conditions.ts';
 import { SkewMonitor } from './time/skew-monitor.ts';
 import { Timekeeper } from './time/timekeeper.ts';
+import { appendWrites } from './write-path.ts';
 
 /** The injected environment of a host, and the state loaded from disk at startup. */
 export type HostOptions = RetentionOptions & {
@@ -77,7 +78,6 @@ export type CreatedHost = HostContext & {
   readonly dispatcher: JobDispatcher;
   /** Decides when the expensive commands of clients are proposed. */
   readonly writes: WriteScheduler;
-  /** Proposes the commands of clients. */
   readonly executor: CommandExecutor;
   readonly meter: JobMeter;
   readonly lateness: ScheduleLateness;
@@ -193,7 +193,8 @@ function createTasks(
   const nodeMonitor = new NodeMonitor(context);
   const emit = (event: ClusterEvent): void => observer.onEvent(event);
   const runner = new CodeRunner(context, options.codeLimits, emit);
-  const executor = new CommandExecutor(context, dispatcher, runner);
+  const append = appendWrites.bind(undefined, { dispatcher, ...context });
+  const executor = new CommandExecutor(context, append, runner);
   const halt = (reason: string): void => listener.onHalt(reason);
   const customMachines = new CustomMachineManager(context, { runner, executor, emit, halt });
   context.conditions.addSource(() => customMachines.listConditions());

@@ -138,7 +138,7 @@ export const jobMutants: readonly Mutant[] = [
     'waiting claims are dropped when a proposal fails',
     inFile(
       dispatcher,
-      '    this.#requeue(waiters);\n    this.#retryLater();',
+      '    this.#requeue(claims);\n    this.#retryLater();',
       '    this.#retryLater();',
     ),
   ),

@@ -33,14 +33,12 @@ import { type Plan, TransactionRunner } from './transaction-runner.ts';
 /** The delay after a proposal was refused during a leadership transfer or overload. */
 const retryDelayMs = 50;
 
-/** Appends commands as one batch, and calls back for each of them. */
-export type Proposer = {
-  propose(
-    payloads: readonly Uint8Array[],
-    commands: readonly Command[],
-    callback: (result: RequestResult) => void,
-  ): void;
-};
+/** The next stage of the write path. It appends commands as one batch, and calls back for each. */
+type Append = (
+  payloads: readonly Uint8Array[],
+  commands: readonly Command[],
+  callback: (result: RequestResult) => void,
+) => void;
 
 /** A transaction that is about to run. `offset` is the position of its entry in the batch. */
 type Candidate = SessionItem & { readonly offset: number };
@@ -53,15 +51,14 @@ type Batch = {
 };
 
 /**
- * Proposes the commands of clients. From `featureLevels.customEffects` on, it first runs their
- * calls of custom state machines and adds the effects. A transaction that cannot run yet, or whose
- * effects turn out to be stale, waits in a queue. If leadership is lost, its client sends it to the
- * next leader.
+ * The stage of the write path that runs the calls of custom state machines and adds their effects.
+ * A transaction that cannot run yet, or whose effects turn out to be stale, waits in a queue. If
+ * leadership is lost, its client sends it to the next leader.
  */
-export class CommandExecutor implements Proposer {
+export class CommandExecutor {
   readonly speculation: SpeculativeState;
   readonly #context: HostContext;
-  readonly #proposer: Proposer;
+  readonly #append: Append;
   readonly #runner: CodeRunner;
   readonly #transactions: TransactionRunner;
   readonly #queue = new CallQueue();
@@ -71,9 +68,9 @@ export class CommandExecutor implements Proposer {
   #waitingSinceMs = 0;
   #subscriptions: readonly (() => void)[] = [];
 
-  constructor(context: HostContext, proposer: Proposer, runner: CodeRunner) {
+  constructor(context: HostContext, append: Append, runner: CodeRunner) {
     this.#context = context;
-    this.#proposer = proposer;
+    this.#append = append;
     this.#runner = runner;
     this.speculation = new SpeculativeState(() => customState(context.applyLoop.state.states));
     this.#transactions = new TransactionRunner(runner, this.speculation, () =>
@@ -105,18 +102,22 @@ export class CommandExecutor implements Proposer {
     return !isWaiting && !this.speculation.isInFlight(machine);
   }
 
-  propose(
+  /** Lists the transactions whose calls this server must run before it appends them. */
+  findCalls(commands: readonly Command[]): readonly Candidate[] {
+    const { applyLoop, host } = this.#context;
+    if (applyLoop.state.level < featureLevels.customEffects) return [];
+    const candidates = listCandidates(commands);
+    return candidates.length === 0 || host.view().role === 'leader' ? candidates : [];
+  }
+
+  /** Runs or queues the `candidates` from `findCalls`, and appends the commands. */
+  runCalls(
+    candidates: readonly Candidate[],
     payloads: readonly Uint8Array[],
     commands: readonly Command[],
     callback: (result: RequestResult) => void,
   ): void {
-    const { applyLoop, host } = this.#context;
-    const candidates =
-      applyLoop.state.level < featureLevels.customEffects ? [] : listCandidates(commands);
-    if (candidates.length === 0 || host.view().role !== 'leader') {
-      this.#proposer.propose(payloads, commands, callback);
-      return;
-    }
+    const { host } = this.#context;
     if (this.#queue.isFull) {
       const { leader } = host.view();
       for (const _ of payloads) callback({ type: 'refused', reason: 'overloaded', leader });
@@ -217,7 +218,7 @@ export class CommandExecutor implements Proposer {
       return transactions.some(Boolean) ? addEffects(payload, { time, transactions }) : payload;
     });
     const commands = entries.map(({ command }) => command);
-    this.#proposer.propose(payloads, commands, result => {
+    this.#append(payloads, commands, result => {
       if (result.type !== 'appended' && effects.size > 0) this.speculation.cancelFrom(firstIndex);
       callback(result);
     });

@@ -10,7 +10,7 @@ import { isCurrentLeader } from '../core/leadership.ts';
 import { whenWhole } from '../core/whole-state.ts';
 import { ClaimCapacity } from './claim-capacity.ts';
 import type { CancellableConnection, ClaimHints, ClaimListener } from './claim-connection.ts';
-import { appendClaims, encodeClaim, encodeTick, estimateNewlyClaimable } from './commands.ts';
+import { encodeClaim, encodeTick, estimateNewlyClaimable } from './commands.ts';
 import { type WaitingClaim, WaitingWorkers } from './waiting-workers.ts';
 
 /** Delay before retrying a rejected proposal. */
@@ -128,31 +128,10 @@ export class JobDispatcher {
   }
 
   /**
-   * Proposes client commands, together with the claims that can get jobs once the commands are
-   * applied. That saves those claims an entry and a replication round.
+   * Takes the requests that can get jobs once these client commands are applied. The caller proposes
+   * their claims with the commands, and then calls `onProposed`.
    */
-  propose(
-    payloads: readonly Uint8Array[],
-    commands: readonly Command[],
-    callback: (result: RequestResult) => void,
-  ): void {
-    const { requests, applyLoop } = this.#context;
-    const waiters = this.#dequeueForCommands(commands);
-    if (waiters.length === 0) {
-      requests.propose(payloads, callback);
-      return;
-    }
-    const entries = appendClaims(payloads, this.#markInFlight(waiters), applyLoop.state.level);
-    let resultCount = 0;
-    requests.propose(entries, result => {
-      resultCount += 1;
-      if (resultCount <= payloads.length) callback(result);
-      if (resultCount === entries.length) this.#onProposed(waiters, result);
-    });
-  }
-
-  /** Dequeues the requests whose claims should be applied right after these commands. */
-  #dequeueForCommands(commands: readonly Command[]): readonly Waiter[] {
+  takeClaims(commands: readonly Command[]): readonly ClaimRequest[] {
     if (this.#waitingClaims.size === 0 || !this.#isReadyLeader) return [];
     if (commands.at(-1)?.type !== 'transact') return [];
     const estimates = estimateNewlyClaimable(commands, this.#context.applyLoop.state);
@@ -269,11 +248,11 @@ export class JobDispatcher {
   #proposeClaims(): void {
     if (this.#hasEntryInFlight || this.#cancelRetry !== undefined) return;
     const queues = this.#waitingClaims.queues();
-    const waiters = this.#dequeue(queues, queue => this.#countUnassigned(queue));
-    if (waiters.length === 0) return;
+    const claims = this.#dequeue(queues, queue => this.#countUnassigned(queue));
+    if (claims.length === 0) return;
     this.#hasEntryInFlight = true;
-    this.#context.requests.propose([encodeClaim(this.#markInFlight(waiters))], result =>
-      this.#onProposed(waiters, result, () => {
+    this.#context.requests.propose([encodeClaim(claims)], result =>
+      this.onProposed(claims, result, () => {
         this.#hasEntryInFlight = false;
       }),
     );
@@ -289,33 +268,30 @@ export class JobDispatcher {
     return Math.max(0, count);
   }
 
-  /** Dequeues the oldest waiting requests, as many as the available jobs can serve. */
-  #dequeue(queues: Iterable<string>, countJobs: (queue: string) => number): readonly Waiter[] {
+  /** Marks the oldest waiting requests as in flight, as many as the available jobs can serve. */
+  #dequeue(queues: Iterable<string>, countJobs: (queue: string) => number): ClaimRequest[] {
     const waiters: Waiter[] = [];
     for (const queue of [...queues]) {
       const remainingSlots = jobsPerClaimMax - waiters.length;
       waiters.push(...this.#waitingClaims.take(queue, Math.min(countJobs(queue), remainingSlots)));
     }
-    return waiters;
-  }
-
-  #markInFlight(waiters: readonly Waiter[]): ClaimRequest[] {
     for (const waiter of waiters) this.#inFlightClaims.set(waiter.request.id, waiter);
     return waiters.map(({ request }) => request);
   }
 
-  #onProposed(waiters: readonly Waiter[], result: RequestResult, onEnded?: () => void): void {
+  /** Delivers the jobs of proposed claims once they are applied, or requeues refused claims. */
+  onProposed(claims: readonly ClaimRequest[], result: RequestResult, onEnded?: () => void): void {
     if (result.type === 'appended') {
       this.#context.requests.appliedAt(result.position, isApplied => {
         // After a leader change, the new leader reports the outcome instead.
         if (!isApplied) return;
         onEnded?.();
-        this.#onApplied(waiters);
+        this.#onApplied(claims);
       });
       return;
     }
     onEnded?.();
-    this.#requeue(waiters);
+    this.#requeue(claims);
     this.#retryLater();
   }
 
@@ -326,19 +302,18 @@ export class JobDispatcher {
     });
   }
 
-  #onApplied(waiters: readonly Waiter[]): void {
-    const unservedWaiters = waiters.filter(({ request }) => !this.#deliverIfClaimed(request.id));
-    this.#requeue(unservedWaiters);
+  #onApplied(claims: readonly ClaimRequest[]): void {
+    this.#requeue(claims.filter(({ id }) => !this.#deliverIfClaimed(id)));
     this.#dispatch();
   }
 
   /** Requeues requests that got no jobs at their original positions, unless they have ended. */
-  #requeue(waiters: readonly Waiter[]): void {
-    for (const { request } of waiters) {
-      const waiter = this.#inFlightClaims.get(request.id);
-      this.#inFlightClaims.delete(request.id);
+  #requeue(claims: readonly ClaimRequest[]): void {
+    for (const { id } of claims) {
+      const waiter = this.#inFlightClaims.get(id);
+      this.#inFlightClaims.delete(id);
       if (waiter === undefined || waiter.connection.isClosed) continue;
-      if (this.#finishingIds.delete(request.id)) waiter.connection.listener.empty(request.id);
+      if (this.#finishingIds.delete(id)) waiter.connection.listener.empty(id);
       else this.#waitingClaims.add(waiter);
     }
   }

@@ -1,8 +1,7 @@
 import { processSlices } from '../../common/platform/slice-queue.ts';
 import type { Steps } from '../../common/steps.ts';
-import { checkAdmission } from '../../host/core/admission.ts';
-import { checkDiskSpace } from '../../host/core/disk-admission.ts';
 import { type ExpensiveWrite, sumRows } from '../../host/core/write-scheduler.ts';
+import { admitWrites, proposeWrites } from '../../host/write-path.ts';
 import { decodeCommandInSteps, type TransactCommand } from '../../machines/runtime/command.ts';
 import type { PutEntriesReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -42,7 +41,7 @@ const measureBytes = ({ commands }: WriteMessage): number =>
 /**
  * Proposes a message as one batch, or refuses all of it. If it has expensive writes, it waits for
  * their turn. A client that allows no wait learns which they are, and resends the others at once.
- * Returns the refusal if it is immediate. A later one goes to `stream`.
+ * Returns the refusal if it is immediate. A later one goes to `stream`. See `host/write-path.ts`.
  */
 export function proposeInTurn(
   context: ServerContext,
@@ -122,7 +121,7 @@ function propose(
   mirrorRequests(context, decodedCommands);
   // The commands are accepted or rejected together, so the first result applies to all.
   let hasReplied = false;
-  context.executor.propose(commands, decodedCommands, result => {
+  proposeWrites(context, commands, decodedCommands, result => {
     const position = result.type === 'appended' ? result.position : undefined;
     if (position !== undefined) context.requestTimes?.proposed(position.index, receivedAtMs);
     if (hasReplied) return;
@@ -138,9 +137,8 @@ const checkWrites = (
   message: WriteMessage,
   commands: readonly TransactCommand[],
 ): Refused | undefined =>
-  admissionToRefusal(
-    checkDiskSpace(context, commands, measureBytes(message)) ?? checkAdmission(context, commands),
-  ) ?? checkAllowLists(context, commands);
+  admissionToRefusal(admitWrites(context, commands, measureBytes(message))) ??
+  checkAllowLists(context, commands);
 
 /** A follower's copy of the allow lists may be outdated, and it refuses the request anyway. */
 const checkAllowLists = (

@@ -6,6 +6,7 @@ import { MachineWatch, type Watcher, type WatchLimits } from '../../host/core/ma
 import type { AckSubscriber } from '../../host/core/pending-requests.ts';
 import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
 import type { DispatcherConnection } from '../../host/jobs/claim-connection.ts';
+import { proposeWrites } from '../../host/write-path.ts';
 import { QueryRefused } from '../../machines/contract/machine.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
 import { executeQuery } from '../../machines/runtime/query.ts';
@@ -88,13 +89,13 @@ export class ServerEndpoint {
     payload: Uint8Array,
     respond: (respond: ProposalOutcome) => void,
   ): void {
-    this.#runIfAlive(({ host: { requests, executor, dispatcher }, replica }) => {
+    this.#runIfAlive(({ host, replica }) => {
       const finishRequest = (outcome: ProposalOutcome): void => {
         unsubscribe();
         respond(outcome);
       };
       const respondRefused = (): void => finishRequest({ type: 'refused', leader: replica.leader });
-      const unsubscribe = requests.subscribe(session, {
+      const unsubscribe = host.requests.subscribe(session, {
         acknowledged: ack =>
           ack.sequence === sequence && finishRequest({ type: 'acknowledged', ack }),
         ended: respondRefused,
@@ -104,14 +105,15 @@ export class ServerEndpoint {
       const propose = (): void => {
         if (reason !== undefined) finishRequest({ type: 'notAdmitted', reason });
         else
-          executor.propose(
+          proposeWrites(
+            host,
             [payload],
             [command],
             ({ type }) => type === 'appended' || respondRefused(),
           );
       };
       if (sendClaims === undefined) return propose();
-      return dispatcher.batch(() => {
+      return host.dispatcher.batch(() => {
         sendClaims(this.#server.id);
         propose();
       });
@@ -129,7 +131,7 @@ export class ServerEndpoint {
       // Drop commands that need a higher feature level than the cluster has enabled. Snapshots
       // would omit the state that they create.
       if (reason === 'level' || reason === 'raising') return;
-      host.executor.propose([payload], [command], () => undefined);
+      proposeWrites(host, [payload], [command], () => undefined);
     });
   }
 

@@ -10,6 +10,7 @@ import { type CodeLimits, CodeRunner } from '../../../src/host/custom/code-runne
 import { CommandExecutor } from '../../../src/host/custom/command-executor.ts';
 import { CustomMachineManager } from '../../../src/host/custom/custom-machines.ts';
 import type { CodeChannel } from '../../../src/host/custom/isolation/protocol.ts';
+import { appendWrites, proposeWrites } from '../../../src/host/write-path.ts';
 import type { MachineDefinition } from '../../../src/machines/contract/definition.ts';
 import { isActive } from '../../../src/machines/custom/state.ts';
 import {
@@ -54,6 +55,7 @@ export class Leader {
   runner!: CodeRunner;
   executor!: CommandExecutor;
   manager!: CustomMachineManager;
+  #writeContext!: Parameters<typeof proposeWrites>[0];
   #timers = new Set<{ atMs: number; run: () => void }>();
   #sequence = 0;
 
@@ -80,10 +82,11 @@ export class Leader {
     const { requests } = context;
     this.requests = requests;
     this.runner = new CodeRunner(context, this.limits, emit);
-    const propose: CommandExecutor['propose'] = (payloads, _, done) =>
-      requests.propose(payloads, done);
-    this.executor = new CommandExecutor(context, { propose }, this.runner);
+    const dispatcher = { takeClaims: () => [], onProposed: () => assert.fail() };
+    const append = appendWrites.bind(undefined, { dispatcher, ...context });
+    this.executor = new CommandExecutor(context, append, this.runner);
     const { runner, executor } = this;
+    this.#writeContext = { dispatcher, executor, ...context };
     this.manager = new CustomMachineManager(context, { runner, executor, emit, halt: assert.fail });
     for (const task of [executor, this.manager]) task.start();
     requests.subscribe(this.log.session, {
@@ -117,7 +120,7 @@ export class Leader {
 
   resend(command: TransactCommand, payload = encodeCommand(command)): RequestResult | undefined {
     let outcome: RequestResult | undefined;
-    this.executor.propose([payload], [command], result => {
+    proposeWrites(this.#writeContext, [payload], [command], result => {
       outcome = result;
     });
     return outcome;

@@ -60,7 +60,7 @@ class Cluster {
     );
     server.manager = new CustomMachineManager(context, {
       runner,
-      executor: new CommandExecutor(context, { propose: () => assert.fail() }, runner),
+      executor: new CommandExecutor(context, () => assert.fail(), runner),
       emit,
       halt: reason => this.halts.push(reason),
     });

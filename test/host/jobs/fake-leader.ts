@@ -1,5 +1,7 @@
+import type { HostContext } from '../../../src/host/core/host-context.ts';
 import type { DispatcherConnection } from '../../../src/host/jobs/claim-connection.ts';
 import { JobDispatcher } from '../../../src/host/jobs/dispatcher.ts';
+import { appendWrites } from '../../../src/host/write-path.ts';
 import { getJobId } from '../../../src/machines/jobs/job.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import {
@@ -30,7 +32,7 @@ export function createLeader(level = 2) {
   let notifyDeposed = (): void => undefined;
   let sequence = 0;
   const position = (index: number) => ({ index, term: log[index - 1]?.term ?? 0 });
-  const dispatcher = new JobDispatcher({
+  const context = {
     applyLoop: { state },
     host: {
       view: () => ({
@@ -66,8 +68,16 @@ export function createLeader(level = 2) {
         return () => undefined;
       },
     },
-  } as never);
+  } as unknown as HostContext;
+  const dispatcher = new JobDispatcher(context);
   dispatcher.start();
+  const proposeCommands = (commands: readonly Command[]): void =>
+    appendWrites(
+      { dispatcher, ...context },
+      commands.map(encodeCommand),
+      commands,
+      () => undefined,
+    );
   const append = (command: Command): void => {
     log.push({ term: world.term, payload: encodeCommand(command) });
   };
@@ -91,8 +101,7 @@ export function createLeader(level = 2) {
   return {
     ...{ state, dispatcher },
     propose(operation: Operation): void {
-      const command = transaction(operation);
-      dispatcher.propose([encodeCommand(command)], [command], () => undefined);
+      proposeCommands([transaction(operation)]);
     },
     ...{ world, log, responses, rounds, append, commit },
     /** Opens a dispatcher connection. Its responses are recorded with `name` as a prefix. */
@@ -107,8 +116,7 @@ export function createLeader(level = 2) {
       }),
     /** Proposes one add command per payload. */
     add(...payloads: string[]): void {
-      const commands = payloads.map(payload => transaction(addJobOperation(payload)));
-      dispatcher.propose(commands.map(encodeCommand), commands, () => undefined);
+      proposeCommands(payloads.map(payload => transaction(addJobOperation(payload))));
     },
     /** Proposes a worker's results for all jobs of a claim request. */
     complete(id: string): void {
@@ -121,8 +129,7 @@ export function createLeader(level = 2) {
             result: undefined,
           }) as const,
       );
-      const command = transaction({ op: 'jobs.settle', words });
-      dispatcher.propose([encodeCommand(command)], [command], () => undefined);
+      proposeCommands([transaction({ op: 'jobs.settle', words })]);
     },
     timerCount: (): number => timers.length,
     claims: (): number =>

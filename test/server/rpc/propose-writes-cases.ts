@@ -8,7 +8,11 @@ import {
   WriteScheduler,
   waitingMaxBytes,
 } from '../../../src/host/core/write-scheduler.ts';
-import { encodeCommand, type TransactCommand } from '../../../src/machines/runtime/command.ts';
+import {
+  decodeCommand,
+  encodeCommand,
+  type TransactCommand,
+} from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 import { proposeInTurn } from '../../../src/server/rpc/propose-writes.ts';
@@ -57,13 +61,14 @@ function createLeader(quorumRoundTripMs = 0) {
     requests: {
       onAdvance: (advanced: () => void) => Object.assign(listeners, { advanced }),
       onDeposed: (deposed: () => void) => Object.assign(listeners, { deposed }),
-    },
-    executor: {
-      propose: (_: unknown, [command]: TransactCommand[], callback: (result: object) => void) => {
-        const index = world.proposed.push(names[command?.session ?? 0] ?? '');
+      propose: ([payload]: [Uint8Array], callback: (result: object) => void) => {
+        const { session } = decodeCommand(payload) as TransactCommand;
+        const index = world.proposed.push(names[session] ?? '');
         callback({ type: 'appended', position: { term: 1, index } });
       },
     },
+    executor: { findCalls: () => [] },
+    dispatcher: { takeClaims: () => [] },
   };
   const writes = new WriteScheduler(host as never);
   /** `name` is the caller, optionally followed by a space and a label. */
