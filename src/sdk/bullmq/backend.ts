@@ -1,9 +1,130 @@
-import type { IQueueBackend, StreamReadRaw } from 'bullmq';
+import { randomUUID } from 'node:crypto';
+import { EventEmitter } from 'node:events';
+import { hostname } from 'node:os';
+import {
+  type DependenciesOpts,
+  type FinishedStatus,
+  type IQueueBackend,
+  type JobJson,
+  type JobProgress,
+  type JobState,
+  type JobsOptions,
+  type JobType,
+  type KeepJobs,
+  type KeysMap,
+  type MinimalJob,
+  type MoveToDelayedOpts,
+  type MoveToWaitingChildrenOpts,
+  type QueueBaseOptions,
+  QueueKeys,
+  type RetryJobOpts,
+  type RetryOptions,
+  type StreamReadRaw,
+  type WorkerOptions,
+} from 'bullmq';
 import { type EventPage, type EventPoll, pollMaxMs } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { settingsEvent } from '../../machines/bullmq/names.ts';
-import { toCount } from './jobs.ts';
-import { WorkerBackend } from './worker-backend.ts';
+import { realTimers } from '../../common/platform/real-timers.ts';
+import { timerMaxMs } from '../../common/types.ts';
+import type { Fetched, FetchRequest } from '../../machines/bullmq/fetch.ts';
+import type { BullState } from '../../machines/bullmq/job-view.ts';
+import {
+  defaultPrefix,
+  settingsEvent,
+  toJobKey,
+  toQueueName,
+  unqualify,
+} from '../../machines/bullmq/names.ts';
+import type { NewBullJob } from '../../machines/bullmq/records.ts';
+import type { ChildStatus } from '../../machines/jobs/bull-links.ts';
+import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
+import { isOutOfRoom } from '../session/patience.ts';
+import { sleep } from '../session/signals.ts';
+import { addFlow, addJobs, type Entries } from './add-jobs.ts';
+import { BackendCalls } from './backend-calls.ts';
+import type { Channel } from './channel.ts';
+import { isRefusal, requireSuccess, rethrowAsFinal, unsupported } from './errors.ts';
+import { JobPager } from './job-pager.ts';
+import {
+  type Input,
+  toCount,
+  toFailure,
+  toJobJson,
+  toNewJob,
+  toRetention,
+  toTiming,
+  yearMs,
+} from './jobs.ts';
+import { LockKeeper } from './lock-keeper.ts';
+import { readRange, sliceRange } from './pages.ts';
+import { shorten } from './shorten.ts';
+import { jobsPerActionMax, Sweeper } from './sweeper.ts';
+
+/** A worker's backend also receives the worker's options. */
+type BackendOptions = QueueBaseOptions & Partial<WorkerOptions>;
+type Role = 'worker' | 'listener' | 'other';
+type Move = Input<'bullmq.move'>;
+type MoveOptions = {
+  readonly command: string;
+  readonly token: string | undefined;
+  readonly failure?: Move['failure'];
+  readonly fetchNext?: boolean | undefined;
+  readonly atMs?: number;
+};
+type Removal = boolean | number | KeepJobs | undefined;
+type Finished = Awaited<ReturnType<IQueueBackend['moveToCompleted']>>;
+type Dependencies = Awaited<ReturnType<IQueueBackend['getDependencies']>>;
+type Child = { readonly queue: string; readonly id: string; readonly value: string | undefined };
+
+/** A crashed client stays in `getWorkers()` for this long. */
+const clientTtlMs = 60_000;
+/** The cluster itself recovers a stalled job only if no BullMQ worker has done so for this long. */
+const graceMinMs = 60_000;
+const refusedFetchDelayMs = 2000;
+const logLineMaxBytes = 4096;
+const defaultChildrenPerPage = 20;
+
+/** In the order of the machine's counts. */
+const states: readonly BullState[] = [
+  'waiting',
+  'prioritized',
+  'delayed',
+  'waiting-children',
+  'active',
+  'completed',
+  'failed',
+];
+
+/** Returns undefined for `paused`, in which BullMQ 6 keeps no jobs. */
+function toState(type: string): BullState | undefined {
+  const state = states.find(name => name === (type === 'wait' ? 'waiting' : type));
+  if (state === undefined && type !== 'paused') throw unsupported(`the job state "${type}"`);
+  return state;
+}
+
+const toValues = (children: readonly Child[]): Record<string, string> =>
+  Object.fromEntries(children.map(child => [toJobKey(child), child.value ?? '']));
+const toResults = (children: readonly Child[]): Record<string, unknown> =>
+  Object.fromEntries(children.map(child => [toJobKey(child), JSON.parse(child.value ?? 'null')]));
+const toKeys = (children: readonly Child[]): string[] => children.map(toJobKey);
+
+const childLists = [
+  { status: 'processed', cursorName: 'nextProcessedCursor', convert: toResults },
+  { status: 'unprocessed', cursorName: 'nextUnprocessedCursor', convert: toKeys },
+  { status: 'ignored', cursorName: 'nextIgnoredCursor', convert: toValues },
+  { status: 'failed', cursorName: 'nextFailedCursor', convert: toKeys },
+] as const;
+
+/** By the code of the machine's refusal. Applications match BullMQ's texts for the first two. */
+const obliterateRefusals = [
+  undefined,
+  'Cannot obliterate non-paused queue',
+  'Cannot obliterate queue with active jobs',
+  'Cannot obliterate queue with jobs that unfinished Gossip-Raft jobs depend on',
+];
+
+/** The metadata fields that are settings of the queue, which our own API shares. */
+const settingFields: ReadonlySet<string> = new Set(['paused', 'concurrency', 'max', 'duration']);
 
 /** The events after which a fetch may succeed, by what held back the last one. */
 const wakingEvents = {
@@ -22,31 +143,108 @@ const wakingEvents = {
 
 const toEventId = (atMs: number, cursor: number): string => `${atMs}-${cursor}`;
 
-/** The whole backend. This class adds the waits for jobs and for events. */
-export class Backend extends WorkerBackend implements IQueueBackend {
+/**
+ * Implements each method of BullMQ's backend interface with operations and queries of the machine
+ * `bullmq`. All reads are linearizable.
+ */
+export class Backend extends EventEmitter implements IQueueBackend {
+  readonly qualifiedName: string;
+  readonly keys: KeysMap;
   readonly minimumBlockTimeout = 0.001;
   readonly maximumBlockTimeout = pollMaxMs / 1000;
+  closing: Promise<void> | undefined;
+  readonly #options: BackendOptions;
+  readonly #role: Role;
+  readonly #prefix: string;
+  readonly #name: string;
+  /** The queue's name in our own API. */
+  readonly #queue: string;
+  readonly #clientId = `${hostname().slice(0, 64)}:${process.pid}:${randomUUID().slice(0, 8)}`;
+  readonly #lockMs: number;
+  readonly #calls: BackendCalls;
+  readonly #sweeper: Sweeper;
+  readonly #locks: LockKeeper;
+  readonly #pager = new JobPager({
+    readOne: id => this.#calls.read('bullmq.job', { id }),
+    readMany: ids => this.#calls.read('bullmq.jobs', { ids }),
+  });
+  #ready: Promise<void> | undefined;
+  #listing: { readonly name: string; readonly timer: NodeJS.Timeout } | undefined;
+  /** The outcome of the last fetch. Later events tell a waiting worker when to fetch again. */
+  #lastFetch: Pick<Fetched, 'cursor' | 'blockedBy'> | undefined;
+  /** When to fetch again, if the last fetch could not tell the worker. */
+  #unreportedDueAtMs: number | undefined;
   /** The cursor at which a listener starts, unless it names an event. */
   #start: Promise<number> | undefined;
   #listed: Promise<void> | undefined;
   /** The last event ID that `readEvents` received or returned, and the cursor it has reached since. */
   #position: { readonly id: string; readonly cursor: number } | undefined;
 
-  forQueue(name: string, prefix = this.prefix): Backend {
-    return new Backend(this.channel, name, { ...this.options, prefix }, 'other');
+  constructor(channel: Channel, name: string, options: BackendOptions, role: Role) {
+    super();
+    this.#role = role;
+    this.#options = options;
+    this.#prefix = options.prefix ?? defaultPrefix;
+    this.#name = name;
+    this.#queue = toQueueName(this.#prefix, name);
+    this.qualifiedName = `${this.#prefix}:${name}`;
+    this.keys = new QueueKeys(this.#prefix).getKeys(name);
+    this.#calls = new BackendCalls(channel, this.#queue, role === 'worker', error => {
+      const isRunning = this.#listing !== undefined && this.closing === undefined;
+      if (isRunning && this.listenerCount('error') > 0) this.emit('error', error);
+    });
+    this.#sweeper = new Sweeper(this.#calls);
+    this.#lockMs = Math.max(1, toCount(options.lockDuration ?? 30_000, yearMs));
+    // BullMQ's last renewal can be half a lock old, and the first one here takes up to two periods.
+    const periodMs = Math.min(timerMaxMs, Math.max(10, this.#lockMs / 8));
+    this.#locks = new LockKeeper(periodMs, locks => this.#extend(locks, this.#lockMs));
   }
 
-  protected override async connect(): Promise<void> {
-    const { name } = this.options;
-    if (this.role === 'worker') await this.listClient(this.clientName(name ? `:w:${name}` : ''));
-    if (this.role !== 'listener') return;
+  /* Identity and lifecycle */
+
+  forQueue(name: string, prefix = this.#prefix): Backend {
+    return new Backend(this.#calls.channel, name, { ...this.#options, prefix }, 'other');
+  }
+
+  toKey(type: string): string {
+    return `${this.qualifiedName}:${type}`;
+  }
+
+  /** A queue name has no colon, but a prefix may, and so does the ID of a scheduler's job. */
+  parseNodeKey(key: string): { prefix: string; queueName: string; id: string } {
+    const [, prefix = '', queueName = '', id = key] =
+      /^(.*?):([^:]*):(repeat:.*:\d+)$/s.exec(key) ?? /^(.*):([^:]*):([^:]*)$/s.exec(key) ?? [];
+    return { prefix, queueName, id };
+  }
+
+  clientName(suffix = ''): string {
+    return `${this.#prefix}:${Buffer.from(this.#name).toString('base64')}${suffix}`;
+  }
+
+  /** Resolves once the cluster has answered. BullMQ calls this before many operations. */
+  waitUntilReady(): Promise<void> {
+    this.#ready ??= this.#connect().then(
+      () => void this.emit('ready'),
+      error => {
+        this.#ready = undefined;
+        throw error;
+      },
+    );
+    return this.#ready;
+  }
+
+  /** A flow producer has no queue, and a producer may lack the right to read its own. */
+  async #connect(): Promise<void> {
+    const { name } = this.#options;
+    if (this.#role === 'worker') await this.#listClient(this.clientName(name ? `:w:${name}` : ''));
+    if (this.#role !== 'listener') return;
     await (this.#start ?? this.#readCursor());
     // Our own API's changes emit events only in a queue that BullMQ is known to use.
     await this.#listed;
   }
 
   async #readCursor(): Promise<number> {
-    return (await this.read('bullmq.queue', {})).cursor;
+    return (await this.#calls.read('bullmq.queue', {})).cursor;
   }
 
   /** A listener calls this as it starts. Being listed needs a right that listening does not. */
@@ -56,40 +254,866 @@ export class Backend extends WorkerBackend implements IQueueBackend {
     const reading = this.#start.catch(() => {
       this.#start = undefined;
     });
-    this.#listed = this.listClient(name).catch(() => undefined);
+    this.#listed = this.#listClient(name).catch(() => undefined);
     await Promise.all([reading, this.#listed]);
   }
 
-  override async disconnect(): Promise<void> {
-    await Promise.all([this.disconnectBlocking(), super.disconnect()]);
+  /** Lists this client in `getWorkers()` or `getQueueEvents()` until it closes. */
+  async #listClient(name: string): Promise<void> {
+    if (this.closing !== undefined) return;
+    const report = (): Promise<unknown> =>
+      this.#calls.configure({ type: 'client', id: this.#clientId, name, ttlMs: clientTtlMs });
+    realTimers.clearInterval(this.#listing?.timer);
+    // The next report makes up for one that fails.
+    const timer = realTimers
+      .setInterval(() => report().catch(() => undefined), clientTtlMs / 3)
+      .unref();
+    this.#listing = { name, timer };
+    await report().catch((error: unknown) => {
+      // Full storage must not keep a worker from starting.
+      if (!isOutOfRoom(error)) throw error;
+    });
+  }
+
+  close(force = false): Promise<void> {
+    this.closing ??= this.#close(force);
+    return this.closing;
+  }
+
+  async #close(force: boolean): Promise<void> {
+    await this.disconnect();
+    // Without a cluster, closing must not take a call's whole time limit.
+    await this.#calls.close(force ? 1000 : 5000);
+    this.emit('close');
+  }
+
+  /** Ends this backend's waits. The connections belong to the factory, as a shared one does in Redis. */
+  async disconnect(): Promise<void> {
+    this.#calls.interruptWaits();
+    if (this.#listing === undefined) return;
+    const { name, timer } = this.#listing;
+    this.#listing = undefined;
+    realTimers.clearInterval(timer);
+    // After a failure, the entry expires.
+    this.#calls
+      .configure({ type: 'client', id: this.#clientId, name, ttlMs: undefined })
+      .catch(() => undefined);
   }
 
   async disconnectBlocking(): Promise<void> {
-    this.waits.abort();
-    this.waits = new AbortController();
+    this.#calls.interruptWaits();
   }
 
   /** Each wait is a request of its own. */
   async reconnectBlocking(): Promise<void> {}
 
+  /* Reading jobs */
+
+  async getJobData(jobId: string, queue = this.#queue): Promise<JobJson | undefined> {
+    const id = String(jobId);
+    const { found } = await (this.#calls.isListing && queue === this.#queue
+      ? this.#pager.read(id)
+      : this.#calls.read('bullmq.job', { id }, queue));
+    return found && toJobJson(found);
+  }
+
+  async getState(jobId: string): Promise<JobState | 'unknown'> {
+    if (!jobId) return 'unknown';
+    return (await this.#calls.read('bullmq.state', { id: String(jobId) })).state ?? 'unknown';
+  }
+
+  async isJobInState(state: string, jobId: string): Promise<boolean> {
+    return toState(state) === (await this.getState(jobId));
+  }
+
+  async isFinished(jobId: string, returnValue = false): Promise<number | [number, string]> {
+    const { found } = await this.#calls.read('bullmq.job', { id: String(jobId) });
+    let outcome: [number, string] = [0, ''];
+    if (found === undefined) outcome = [-1, `Missing key for job ${this.toKey(jobId)}. isFinished`];
+    else if (found.state === 'completed') outcome = [1, found.result ?? 'null'];
+    else if (found.state === 'failed') outcome = [2, found.bull.failedReason ?? ''];
+    return returnValue ? outcome : outcome[0];
+  }
+
+  async getCounts(types: JobType[], delayedTimestamp?: number): Promise<number[]> {
+    const { counts } = await this.#calls.read('bullmq.queue', {});
+    return await Promise.all(
+      types.map(async type => {
+        if (type === 'repeat') return await this.getJobSchedulersCount();
+        if (type === 'delayed' && delayedTimestamp !== undefined)
+          return (await this.#calls.read('bullmq.delayed', { beforeMs: toCount(delayedTimestamp) }))
+            .count;
+        const state = toState(type);
+        return (state && counts[states.indexOf(state)]) ?? 0;
+      }),
+    );
+  }
+
+  async getCountsPerPriority(priorities: number[]): Promise<number[]> {
+    return [...(await this.#calls.read('bullmq.priorities', { priorities })).counts];
+  }
+
+  async getRanges(types: JobType[], start = 0, end = 1, isAscending = false): Promise<[string][]> {
+    const ranges = types.map(async type => {
+      const state = type === 'repeat' ? undefined : toState(type);
+      if (state === undefined) return [];
+      const { items } = await readRange(
+        page => this.#calls.read('bullmq.range', { state, isAscending, ...page }),
+        start,
+        end,
+      );
+      // BullMQ expects these two from a Redis list, and reverses them.
+      return isAscending && (state === 'waiting' || state === 'active')
+        ? items.toReversed()
+        : items;
+    });
+    return (await Promise.all(ranges)) as [string][];
+  }
+
+  async getJobLogs(
+    jobId: string,
+    start: number,
+    end: number,
+    isAscending: boolean,
+  ): Promise<{ logs: string[]; count: number }> {
+    const { lines } = await this.#calls.read('bullmq.logs', { id: String(jobId) });
+    return {
+      logs: sliceRange(isAscending ? lines : lines.toReversed(), start, end),
+      count: lines.length,
+    };
+  }
+
+  async getDeduplicationJobId(id: string): Promise<string | null> {
+    return (await this.#calls.read('bullmq.key', { id: String(id) })).jobId ?? null;
+  }
+
+  #readChildren(id: string, status: ChildStatus, start = 0, end = -1) {
+    return readRange(
+      page => this.#calls.read('bullmq.children', { id, status, ...page }),
+      start,
+      end,
+    );
+  }
+
+  getDependencyCounts(id: string, types: string[]): Promise<number[]> {
+    const counts = types.map(async type => {
+      const query = { id, status: type as ChildStatus, skip: 0, limit: 0 };
+      return (await this.#calls.read('bullmq.children', query)).total;
+    });
+    return Promise.all(counts);
+  }
+
+  async getDependencies(id: string, options: DependenciesOpts = {}): Promise<Dependencies> {
+    const isPaged = childLists.some(({ status }) => options[status]);
+    const parts = childLists.map(async ({ status, cursorName, convert }) => {
+      if (!isPaged) return { [status]: convert((await this.#readChildren(id, status)).items) };
+      if (!options[status]) return {};
+      const { cursor = 0, count = defaultChildrenPerPage } = options[status];
+      const { items, total } = await this.#readChildren(
+        id,
+        status,
+        cursor,
+        cursor + Math.max(1, count) - 1,
+      );
+      const next = cursor + items.length;
+      return { [status]: convert(items), [cursorName]: next < total ? next : 0 };
+    });
+    return Object.assign({}, ...(await Promise.all(parts)));
+  }
+
+  async getProcessedChildrenValues(id: string): Promise<Record<string, string>> {
+    return toValues((await this.#readChildren(id, 'processed')).items);
+  }
+
+  async getIgnoredChildrenFailures(id: string): Promise<Record<string, string>> {
+    return toValues((await this.#readChildren(id, 'ignored')).items);
+  }
+
+  /** BullMQ pages through a job's processed or unprocessed children with this. */
+  async paginate(
+    key: string,
+    options: { start: number; end: number; fetchJobs?: boolean },
+  ): ReturnType<IQueueBackend['paginate']> {
+    const ownKey = key.startsWith(this.toKey('')) ? key.slice(this.toKey('').length) : '';
+    const [, id, list] = /^(.+):(processed|dependencies)$/s.exec(ownKey) ?? [];
+    if (id === undefined) throw unsupported(`paginate() on the key "${key}"`);
+    const status = list === 'processed' ? list : 'unprocessed';
+    const { items, total } = await this.#readChildren(id, status, options.start, options.end);
+    const jobs = options.fetchJobs
+      ? await Promise.all(items.map(child => this.getJobData(child.id, child.queue)))
+      : [];
+    return {
+      cursor: '0',
+      total,
+      items: items.map(child => ({
+        id: toJobKey(child),
+        ...(child.value !== undefined && { v: JSON.parse(child.value) }),
+      })),
+      jobs: jobs.flatMap(job => job ?? []),
+    };
+  }
+
+  async getMetrics(
+    kind: 'completed' | 'failed',
+    start = 0,
+    end = -1,
+  ): Promise<[string[], string[], number]> {
+    const { found } = await this.#calls.read('bullmq.metrics', { kind });
+    if (found === undefined) return [[], [], 0];
+    const { count, lastAtMs, lastCount, points } = found;
+    return [
+      [count, lastAtMs, lastCount].map(String),
+      sliceRange(points, start, end).map(String),
+      points.length,
+    ];
+  }
+
+  /** BullMQ parses the format of Redis's CLIENT LIST, whose values cannot contain white space. */
+  async getClientList(): Promise<string[]> {
+    const { clients } = await this.#calls.read('bullmq.clients', {});
+    const toValue = (text: string): string => text.replaceAll(/\s/g, '_');
+    const lines = clients.map(
+      ({ id, name }) => `id=${toValue(id)} addr=${toValue(id)} name=${toValue(name)}`,
+    );
+    return [lines.join('\n')];
+  }
+
+  /* The queue as a whole */
+
+  async pause(isPaused: boolean): Promise<void> {
+    await this.#calls.configure({ type: 'pause', isPaused });
+  }
+
+  async isMaxed(): Promise<boolean> {
+    const [[active = 0], { concurrency = Number.POSITIVE_INFINITY }] = await Promise.all([
+      this.getCounts(['active']),
+      this.#calls.read('bullmq.queue', {}),
+    ]);
+    return active >= concurrency;
+  }
+
+  async getQueueMeta(): Promise<Record<string, string>> {
+    const { meta, isPaused, concurrency, rate } = await this.#calls.read('bullmq.queue', {});
+    return {
+      ...Object.fromEntries(meta.map(({ name, value }) => [name, value])),
+      ...(isPaused && { paused: '1' }),
+      ...(concurrency !== undefined && { concurrency: String(concurrency) }),
+      ...(rate !== undefined && { max: String(rate.count), duration: String(rate.perMs) }),
+    };
+  }
+
+  async getQueueMetaFields(names: string[]): Promise<(string | null)[]> {
+    const meta = new Map(Object.entries(await this.getQueueMeta()));
+    return names.map(name => meta.get(name) ?? null);
+  }
+
+  async getQueueMetaField(name: string): Promise<string | null> {
+    return (await this.getQueueMetaFields([name]))[0] ?? null;
+  }
+
+  async hasQueueMetaField(name: string): Promise<boolean> {
+    return (await this.getQueueMetaField(name)) !== null;
+  }
+
+  async setQueueMeta(values: Record<string, string | number>): Promise<number> {
+    const { paused, concurrency, max, duration } = values;
+    if ((max === undefined) !== (duration === undefined))
+      throw unsupported('setting only one of "max" and "duration"');
+    const set = Object.entries(values).flatMap(([name, value]) =>
+      settingFields.has(name) ? [] : { name, value: String(value) },
+    );
+    return await sum([
+      paused !== undefined && this.#calls.configure({ type: 'pause', isPaused: true }),
+      concurrency !== undefined &&
+        this.#calls.configure({ type: 'concurrency', concurrency: Number(concurrency) }),
+      max !== undefined &&
+        this.#calls.configure({
+          type: 'rate',
+          rate: { count: Number(max), perMs: Math.floor(Number(duration)) },
+        }),
+      set.length > 0 && this.#calls.configure({ type: 'meta', set, unset: [] }),
+    ]);
+  }
+
+  async removeQueueMetaFields(names: string[]): Promise<number> {
+    const unset = names.filter(name => !settingFields.has(name));
+    return await sum([
+      names.includes('paused') && this.#calls.configure({ type: 'pause', isPaused: false }),
+      names.includes('concurrency') &&
+        this.#calls.configure({ type: 'concurrency', concurrency: undefined }),
+      (names.includes('max') || names.includes('duration')) &&
+        this.#calls.configure({ type: 'rate', rate: undefined }),
+      unset.length > 0 && this.#calls.configure({ type: 'meta', set: [], unset }),
+    ]);
+  }
+
+  /** Without any limit, returns the rest of the window, or -2 if none is open. */
+  async getRateLimitTtl(maxJobs?: number): Promise<number> {
+    const { window, rate } = await this.#calls.read('bullmq.queue', {});
+    const max = maxJobs || rate?.count;
+    if (max === undefined) return window?.remainingMs ?? -2;
+    return window !== undefined && window.count >= max ? window.remainingMs : 0;
+  }
+
+  async setRateLimit(expireTimeMs: number): Promise<void> {
+    await this.#calls.configure({ type: 'closeWindow', durationMs: toCount(expireTimeMs, yearMs) });
+  }
+
+  removeRateLimitKey(): Promise<number> {
+    return this.#calls.configure({ type: 'resetWindow' });
+  }
+
+  removeDeduplicationKey(id: string, jobId: string): Promise<number> {
+    return this.#calls.configure({ type: 'releaseKey', id: String(id), jobId });
+  }
+
+  deleteDeduplicationKey(id: string): Promise<number> {
+    return this.#calls.configure({ type: 'releaseKey', id: String(id), jobId: undefined });
+  }
+
+  /** That key exists only in data of old BullMQ versions. */
+  async removeDeprecatedPriorityKey(): Promise<number> {
+    return 0;
+  }
+
+  /** A job and its state are one record, so there are no orphans. */
+  async removeOrphanedJobs(): Promise<number> {
+    return 0;
+  }
+
+  /** Returns 1 if BullMQ should call again. */
+  async retryFinishedJobs(
+    state: FinishedStatus = 'failed',
+    count = jobsPerActionMax,
+    timestamp = Date.now(),
+  ): Promise<number> {
+    const max = Math.max(1, toCount(count));
+    const action = { type: 'retry', state, untilMs: toCount(timestamp) } as const;
+    return Number((await this.#sweeper.sweep(action, max)).count === max);
+  }
+
+  async promoteJobs(count?: number): Promise<number> {
+    return Number((await this.#sweeper.steerMany({ type: 'promote' }, count)).hasMore);
+  }
+
+  async drain(includesDelayed: boolean): Promise<void> {
+    // Producers can add jobs between the pages, so the number of pages is fixed first.
+    const counts = await this.getCounts(['waiting', 'prioritized', 'delayed']);
+    let pages = counts.reduce((total, count) => total + count, 1) / jobsPerActionMax;
+    for (let hasMore = true; hasMore && pages > 0; pages -= 1)
+      ({ hasMore } = await this.#sweeper.steerMany({ type: 'drain', includesDelayed }));
+  }
+
+  async cleanJobsByState(type: string, timestamp: number, limit = 0): Promise<string[]> {
+    const state = toState(type);
+    const max = limit ? toCount(limit) : Number.POSITIVE_INFINITY;
+    const action = state && ({ type: 'clean', state, untilMs: toCount(timestamp) } as const);
+    const { ids } = action === undefined ? { ids: [] } : await this.#sweeper.sweep(action, max);
+    await this.#sweeper.steerMany({ type: 'cleaned', count: ids.length });
+    return ids;
+  }
+
+  async obliterate({ force, count }: { force: boolean; count: number }): Promise<number> {
+    const { code, hasMore } = await this.#sweeper.steerMany(
+      { type: 'obliterate', isForced: Boolean(force) },
+      count,
+    );
+    if (code !== 0) throw new Error(obliterateRefusals[code]);
+    return Number(hasMore);
+  }
+
+  /* Adding and changing jobs, without a lock */
+
+  async addJob(job: JobJson, jobId: string): Promise<string> {
+    const [id = ''] = await this.addJobs([{ job, jobId }]);
+    return id;
+  }
+
+  addJobs(
+    entries: Entries<'addJobs'>,
+    onAdded?: (index: number, id: string) => void,
+  ): Promise<string[]> {
+    return addJobs(this.#calls, entries, onAdded);
+  }
+
+  addFlow(entries: Entries<'addFlow'>): Promise<[Error | null, string | number][]> {
+    return addFlow(this.#calls, entries);
+  }
+
+  async #update(
+    jobId: string,
+    change: Input<'bullmq.update'>['change'],
+    command: string,
+  ): Promise<number> {
+    const { code, lineCount } = await this.#calls
+      .write({
+        op: 'bullmq.update',
+        queue: this.#queue,
+        id: String(jobId),
+        change,
+      })
+      .catch(rethrowAsFinal);
+    if (change.type !== 'trimLog') requireSuccess({ code, jobId, command });
+    return lineCount;
+  }
+
+  async updateData<Data>({ id = '' }: Pick<MinimalJob, 'id'>, data: Data): Promise<void> {
+    await this.#update(id, { type: 'data', data: JSON.stringify(data) ?? '{}' }, 'updateData');
+  }
+
+  async updateProgress(jobId: string, progress: JobProgress): Promise<void> {
+    await this.#update(
+      jobId,
+      { type: 'progress', progress: JSON.stringify(progress) ?? 'null' },
+      'updateProgress',
+    );
+  }
+
+  addLog(jobId: string, row: string, keepLogs?: number): Promise<number> {
+    const line = shorten(String(row), logLineMaxBytes);
+    return this.#update(jobId, { type: 'log', line, keptCount: toCount(keepLogs) }, 'addLog');
+  }
+
+  async clearLogs(jobId: string, keepLogs?: number): Promise<void> {
+    await this.#update(jobId, { type: 'trimLog', keptCount: toCount(keepLogs) }, 'clearLogs');
+  }
+
+  async #steer(
+    jobId: string,
+    action: Input<'bullmq.steer'>['action'],
+    context: { readonly command: string; readonly state?: string; readonly parentKey?: string },
+  ): Promise<number> {
+    const { code } = await this.#calls.write({
+      op: 'bullmq.steer',
+      queue: this.#queue,
+      id: String(jobId),
+      atMs: Date.now(),
+      action,
+    });
+    requireSuccess({ code, jobId, ...context });
+    return code;
+  }
+
+  async promote(jobId: string): Promise<void> {
+    await this.#steer(jobId, { type: 'promote' }, { command: 'promote', state: 'delayed' });
+  }
+
+  async changeDelay(jobId: string, delay: number): Promise<void> {
+    await this.#steer(
+      jobId,
+      { type: 'delay', delayMs: toCount(delay) },
+      { command: 'changeDelay', state: 'delayed' },
+    );
+  }
+
+  async changePriority(jobId: string, priority = 0, isLifo = false): Promise<void> {
+    await this.#steer(
+      jobId,
+      { type: 'prioritize', priority, isLifo },
+      { command: 'changePriority' },
+    );
+  }
+
+  async retryFinishedJob(
+    { id = '', opts }: Pick<MinimalJob, 'id' | 'opts'>,
+    state: 'failed' | 'completed',
+    options: RetryOptions = {},
+  ): Promise<void> {
+    const action = {
+      type: 'retry',
+      state,
+      isLifo: Boolean(opts.lifo),
+      resetsAttempts: Boolean(options.resetAttemptsMade),
+      resetsStarts: Boolean(options.resetAttemptsStarted),
+    } as const;
+    await this.#steer(id, action, { command: 'reprocessJob', state });
+  }
+
+  async removeChildDependency(jobId: string, parentKey: string): Promise<boolean> {
+    return (
+      (await this.#steer(
+        jobId,
+        { type: 'detach' },
+        { command: 'removeChildDependency', parentKey },
+      )) === 0
+    );
+  }
+
+  async #remove(jobId: string, scope: Input<'bullmq.remove'>['scope']): Promise<number> {
+    const { code } = await this.#calls.write({
+      op: 'bullmq.remove',
+      queue: this.#queue,
+      id: String(jobId),
+      atMs: Date.now(),
+      scope,
+    });
+    requireSuccess({ code, jobId, command: 'removeJob' });
+    if (code > 1)
+      throw new Error(
+        `cannot remove over 50,000 jobs of a flow at once; remove the children of job ${jobId} first`,
+      );
+    return Number(code === 0);
+  }
+
+  remove(jobId: string, removeChildren: boolean): Promise<number> {
+    return this.#remove(jobId, removeChildren ? 'flow' : 'job');
+  }
+
+  async removeUnprocessedChildren(jobId: string): Promise<void> {
+    await this.#remove(jobId, 'unprocessed');
+  }
+
+  /* Job schedulers */
+
+  #toScheduledJob(id: string, name: string, data: string, opts: JobsOptions): NewBullJob {
+    const { count = 1 } = (opts as { repeat?: { count?: number } }).repeat ?? {};
+    return {
+      ...toNewJob(this.#queue, { name, data, opts, timestamp: 0 }, undefined),
+      delayMs: 0,
+      scheduler: { id, count },
+    };
+  }
+
+  async addJobScheduler(
+    ...[id, nextMillis, data, templateOptions, repeat, jobOptions]: Parameters<
+      IQueueBackend['addJobScheduler']
+    >
+  ): Promise<[string, number]> {
+    const {
+      code,
+      jobId = '',
+      delayMs,
+    } = await this.#calls.write({
+      op: 'bullmq.schedule',
+      queue: this.#queue,
+      id,
+      atMs: Date.now(),
+      timing: toTiming(repeat),
+      nextAtMs: toCount(nextMillis),
+      templateOptions: JSON.stringify(templateOptions),
+      job: this.#toScheduledJob(id, repeat.name, data, jobOptions),
+    });
+    requireSuccess({ code, command: 'addJobScheduler' });
+    return [jobId, delayMs];
+  }
+
+  async updateJobSchedulerNextMillis(
+    ...[id, nextMillis, , jobOptions, startedId]: Parameters<
+      IQueueBackend['updateJobSchedulerNextMillis']
+    >
+  ): Promise<string | null> {
+    if (!startedId) return null;
+    // The machine keeps the scheduler's name and data.
+    const job = this.#toScheduledJob(id, '', '{}', jobOptions);
+    const request = {
+      queue: this.#queue,
+      id,
+      atMs: Date.now(),
+      startedId,
+      nextAtMs: toCount(nextMillis),
+      job,
+    };
+    return (await this.#calls.write({ op: 'bullmq.advance', ...request })).jobId ?? null;
+  }
+
+  /** As in Redis, 0 means that the scheduler was removed. */
+  async removeJobScheduler(id: string): Promise<number> {
+    return Number(
+      !(await this.#calls.write({ op: 'bullmq.unschedule', queue: this.#queue, id })).wasThere,
+    );
+  }
+
+  async #readScheduler(id: string) {
+    const { found } = await this.#calls.read('bullmq.scheduler', { id });
+    if (found === undefined) return undefined;
+    const { timing, job, templateOptions, iteration, nextAtMs } = found;
+    const fields = Object.entries({
+      name: job.name,
+      ic: iteration,
+      every: timing.everyMs,
+      offset: timing.offsetMs,
+      pattern: timing.pattern,
+      tz: timing.timezone,
+      startDate: timing.startsAtMs,
+      endDate: timing.endsAtMs,
+      limit: timing.limit,
+      data: job.data === '{}' ? undefined : job.data,
+      opts: templateOptions === '{}' ? undefined : templateOptions,
+    });
+    return {
+      nextAtMs,
+      fields: fields.flatMap(([name, value]) =>
+        value === undefined ? [] : [[name, String(value)] as const],
+      ),
+    };
+  }
+
+  async getJobScheduler(id: string): Promise<[string[] | null, string | null]> {
+    const scheduler = await this.#readScheduler(id);
+    return scheduler === undefined
+      ? [null, null]
+      : [scheduler.fields.flat(), String(scheduler.nextAtMs)];
+  }
+
+  async getJobSchedulerData(id: string): Promise<Record<string, string>> {
+    return Object.fromEntries((await this.#readScheduler(id))?.fields ?? []);
+  }
+
+  async isJobScheduler(id: string): Promise<boolean> {
+    return (await this.#readScheduler(id)) !== undefined;
+  }
+
+  async getJobSchedulersRange(start: number, end: number, isAscending: boolean): Promise<string[]> {
+    const { items } = await readRange(
+      page => this.#calls.read('bullmq.schedulers', { isAscending, ...page }),
+      start,
+      end,
+    );
+    return items.flatMap(({ id, nextAtMs }) => [id, String(nextAtMs)]);
+  }
+
+  async getJobSchedulersCount(): Promise<number> {
+    return (await this.#calls.read('bullmq.schedulers', { isAscending: true, skip: 0, limit: 0 }))
+      .total;
+  }
+
+  /* Taking, keeping and giving up the lock on a job */
+
+  #toFetchRequest(token: string, name = this.#options.name): FetchRequest {
+    const { limiter, maxStalledCount = 1, stalledInterval } = this.#options;
+    return {
+      token: String(token),
+      lockMs: this.#lockMs,
+      worker: this.#clientId,
+      name: name || undefined,
+      limiter: limiter && {
+        count: toCount(limiter.max),
+        perMs: toCount(Math.floor(Math.abs(limiter.duration))),
+      },
+      stallsMax: toCount(maxStalledCount),
+      graceMs: Math.max(graceMinMs, toCount(2 * (stalledInterval ?? 0), yearMs)),
+    };
+  }
+
+  /** Returns the job, its ID, the time to wait for a rate limit, and the time of the next delayed job. */
+  async #toNextJob(fetched: Fetched): Promise<unknown[]> {
+    const { id, job, waitMs, dueAtMs } = fetched;
+    this.#lastFetch = { cursor: fetched.cursor, blockedBy: fetched.blockedBy };
+    const data = job === undefined ? id && (await this.getJobData(id)) : toJobJson(job);
+    return [data ?? null, id ?? 0, waitMs, dueAtMs];
+  }
+
+  async moveToActive(token: string, name?: string): Promise<unknown[]> {
+    const request = this.#toFetchRequest(token, name);
+    const signal = this.#calls.waitSignal;
+    try {
+      const operation = {
+        op: 'bullmq.fetch',
+        queue: this.#queue,
+        atMs: Date.now(),
+        request,
+      } as const;
+      return await this.#toNextJob((await this.#calls.write(operation)).fetched);
+    } catch (error) {
+      // BullMQ fetches again at once after any error but a lost connection.
+      if (isRefusal(error)) await sleep(refusedFetchDelayMs, signal);
+      throw error;
+    }
+  }
+
+  async #move(jobId: string, to: Move['to'], options: MoveOptions) {
+    const { command, token = '', failure, fetchNext, atMs = Date.now() } = options;
+    const next = fetchNext && this.closing === undefined ? this.#toFetchRequest(token) : undefined;
+    const request = {
+      queue: this.#queue,
+      id: String(jobId),
+      token: String(token),
+      atMs,
+      to,
+      failure,
+      next,
+    };
+    const report = this.#report({ op: 'bullmq.move', ...request });
+    const { code, windowMs, fetched } = await this.#locks.keepDuring(request, report);
+    requireSuccess({ code, jobId, command, state: 'active' });
+    return {
+      code,
+      windowMs,
+      result: fetched === undefined ? [] : await this.#toNextJob(fetched),
+      finishedOn: atMs,
+    };
+  }
+
+  /** If storage is short, the outcome is recorded without claiming the next job. */
+  async #report(move: Move) {
+    try {
+      return await this.#calls.write(move);
+    } catch (error) {
+      if (move.next === undefined || !isOutOfRoom(error)) throw error;
+      return await this.#calls.write({ ...move, next: undefined });
+    }
+  }
+
+  #toFinishFields(own: Removal, workers: Removal) {
+    const metricPoints = toCount(this.#options.metrics?.maxDataPoints);
+    return { retention: toRetention(own === undefined ? workers : own), metricPoints };
+  }
+
+  async moveToCompleted(
+    ...[job, value, removal, token, fetchNext]: [
+      Pick<MinimalJob, 'id'>,
+      unknown,
+      Removal,
+      string,
+      boolean,
+    ]
+  ): Promise<Finished> {
+    const fields = this.#toFinishFields(removal, this.#options.removeOnComplete);
+    const to = { type: 'completed', result: JSON.stringify(value) ?? 'null', ...fields } as const;
+    const options = { command: 'moveToFinished', token, fetchNext };
+    return await this.#move(job.id ?? '', to, options).catch(rethrowAsFinal);
+  }
+
+  async moveToFailed(
+    ...[job, reason, removal, token, fetchNext, updates]: [
+      Pick<MinimalJob, 'id'>,
+      string,
+      Removal,
+      string,
+      boolean,
+      Record<string, unknown>?,
+    ]
+  ): Promise<Finished> {
+    const to = {
+      type: 'failed',
+      ...this.#toFinishFields(removal, this.#options.removeOnFail),
+    } as const;
+    const failure = toFailure(reason, updates);
+    return await this.#move(job.id ?? '', to, {
+      command: 'moveToFinished',
+      token,
+      fetchNext,
+      failure,
+    });
+  }
+
+  async moveToDelayed(
+    ...[jobId, timestamp, delay, token = '0', options = {}]: [
+      string,
+      number,
+      number,
+      string?,
+      MoveToDelayedOpts?,
+    ]
+  ): Promise<unknown[]> {
+    const { skipAttempt, fieldsToUpdate: updates, fetchNext } = options;
+    const failure = skipAttempt ? undefined : toFailure(updates?.['failedReason'], updates);
+    const to = { type: 'delayed', delayMs: toCount(delay) } as const;
+    const { result } = await this.#move(jobId, to, {
+      command: 'moveToDelayed',
+      token,
+      failure,
+      fetchNext,
+      atMs: toCount(timestamp),
+    });
+    if (result[0]) return result;
+    // BullMQ expects nothing here without a job, so the next wait reports the time.
+    const [, , waitMs = 0, dueAtMs = 0] = result as (number | undefined)[];
+    if (waitMs > 0) this.#unreportedDueAtMs = Date.now() + waitMs;
+    else if (dueAtMs > 0) this.#unreportedDueAtMs = dueAtMs;
+    return [];
+  }
+
+  async retryJob(
+    jobId: string,
+    lifo: boolean,
+    token = '0',
+    { fieldsToUpdate: updates }: RetryJobOpts = {},
+  ): Promise<void> {
+    const failure = toFailure(updates?.['failedReason'], updates);
+    await this.#move(
+      jobId,
+      { type: 'retried', isLifo: Boolean(lifo) },
+      { command: 'retryJob', token, failure },
+    );
+  }
+
+  async moveJobFromActiveToWait(jobId: string, token = '0'): Promise<number> {
+    return (
+      await this.#move(jobId, { type: 'waiting' }, { command: 'moveJobFromActiveToWait', token })
+    ).windowMs;
+  }
+
+  async moveToWaitingChildren(
+    jobId: string,
+    token: string,
+    options: MoveToWaitingChildrenOpts = {},
+  ): Promise<boolean> {
+    const child = options.child && {
+      queue: unqualify(options.child.queue),
+      id: String(options.child.id),
+    };
+    return (
+      (
+        await this.#move(
+          jobId,
+          { type: 'children', child },
+          { command: 'moveToWaitingChildren', token },
+        )
+      ).code === 0
+    );
+  }
+
+  extendLocks(jobIds: string[], tokens: string[], duration: number): Promise<string[]> {
+    const locks = jobIds.map((id, index) => ({
+      id: String(id),
+      token: String(tokens[index] ?? ''),
+    }));
+    return this.#locks.listLost(this.#extend(locks, Math.max(1, toCount(duration, yearMs))));
+  }
+
+  /** Returns the IDs of the jobs whose locks are lost. */
+  async #extend(
+    all: readonly { readonly id: string; readonly token: string }[],
+    lockMs: number,
+  ): Promise<string[]> {
+    const pages: Promise<string[]>[] = [];
+    for (let start = 0; start < all.length; start += jobsPerClaimMax) {
+      const locks = all
+        .slice(start, start + jobsPerClaimMax)
+        .map(({ id, token }) => ({ id, token }));
+      const page = this.#calls.write({ op: 'bullmq.extend', queue: this.#queue, locks, lockMs });
+      pages.push(page.then(({ lost }) => lost.flatMap(index => locks[index]?.id ?? [])));
+    }
+    return (await Promise.all(pages)).flat();
+  }
+
+  async extendLock(jobId: string, token: string, duration: number): Promise<number> {
+    return 1 - (await this.extendLocks([jobId], [token], duration)).length;
+  }
+
+  async moveStalledJobsToWait(): Promise<string[]> {
+    const stallsMax = toCount(this.#options.maxStalledCount ?? 1);
+    return [
+      ...(await this.#calls.write({ op: 'bullmq.recover', queue: this.#queue, stallsMax })).ids,
+    ];
+  }
+
+  /* Waiting for jobs and events */
+
   /** Returns undefined if the wait was interrupted. */
   async #poll(
     poll: Omit<EventPoll, 'queue'>,
-    signal = this.waits.signal,
+    signal = this.#calls.waitSignal,
   ): Promise<EventPage | undefined> {
-    if (this.closing !== undefined) return undefined;
-    try {
-      return await this.channel.poll({ ...poll, queue: this.queue }, signal);
-    } catch (error) {
-      if (signal.aborted) return undefined;
-      throw this.translateError(error);
-    }
+    return this.closing === undefined ? await this.#calls.poll(poll, signal) : undefined;
   }
 
   /** `score` is the time at which the worker should fetch. */
   async waitForJob(timeoutSeconds: number): Promise<{ member: string; score: number } | null> {
-    const { lastFetch, unreportedDueAtMs } = this;
-    this.unreportedDueAtMs = undefined;
+    const lastFetch = this.#lastFetch;
+    const unreportedDueAtMs = this.#unreportedDueAtMs;
+    this.#unreportedDueAtMs = undefined;
     if (lastFetch === undefined) return { member: '0', score: 0 };
     if (unreportedDueAtMs !== undefined) return { member: '1', score: unreportedDueAtMs };
     const { cursor: after, blockedBy } = lastFetch;
@@ -100,7 +1124,7 @@ export class Backend extends WorkerBackend implements IQueueBackend {
     const onlyDelays =
       blockedBy !== 'limit' && page.events.every(({ fields }) => fields[1] === 'delayed');
     if (!onlyDelays) return { member: '0', score: 0 };
-    if (this.lastFetch === lastFetch) this.lastFetch = { cursor: page.through, blockedBy };
+    if (this.#lastFetch === lastFetch) this.#lastFetch = { cursor: page.through, blockedBy };
     const score = page.events.reduce(
       (min, { fields }) => Math.min(min, Number(fields.at(-1))),
       Number.POSITIVE_INFINITY,
@@ -109,7 +1133,7 @@ export class Backend extends WorkerBackend implements IQueueBackend {
   }
 
   async readEvents(id: string, timeoutMs: number): Promise<StreamReadRaw> {
-    const { signal } = this.waits;
+    const signal = this.#calls.waitSignal;
     // An ID without a cursor, such as `0-0`, is a time.
     const [, sinceMs = '0', named = '0'] = /^(\d+)(?:-(\d+))?$/.exec(id) ?? [];
     const known = this.#position?.id === id ? this.#position.cursor : undefined;
@@ -120,7 +1144,7 @@ export class Backend extends WorkerBackend implements IQueueBackend {
     );
     if (page === undefined) return null;
     if (page.isCompacted && after > 0) {
-      const message = `events of queue "${this.queue}" may have been missed: the cluster has dropped them`;
+      const message = `events of queue "${this.#queue}" may have been missed: the cluster has dropped them`;
       this.emit('error', new ClusterError('forgotten', message));
     }
     const fromMs = named === '0' ? Number(sinceMs) : 0;
@@ -137,11 +1161,19 @@ export class Backend extends WorkerBackend implements IQueueBackend {
   /** The cluster limits the events of all queues, so the call's own limit does not apply. */
   async publishEvent(values: Record<string, string | number>): Promise<string> {
     const change = { type: 'publish', fields: Object.entries(values).flat().map(String) } as const;
-    const { atMs, count } = await this.write({ op: 'bullmq.configure', queue: this.queue, change });
+    const { atMs, count } = await this.#calls.write({
+      op: 'bullmq.configure',
+      queue: this.#queue,
+      change,
+    });
     return toEventId(atMs, count);
   }
 
   trimEvents(maxLength: number): Promise<number> {
-    return this.configure({ type: 'trimEvents', keptCount: toCount(maxLength) });
+    return this.#calls.configure({ type: 'trimEvents', keptCount: toCount(maxLength) });
   }
+}
+
+async function sum(counts: readonly (Promise<number> | false)[]): Promise<number> {
+  return (await Promise.all(counts)).reduce<number>((total, count) => total + Number(count), 0);
 }

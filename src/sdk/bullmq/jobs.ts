@@ -1,10 +1,14 @@
 import type { JobJson, JobsOptions, KeepJobs, RepeatableOptions } from 'bullmq';
+import type { BullOperation } from '../../api/bullmq/requests.ts';
 import type { JobView } from '../../machines/bullmq/job-view.ts';
 import { qualify, toJobKey, unqualify } from '../../machines/bullmq/names.ts';
 import type { NewBullJob, Timing } from '../../machines/bullmq/records.ts';
 import type { BullParent, BullRetention } from '../../machines/jobs/bull-fields.ts';
+import { shorten, shortenStacks } from './shorten.ts';
 
 /* Converts between BullMQ's jobs and those of the `bullmq` machine. */
+
+export type Input<Op> = Extract<BullOperation, { readonly op: Op }>;
 
 /** BullMQ accepts fractions and negative numbers where the machine stores counts. */
 export const toCount = (
@@ -13,6 +17,7 @@ export const toCount = (
 ): number => Math.min(max, Math.max(0, Math.ceil(Number(value ?? 0))));
 
 export const yearMs = 366 * 24 * 60 * 60 * 1000;
+const reasonMaxBytes = 4 * 1024;
 
 /** Returns undefined if the option is not set, and no bounds if it keeps all jobs. */
 export function toRetention(
@@ -143,5 +148,19 @@ export function toTiming(repeat: RepeatableOptions): Timing {
     endsAtMs: toOptional(repeat.endDate),
     limit: toOptional(repeat.limit),
     clientTimezone: repeat.pattern && Intl.DateTimeFormat().resolvedOptions().timeZone,
+  };
+}
+
+export function toFailure(
+  reason: unknown,
+  fields: Readonly<Record<string, unknown>> = {},
+): Input<'bullmq.move'>['failure'] {
+  const { stacktrace: json } = fields;
+  const kept = shortenStacks(typeof json === 'string' ? JSON.parse(json) : []);
+  const details = JSON.stringify({ stack: kept.at(-1) });
+  return {
+    reason: shorten(String(reason ?? ''), reasonMaxBytes),
+    stacktrace: json === undefined ? undefined : JSON.stringify(kept),
+    details: kept.length === 0 || Buffer.byteLength(details) > 8 * 1024 ? undefined : details,
   };
 }

@@ -1,0 +1,66 @@
+import type { BackendCalls } from './backend-calls.ts';
+import { isInvalidCall } from './errors.ts';
+import { type Input, toCount } from './jobs.ts';
+
+type BulkAction = Input<'bullmq.steerMany'>['action'];
+type SweepAction = Input<'bullmq.sweep'>['action'];
+type SweepCursor = Input<'bullmq.sweep'>['from'];
+
+export const jobsPerActionMax = 1000;
+
+/** Applies an action to many jobs of a queue, one page at a time. */
+export class Sweeper {
+  readonly #calls: BackendCalls;
+  /** Where a large sweep has stopped. BullMQ continues one by repeating its call. */
+  #lastSweep: { readonly action: string; readonly next: SweepCursor } | undefined;
+
+  constructor(calls: BackendCalls) {
+    this.#calls = calls;
+  }
+
+  /** Applies an action to one page of at most `count` jobs. */
+  steerMany(action: BulkAction, count = jobsPerActionMax) {
+    const limit = Math.max(1, toCount(count, jobsPerActionMax));
+    return this.#calls.write({
+      op: 'bullmq.steerMany',
+      queue: this.#calls.queue,
+      atMs: Date.now(),
+      action,
+      limit,
+    });
+  }
+
+  /** Applies an action to up to `max` jobs, in one pass over their list. */
+  async sweep(
+    action: SweepAction,
+    max: number,
+  ): Promise<{ readonly count: number; readonly ids: string[] }> {
+    const ids: string[] = [];
+    let count = 0;
+    const key = JSON.stringify(action);
+    let from = this.#lastSweep?.action === key ? this.#lastSweep.next : undefined;
+    this.#lastSweep = undefined;
+    for (let hasMore = true; hasMore && count < max; ) {
+      const limit = Math.min(jobsPerActionMax, max - count);
+      const page = await this.#sweepPage(action, limit, from);
+      ids.push(...page.ids);
+      count += page.count;
+      ({ next: from, hasMore } = page);
+    }
+    if (max >= jobsPerActionMax) this.#lastSweep = { action: key, next: from };
+    return { count, ids };
+  }
+
+  async #sweepPage(action: SweepAction, limit: number, from: SweepCursor) {
+    try {
+      const request = { queue: this.#calls.queue, atMs: Date.now(), action, limit, from };
+      const page = await this.#calls.write({ op: 'bullmq.sweep', ...request });
+      return { ...page, hasMore: page.next !== undefined };
+    } catch (error) {
+      if (!isInvalidCall(error)) throw error;
+      // Below feature level 14, each page starts at the front of the list.
+      const { ids, hasMore } = await this.steerMany(action, limit);
+      return { ids, count: hasMore ? limit : ids.length, next: undefined, hasMore };
+    }
+  }
+}
