@@ -217,13 +217,21 @@ export type JobRecord = {
 /** The fields that a job had before feature level 13. */
 export type BasicJobRecord = Omit<JobRecord, 'notes' | 'bull'>;
 
+/** The fields that can change after a job is added. */
+export type JobUpdates = Partial<
+  Omit<
+    JobRecord,
+    'number' | 'name' | 'queue' | 'type' | 'group' | 'priority' | 'rules' | 'addedAtMs'
+  >
+>;
+
 /**
  * Returns a copy of the job with updates applied. Fields are listed explicitly because repeated
  * spreads create a new hidden class each time, which puts V8 on its slow path.
  */
 export const updateJob = (
   job: BasicJobRecord & Partial<JobRecord>,
-  updates: { readonly [Name in keyof JobRecord]?: JobRecord[Name] | undefined },
+  updates: { readonly [Name in keyof JobUpdates]: JobUpdates[Name] | undefined },
 ): JobRecord => ({
   number: job.number,
   name: job.name,

@@ -12,6 +12,7 @@ import {
   isTerminal,
   type JobRecord,
   type JobRun,
+  type JobUpdates,
   type TerminalState,
   updateJob,
 } from './job.ts';
@@ -31,7 +32,8 @@ import { jobsSlot, replaceJob, setRoundRobinPosition } from './state.ts';
  * - dead, cancelled, expired -> ready or blocked, on a manual retry
  */
 
-type Transition = Pick<JobRecord, 'state'> & Partial<JobRecord>;
+type Transition = Pick<JobRecord, 'state'> &
+  Omit<JobUpdates, 'payload' | 'changedAtMs' | 'notes' | 'bull'>;
 
 /**
  * Moves the job to another state, at the back of that state's queue unless `sortKey` is given. `job`
