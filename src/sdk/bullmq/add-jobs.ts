@@ -11,6 +11,7 @@ import { toNewJob } from './jobs.ts';
 /* Adds jobs and flows, in several requests if they do not fit into one. */
 
 export type Entries<Method extends 'addJobs' | 'addFlow'> = Parameters<IQueueBackend[Method]>[0];
+export type AddedListener = (index: number, id: string) => void;
 
 /** A larger `addBulk` is split. Escaping can double the length, and a request may have 8 MiB. */
 const bulkMaxJobs = 10_000;
@@ -19,7 +20,7 @@ const bulkMaxLength = 3 * mebibyte;
 export async function addJobs(
   calls: BackendCalls,
   entries: Entries<'addJobs'>,
-  onAdded?: (index: number, id: string) => void,
+  onAdded?: AddedListener,
 ): Promise<string[]> {
   const jobs = entries.map(({ job, jobId }) => toNewJob(calls.queue, job, jobId));
   const outcomes: { readonly code: number; readonly id: string }[] = [];
@@ -64,11 +65,11 @@ async function addInParts(
   }
   const flow = { queue: jobs[0]?.queue ?? '', id: randomUUID() };
   const finish = (partCount: number) =>
-    calls.write({ op: 'bullmq.addStaged', ...flow, atMs: Date.now(), partCount });
+    calls.send({ op: 'bullmq.addStaged', ...flow, atMs: Date.now(), partCount });
   let storedCount = 0;
   try {
     for (const part of parts) {
-      await calls.write({ op: 'bullmq.stage', ...flow, index: storedCount, jobs: part });
+      await calls.send({ op: 'bullmq.stage', ...flow, index: storedCount, jobs: part });
       storedCount += 1;
     }
     const outcomes = jobs.map(({ id = '' }) => ({ code: 0, id }));
@@ -85,13 +86,8 @@ async function addInParts(
 }
 
 async function add(calls: BackendCalls, jobs: readonly NewBullJob[], isFlow = false) {
-  const { jobs: outcomes } = await calls.write({
-    op: 'bullmq.add',
-    atMs: Date.now(),
-    jobs,
-    isFlow,
-  });
-  return outcomes.map(({ code, id }, index) => ({ code, id: id ?? jobs[index]?.id ?? '' }));
+  const added = await calls.send({ op: 'bullmq.add', atMs: Date.now(), jobs, isFlow });
+  return added.jobs.map(({ code, id }, index) => ({ code, id: id ?? jobs[index]?.id ?? '' }));
 }
 
 function* splitBulk(jobs: readonly NewBullJob[]): Generator<readonly NewBullJob[]> {

@@ -14,8 +14,9 @@ import { isOutOfRoom, repeatWhile } from '../session/patience.ts';
 import { isTransient } from '../session/retry.ts';
 import type { CallOptions, Channel } from './channel.ts';
 import { toBullError } from './errors.ts';
+import type { Input } from './jobs.ts';
 
-type WithoutQueue<Input> = Input extends unknown ? Omit<Input, 'queue'> : never;
+type WithoutQueue<Fields> = Fields extends unknown ? Omit<Fields, 'queue'> : never;
 
 /** BullMQ repeats these calls by itself, and a closed worker or listener does not need them. */
 const isPeriodic = (operation: BullOperation): boolean =>
@@ -70,7 +71,12 @@ export class BackendCalls {
     this.#closed.abort(new ConnectionClosedError());
   }
 
-  write<Op extends BullOperation['op']>(
+  /** Sends an operation on this backend's queue. */
+  write<Op extends BullOperation['op']>(op: Op, input: Omit<Input<Op>, 'op' | 'queue'>) {
+    return this.send<Op>({ op, queue: this.queue, ...input } as never);
+  }
+
+  send<Op extends BullOperation['op']>(
     operation: BullOperation & { readonly op: Op },
   ): Promise<Extract<BullResult, { readonly op: Op }>> {
     const { signal } = this.#closed;
@@ -117,7 +123,7 @@ export class BackendCalls {
   }
 
   async configure(change: QueueChange): Promise<number> {
-    return (await this.write({ op: 'bullmq.configure', queue: this.queue, change })).count;
+    return (await this.write('bullmq.configure', { change })).count;
   }
 
   /** Returns undefined if `signal` interrupts the wait. */

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/style/noExcessiveLinesPerFile: one class implements BullMQ's interface
 import { randomUUID } from 'node:crypto';
 import { EventEmitter } from 'node:events';
 import { hostname } from 'node:os';
@@ -22,7 +23,7 @@ import {
   type StreamReadRaw,
   type WorkerOptions,
 } from 'bullmq';
-import { type EventPage, type EventPoll, pollMaxMs } from '../../api/bullmq/requests.ts';
+import { type EventPoll, pollMaxMs } from '../../api/bullmq/requests.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { realTimers } from '../../common/platform/real-timers.ts';
 import { timerMaxMs } from '../../common/types.ts';
@@ -40,7 +41,7 @@ import type { ChildStatus } from '../../machines/jobs/bull-links.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { isOutOfRoom } from '../session/patience.ts';
 import { sleep } from '../session/signals.ts';
-import { addFlow, addJobs, type Entries } from './add-jobs.ts';
+import { type AddedListener, addFlow, addJobs, type Entries } from './add-jobs.ts';
 import { BackendCalls } from './backend-calls.ts';
 import type { Channel } from './channel.ts';
 import { isRefusal, requireSuccess, rethrowAsFinal, unsupported } from './errors.ts';
@@ -55,7 +56,7 @@ import {
   toTiming,
   yearMs,
 } from './jobs.ts';
-import { LockKeeper } from './lock-keeper.ts';
+import { type Lock, LockKeeper } from './lock-keeper.ts';
 import { readRange, sliceRange } from './pages.ts';
 import { shorten } from './shorten.ts';
 import { jobsPerActionMax, Sweeper } from './sweeper.ts';
@@ -63,7 +64,7 @@ import { jobsPerActionMax, Sweeper } from './sweeper.ts';
 /** A worker's backend also receives the worker's options. */
 type BackendOptions = QueueBaseOptions & Partial<WorkerOptions>;
 type Role = 'worker' | 'listener' | 'other';
-type Move = Input<'bullmq.move'>;
+type Move = Omit<Input<'bullmq.move'>, 'op' | 'queue'>;
 type MoveOptions = {
   readonly command: string;
   readonly token: string | undefined;
@@ -409,12 +410,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
       if (!isPaged) return { [status]: convert((await this.#readChildren(id, status)).items) };
       if (!options[status]) return {};
       const { cursor = 0, count = defaultChildrenPerPage } = options[status];
-      const { items, total } = await this.#readChildren(
-        id,
-        status,
-        cursor,
-        cursor + Math.max(1, count) - 1,
-      );
+      const end = cursor + Math.max(1, count) - 1;
+      const { items, total } = await this.#readChildren(id, status, cursor, end);
       const next = cursor + items.length;
       return { [status]: convert(items), [cursorName]: next < total ? next : 0 };
     });
@@ -614,10 +611,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async obliterate({ force, count }: { force: boolean; count: number }): Promise<number> {
-    const { code, hasMore } = await this.#sweeper.steerMany(
-      { type: 'obliterate', isForced: Boolean(force) },
-      count,
-    );
+    const action = { type: 'obliterate', isForced: Boolean(force) } as const;
+    const { code, hasMore } = await this.#sweeper.steerMany(action, count);
     if (code !== 0) throw new Error(obliterateRefusals[code]);
     return Number(hasMore);
   }
@@ -629,10 +624,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
     return id;
   }
 
-  addJobs(
-    entries: Entries<'addJobs'>,
-    onAdded?: (index: number, id: string) => void,
-  ): Promise<string[]> {
+  addJobs(entries: Entries<'addJobs'>, onAdded?: AddedListener): Promise<string[]> {
     return addJobs(this.#calls, entries, onAdded);
   }
 
@@ -645,14 +637,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
     change: Input<'bullmq.update'>['change'],
     command: string,
   ): Promise<number> {
-    const { code, lineCount } = await this.#calls
-      .write({
-        op: 'bullmq.update',
-        queue: this.#queue,
-        id: String(jobId),
-        change,
-      })
-      .catch(rethrowAsFinal);
+    const update = this.#calls.write('bullmq.update', { id: String(jobId), change });
+    const { code, lineCount } = await update.catch(rethrowAsFinal);
     if (change.type !== 'trimLog') requireSuccess({ code, jobId, command });
     return lineCount;
   }
@@ -662,11 +648,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async updateProgress(jobId: string, progress: JobProgress): Promise<void> {
-    await this.#update(
-      jobId,
-      { type: 'progress', progress: JSON.stringify(progress) ?? 'null' },
-      'updateProgress',
-    );
+    const change = { type: 'progress', progress: JSON.stringify(progress) ?? 'null' } as const;
+    await this.#update(jobId, change, 'updateProgress');
   }
 
   addLog(jobId: string, row: string, keepLogs?: number): Promise<number> {
@@ -683,13 +666,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
     action: Input<'bullmq.steer'>['action'],
     context: { readonly command: string; readonly state?: string; readonly parentKey?: string },
   ): Promise<number> {
-    const { code } = await this.#calls.write({
-      op: 'bullmq.steer',
-      queue: this.#queue,
-      id: String(jobId),
-      atMs: Date.now(),
-      action,
-    });
+    const input = { id: String(jobId), atMs: Date.now(), action };
+    const { code } = await this.#calls.write('bullmq.steer', input);
     requireSuccess({ code, jobId, ...context });
     return code;
   }
@@ -699,19 +677,13 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async changeDelay(jobId: string, delay: number): Promise<void> {
-    await this.#steer(
-      jobId,
-      { type: 'delay', delayMs: toCount(delay) },
-      { command: 'changeDelay', state: 'delayed' },
-    );
+    const action = { type: 'delay', delayMs: toCount(delay) } as const;
+    await this.#steer(jobId, action, { command: 'changeDelay', state: 'delayed' });
   }
 
   async changePriority(jobId: string, priority = 0, isLifo = false): Promise<void> {
-    await this.#steer(
-      jobId,
-      { type: 'prioritize', priority, isLifo },
-      { command: 'changePriority' },
-    );
+    const action = { type: 'prioritize', priority, isLifo } as const;
+    await this.#steer(jobId, action, { command: 'changePriority' });
   }
 
   async retryFinishedJob(
@@ -730,23 +702,13 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async removeChildDependency(jobId: string, parentKey: string): Promise<boolean> {
-    return (
-      (await this.#steer(
-        jobId,
-        { type: 'detach' },
-        { command: 'removeChildDependency', parentKey },
-      )) === 0
-    );
+    const context = { command: 'removeChildDependency', parentKey };
+    return (await this.#steer(jobId, { type: 'detach' }, context)) === 0;
   }
 
   async #remove(jobId: string, scope: Input<'bullmq.remove'>['scope']): Promise<number> {
-    const { code } = await this.#calls.write({
-      op: 'bullmq.remove',
-      queue: this.#queue,
-      id: String(jobId),
-      atMs: Date.now(),
-      scope,
-    });
+    const input = { id: String(jobId), atMs: Date.now(), scope };
+    const { code } = await this.#calls.write('bullmq.remove', input);
     requireSuccess({ code, jobId, command: 'removeJob' });
     if (code > 1)
       throw new Error(
@@ -779,13 +741,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
       IQueueBackend['addJobScheduler']
     >
   ): Promise<[string, number]> {
-    const {
-      code,
-      jobId = '',
-      delayMs,
-    } = await this.#calls.write({
-      op: 'bullmq.schedule',
-      queue: this.#queue,
+    const { code, jobId, delayMs } = await this.#calls.write('bullmq.schedule', {
       id,
       atMs: Date.now(),
       timing: toTiming(repeat),
@@ -794,7 +750,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
       job: this.#toScheduledJob(id, repeat.name, data, jobOptions),
     });
     requireSuccess({ code, command: 'addJobScheduler' });
-    return [jobId, delayMs];
+    return [jobId ?? '', delayMs];
   }
 
   async updateJobSchedulerNextMillis(
@@ -805,22 +761,13 @@ export class Backend extends EventEmitter implements IQueueBackend {
     if (!startedId) return null;
     // The machine keeps the scheduler's name and data.
     const job = this.#toScheduledJob(id, '', '{}', jobOptions);
-    const request = {
-      queue: this.#queue,
-      id,
-      atMs: Date.now(),
-      startedId,
-      nextAtMs: toCount(nextMillis),
-      job,
-    };
-    return (await this.#calls.write({ op: 'bullmq.advance', ...request })).jobId ?? null;
+    const input = { id, atMs: Date.now(), startedId, nextAtMs: toCount(nextMillis), job };
+    return (await this.#calls.write('bullmq.advance', input)).jobId ?? null;
   }
 
   /** As in Redis, 0 means that the scheduler was removed. */
   async removeJobScheduler(id: string): Promise<number> {
-    return Number(
-      !(await this.#calls.write({ op: 'bullmq.unschedule', queue: this.#queue, id })).wasThere,
-    );
+    return Number(!(await this.#calls.write('bullmq.unschedule', { id })).wasThere);
   }
 
   async #readScheduler(id: string) {
@@ -873,8 +820,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async getJobSchedulersCount(): Promise<number> {
-    return (await this.#calls.read('bullmq.schedulers', { isAscending: true, skip: 0, limit: 0 }))
-      .total;
+    const page = { isAscending: true, skip: 0, limit: 0 };
+    return (await this.#calls.read('bullmq.schedulers', page)).total;
   }
 
   /* Taking, keeping and giving up the lock on a job */
@@ -907,13 +854,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
     const request = this.#toFetchRequest(token, name);
     const signal = this.#calls.waitSignal;
     try {
-      const operation = {
-        op: 'bullmq.fetch',
-        queue: this.#queue,
-        atMs: Date.now(),
-        request,
-      } as const;
-      return await this.#toNextJob((await this.#calls.write(operation)).fetched);
+      const { fetched } = await this.#calls.write('bullmq.fetch', { atMs: Date.now(), request });
+      return await this.#toNextJob(fetched);
     } catch (error) {
       // BullMQ fetches again at once after any error but a lost connection.
       if (isRefusal(error)) await sleep(refusedFetchDelayMs, signal);
@@ -924,33 +866,20 @@ export class Backend extends EventEmitter implements IQueueBackend {
   async #move(jobId: string, to: Move['to'], options: MoveOptions) {
     const { command, token = '', failure, fetchNext, atMs = Date.now() } = options;
     const next = fetchNext && this.closing === undefined ? this.#toFetchRequest(token) : undefined;
-    const request = {
-      queue: this.#queue,
-      id: String(jobId),
-      token: String(token),
-      atMs,
-      to,
-      failure,
-      next,
-    };
-    const report = this.#report({ op: 'bullmq.move', ...request });
-    const { code, windowMs, fetched } = await this.#locks.keepDuring(request, report);
+    const move = { id: String(jobId), token: String(token), atMs, to, failure, next };
+    const { code, windowMs, fetched } = await this.#locks.keepDuring(move, this.#report(move));
     requireSuccess({ code, jobId, command, state: 'active' });
-    return {
-      code,
-      windowMs,
-      result: fetched === undefined ? [] : await this.#toNextJob(fetched),
-      finishedOn: atMs,
-    };
+    const result = fetched === undefined ? [] : await this.#toNextJob(fetched);
+    return { code, windowMs, result, finishedOn: atMs };
   }
 
   /** If storage is short, the outcome is recorded without claiming the next job. */
   async #report(move: Move) {
     try {
-      return await this.#calls.write(move);
+      return await this.#calls.write('bullmq.move', move);
     } catch (error) {
       if (move.next === undefined || !isOutOfRoom(error)) throw error;
-      return await this.#calls.write({ ...move, next: undefined });
+      return await this.#calls.write('bullmq.move', { ...move, next: undefined });
     }
   }
 
@@ -960,13 +889,11 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async moveToCompleted(
-    ...[job, value, removal, token, fetchNext]: [
-      Pick<MinimalJob, 'id'>,
-      unknown,
-      Removal,
-      string,
-      boolean,
-    ]
+    job: Pick<MinimalJob, 'id'>,
+    value: unknown,
+    removal: Removal,
+    token: string,
+    fetchNext: boolean,
   ): Promise<Finished> {
     const fields = this.#toFinishFields(removal, this.#options.removeOnComplete);
     const to = { type: 'completed', result: JSON.stringify(value) ?? 'null', ...fields } as const;
@@ -975,47 +902,31 @@ export class Backend extends EventEmitter implements IQueueBackend {
   }
 
   async moveToFailed(
-    ...[job, reason, removal, token, fetchNext, updates]: [
-      Pick<MinimalJob, 'id'>,
-      string,
-      Removal,
-      string,
-      boolean,
-      Record<string, unknown>?,
-    ]
+    job: Pick<MinimalJob, 'id'>,
+    reason: string,
+    removal: Removal,
+    token: string,
+    fetchNext: boolean,
+    updates?: Record<string, unknown>,
   ): Promise<Finished> {
-    const to = {
-      type: 'failed',
-      ...this.#toFinishFields(removal, this.#options.removeOnFail),
-    } as const;
+    const fields = this.#toFinishFields(removal, this.#options.removeOnFail);
     const failure = toFailure(reason, updates);
-    return await this.#move(job.id ?? '', to, {
-      command: 'moveToFinished',
-      token,
-      fetchNext,
-      failure,
-    });
+    const options = { command: 'moveToFinished', token, fetchNext, failure };
+    return await this.#move(job.id ?? '', { type: 'failed', ...fields }, options);
   }
 
   async moveToDelayed(
-    ...[jobId, timestamp, delay, token = '0', options = {}]: [
-      string,
-      number,
-      number,
-      string?,
-      MoveToDelayedOpts?,
-    ]
+    jobId: string,
+    timestamp: number,
+    delay: number,
+    token = '0',
+    { skipAttempt, fieldsToUpdate: updates, fetchNext }: MoveToDelayedOpts = {},
   ): Promise<unknown[]> {
-    const { skipAttempt, fieldsToUpdate: updates, fetchNext } = options;
     const failure = skipAttempt ? undefined : toFailure(updates?.['failedReason'], updates);
     const to = { type: 'delayed', delayMs: toCount(delay) } as const;
-    const { result } = await this.#move(jobId, to, {
-      command: 'moveToDelayed',
-      token,
-      failure,
-      fetchNext,
-      atMs: toCount(timestamp),
-    });
+    const atMs = toCount(timestamp);
+    const options = { command: 'moveToDelayed', token, failure, fetchNext, atMs };
+    const { result } = await this.#move(jobId, to, options);
     if (result[0]) return result;
     // BullMQ expects nothing here without a job, so the next wait reports the time.
     const [, , waitMs = 0, dueAtMs = 0] = result as (number | undefined)[];
@@ -1031,58 +942,38 @@ export class Backend extends EventEmitter implements IQueueBackend {
     { fieldsToUpdate: updates }: RetryJobOpts = {},
   ): Promise<void> {
     const failure = toFailure(updates?.['failedReason'], updates);
-    await this.#move(
-      jobId,
-      { type: 'retried', isLifo: Boolean(lifo) },
-      { command: 'retryJob', token, failure },
-    );
+    const to = { type: 'retried', isLifo: Boolean(lifo) } as const;
+    await this.#move(jobId, to, { command: 'retryJob', token, failure });
   }
 
   async moveJobFromActiveToWait(jobId: string, token = '0'): Promise<number> {
-    return (
-      await this.#move(jobId, { type: 'waiting' }, { command: 'moveJobFromActiveToWait', token })
-    ).windowMs;
+    const options = { command: 'moveJobFromActiveToWait', token };
+    return (await this.#move(jobId, { type: 'waiting' }, options)).windowMs;
   }
 
   async moveToWaitingChildren(
     jobId: string,
     token: string,
-    options: MoveToWaitingChildrenOpts = {},
+    { child: ref }: MoveToWaitingChildrenOpts = {},
   ): Promise<boolean> {
-    const child = options.child && {
-      queue: unqualify(options.child.queue),
-      id: String(options.child.id),
-    };
-    return (
-      (
-        await this.#move(
-          jobId,
-          { type: 'children', child },
-          { command: 'moveToWaitingChildren', token },
-        )
-      ).code === 0
-    );
+    const child = ref && { queue: unqualify(ref.queue), id: String(ref.id) };
+    const options = { command: 'moveToWaitingChildren', token };
+    return (await this.#move(jobId, { type: 'children', child }, options)).code === 0;
   }
 
   extendLocks(jobIds: string[], tokens: string[], duration: number): Promise<string[]> {
-    const locks = jobIds.map((id, index) => ({
-      id: String(id),
-      token: String(tokens[index] ?? ''),
-    }));
+    const locks = jobIds.map((id, at) => ({ id: String(id), token: String(tokens[at] ?? '') }));
     return this.#locks.listLost(this.#extend(locks, Math.max(1, toCount(duration, yearMs))));
   }
 
   /** Returns the IDs of the jobs whose locks are lost. */
-  async #extend(
-    all: readonly { readonly id: string; readonly token: string }[],
-    lockMs: number,
-  ): Promise<string[]> {
+  async #extend(all: readonly Lock[], lockMs: number): Promise<string[]> {
     const pages: Promise<string[]>[] = [];
     for (let start = 0; start < all.length; start += jobsPerClaimMax) {
       const locks = all
         .slice(start, start + jobsPerClaimMax)
         .map(({ id, token }) => ({ id, token }));
-      const page = this.#calls.write({ op: 'bullmq.extend', queue: this.#queue, locks, lockMs });
+      const page = this.#calls.write('bullmq.extend', { locks, lockMs });
       pages.push(page.then(({ lost }) => lost.flatMap(index => locks[index]?.id ?? [])));
     }
     return (await Promise.all(pages)).flat();
@@ -1094,18 +985,13 @@ export class Backend extends EventEmitter implements IQueueBackend {
 
   async moveStalledJobsToWait(): Promise<string[]> {
     const stallsMax = toCount(this.#options.maxStalledCount ?? 1);
-    return [
-      ...(await this.#calls.write({ op: 'bullmq.recover', queue: this.#queue, stallsMax })).ids,
-    ];
+    return [...(await this.#calls.write('bullmq.recover', { stallsMax })).ids];
   }
 
   /* Waiting for jobs and events */
 
   /** Returns undefined if the wait was interrupted. */
-  async #poll(
-    poll: Omit<EventPoll, 'queue'>,
-    signal = this.#calls.waitSignal,
-  ): Promise<EventPage | undefined> {
+  async #poll(poll: Omit<EventPoll, 'queue'>, signal = this.#calls.waitSignal) {
     return this.closing === undefined ? await this.#calls.poll(poll, signal) : undefined;
   }
 
@@ -1138,10 +1024,8 @@ export class Backend extends EventEmitter implements IQueueBackend {
     const [, sinceMs = '0', named = '0'] = /^(\d+)(?:-(\d+))?$/.exec(id) ?? [];
     const known = this.#position?.id === id ? this.#position.cursor : undefined;
     const after = known ?? (id === '$' ? await (this.#start ?? this.#readCursor()) : Number(named));
-    const page = await this.#poll(
-      { after, waitMs: toCount(timeoutMs, pollMaxMs) || pollMaxMs },
-      signal,
-    );
+    const waitMs = toCount(timeoutMs, pollMaxMs) || pollMaxMs;
+    const page = await this.#poll({ after, waitMs }, signal);
     if (page === undefined) return null;
     if (page.isCompacted && after > 0) {
       const message = `events of queue "${this.#queue}" may have been missed: the cluster has dropped them`;
@@ -1161,11 +1045,7 @@ export class Backend extends EventEmitter implements IQueueBackend {
   /** The cluster limits the events of all queues, so the call's own limit does not apply. */
   async publishEvent(values: Record<string, string | number>): Promise<string> {
     const change = { type: 'publish', fields: Object.entries(values).flat().map(String) } as const;
-    const { atMs, count } = await this.#calls.write({
-      op: 'bullmq.configure',
-      queue: this.#queue,
-      change,
-    });
+    const { atMs, count } = await this.#calls.write('bullmq.configure', { change });
     return toEventId(atMs, count);
   }
 

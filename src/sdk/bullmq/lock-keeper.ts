@@ -1,6 +1,6 @@
 import { realTimers } from '../../common/platform/real-timers.ts';
 
-type Lock = { readonly id: string; readonly token: string };
+export type Lock = { readonly id: string; readonly token: string };
 
 /**
  * Renews the locks of jobs whose outcome is being reported. BullMQ stops renewing a lock when the

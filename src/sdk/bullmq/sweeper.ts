@@ -21,20 +21,11 @@ export class Sweeper {
   /** Applies an action to one page of at most `count` jobs. */
   steerMany(action: BulkAction, count = jobsPerActionMax) {
     const limit = Math.max(1, toCount(count, jobsPerActionMax));
-    return this.#calls.write({
-      op: 'bullmq.steerMany',
-      queue: this.#calls.queue,
-      atMs: Date.now(),
-      action,
-      limit,
-    });
+    return this.#calls.write('bullmq.steerMany', { atMs: Date.now(), action, limit });
   }
 
   /** Applies an action to up to `max` jobs, in one pass over their list. */
-  async sweep(
-    action: SweepAction,
-    max: number,
-  ): Promise<{ readonly count: number; readonly ids: string[] }> {
+  async sweep(action: SweepAction, max: number): Promise<{ count: number; ids: string[] }> {
     const ids: string[] = [];
     let count = 0;
     const key = JSON.stringify(action);
@@ -53,8 +44,12 @@ export class Sweeper {
 
   async #sweepPage(action: SweepAction, limit: number, from: SweepCursor) {
     try {
-      const request = { queue: this.#calls.queue, atMs: Date.now(), action, limit, from };
-      const page = await this.#calls.write({ op: 'bullmq.sweep', ...request });
+      const page = await this.#calls.write('bullmq.sweep', {
+        atMs: Date.now(),
+        action,
+        limit,
+        from,
+      });
       return { ...page, hasMore: page.next !== undefined };
     } catch (error) {
       if (!isInvalidCall(error)) throw error;

@@ -1,3 +1,4 @@
+// biome-ignore-all lint/style/noExcessiveLinesPerFile: the file holds one public class
 import pLimit from 'p-limit';
 import { z } from 'zod';
 import { RequestProblem } from '../../../api/core/problem.ts';
@@ -12,6 +13,7 @@ import { assertArgument, optionsSchema } from '../../../common/errors/arguments.
 import { InvalidArgumentError } from '../../../common/errors/invalid-argument.ts';
 import { shareIdentity } from '../../../common/errors/share-identity.ts';
 import type { JobState } from '../../../machines/jobs/job.ts';
+import { sliceRange } from '../../bullmq/pages.ts';
 import type { AccessOptions } from '../../http/access-options.ts';
 import { sendTraced } from '../../trace-context.ts';
 import {
@@ -149,10 +151,6 @@ const retryJobsSchema = optionsSchema(
   { timestamp: 'use queue.retryAll({ state, olderThanMs })' },
 );
 const obliterateSchema = optionsSchema({ force: z.boolean().optional(), count: any });
-
-/** Slices like Redis: `end` is inclusive, and negative indexes count from the end. */
-const sliceRange = <Item>(items: readonly Item[], start: number, end: number): Item[] =>
-  items.slice(start, end === -1 ? undefined : end + 1);
 
 /**
  * Adds jobs to one queue, and inspects and manages them. The type parameters describe its jobs'
@@ -299,12 +297,8 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
   async retryAll(selection: Selection<'dead' | 'cancelled' | 'expired'>): Promise<number> {
     assertArgument('Queue.retryAll', 'selection', retryAllSchema, selection);
     const { state, olderThanMs = 0 } = selection;
-    return await this.#backend.admin.applyToAll({
-      action: 'retry',
-      queue: this.name,
-      state,
-      olderThanMs,
-    });
+    const request = { action: 'retry', queue: this.name, state, olderThanMs } as const;
+    return await this.#backend.admin.applyToAll(request);
   }
 
   /** Makes a delayed job ready to run now. */
@@ -317,12 +311,8 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
   async promoteAll(selection: Selection<'scheduled' | 'failed'>): Promise<number> {
     assertArgument('Queue.promoteAll', 'selection', promoteAllSchema, selection);
     const { state, olderThanMs = 0 } = selection;
-    return await this.#backend.admin.applyToAll({
-      action: 'promote',
-      queue: this.name,
-      state,
-      olderThanMs,
-    });
+    const request = { action: 'promote', queue: this.name, state, olderThanMs } as const;
+    return await this.#backend.admin.applyToAll(request);
   }
 
   /**
@@ -337,12 +327,8 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
       );
     }
     if ((await this.get(id))?.queue !== this.name) return false;
-    return (
-      (await unlessMissing(
-        'jobNotFound',
-        this.#backend.admin.remove(id).then(() => true),
-      )) ?? false
-    );
+    const removal = this.#backend.admin.remove(id).then(() => true);
+    return (await unlessMissing('jobNotFound', removal)) ?? false;
   }
 
   /**
@@ -594,11 +580,8 @@ export class Queue<Data = unknown, Result = unknown, Type extends string = strin
   /** Removes the jobs that are ready and, with `delayed`, those that wait for a delay or a retry. */
   async drain(delayed = false): Promise<void> {
     assertArgument('Queue.drain', 'delayed', z.boolean(), delayed);
-    for (const state of delayed
-      ? (['ready', 'scheduled', 'failed'] as const)
-      : (['ready'] as const)) {
-      await this.clean({ state });
-    }
+    const states = delayed ? (['ready', 'scheduled', 'failed'] as const) : (['ready'] as const);
+    for (const state of states) await this.clean({ state });
   }
 
   /**
